@@ -3,10 +3,10 @@
 .PHONY: run test build asan tsan fuzz soak sim bench format tidy clean help
 SHELL := /bin/bash
 
-run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them)
+run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
 	@scripts/install-deps
 	@scripts/build release raftkvd raftkvctl
-	@exec scripts/run-cluster
+	@RAFTKV_TLS=$(or $(TLS),0) exec scripts/run-cluster
 
 test: build ## Install what is missing, build, and run every test; what has time for it under sanitizers too
 	@scripts/install-deps --test
@@ -41,7 +41,7 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 
 bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench
-	@scripts/build release
+	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling
 
 format: ## Format the C++ sources
 	@scripts/format

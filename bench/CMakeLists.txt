@@ -1,15 +1,22 @@
 # The load generator's parts, which tests/bench tests.
 raftkv_library(raftkv_bench_parts
-  SOURCES cpu_meter.cc generators.cc histogram.cc options.cc output.cc result.cc schedule.cc
-  DEPENDS raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json)
+  SOURCES channel.cc client.cc cpu_meter.cc generators.cc histogram.cc options.cc output.cc
+          precise_timer.cc result.cc runner.cc schedule.cc unary_call.cc
+  DEPENDS raftkv_common raftkv_rpc raftkv_tls raftkv_proto CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_include_directories(raftkv_bench_parts PUBLIC ${CMAKE_SOURCE_DIR})
 
 raftkv_binary(raftkv-bench
-  SOURCES client.cc raftkv_bench.cc runner.cc
-  DEPENDS raftkv_bench_parts raftkv_grpc absl::synchronization raftkv_allocator)
+  SOURCES raftkv_bench.cc DEPENDS raftkv_bench_parts raftkv_allocator)
 
 # What bench/compare measures raftkvd with one node against. Not installed.
 add_executable(ceiling ceiling.cc)
 target_link_libraries(ceiling PRIVATE
   raftkv_server raftkv_grpc CLI11::CLI11 absl::synchronization raftkv_allocator raftkv_options)
 set_target_properties(ceiling PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+
+# Watches and leases, for bench/compare-watches. Not installed.
+add_executable(raftkv-watch-bench watch_bench.cc)
+target_link_libraries(raftkv-watch-bench PRIVATE
+  raftkv_bench_parts raftkv_grpc absl::synchronization raftkv_allocator raftkv_options)
+set_target_properties(raftkv-watch-bench PROPERTIES
+  RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

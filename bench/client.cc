@@ -1,7 +1,7 @@
 #include "bench/client.h"
 
-#include <chrono>
 #include <string>
+#include <utility>
 
 namespace raftkv::bench {
 
@@ -15,9 +15,8 @@ Sources::Sources(const BenchOptions& options)
              options.seed * 1'000'003 + 1),
       mix(options.seed * 1'000'003 + 2) {}
 
-Client::Client(const BenchOptions& options, Sources* sources, pb::KV::Stub* stub,
-               grpc::CompletionQueue* queue)
-    : options_(options), sources_(sources), stub_(stub), queue_(queue) {
+Client::Client(const BenchOptions& options, Sources* sources, Channel* channel)
+    : options_(options), sources_(sources), channel_(channel) {
   range_.set_serializable(options.serializable);
 }
 
@@ -66,23 +65,23 @@ void Client::MakeLoad() {
   }
 }
 
-void Client::SendNext(Clock::time_point start) {
+void Client::SendNext(Clock::time_point start, Clock::time_point now) {
   start_ = start;
   switch (options_.operation) {
     case Operation::kLoad:
-      call_ = Call::kTxn;
+      method_ = Method::kTxn;
       MakeLoad();
       break;
     case Operation::kTxn:
-      call_ = Call::kTxn;
+      method_ = Method::kTxn;
       MakeTxn();
       break;
     case Operation::kRange:
-      call_ = Call::kRange;
+      method_ = Method::kRange;
       MakeRange();
       break;
     case Operation::kDelete:
-      call_ = Call::kDelete;
+      method_ = Method::kDelete;
       delete_.set_key(KeyOf(sources_->keys.Next()));
       break;
     case Operation::kPut:
@@ -92,7 +91,7 @@ void Client::SendNext(Clock::time_point start) {
           options_.operation == Operation::kPut ||
           (options_.operation == Operation::kMixed &&
            static_cast<double>(sources_->mix.Below(10'000)) < options_.put_percent * 100);
-      call_ = put ? Call::kPut : Call::kRange;
+      method_ = put ? Method::kPut : Method::kRange;
       if (put) {
         MakePut(sources_->keys.Next(), &put_);
       } else {
@@ -100,49 +99,68 @@ void Client::SendNext(Clock::time_point start) {
       }
     }
   }
-  SendAgain();
+  SendAgain(now);
 }
 
-void Client::SendAgain() {
-  // Readers live in the memory of their call, which goes with its context.
-  put_reader_.reset();
-  range_reader_.reset();
-  delete_reader_.reset();
-  txn_reader_.reset();
-  context_.emplace();
-  context_->set_deadline(std::chrono::system_clock::now() +
-                         std::chrono::duration_cast<std::chrono::system_clock::duration>(
-                             std::chrono::duration<double>(options_.timeout_seconds)));
-  context_->set_wait_for_ready(options_.loads());
-  switch (call_) {
-    case Call::kPut:
-      put_reader_ = stub_->AsyncPut(&*context_, put_, queue_);
-      put_reader_->Finish(&put_response_, &status_, this);
+void Client::SendAgain(Clock::time_point now) {
+  sent_ = now;
+  switch (method_) {
+    case Method::kPut:
+      call_ = std::make_unique<UnaryCall>("/etcdserverpb.KV/Put", put_, this);
       break;
-    case Call::kRange:
-      range_reader_ = stub_->AsyncRange(&*context_, range_, queue_);
-      range_reader_->Finish(&range_response_, &status_, this);
+    case Method::kRange:
+      call_ = std::make_unique<UnaryCall>("/etcdserverpb.KV/Range", range_, this);
       break;
-    case Call::kDelete:
-      delete_reader_ = stub_->AsyncDeleteRange(&*context_, delete_, queue_);
-      delete_reader_->Finish(&delete_response_, &status_, this);
+    case Method::kDelete:
+      call_ = std::make_unique<UnaryCall>("/etcdserverpb.KV/DeleteRange", delete_, this);
       break;
-    case Call::kTxn:
-      txn_reader_ = stub_->AsyncTxn(&*context_, txn_, queue_);
-      txn_reader_->Finish(&txn_response_, &status_, this);
+    case Method::kTxn:
+      call_ = std::make_unique<UnaryCall>("/etcdserverpb.KV/Txn", txn_, this);
       break;
   }
+  channel_->Begin(call_.get());
+}
+
+google::protobuf::Message* Client::response() {
+  switch (method_) {
+    case Method::kPut:
+      return &put_response_;
+    case Method::kRange:
+      return &range_response_;
+    case Method::kDelete:
+      return &delete_response_;
+    case Method::kTxn:
+      break;
+  }
+  return &txn_response_;
+}
+
+void Client::OnCallEnd() {
+  code_ = call_->code();
+  error_ = call_->error();
+  if (code_ == rpc::kOkCode && !response()->ParseFromString(call_->answer())) {
+    code_ = rpc::kInternalCode;
+    error_ = "the answer is not of the method's type";
+  }
+  on_end_();
+}
+
+void Client::TimeOut() {
+  channel_->Cancel(std::move(call_));
+  code_ = kDeadlineExceededCode;
+  error_ = "there was no answer in time";
+  on_end_();
 }
 
 bool Client::found() const {
-  switch (call_) {
-    case Call::kRange:
+  switch (method_) {
+    case Method::kRange:
       return range_response_.count() > 0;
-    case Call::kDelete:
+    case Method::kDelete:
       return delete_response_.deleted() > 0;
-    case Call::kTxn:
+    case Method::kTxn:
       return txn_response_.succeeded();
-    case Call::kPut:
+    case Method::kPut:
       break;
   }
   return false;

@@ -1,14 +1,15 @@
 // One client of the load: a request at a time, its messages used again for each.
 #pragma once
 
-#include <grpcpp/grpcpp.h>
-
+#include <functional>
 #include <memory>
-#include <optional>
+#include <string>
 
+#include "bench/channel.h"
 #include "bench/options.h"
 #include "bench/schedule.h"
-#include "rpc.grpc.pb.h"
+#include "bench/unary_call.h"
+#include "rpc.pb.h"
 
 namespace raftkv::bench {
 
@@ -22,26 +23,34 @@ struct Sources {
   Rng mix;
 };
 
-// On the thread of the completion queue, whose tags are the clients.
-class Client {
+class Client final : public UnaryCall::Caller {
  public:
-  Client(const BenchOptions& options, Sources* sources, etcdserverpb::KV::Stub* stub,
-         grpc::CompletionQueue* queue);
+  // Everything must outlive the client.
+  Client(const BenchOptions& options, Sources* sources, Channel* channel);
+  // Sets what runs after each answer or failure.
+  void SetOnEnd(std::function<void()> on_end) { on_end_ = std::move(on_end); }
 
   // Sends a request that was due at `start`; latency counts from there.
-  void SendNext(Clock::time_point start);
+  void SendNext(Clock::time_point start, Clock::time_point now);
   // The same once more.
-  void SendAgain();
+  void SendAgain(Clock::time_point now);
+  // Ends the request as one that took too long.
+  void TimeOut();
 
-  // The answer that came.
-  const grpc::Status& status() const { return status_; }
+  // When the request was due, and when it was sent last.
   Clock::time_point start() const { return start_; }
+  Clock::time_point sent() const { return sent_; }
+  // How it ended: gRPC's code, and what the server said of an error.
+  int code() const { return code_; }
+  const std::string& error() const { return error_; }
   // Whether a read or a delete found a key, or a comparison held.
   bool found() const;
 
  private:
-  enum class Call { kPut, kRange, kDelete, kTxn };
+  enum class Method { kPut, kRange, kDelete, kTxn };
 
+  void OnCallEnd() override;
+  google::protobuf::Message* response();
   void MakePut(uint64_t key, etcdserverpb::PutRequest* put);
   void MakeRange();
   void MakeTxn();
@@ -49,13 +58,15 @@ class Client {
 
   const BenchOptions& options_;
   Sources* const sources_;
-  etcdserverpb::KV::Stub* const stub_;
-  grpc::CompletionQueue* const queue_;
+  Channel* const channel_;
+  std::function<void()> on_end_;
 
-  Call call_ = Call::kPut;
+  Method method_ = Method::kPut;
   Clock::time_point start_;
-  std::optional<grpc::ClientContext> context_;  // gRPC wants a new one for each call
-  grpc::Status status_;
+  Clock::time_point sent_;
+  std::unique_ptr<UnaryCall> call_;
+  int code_ = 0;
+  std::string error_;
   etcdserverpb::PutRequest put_;
   etcdserverpb::PutResponse put_response_;
   etcdserverpb::RangeRequest range_;
@@ -64,11 +75,6 @@ class Client {
   etcdserverpb::DeleteRangeResponse delete_response_;
   etcdserverpb::TxnRequest txn_;
   etcdserverpb::TxnResponse txn_response_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::PutResponse>> put_reader_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::RangeResponse>> range_reader_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::DeleteRangeResponse>>
-      delete_reader_;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<etcdserverpb::TxnResponse>> txn_reader_;
 };
 
 }  // namespace raftkv::bench

@@ -1,11 +1,9 @@
 #include "bench/cpu_meter.h"
 
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <fstream>
-#include <sstream>
+#include <ctime>
 #include <thread>
 
 namespace raftkv::bench {
@@ -15,20 +13,16 @@ double SecondsOf(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) * 1e-6;
 }
 
-}  // namespace
-
-double CpuMeter::SecondsOfStat(const std::string& stat, double ticks_per_second) {
-  const size_t name_end = stat.rfind(')');
-  if (name_end == std::string::npos) return 0;
-  std::istringstream fields(stat.substr(name_end + 1));
-  std::string skipped;
-  // The name was field 2; utime is field 14, stime 15.
-  for (int field = 3; field < 14; ++field) fields >> skipped;
-  double utime = 0;
-  double stime = 0;
-  fields >> utime >> stime;
-  return (utime + stime) / ticks_per_second;
+// Returns 0 if there is no such process. More exact than /proc, which counts in hundredths of a
+// second.
+double CpuSecondsOf(int process) {
+  clockid_t clock{};
+  timespec used{};
+  if (clock_getcpuclockid(process, &clock) != 0 || clock_gettime(clock, &used) != 0) return 0;
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) * 1e-9;
 }
+
+}  // namespace
 
 CpuMeter::Sample CpuMeter::Read() const {
   Sample sample;
@@ -36,13 +30,7 @@ CpuMeter::Sample CpuMeter::Read() const {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   sample.own_seconds = SecondsOf(usage.ru_utime) + SecondsOf(usage.ru_stime);
-  const auto ticks = static_cast<double>(sysconf(_SC_CLK_TCK));
-  for (const int pid : others_) {
-    std::ifstream file("/proc/" + std::to_string(pid) + "/stat");
-    std::string line;
-    std::getline(file, line);
-    sample.others_seconds.push_back(SecondsOfStat(line, ticks));
-  }
+  for (const int process : others_) sample.others_seconds.push_back(CpuSecondsOf(process));
   return sample;
 }
 

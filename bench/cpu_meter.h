@@ -1,7 +1,6 @@
 // The CPU that the generator used, and the processes under load, over the measured time.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "bench/schedule.h"
@@ -19,11 +18,8 @@ class CpuMeter {
   // What share of all processors that was.
   double own_percent() const;
   bool has_others() const { return !others_.empty(); }
-  // Of each of the others; by clock ticks, hundredths of a second.
+  // Of each of the others.
   std::vector<double> others_seconds() const;
-
-  // utime plus stime of a line of /proc/PID/stat, whose second field may hold anything.
-  static double SecondsOfStat(const std::string& stat, double ticks_per_second);
 
  private:
   struct Sample {

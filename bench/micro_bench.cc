@@ -1,12 +1,13 @@
-// What the parts of a put cost, each by itself: the core without any I/O, entries as bytes, the log
-// writer on this machine's disk beside a bare fdatasync, the applied state.
+// What the parts of a put cost, each by itself: the client's call, the core without any I/O, entries as
+// bytes, the log writer on this machine's disk beside a bare fdatasync, the applied state.
 //
 //   micro_bench [--benchmark_filter=...]   times, by Google Benchmark
-//   micro_bench --count [NAME]             one pass of each, for bench/counts: prints operations
-//   done
+//   micro_bench --count [NAME]             one pass of each, for bench/counts: prints operations done
 //                                          and allocations made (operator new)
 #include <benchmark/benchmark.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -18,12 +19,18 @@
 #include <map>
 #include <memory>
 #include <new>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "bench/unary_call.h"
 #include "common/rng.h"
 #include "raft/core.h"
 #include "raft/log_reader.h"
+#include "rpc/connection.h"
+#include "rpc/event_loop.h"
+#include "server/grpc/method_server.h"
 #include "server/peer/peer_codec.h"
 #include "store/store_harness.h"
 #include "wal/entry_codec.h"
@@ -32,11 +39,12 @@
 
 namespace {
 std::atomic<uint64_t> allocations{0};
+thread_local bool counts_allocations = true;
 }  // namespace
 
 // Not inlined: gcc would take a free of what new returned for a mistake.
 [[gnu::noinline]] void* operator new(size_t bytes) {
-  allocations.fetch_add(1, std::memory_order_relaxed);
+  if (counts_allocations) allocations.fetch_add(1, std::memory_order_relaxed);
   if (void* memory = std::malloc(bytes)) return memory;
   throw std::bad_alloc();
 }
@@ -137,12 +145,11 @@ class PeerCodecWork : public Work {
   }
 
   uint64_t Step() override {
-    peer::v1::Frame sent;
+    EncodedMessage sent;
     server::EncodeMessage(message_, &sent);
-    const std::string bytes = sent.SerializeAsString();
-    peer::v1::Frame received;
-    if (!received.ParseFromString(bytes)) std::abort();
-    if (!server::DecodeMessage(NodeId(1), NodeId(2), &received).ok()) std::abort();
+    peer::v1::FrameBatch received;
+    if (!sent.rest.empty() || !received.ParseFromString(sent.head)) std::abort();
+    if (!server::DecodeMessage(NodeId(1), NodeId(2), received.mutable_frames(0)).ok()) std::abort();
     return kBatch;
   }
 
@@ -236,6 +243,111 @@ class RangeWork : public StoreWork {
     const auto found = node_.GetRange(Key(from), Key(from + 100));
     if (!found.ok() || found->kvs_size() != 100) std::abort();
     return 1;
+  }
+};
+
+// Calls of one client, a batch at a time, which the event loop serves as in raftkvd. What the client
+// does is not counted.
+class ServedWork : public StoreWork, public bench::UnaryCall::Caller {
+ public:
+  explicit ServedWork(std::string_view path)
+      : methods_{{.path = path, .is_frequent = true, .serve = [this](auto* call) { Serve(call); }}},
+        server_(std::make_unique<server::MethodServer>(methods_, &loop_,
+                                                       rpc::ByteStreams(/*certificates=*/nullptr),
+                                                       /*message_bytes_max=*/1 << 20)) {
+    int sockets[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, sockets) != 0)
+      std::abort();
+    loop_.Start();
+    server_->Take(sockets[0], /*is_tls=*/false);
+    socket_ = sockets[1];
+    connection_.emplace(rpc::ByteStreams(nullptr).Make(socket_, /*is_tls=*/false),
+                        rpc::Connection::Options{.side = rpc::Connection::Side::kClient});
+  }
+  ~ServedWork() override {
+    server_.reset();
+    loop_.Stop();
+    connection_.reset();
+    close(socket_);
+  }
+
+  uint64_t Step() override;
+  void CallBatch() {
+    std::vector<std::unique_ptr<bench::UnaryCall>> calls;
+    for (size_t i = 0; i < kBatch; ++i) {
+      const std::unique_ptr<google::protobuf::Message> request = NextRequest();
+      calls.push_back(std::make_unique<bench::UnaryCall>(methods_[0].path, *request, this));
+      if (!connection_->Call(calls.back().get(), methods_[0].path, "localhost", {})) std::abort();
+      calls.back()->SendRequest();
+    }
+    open_ = kBatch;
+    while (open_ > 0) {
+      if (!connection_->Send()) std::abort();
+      pollfd wait{socket_, POLLIN, 0};
+      poll(&wait, 1, -1);
+      if (!connection_->Receive()) std::abort();
+    }
+    for (const auto& call : calls) {
+      if (call->code() != rpc::kOkCode) std::abort();
+    }
+  }
+
+ protected:
+  virtual std::unique_ptr<google::protobuf::Message> NextRequest() = 0;
+  virtual void Serve(server::ServerCall* call) = 0;
+
+ private:
+  void OnCallEnd() override { --open_; }
+
+  const server::Methods methods_;
+  rpc::EventLoop loop_;
+  std::unique_ptr<server::MethodServer> server_;
+  int socket_ = -1;
+  std::optional<rpc::Connection> connection_;
+  size_t open_ = 0;
+};
+
+// Only the call itself: the rest of a put is counted above and below.
+class ServedPutWork : public ServedWork {
+ public:
+  ServedPutWork() : ServedWork("/etcdserverpb.KV/Put") {}
+
+ private:
+  std::unique_ptr<google::protobuf::Message> NextRequest() override {
+    return std::make_unique<etcdserverpb::PutRequest>(store::PutOf(KnownKey(), value_));
+  }
+  void Serve(server::ServerCall* call) override {
+    etcdserverpb::PutRequest request;
+    if (!call->Read(&request) || request.value() != value_) std::abort();
+    etcdserverpb::PutResponse response;
+    response.mutable_header()->set_revision(++revision_);
+    call->Finish(Status::Ok(), &response);
+  }
+
+  int64_t revision_ = 0;
+};
+
+class ServedGetWork : public ServedWork {
+ public:
+  ServedGetWork() : ServedWork("/etcdserverpb.KV/Range") {
+    // Their blocks are in the cache from now on.
+    for (uint64_t i = 0; i < kKeys; ++i) {
+      if (!node_.Get(Key(i)).ok()) std::abort();
+    }
+  }
+
+ private:
+  std::unique_ptr<google::protobuf::Message> NextRequest() override {
+    auto request = std::make_unique<etcdserverpb::RangeRequest>();
+    request->set_key(KnownKey());
+    return request;
+  }
+  void Serve(server::ServerCall* call) override {
+    etcdserverpb::RangeRequest request;
+    if (!call->Read(&request)) std::abort();
+    auto found = node_.store().GetInMemory(request);
+    if (!found || !found->ok() || (*found)->count() != 1) std::abort();
+    call->Finish(Status::Ok(), &**found);
   }
 };
 
@@ -334,6 +446,8 @@ BENCHMARK(Time<PutExistingWork>)->Name("apply: put a key that exists");
 BENCHMARK(Time<TxnWork>)->Name("apply: compare and put");
 BENCHMARK(Time<GetWork>)->Name("get a key");
 BENCHMARK(Time<GetInMemoryWork>)->Name("get a key from memory");
+BENCHMARK(Time<ServedPutWork>)->Name("the call of a put, from client to server and back");
+BENCHMARK(Time<ServedGetWork>)->Name("the call of a get from memory, and the get");
 BENCHMARK(Time<RangeWork>)->Name("range of 100 keys");
 
 void TimeLogWriter(benchmark::State& state) {
@@ -379,6 +493,8 @@ const std::map<std::string, std::function<std::unique_ptr<Work>()>> kCounted = {
     {"get", Make<GetWork>},
     {"get_in_memory", Make<GetInMemoryWork>},
     {"range_100", Make<RangeWork>},
+    {"served_put", Make<ServedPutWork>},
+    {"served_get", Make<ServedGetWork>},
 };
 
 }  // namespace
@@ -388,7 +504,19 @@ extern "C" [[gnu::noinline]] void RaftkvCounted(Work* work, uint64_t operations,
   while (*done < operations) *done += work->Step();
 }
 
+// callgrind does not collect inside this function. It mistakes names for each other that begin alike.
+extern "C" [[gnu::noinline]] void UncountedCalls(ServedWork* work) {
+  counts_allocations = false;
+  work->CallBatch();
+  counts_allocations = true;
+}
+
 namespace {
+
+uint64_t ServedWork::Step() {
+  UncountedCalls(this);
+  return kBatch;
+}
 
 int Count(const std::string& only) {
   for (const auto& [name, make] : kCounted) {

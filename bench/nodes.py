@@ -157,7 +157,8 @@ class Bench:
 
 
 def load(nodes, keys, value_bytes, clients=8):
-    """Puts every key once, a hundred to a transaction; the run's fields."""
+    """Puts every key once, a hundred to a transaction if they fit; the run's fields."""
     with Bench(nodes, "load", keys=keys, value_bytes=value_bytes, random_values=True,
-               clients=clients, connections=min(clients, 2 * len(nodes))) as bench:
+               batch=min(100, 1_000_000 // value_bytes), clients=clients,
+               connections=min(clients, 2 * len(nodes))) as bench:
         return bench.finish()

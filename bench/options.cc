@@ -39,6 +39,9 @@ constexpr double kSecondsMax = 1e6;
 
 void AddLoop(CLI::App* app, BenchOptions* o) {
   app->add_option("--endpoints", o->endpoints, "host:port,... ; connections take turns");
+  app->add_option("--cacert", o->ca_file, "The authorities that sign the servers' certificates");
+  app->add_option("--cert", o->cert_file, "The certificate to show; with it or --cacert: TLS");
+  app->add_option("--key", o->key_file, "The key to --cert");
   app->add_option("--connections", o->connections)->check(CLI::Range(1, 10'000));
   app->add_option("--clients", o->clients, "Closed loop: requests in flight")
       ->check(CLI::Range(1, 100'000));
@@ -98,17 +101,20 @@ void AddOutput(CLI::App* app, BenchOptions* o) {
       ->delimiter(',');
 }
 
-}  // namespace
-
-std::vector<std::string> SplitCommas(const std::string& text) {
-  std::vector<std::string> parts;
-  for (size_t start = 0; start <= text.size();) {
-    const size_t comma = std::min(text.find(',', start), text.size());
-    if (comma > start) parts.push_back(text.substr(start, comma - start));
-    start = comma + 1;
+void ParseEndpoints(BenchOptions* o) {
+  const bool uses_tls = !o->ca_file.empty() || !o->cert_file.empty();
+  o->servers.clear();
+  for (const std::string& endpoint : SplitCommas(o->endpoints)) {
+    const bool has_scheme = endpoint.find("://") != std::string::npos;
+    const std::string scheme = has_scheme ? "" : uses_tls ? "https://" : "http://";
+    const StatusOr<Url> server = ParseUrl(scheme + endpoint);
+    if (!server.ok()) throw CLI::ValidationError("--endpoints", server.status().message());
+    o->servers.push_back(*server);
   }
-  return parts;
+  if (o->servers.empty()) throw CLI::ValidationError("--endpoints", "there are none");
 }
+
+}  // namespace
 
 bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_code) {
   CLI::App app{"Load on an etcd v3 endpoint, in a closed or an open loop", "raftkv-bench"};
@@ -129,9 +135,7 @@ bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_c
     if (options->open_loop() && options->loads()) {
       throw CLI::ValidationError("--rate", "a load has no rate");
     }
-    if (SplitCommas(options->endpoints).empty()) {
-      throw CLI::ValidationError("--endpoints", "there are none");
-    }
+    ParseEndpoints(options);
   } catch (const CLI::ParseError& error) {
     *exit_code = app.exit(error);
     return false;

@@ -7,6 +7,7 @@
 
 #include "bench/generators.h"
 #include "bench/schedule.h"
+#include "common/url.h"
 
 namespace raftkv::bench {
 
@@ -20,6 +21,11 @@ struct BenchOptions {
   bool serializable = false;
 
   std::string endpoints = "127.0.0.1:2379";
+  std::vector<Url> servers;  // the endpoints, taken apart
+  // With one of these, connections use TLS unless an endpoint begins with http://.
+  std::string ca_file;
+  std::string cert_file;
+  std::string key_file;
   int connections = 1;
   int clients = 1;
   double timeout_seconds = 30;
@@ -56,7 +62,5 @@ struct BenchOptions {
 
 // Fills `options`; false: end now with `exit_code`, what there was to say was said.
 bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_code);
-
-std::vector<std::string> SplitCommas(const std::string& text);
 
 }  // namespace raftkv::bench

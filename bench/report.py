@@ -1,16 +1,19 @@
 """docs/benchmarks.md and its plots, from the raw results of bench/compare."""
 
 import collections
-import dataclasses
 import statistics
 
 import svg
+from targets import FASTER, targets
 
 # The plots, by what they show.
 PLOTS = {"ratio": "benchmarks-ratio.svg", "rate": "benchmarks-rate.svg",
          "p99": "benchmarks-p99.svg"}
 # Their rates are asked for; they have tables of their own.
 OPEN_LOOPS = ("open-50", "overload-200")
+SAME_LOAD = "same load"
+WATCHES = "watches and leases"
+IDLE = ("idle streams", "idle watches")
 
 
 class Results:
@@ -89,75 +92,9 @@ def comparison(results, stage, other="etcd"):
                                 for field, digits in (("generator_cpu_us_per_op", 0),
                                                       ("generator_cpu_percent", 0)))
                      for system in ("raftkv", other)])
-    return table(["work", "raftkv, ops/s", f"{other}, ops/s", "ratio", "raftkv p50, p99 (ms)",
+    return table(["test", "raftkv, ops/s", f"{other}, ops/s", "ratio", "raftkv p50, p99 (ms)",
                   f"{other} p50, p99 (ms)", "raftkv CPU (us/op)", f"{other} CPU (us/op)",
-                  "generator with raftkv (us/op / %)", f"with {other}"], rows)
-
-
-# The targets of issue 6.
-
-@dataclasses.dataclass(frozen=True)
-class Target:
-    title: str
-    measured: float | None
-    bound: float
-    at_least: bool = True
-    unit: str = "x"
-    digits: int = 2
-
-    @property
-    def met(self):
-        if self.measured is None:
-            return None
-        return self.measured >= self.bound if self.at_least else self.measured <= self.bound
-
-    def row(self):
-        verdict = {None: "not measured", True: "met", False: "**missed**"}[self.met]
-        if self.met is False:
-            off = abs(self.measured - self.bound) / self.bound if self.bound else None
-            verdict += f" by {off:.0%}" if off is not None else ""
-        return [self.title,
-                f"{'at least' if self.at_least else 'at most'} "
-                f"{number(self.bound, self.digits)}{self.unit}",
-                "" if self.measured is None else f"{number(self.measured, self.digits)}{self.unit}",
-                verdict]
-
-
-def targets(results):
-    def ratio(title, work, bound, stage="three nodes"):
-        return Target(title, results.ratio(stage, work), bound)
-
-    def worst(stage, work, field, scale=1.0):
-        values = results.all(stage, work, "raftkv", field)
-        return max(values) * scale if values else None
-
-    found = [
-        ratio("puts, 1 client, against etcd", "put-1", 2),
-        ratio("puts, 64 clients", "put-64", 2.5),
-        ratio("puts, 1,000 clients", "put-1000", 2.5),
-        ratio("linearizable gets, 64 clients", "get-64", 2),
-        ratio("serializable gets, 64 clients", "get-serializable-64", 1.5),
-        Target("p99 of puts, 64 clients, over etcd's",
-               results.ratio("three nodes", "put-64", "p99_us"), 0.5, at_least=False),
-        ratio("puts on end, 1,000 clients", "sustained", 3, stage="sustained"),
-        Target("longest time without an answer meanwhile, in any round",
-               worst("sustained", "sustained", "gap_us", 1e-3), 200, at_least=False, unit=" ms",
-               digits=0),
-    ]
-    for work, title in results.works("one node"):
-        if results.runs("one node", work, "ceiling"):
-            found.append(Target(f"one node, {title}, over the ceiling",
-                                results.ratio("one node", work, other="ceiling"), 0.75))
-    peak = results.median("three nodes", "overload-200", "raftkv", "peak_ops_per_s")
-    accepted = results.median("three nodes", "overload-200", "raftkv", "ops_per_s")
-    found += [
-        Target("accepted at twice the capacity, over the capacity",
-               accepted / peak if peak and accepted is not None else None, 0.9),
-        Target("elections meanwhile, in any round",
-               worst("three nodes", "overload-200", "elections"), 0, at_least=False, unit="",
-               digits=0),
-    ]
-    return found
+                  "generator with raftkv (us/op, %)", f"with {other}"], rows)
 
 
 def sustained_table(results):
@@ -173,8 +110,20 @@ def sustained_table(results):
                      f"{milliseconds(statistics.median(of('gap_us')))}, "
                      f"{milliseconds(max(of('gap_us')))}",
                      milliseconds(max(of("max_us"))), number(max(of("rss_peak_mib")), 0, " MiB")])
-    return table(["", "puts", "ops/s", "p50, p99 (ms)", "longest gap (ms): median, worst round",
-                  "slowest put (ms)", "RSS of the largest node"], rows)
+    return table(["", "puts", "ops/s", "p50, p99 (ms)",
+                  "longest time without an answer (ms): median, worst round", "slowest put (ms)",
+                  "memory (RSS) of the largest node"], rows)
+
+
+def watch_memory_table(results):
+    rows = []
+    for stage in IDLE:
+        for work, title in results.works(stage):
+            ours, theirs = (results.median(stage, work, system, "bytes_per_watch")
+                            for system in ("raftkv", "etcd"))
+            if ours and theirs:
+                rows.append([title, number(ours), number(theirs), number(ours / theirs, 2)])
+    return table(["", "raftkv, bytes a watch", "etcd", "ratio"], rows)
 
 
 def open_table(results):
@@ -187,8 +136,26 @@ def open_table(results):
         rows.append([system, number(median("rate")), number(median("ops_per_s"))] +
                     [milliseconds(median(f)) for f in ("p50_us", "p99_us", "p999_us", "max_us")] +
                     [number(median("unstarted"))])
-    return table(["", "asked for, a second", "answered, a second", "p50 (ms)", "p99 (ms)",
+    return table(["", "requests per second", "answers per second", "p50 (ms)", "p99 (ms)",
                   "p99.9 (ms)", "slowest (ms)", "not sent"], rows)
+
+
+def same_load_table(results):
+    """What a put costs when both systems get as many."""
+    rows = []
+    for work, title in results.works(SAME_LOAD):
+        if not results.runs(SAME_LOAD, work, "raftkv") or not results.runs(SAME_LOAD, work, "etcd"):
+            continue
+        row = [title, number(results.median(SAME_LOAD, work, "raftkv", "rate"))]
+        for field in ("others_cpu_us_per_op", "busiest_cpu_us_per_op"):
+            ours, theirs = (results.median(SAME_LOAD, work, system, field)
+                            for system in ("raftkv", "etcd"))
+            row += [number(ours), number(theirs), f"**{number(theirs / ours if ours else None, 2)}**"]
+        rows.append(row + [latency_cell(results, SAME_LOAD, work, system)
+                           for system in ("raftkv", "etcd")])
+    return table(["test", "puts per second", "raftkv, all nodes (us a put)", "etcd", "ratio",
+                  "raftkv, busiest node (us a put)", "etcd", "ratio", "raftkv p50, p99 (ms)",
+                  "etcd p50, p99 (ms)"], rows)
 
 
 def overload_table(results):
@@ -215,9 +182,10 @@ def overload_table(results):
             str(sum(run["elections"] for run in runs)),
             number(max(run["rss_peak_mib"] for run in runs), 0, " MiB"), recovery,
             number(results.median(stage, work, system, "generator_cpu_percent"), 0, "%")])
-    return table(["", "asked for, a second", "accepted, a second", "over the capacity", "p99 (ms)",
-                  "failures a round, by code", "not sent", "elections, all rounds",
-                  "RSS of the largest node", "until it served 64 clients as before: median, worst",
+    return table(["", "requests per second", "successes per second", "relative to the highest rate",
+                  "p99 (ms)", "failures per round, by code", "not sent", "elections, all rounds",
+                  "memory (RSS) of the largest node",
+                  "time until it served 64 clients as before: median, worst",
                   "generator's CPU"], rows)
 
 
@@ -230,7 +198,7 @@ def machine_text(data):
             f"{machine['memory_gib']} GiB of memory, Linux {machine['kernel']}, disk {machine['disk']}, where "
             f"appending 4 KiB and `fdatasync` took {median:.0f} us (p99 {tail:.0f} us; measured before the "
             f"first round and after each). raftkv {machine['raftkv']}, etcd {machine['etcd']} (Debian's "
-            f"`etcd-server`). {data['length']['rounds']} rounds, {data['length']['seconds']:g} s a work.")
+            f"`etcd-server`). {data['length']['rounds']} rounds, {data['length']['seconds']:g} s per test.")
 
 
 def trouble(data):
@@ -243,68 +211,114 @@ def trouble(data):
     return "Not all went well in this run:\n\n" + "\n".join(lines) + "\n" if lines else ""
 
 
+def targets_table(results, growth):
+    return table(["target", "", "measured", ""],
+                 [target.row() for target in targets(results, growth)])
+
+
 def summary(data):
     results = Results(data)
     parts = [comparison(results, "three nodes"), comparison(results, "one node"),
              comparison(results, "one node", "ceiling"), sustained_table(results),
-             open_table(results), overload_table(results),
-             table(["target", "", "measured", ""], [target.row() for target in targets(results)])]
+             same_load_table(results), open_table(results), overload_table(results),
+             comparison(results, WATCHES), watch_memory_table(results), targets_table(results, None)]
     return "\n\n".join(part for part in [*parts, trouble(data)] if part)
 
 
 INTRO = """# Benchmarks
 
-raftkv beside etcd, by `bench/compare`: this file is made by it, from one run. What is compared:
+This page compares raftkv with etcd. `bench/compare` measures both and writes this page from the results of one run.
 
-- Three nodes each on loopback, and one node each, started by turns: every round measures both systems, in an order
-  that changes from round to round. The figures are medians over the rounds (with the slowest and the fastest round),
-  and what counts is their ratio: absolute figures of a shared machine drift.
-- Both with their defaults, and with durability on: every write is on the disks of a majority (of the one node) before
-  it is acknowledged. etcd has a larger quota (8 GiB), so that it goes on writing.
-- The same load generator for all, `raftkv-bench`, on the same machine; its share of the CPU is in the tables (of all
-  processors). Keys of 8 bytes, drawn uniformly from {keys:,} that are there before; values of 256 random bytes, which do not
-  compress, unless a row says otherwise. 64 clients have 8 connections, 1,000 have 100, spread over all nodes; one client
-  asks the leader, in both systems.
-- Before works that read, both are compacted (and a second passes). etcd 3.4 copies its buffer of uncommitted writes for each
-  read, at the largest size it ever had, until a commit without puts drops it: after a load its reads would take a multiple
-  of their CPU, which is no measure of etcd at rest.
-- The *ceiling* is `bench/ceiling.cc`: a bare gRPC server that gathers the puts that wait, appends them to a file, syncs it
-  once and answers. No Raft, no database. It bounds what one node can do on this machine with this gRPC.
+How the comparison works:
+
+- There are two setups: a cluster of three nodes, and a single node. All nodes run on one machine and talk over loopback. Every
+  round measures both systems, one after the other, in an order that changes from round to round. A figure is the median over the
+  rounds, with the slowest and the fastest round in parentheses. Look at the ratios: the absolute figures of a shared machine vary.
+- Both systems run with their default settings, and both are durable: a write is acknowledged only when it is on the disks of a
+  majority (or of the single node). Only etcd's storage quota is raised, to 8 GiB, because it would stop accepting writes otherwise.
+- The same load generator, `raftkv-bench`, drives both from the same machine. The tables show how much CPU it used itself, in
+  percent of all processors. Keys have 8 bytes and are drawn at random from {keys:,} existing ones. Values are 256 random bytes,
+  which can't be compressed, unless a row says otherwise. 64 clients share 8 connections and 1,000 clients share 100, spread over
+  all nodes. A single client talks to the leader, in both systems.
+- Before each test that reads, both systems are compacted, and the test waits a second. Without this, etcd 3.4 would look worse than
+  it is at rest: for each read it copies its buffer of uncommitted writes at the largest size it ever had, until a commit without
+  puts releases that buffer. After a load, this would multiply the CPU time of its reads.
+- The *ceiling* is a bare server on gRPC's own library, without Raft and without a database (`bench/ceiling.cc`). It collects the puts
+  that are waiting, appends them to a file, syncs it once, and answers.
 """
 
-AGAIN = """## Again
+AGAIN = """## Repeat the measurement
 
-    make bench                                   # etcd's server (not started), and a build
-    bench/compare --json /tmp/compare.json       # nothing else should run meanwhile
-    bench/compare --report /tmp/compare.json     # this file, and its plots
+    make bench                                   # installs etcd (without starting it) and builds
+    bench/compare --json /tmp/compare.json       # run nothing else at the same time
+    bench/growth --json /tmp/growth.json         # for the bytes written with 10 million keys
+    bench/compare --report /tmp/compare.json --growth /tmp/growth.json     # writes this page and its plots
 
-`--quick` takes a few minutes and shows that everything works; `--only put-64 get-64` measures these works alone. What
-`raftkv-bench` can do by itself is in [operations.md](operations.md); how both go on as data grows, in [growth-benchmarks.md](growth-benchmarks.md).
+`--targets` measures only what the table of targets needs, with shorter tests and one round of sustained puts. `--quick` only shows
+that everything works. `--only put-64 get-64` measures just these two tests. See
+[operations.md](operations.md) for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
+behave as the data grows.
+"""
+
+OPEN_LOOP = """In the tests above, each client waits for an answer before it sends its next request. Here, requests arrive at random times (a
+Poisson process), as from many independent users, and at half the rate that the same system reached with 1,000 clients in the
+same round. Latency counts from the moment when a request was due.
+"""
+
+OVERLOAD = """Next, requests arrive at twice the rate that the system reached with 1,000 clients. Up to 30,000 requests are in flight at a time;
+any others are counted as not sent.
 """
 
 
-def write(data, docs):
-    """The paths that were written."""
+SAME_LOAD_TEXT = """The rates above also depend on how much of the machine the other processes leave, the load generator among them. So this
+table shows what a put costs while both systems get the same number of puts: half of what the slower one reached with as many
+clients in the same round, at random times. The CPU time of all nodes is what a user pays for. That of the busiest node limits a
+cluster with a machine for each node.
+"""
+
+
+WATCHES_TEXT = """64 clients put 256 bytes each, as fast as they are answered, and every watcher gets every put, over a stream of its own. The
+time of an event counts from the moment when its put was sent. Where the watchers can't keep up with the puts, it grows as long as
+the test lasts. `raftkv-watch-bench` is the load generator.
+"""
+
+
+def same_load_part(results):
+    rows = same_load_table(results)
+    return ["## CPU at the same load\n", SAME_LOAD_TEXT, rows, ""] if rows else []
+
+
+def watches_part(results):
+    rows = comparison(results, WATCHES)
+    if not rows:
+        return []
+    return ["## Watches and leases\n", WATCHES_TEXT, rows, "",
+            "Memory for watches where nothing happens, all nodes together:\n",
+            watch_memory_table(results), ""]
+
+
+def write(data, docs, growth=None):
+    """The paths that were written. `growth` is bench/growth's raw results, or None."""
     results = Results(data)
     quick = ("**This is a quick run: too short to be quoted.**\n\n" if data.get("quick") else "")
     text = "\n".join([
         INTRO.format(keys=data["length"]["keys"]), quick + machine_text(data), "", *filter(None, [trouble(data)]),
-        "## Targets\n", table(["target", "", "measured", ""],
-                              [target.row() for target in targets(results)]), "",
+        "## Targets\n", targets_table(results, growth), "",
         "## Three nodes\n", f"![raftkv's throughput over etcd's]({PLOTS['ratio']})\n",
         comparison(results, "three nodes"), "",
-        "CPU is of all nodes together.\n",
+        "The CPU columns add up all nodes. The columns of the generator show the CPU time of `raftkv-bench`:\n"
+        "per request, and in percent of all processors.\n",
         f"![operations a second]({PLOTS['rate']})\n", f"![p99]({PLOTS['p99']})\n",
-        "## Puts on end\n", sustained_table(results), "",
-        "## Open loop\n",
-        "Requests come as from users who do not know of each other (a Poisson process), at half the "
-        "rate that this system\nhad with 1,000 clients in this round. Latency counts from when a request "
-        "was to be sent.\n",
+        *same_load_part(results),
+        "## Sustained puts\n", sustained_table(results), "",
+        "## Requests at a fixed rate\n",
+        OPEN_LOOP,
         open_table(results), "",
-        "At twice that rate, with up to 30,000 requests in flight (more are not sent, but counted):\n",
+        OVERLOAD,
         overload_table(results), "",
         "## One node\n", comparison(results, "one node"), "",
-        "Against the ceiling:\n", comparison(results, "one node", "ceiling"), "", AGAIN])
+        "Compared with the ceiling:\n", comparison(results, "one node", "ceiling"), "",
+        *watches_part(results), AGAIN])
     paths = [docs / "benchmarks.md"]
     paths[0].write_text(text, encoding="utf-8")
     closed = [(title, work) for work, title in results.works("three nodes")
@@ -313,8 +327,7 @@ def write(data, docs):
                      for system in ("raftkv", "etcd")]) for title, work in closed]
     tails = [(title, [(results.median("three nodes", work, system, "p99_us") or 0) / 1000
                       for system in ("raftkv", "etcd")]) for title, work in closed]
-    wanted = {"put-1": 2, "put-64": 2.5, "put-1000": 2.5, "get-64": 2, "get-serializable-64": 1.5}
-    ratios = [(title, results.ratio("three nodes", work), wanted.get(work))
+    ratios = [(title, results.ratio("three nodes", work), FASTER.get(work))
               for title, work in closed]
     for name, drawing in {
             "ratio": svg.ratios("raftkv's throughput over etcd's, three nodes", ratios),

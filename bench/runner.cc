@@ -1,11 +1,10 @@
 #include "bench/runner.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
+#include <iterator>
 #include <string>
+#include <utility>
 
 namespace raftkv::bench {
 namespace {
@@ -15,19 +14,7 @@ constexpr uint64_t kLoadFailuresMax = 1000;
 
 constexpr auto kConnectWaitMax = std::chrono::seconds(3);
 
-// An open loop's thread sleeps no longer than this between two looks at its queue, shortly before a
-// request is due: gRPC itself waits in whole milliseconds, rounded up, and a request that starts a
-// millisecond late would look slow.
-constexpr auto kFineSleep = std::chrono::microseconds(100);
-constexpr auto kFineSleepFrom = std::chrono::milliseconds(2);
-
-gpr_timespec ToGrpcTime(Clock::duration wait) {
-  const auto nanoseconds = std::chrono::duration_cast<std::chrono::nanoseconds>(wait).count();
-  if (nanoseconds <= 0) return gpr_time_0(GPR_CLOCK_MONOTONIC);
-  return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_nanos(nanoseconds, GPR_TIMESPAN));
-}
-
-const char* NameOf(grpc::StatusCode code) {
+const char* NameOf(int code) {
   constexpr const char* kNames[] = {"OK",
                                     "CANCELLED",
                                     "UNKNOWN",
@@ -54,86 +41,49 @@ void Emit(const std::string& lines) {
   std::fflush(stdout);
 }
 
+// Encodes a timeout as gRPC does: at most eight digits and a unit.
+std::string EncodeTimeout(double seconds) {
+  constexpr double kMillisecondsMax = 99'999'999;
+  const double ms = seconds * 1000;
+  return ms <= kMillisecondsMax ? std::to_string(static_cast<int64_t>(ms)) + "m"
+                                : std::to_string(static_cast<int64_t>(seconds)) + "S";
+}
+
 }  // namespace
 
-Runner::Runner(const BenchOptions& options)
-    : options_(options), output_(options_), sources_(options_), cpu_(options.cpu_of) {
-  MakeStubs();
-  if (!options_.open_loop()) {
-    for (int i = 0; i < options_.clients; ++i) AddClient();
-  }
-}
-
-Runner::~Runner() {
-  queue_.Shutdown();
-  void* tag = nullptr;
-  bool ok = false;
-  while (queue_.Next(&tag, &ok)) {
-  }
-}
-
-void Runner::MakeStubs() {
-  const std::vector<std::string> endpoints = SplitCommas(options_.endpoints);
-  std::vector<std::shared_ptr<grpc::Channel>> channels;
+Runner::Runner(const BenchOptions& options, const tls::CertificateFiles* certificates)
+    : options_(options),
+      output_(options_),
+      timeout_(Seconds(options_.timeout_seconds)),
+      sources_(options_),
+      streams_(certificates, std::vector<std::string>{"h2"}),
+      cpu_(options_.cpu_of) {
   for (int i = 0; i < options_.connections; ++i) {
-    grpc::ChannelArguments args;
-    // Or all channels to one address would share one connection.
-    args.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-    // What a load generator has no use for, and each call would pay for.
-    args.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
-    args.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
-    args.SetInt(GRPC_ARG_MINIMAL_STACK, 1);
-    channels.push_back(
-        grpc::CreateCustomChannel(endpoints[static_cast<size_t>(i) % endpoints.size()],
-                                  grpc::InsecureChannelCredentials(), args));
-    channels.back()->GetState(/*try_to_connect=*/true);
-    stubs_.push_back(etcdserverpb::KV::NewStub(channels.back()));
+    Channel::Options channel;
+    channel.server = options_.servers[static_cast<size_t>(i) % options_.servers.size()];
+    channel.metadata = {{"grpc-timeout", EncodeTimeout(options_.timeout_seconds)}};
+    channel.keeps_waiting = options_.loads();
+    channels_.push_back(std::make_unique<Channel>(&loop_, &streams_, std::move(channel)));
   }
-  // All connect before time runs: the backlog of an open loop that gathers while a hundred
-  // connections are made would be with it for seconds. Who can't connect is seen by requests.
-  const auto deadline = std::chrono::system_clock::now() + kConnectWaitMax;
-  for (const auto& channel : channels) channel->WaitForConnected(deadline);
-}
-
-Client* Runner::AddClient() {
-  etcdserverpb::KV::Stub* stub = stubs_[clients_.size() % stubs_.size()].get();
-  return clients_.emplace_back(std::make_unique<Client>(options_, &sources_, stub, &queue_)).get();
-}
-
-void Runner::Begin() {
-  const auto begin = Clock::now();
-  // A load counts from the start: what it is to tell is how long the whole takes.
-  count_from_ = options_.loads() ? begin : begin + Seconds(options_.warmup_seconds);
-  end_ = count_from_ + Seconds(options_.seconds);
-  interval_end_ = Clock::time_point::max();
-  if (options_.interval_seconds > 0) {
-    interval_end_ = count_from_ + Seconds(options_.interval_seconds);
-  }
-  last_sent_ = begin;
-  total_.Begin(count_from_, count_from_);
-  interval_.Begin(count_from_, count_from_);
-  NoteTime(begin);
-  if (!options_.open_loop()) return;
-  schedule_.emplace(options_.rate, options_.spacing, options_.seed * 1'000'003 + 3, begin);
-  // Sleeps are to end when they should; by default Linux adds 50 us to save wake-ups.
-  prctl(PR_SET_TIMERSLACK, 1000);
+  if (options_.open_loop()) timer_.emplace(&loop_);
 }
 
 void Runner::Run() {
   Emit(output_.Header());
-  Begin();
-  if (!options_.open_loop()) {
-    for (auto& client : clients_) {
-      if (!Finished(Clock::now())) Send(client.get(), Clock::now());
-    }
-  }
-  Loop();
-  const auto now = Clock::now();
-  // There may have been no event since the warm-up.
-  NoteTime(std::max(now, count_from_));
-  cpu_.End();
-  total_.End(now);
-  const Totals totals{&cpu_, std::chrono::duration<double>(now - last_sent_).count()};
+  loop_.Post([this] {
+    connect_until_ = Clock::now() + kConnectWaitMax;
+    for (const auto& channel : channels_) channel->Connect();
+    loop_.SetTurn([this] { return Turn(); });
+  });
+  loop_.Start();
+  ended_.get_future().wait();
+  loop_.SetTurn(nullptr);
+  loop_.Post([this] {
+    channels_.clear();
+    timer_.reset();
+  });
+  loop_.Stop();
+  const Totals totals{&cpu_, drain_seconds_};
   Emit(output_.Line(total_, &totals));
 }
 
@@ -150,49 +100,93 @@ bool Runner::Report() const {
   return options_.loads() && total_.failures() < kLoadFailuresMax;
 }
 
-void Runner::Loop() {
-  if (options_.open_loop()) StartDue();
-  while (open_ > 0 || (options_.open_loop() && !Finished(schedule_->next()))) {
-    void* tag = nullptr;
-    bool ok = false;
-    const NextStatus next = Next(&tag, &ok);
-    const auto now = Clock::now();
-    NoteTime(now);
-    if (next == grpc::CompletionQueue::GOT_EVENT) {
-      --open_;
-      Take(static_cast<Client*>(tag), now);
-    }
-    if (options_.open_loop()) StartDue();
+// --- On the loop's thread -----------------------------------------------------------------------
+
+Clock::time_point Runner::Turn() {
+  const auto now = Clock::now();
+  if (phase_ == Phase::kEnded) return Clock::time_point::max();
+  if (phase_ == Phase::kConnecting) {
+    // All connect before time runs: the backlog of an open loop that gathers while a hundred
+    // connections are made would be with it for seconds. Who can't connect is seen by requests.
+    if (!IsConnected() && now < connect_until_) return connect_until_;
+    phase_ = Phase::kRunning;
+    Begin(now);
   }
+  NoteTime(now);
+  while (!busy_.empty() && busy_.front().sent() + timeout_ <= now) busy_.front().TimeOut();
+  if (options_.open_loop()) StartDue(now);
+  const bool starts_more = options_.open_loop() && !Finished(schedule_->next());
+  if (starts_more) timer_->Set(schedule_->next());
+  if (busy_.empty() && !starts_more) {
+    End(now);
+    return Clock::time_point::max();
+  }
+  auto next = cpu_begun_ ? interval_end_ : std::min(interval_end_, count_from_);
+  if (!busy_.empty()) next = std::min(next, busy_.front().sent() + timeout_);
+  return next;
+}
+
+bool Runner::IsConnected() const {
+  return std::all_of(channels_.begin(), channels_.end(),
+                     [](const auto& channel) { return channel->is_connected(); });
+}
+
+void Runner::Begin(Clock::time_point now) {
+  // A load counts from the start: what it is to tell is how long the whole takes.
+  count_from_ = options_.loads() ? now : now + Seconds(options_.warmup_seconds);
+  end_ = count_from_ + Seconds(options_.seconds);
+  interval_end_ = Clock::time_point::max();
+  if (options_.interval_seconds > 0) {
+    interval_end_ = count_from_ + Seconds(options_.interval_seconds);
+  }
+  last_sent_ = now;
+  total_.Begin(count_from_, count_from_);
+  interval_.Begin(count_from_, count_from_);
+  if (options_.open_loop()) {
+    schedule_.emplace(options_.rate, options_.spacing, options_.seed * 1'000'003 + 3, now);
+    return;
+  }
+  for (int i = 0; i < options_.clients; ++i) AddClient();
+  for (int i = 0; i < options_.clients && !Finished(now); ++i) SendNext(now, now);
+}
+
+void Runner::End(Clock::time_point now) {
+  // All may have ended within the warm-up.
+  const auto end = std::max(now, count_from_);
+  NoteTime(end);
+  cpu_.End();
+  total_.End(end);
+  drain_seconds_ = std::chrono::duration<double>(now - last_sent_).count();
+  phase_ = Phase::kEnded;
+  ended_.set_value();
+}
+
+void Runner::AddClient() {
+  Channel* const channel = channels_[(idle_.size() + busy_.size()) % channels_.size()].get();
+  const auto client = idle_.emplace(idle_.end(), options_, &sources_, channel);
+  client->SetOnEnd([this, client] { Take(client); });
 }
 
 // What is due is sent, however late it is, and if there is nobody to send it, it is counted: who
 // waits for a client to be free is not seen by the server, and would make any latency up.
-void Runner::StartDue() {
-  const auto now = Clock::now();
+void Runner::StartDue(Clock::time_point now) {
   Clock::time_point start;
   while (!Finished(schedule_->next()) && schedule_->TakeDue(now, &start)) {
-    if (idle_.empty() && clients_.size() < static_cast<size_t>(options_.clients_max)) {
-      idle_.push_back(AddClient());
+    if (idle_.empty() && busy_.size() < static_cast<size_t>(options_.clients_max)) AddClient();
+    if (!idle_.empty()) {
+      SendNext(start, now);
+    } else if (Counts(start)) {
+      total_.Unstarted();
+      interval_.Unstarted();
     }
-    if (idle_.empty()) {
-      if (Counts(start)) {
-        total_.Unstarted();
-        interval_.Unstarted();
-      }
-      continue;
-    }
-    Client* client = idle_.back();
-    idle_.pop_back();
-    Send(client, start);
   }
 }
 
-void Runner::Send(Client* client, Clock::time_point start) {
+void Runner::SendNext(Clock::time_point start, Clock::time_point now) {
   ++sent_;
-  ++open_;
   last_sent_ = start;
-  client->SendNext(start);
+  busy_.splice(busy_.end(), idle_, idle_.begin());
+  busy_.back().SendNext(start, now);
 }
 
 bool Runner::Finished(Clock::time_point now) const {
@@ -212,51 +206,26 @@ void Runner::NoteTime(Clock::time_point now) {
   interval_end_ = now + Seconds(options_.interval_seconds);
 }
 
-Runner::NextStatus Runner::Next(void** tag, bool* ok) {
-  if (!options_.open_loop() && options_.interval_seconds == 0) {
-    return queue_.Next(tag, ok) ? grpc::CompletionQueue::GOT_EVENT
-                                : grpc::CompletionQueue::SHUTDOWN;
-  }
+void Runner::Take(Clients::iterator client) {
   const auto now = Clock::now();
-  auto until = interval_end_;
-  if (options_.open_loop()) {
-    // Once all was sent, only answers are waited for.
-    const auto due = Finished(schedule_->next()) ? now + Seconds(1) : schedule_->next();
-    until = std::min(until, due);
-    if (until - now < kFineSleepFrom) {
-      const NextStatus next = queue_.AsyncNext(tag, ok, ToGrpcTime(Clock::duration::zero()));
-      const auto rest = std::min<Clock::duration>(until - Clock::now(), kFineSleep);
-      if (next != grpc::CompletionQueue::TIMEOUT || rest <= Clock::duration::zero()) return next;
-      const timespec sleep{0, std::chrono::nanoseconds(rest).count()};
-      nanosleep(&sleep, nullptr);
-      return next;
-    }
-    until -= kFineSleepFrom / 2;
-  }
-  return queue_.AsyncNext(tag, ok, ToGrpcTime(until - now));
-}
-
-void Runner::Take(Client* client, Clock::time_point now) {
-  const grpc::Status& status = client->status();
+  NoteTime(now);
+  const bool ok = client->code() == rpc::kOkCode;
   if (Counts(client->start())) {
     for (Result* result : {&total_, &interval_}) {
-      if (status.ok()) {
+      if (ok) {
         result->Answered(client->start(), now, client->found());
       } else {
-        result->Failed(NameOf(status.error_code()), status.error_message());
+        result->Failed(NameOf(client->code()), client->error());
       }
     }
   }
-  if (options_.loads() && !status.ok() && total_.failures() < kLoadFailuresMax) {
-    ++open_;
-    client->SendAgain();
+  if (options_.loads() && !ok && total_.failures() < kLoadFailuresMax) {
+    busy_.splice(busy_.end(), busy_, client);
+    client->SendAgain(now);
     return;
   }
-  if (options_.open_loop()) {
-    idle_.push_back(client);
-  } else if (!Finished(now)) {
-    Send(client, now);
-  }
+  idle_.splice(idle_.begin(), busy_, client);
+  if (!options_.open_loop() && !Finished(now)) SendNext(now, now);
 }
 
 }  // namespace raftkv::bench

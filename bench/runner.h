@@ -1,71 +1,85 @@
 // One run: the clients, and what they were answered.
 #pragma once
 
-#include <grpcpp/grpcpp.h>
-
 #include <cstdint>
+#include <future>
+#include <list>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "bench/channel.h"
 #include "bench/client.h"
 #include "bench/cpu_meter.h"
 #include "bench/options.h"
 #include "bench/output.h"
+#include "bench/precise_timer.h"
 #include "bench/result.h"
 #include "bench/schedule.h"
+#include "rpc/byte_stream.h"
+#include "rpc/event_loop.h"
+#include "tls/certificate_files.h"
 
 namespace raftkv::bench {
 
-// One thread drives all clients over one completion queue: the load generator shares the machine
-// with what it measures and must stay light.
+// One thread drives all clients: the load generator shares the machine with what it measures and
+// must stay light.
 class Runner {
  public:
-  explicit Runner(const BenchOptions& options);
-  ~Runner();
-  Runner(const Runner&) = delete;
-  Runner& operator=(const Runner&) = delete;
+  // `certificates` may be null if no server's certificate needs a CA of its own. Otherwise they must
+  // outlive this object.
+  Runner(const BenchOptions& options, const tls::CertificateFiles* certificates);
 
-  // Prints as it goes and at the end.
+  // Prints as it goes and at the end. Once only.
   void Run();
 
   // Whether everything was answered well, or at least (of a load) at last.
   bool Report() const;
 
  private:
-  using NextStatus = grpc::CompletionQueue::NextStatus;
+  using Clients = std::list<Client>;
 
-  void MakeStubs();
-  Client* AddClient();
-  void Begin();
-  void Loop();
-  void StartDue();
-  void Send(Client* client, Clock::time_point start);
-  void Take(Client* client, Clock::time_point now);
+  // These run on the loop's thread.
+
+  // Begins, ends, and does what is due; returns when something will be due again.
+  Clock::time_point Turn();
+  bool IsConnected() const;
+  void Begin(Clock::time_point now);
+  void End(Clock::time_point now);
+  void AddClient();
+  void StartDue(Clock::time_point now);
+  // Has the first idle client send a request.
+  void SendNext(Clock::time_point start, Clock::time_point now);
+  // Takes the answer.
+  void Take(Clients::iterator client);
   void NoteTime(Clock::time_point now);
   bool Finished(Clock::time_point now) const;
   bool Counts(Clock::time_point start) const { return start >= count_from_; }
-  // Waits for an answer, until there is something else to do.
-  NextStatus Next(void** tag, bool* ok);
 
   const BenchOptions options_;
   const Output output_;
+  const Clock::duration timeout_;
   Sources sources_;
-  std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
-  grpc::CompletionQueue queue_;
-  std::vector<std::unique_ptr<Client>> clients_;
-  std::vector<Client*> idle_;         // of an open loop
-  std::optional<Schedule> schedule_;  // of an open loop
+  rpc::EventLoop loop_;
+  rpc::ByteStreams streams_;
+  Clients idle_;  // those that sent last come first
+  Clients busy_;  // in the order in which they sent their requests
+  std::vector<std::unique_ptr<Channel>> channels_;
+  std::optional<PreciseTimer> timer_;  // of an open loop
+  std::optional<Schedule> schedule_;   // of an open loop
+  Clock::time_point connect_until_;
+  enum class Phase { kConnecting, kRunning, kEnded } phase_ = Phase::kConnecting;
   Clock::time_point count_from_;
   Clock::time_point end_;
   Clock::time_point interval_end_;
   Clock::time_point last_sent_;
   uint64_t sent_ = 0;
-  size_t open_ = 0;  // requests that wait for their answer
   CpuMeter cpu_;
   bool cpu_begun_ = false;
   Result total_;
   Result interval_;
+  double drain_seconds_ = 0;
+  std::promise<void> ended_;
 };
 
 }  // namespace raftkv::bench

@@ -168,11 +168,12 @@ def find_binaries(directory, etcd, who):
     if not etcd or not os.path.exists(etcd):
         sys.exit(f"{who}: etcd is not installed; run: make bench")
     binaries = {"raftkv": directory / "raftkvd", "etcd": pathlib.Path(etcd)}
-    binaries |= {name: directory / name for name in ("raftkvctl", "raftkv-bench", "ceiling")}
+    binaries |= {name: directory / name for name in
+                 ("raftkvctl", "raftkv-bench", "raftkv-watch-bench", "ceiling")}
     for path in binaries.values():
         if not os.access(path, os.X_OK):
             sys.exit(f"{who}: {path} is missing; run: "
-                     "scripts/build release raftkvd raftkvctl raftkv-bench ceiling")
+                     "scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling")
     return binaries
 
 
@@ -182,6 +183,16 @@ def run_bench(line):
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(map(str, line))}: {done.stderr}")
     return [json.loads(text) for text in done.stdout.splitlines()]
+
+
+def rss_bytes(pid):
+    """The memory of a process; 0 if there is none."""
+    try:
+        with open(f"/proc/{pid}/status", encoding="ascii") as file:
+            found = re.search(r"VmRSS:\s*(\d+) kB", file.read())
+    except OSError:
+        return 0
+    return int(found.group(1)) * 1024 if found else 0
 
 
 class RssPeak:
@@ -199,13 +210,7 @@ class RssPeak:
 
     def _look(self):
         for pid in self._pids:
-            try:
-                with open(f"/proc/{pid}/status", encoding="ascii") as file:
-                    found = re.search(r"VmRSS:\s*(\d+) kB", file.read())
-            except OSError:
-                continue
-            if found:
-                self.mib = max(self.mib, int(found.group(1)) / 1024)
+            self.mib = max(self.mib, rss_bytes(pid) / (1 << 20))
 
     def __enter__(self):
         self._thread.start()

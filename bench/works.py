@@ -1,9 +1,12 @@
 """The works that bench/compare gives each system, and how one is measured."""
 
 import dataclasses
+import json
+import os
+import subprocess
 import time
 
-from systems import RssPeak, run_bench
+from systems import RssPeak, rss_bytes, run_bench
 
 VALUE_BYTES = 256
 
@@ -12,11 +15,12 @@ VALUE_BYTES = 256
 class Work:
     name: str  # for --only, and in the JSON
     title: str
-    kind: str = "closed"  # or: sustained, open, overload; see Measurement
+    kind: str = "closed"  # or: counted, sustained, open, overload, same...; see Measurement
     operation: str = "put"
     clients: int = 64
     connections: int = 8
     options: tuple = ()  # more flags of raftkv-bench
+    half_of: str = ""  # a work of the three nodes, which both systems must have done before
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,12 +67,67 @@ CLUSTER = Stage("three nodes", 3, ("raftkv", "etcd"), PUTS + READS + (
     Work("put-64KiB-64", "put of 64 KiB, 64 clients",
          options=("--value-bytes=65536", "--keys=1000")),
 ))
+# Both systems get as many requests: half of what the slower one took of the other work.
+SAME_LOAD = Stage("same load", 3, ("raftkv", "etcd"), (
+    Work("cost-64", "put, 64 clients", kind="same_load", half_of="put-64"),
+    Work("cost-1000", "put, 1,000 clients", kind="same_load", connections=100, half_of="put-1000"),
+))
 SUSTAINED = Stage("sustained", 3, ("raftkv", "etcd"), (
     Work("sustained", "puts on end, 1,000 clients", kind="sustained", clients=1000,
          connections=100),
 ))
 ONE = Stage("one node", 1, ("raftkv", "etcd", "ceiling"), PUTS + READS)
-STAGES = (CLUSTER, SUSTAINED, ONE)
+# raftkv-watch-bench's. 64 clients put what the watchers watch.
+WATCHES = Stage("watches and leases", 3, ("raftkv", "etcd"), (
+    Work("watch-1", "events to 1 watcher", kind="events", operation="watch",
+         options=("--watchers=1",)),
+    Work("watch-100", "events to 100 watchers", kind="events", operation="watch",
+         options=("--watchers=100",)),
+    Work("watch-1000", "events to 1,000 watchers", kind="events", operation="watch",
+         options=("--watchers=1000",)),
+    Work("watch-delay", "events to 100 watchers, 1 client puts", kind="events", operation="watch",
+         clients=1, options=("--watchers=100",)),
+    Work("watched-puts", "puts while 1,000 watch", kind="requests", operation="watch",
+         options=("--watchers=1000",)),
+    Work("grant-64", "leases granted", kind="requests", operation="grant"),
+    Work("renew-64", "leases renewed", kind="requests", operation="renew"),
+))
+# Each on nodes of its own: memory that an earlier work has freed would be used again.
+IDLE_STREAMS = Stage("idle streams", 3, ("raftkv", "etcd"), (
+    Work("idle-streams", "10,000 watches, a stream each", kind="idle", operation="idle",
+         connections=100, options=("--watchers=10000", "--streams=10000")),
+))
+IDLE_WATCHES = Stage("idle watches", 3, ("raftkv", "etcd"), (
+    Work("idle-watches", "200,000 watches on 1,000 streams", kind="idle", operation="idle",
+         connections=100, options=("--watchers=200000", "--streams=1000")),
+))
+STAGES = (CLUSTER, SAME_LOAD, SUSTAINED, ONE, WATCHES, IDLE_STREAMS, IDLE_WATCHES)
+
+
+# What the table of targets needs at least (targets.py).
+TARGETS = {
+    CLUSTER: ("put-1", "put-64", "put-1000", "get-64", "get-serializable-64", "open-50", "put-4KiB-64",
+              "put-64KiB-64"),
+    SAME_LOAD: ("cost-64", "cost-1000"),
+    SUSTAINED: ("sustained",),
+    ONE: ("put-1", "put-64", "put-1000"),
+}
+
+
+def choose(names, stages, targets):
+    """{stage: works}: those with one of the names, of one of the stages (None: all), or what the
+    targets need; and those that these need."""
+    chosen = {}
+    for stage in STAGES:
+        of_targets = TARGETS.get(stage, ())
+        chosen[stage] = [work for work in stage.works
+                         if (not names or work.name in names)
+                         and (not stages or stage.name in stages)
+                         and (not targets or work.name in of_targets)]
+    needed = {work.half_of for work in chosen[SAME_LOAD]}
+    chosen[CLUSTER] = [work for work in CLUSTER.works
+                       if work in chosen[CLUSTER] or work.name in needed]
+    return chosen
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,14 +138,16 @@ class Length:
     seconds: float
     warmup: float
     sustained_puts: int
+    sustained_rounds: int  # a million puts take a minute
     deletes: int
     overload_seconds: float
 
 
 FULL = Length(rounds=5, keys=100_000, seconds=5, warmup=1, sustained_puts=1_000_000,
-              deletes=60_000, overload_seconds=10)
+              sustained_rounds=5, deletes=60_000, overload_seconds=10)
+FOR_TARGETS = dataclasses.replace(FULL, seconds=1.5, warmup=0.5, sustained_rounds=1)
 QUICK = Length(rounds=2, keys=100_000, seconds=1.5, warmup=0.5, sustained_puts=50_000,
-               deletes=10_000, overload_seconds=3)
+               sustained_rounds=2, deletes=10_000, overload_seconds=3)
 
 SETTLE_SECONDS = 1.0
 
@@ -98,11 +159,14 @@ RECOVERY_SECONDS_MAX = 20
 
 
 class Measurement:
-    """The works on one system, in one round. Keeps what later works need of earlier ones."""
+    """The works on one system, in one round."""
 
-    def __init__(self, system, bench, length, seed):
-        self._system, self._bench, self._length, self._seed = system, bench, length, seed
-        self._rates = {}
+    def __init__(self, system, binaries, length, seed, rates):
+        """`rates` keeps what later works need of earlier ones, of this round and of all systems:
+        {(system, work): requests a second}."""
+        self._system, self._length, self._seed = system, length, seed
+        self._bench, self._watch_bench = binaries["raftkv-bench"], binaries["raftkv-watch-bench"]
+        self._rates = rates
         self._written = True
 
     def _lines(self, endpoints, operation, *flags):
@@ -119,8 +183,10 @@ class Measurement:
         # One client must ask the leader, in both systems (as etcd's own benchmark does with
         # --target-leader): or it would be chance whom it asks.
         nodes = [self._system.leader()] if work.clients == 1 else self._system.nodes
-        return self._lines([node.address for node in nodes], work.operation,
-                           f"--connections={work.connections}", *work.options, *flags)[-1]
+        result = self._lines([node.address for node in nodes], work.operation,
+                             f"--connections={work.connections}", *work.options, *flags)[-1]
+        busiest = max(result["others_cpu_seconds"])
+        return result | {"busiest_cpu_us_per_op": busiest * 1e6 / max(result["ops"], 1)}
 
     def load(self):
         self._lines([node.address for node in self._system.nodes], "load", "--clients=8",
@@ -143,7 +209,7 @@ class Measurement:
         if work.operation in FINDING and result["found"] != result["ops"]:
             raise RuntimeError(f"{self._system.kind} {work.name}: {result['found']} of "
                                f"{result['ops']} requests found their key")
-        self._rates[work.name] = result["ops_per_s"]
+        self._rates[self._system.kind, work.name] = result["ops_per_s"]
         return result
 
     def _for(self, seconds):
@@ -162,11 +228,60 @@ class Measurement:
                                f"--operations={self._length.sustained_puts}")
         return result | {"rss_peak_mib": round(rss.mib, 1)}
 
+    def _watch_line(self, work):
+        endpoints = ",".join(node.address for node in self._system.nodes)
+        return [self._watch_bench, work.operation, f"--endpoints={endpoints}",
+                f"--connections={work.connections}", *work.options]
+
+    def _watching(self, work, what):
+        """What raftkv-watch-bench says of the events or of the requests, in raftkv-bench's form."""
+        done = subprocess.run(
+            [*self._watch_line(work), f"--clients={work.clients}", f"--value-bytes={VALUE_BYTES}",
+             f"--cpu-of={','.join(map(str, self._system.pids))}",
+             *self._for(self._length.seconds)], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"{work.name}: {done.stderr}")
+        line = json.loads(done.stdout)
+        of = line[what]
+        own = line["generator_cpu_percent"] / 100 * os.cpu_count() * self._length.seconds
+        return {"ops": of["count"], "ops_per_s": of["per_s"], "p50_us": of["p50_us"],
+                "p99_us": of["p99_us"], "max_us": of["max_us"], "failures": 0,
+                "others_cpu_us_per_op": line["others_cpu_seconds"] * 1e6 / max(of["count"], 1),
+                "generator_cpu_percent": line["generator_cpu_percent"],
+                "generator_cpu_us_per_op": own * 1e6 / max(of["count"], 1)}
+
+    def _events(self, work):
+        return self._watching(work, "events")
+
+    def _requests(self, work):
+        return self._watching(work, "requests")
+
+    def _idle(self, work):
+        """How much memory all nodes together take for watches where nothing happens."""
+        before = sum(map(rss_bytes, self._system.pids))
+        begin = time.monotonic()
+        with subprocess.Popen(self._watch_line(work), stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True) as process:
+            watches = json.loads(process.stdout.readline())["watches"]
+            seconds = time.monotonic() - begin
+            taken = sum(map(rss_bytes, self._system.pids)) - before
+            process.stdin.close()
+        return {"ops": watches, "ops_per_s": watches / seconds, "p50_us": 0, "p99_us": 0,
+                "failures": 0, "others_cpu_us_per_op": 0, "generator_cpu_percent": 0,
+                "bytes_per_watch": taken / watches}
+
     def _rate_of(self, name):
         """What this system did of a work in this round; measured now if it was not."""
-        if name not in self._rates:
+        if (self._system.kind, name) not in self._rates:
             self.measure(next(work for work in PUTS if work.name == name))
-        return self._rates[name]
+        return self._rates[self._system.kind, name]
+
+    def _same_load(self, work):
+        rates = [self._rates.get((system, work.half_of)) for system in SAME_LOAD.systems]
+        if None in rates:
+            raise RuntimeError(f"{work.name} needs both systems' {work.half_of}")
+        rate = min(rates) / 2
+        return self._run(work, f"--rate={rate:.0f}", *self._for(self._length.seconds))
 
     def _open(self, work):
         rate = self._rate_of("put-1000") / 2

@@ -1,6 +1,8 @@
 # Everything comes from Debian 12 (scripts/install-deps); docs/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
+include(StaticLibraries)
+set(Protobuf_USE_STATIC_LIBS ${RAFTKV_FAST})
 find_package(Protobuf REQUIRED)
 find_package(gRPC CONFIG REQUIRED)
 find_package(RocksDB CONFIG REQUIRED)
@@ -19,4 +21,14 @@ pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 add_library(raftkv_allocator INTERFACE)
 if(NOT RAFTKV_SANITIZE)
   target_link_libraries(raftkv_allocator INTERFACE PkgConfig::JEMALLOC)
+endif()
+
+add_library(raftkv_rocksdb INTERFACE)
+if(RAFTKV_FAST)
+  raftkv_prefer_archives(gRPC::grpc++)
+  target_link_libraries(raftkv_rocksdb INTERFACE
+    ${CMAKE_SOURCE_DIR}/build/rocksdb/librocksdb.a
+    Snappy::snappy ZLIB::ZLIB bz2 lz4::lz4 zstd::zstd Threads::Threads)
+else()
+  target_link_libraries(raftkv_rocksdb INTERFACE RocksDB::rocksdb-shared)
 endif()

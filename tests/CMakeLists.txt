@@ -1,6 +1,8 @@
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)
 add_subdirectory(common)
+add_subdirectory(tls)
+add_subdirectory(rpc)
 add_subdirectory(check)
 add_subdirectory(raft)
 add_subdirectory(wal)

@@ -34,10 +34,6 @@ Status ErrInvalidSortOption() {
   return {Code::kInvalidArgument, "etcdserver: invalid sort option"};
 }
 
-Status ErrInvalidClientApiVersion() {
-  return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
-}
-
 Status ErrCompacted() {
   return {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};
 }
@@ -48,9 +44,78 @@ Status ErrFutureRevision() {
 
 Status ErrLeaseNotFound() { return {Code::kNotFound, "etcdserver: requested lease not found"}; }
 
+Status ErrLeaseExists() { return {Code::kFailedPrecondition, "etcdserver: lease already exists"}; }
+
+Status ErrLeaseTtlTooLarge() { return {Code::kOutOfRange, "etcdserver: too large lease TTL"}; }
+
 Status ErrRequestTooLarge() { return {Code::kInvalidArgument, "etcdserver: request is too large"}; }
 
 Status ErrTooManyRequests() { return {Code::kResourceExhausted, "etcdserver: too many requests"}; }
+
+Status ErrPermissionDenied() { return {Code::kPermissionDenied, "etcdserver: permission denied"}; }
+
+Status ErrInvalidAuthToken() { return {Code::kUnauthenticated, "etcdserver: invalid auth token"}; }
+
+Status ErrAuthOldRevision() {
+  return {Code::kInvalidArgument, "etcdserver: revision of auth store is old"};
+}
+
+Status ErrAuthFailed() {
+  return {Code::kInvalidArgument, "etcdserver: authentication failed, invalid user ID or password"};
+}
+
+Status ErrAuthNotEnabled() {
+  return {Code::kFailedPrecondition, "etcdserver: authentication is not enabled"};
+}
+
+Status ErrInvalidAuthMgmt() {
+  return {Code::kInvalidArgument, "etcdserver: invalid auth management"};
+}
+
+Status ErrRootUserNotExist() {
+  return {Code::kFailedPrecondition, "etcdserver: root user does not exist"};
+}
+
+Status ErrRootRoleNotExist() {
+  return {Code::kFailedPrecondition, "etcdserver: root user does not have root role"};
+}
+
+Status ErrUserEmpty() { return {Code::kInvalidArgument, "etcdserver: user name is empty"}; }
+
+Status ErrUserExists() {
+  return {Code::kFailedPrecondition, "etcdserver: user name already exists"};
+}
+
+Status ErrUserNotFound() { return {Code::kFailedPrecondition, "etcdserver: user name not found"}; }
+Status ErrRoleEmpty() { return {Code::kInvalidArgument, "etcdserver: role name is empty"}; }
+
+Status ErrRoleExists() {
+  return {Code::kFailedPrecondition, "etcdserver: role name already exists"};
+}
+
+Status ErrRoleNotFound() { return {Code::kFailedPrecondition, "etcdserver: role name not found"}; }
+
+Status ErrRoleNotGranted() {
+  return {Code::kFailedPrecondition, "etcdserver: role is not granted to the user"};
+}
+
+Status ErrPermissionNotGranted() {
+  return {Code::kFailedPrecondition, "etcdserver: permission is not granted to the role"};
+}
+
+Status ErrPermissionNotGiven() {
+  return {Code::kInvalidArgument, "etcdserver: permission not given"};
+}
+
+Status ErrAskAgain() {
+  return {Code::kUnavailable,
+          "raftkv: authentication was turned on during this request; try again"};
+}
+
+bool IsRefusedByRights(const Status& status) {
+  return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
+         status == ErrUserEmpty() || status == ErrAuthOldRevision();
+}
 
 Status ErrNoLeader() { return {Code::kUnavailable, "etcdserver: no leader"}; }
 Status ErrNotLeader() { return {Code::kFailedPrecondition, "etcdserver: not leader"}; }
@@ -59,10 +124,6 @@ Status ErrTimeout() { return {Code::kUnavailable, "etcdserver: request timed out
 Status ErrTimeoutLeaderFail() {
   return {Code::kUnavailable,
           "etcdserver: request timed out, possibly due to previous leader failure"};
-}
-
-Status ErrTimeoutConnectionLost() {
-  return {Code::kUnavailable, "etcdserver: request timed out, possibly due to connection lost"};
 }
 
 Status ErrStopped() { return {Code::kUnavailable, "etcdserver: server stopped"}; }
@@ -93,6 +154,12 @@ Status ErrTooManySessions() { return {Code::kResourceExhausted, "raftkv: too man
 Status ErrSessionAnswerTooLarge(int64_t revision) {
   return {Code::kOutOfRange,
           AppliedAt(revision) + "its answer was too large to be kept for a repetition"};
+}
+
+Status ErrSessionAnswerWithheld(int64_t revision) {
+  return {Code::kOutOfRange,
+          AppliedAt(revision) +
+              "its answer is not repeated, because authentication has been turned on since"};
 }
 
 Status ErrAnswerTooLarge(int64_t revision) {

@@ -8,29 +8,29 @@
 
 namespace raftkv {
 
-Status ErrEmptyKey();           // etcdserver: key is not provided
-Status ErrKeyNotFound();        // etcdserver: key not found
-Status ErrValueProvided();      // etcdserver: value is provided
-Status ErrLeaseProvided();      // etcdserver: lease is provided
-Status ErrTooManyOps();         // etcdserver: too many operations in txn request
-Status ErrDuplicateKey();       // etcdserver: duplicate key given in txn request
-Status ErrInvalidSortOption();  // etcdserver: invalid sort option
-Status ErrInvalidClientApiVersion();
-Status ErrCompacted();              // etcdserver: mvcc: required revision has been compacted
-Status ErrFutureRevision();         // etcdserver: mvcc: required revision is a future revision
-Status ErrLeaseNotFound();          // etcdserver: requested lease not found
-Status ErrRequestTooLarge();        // etcdserver: request is too large
-Status ErrTooManyRequests();        // etcdserver: too many requests
-Status ErrNoLeader();               // etcdserver: no leader
-Status ErrNotLeader();              // etcdserver: not leader
-Status ErrTimeout();                // etcdserver: request timed out
-Status ErrTimeoutLeaderFail();      // ..., possibly due to previous leader failure
-Status ErrTimeoutConnectionLost();  // ..., possibly due to connection lost
-Status ErrStopped();                // etcdserver: server stopped
-Status ErrMemberNotFound();         // etcdserver: member not found
-Status ErrBadLeaderTransferee();    // etcdserver: bad leader transferee
-Status ErrNoSpace();                // etcdserver: mvcc: database space exceeded
-Status ErrCorrupt();                // etcdserver: corrupt cluster
+Status ErrEmptyKey();             // etcdserver: key is not provided
+Status ErrKeyNotFound();          // etcdserver: key not found
+Status ErrValueProvided();        // etcdserver: value is provided
+Status ErrLeaseProvided();        // etcdserver: lease is provided
+Status ErrTooManyOps();           // etcdserver: too many operations in txn request
+Status ErrDuplicateKey();         // etcdserver: duplicate key given in txn request
+Status ErrInvalidSortOption();    // etcdserver: invalid sort option
+Status ErrCompacted();            // etcdserver: mvcc: required revision has been compacted
+Status ErrFutureRevision();       // etcdserver: mvcc: required revision is a future revision
+Status ErrLeaseNotFound();        // etcdserver: requested lease not found
+Status ErrLeaseExists();          // etcdserver: lease already exists
+Status ErrLeaseTtlTooLarge();     // etcdserver: too large lease TTL
+Status ErrRequestTooLarge();      // etcdserver: request is too large
+Status ErrTooManyRequests();      // etcdserver: too many requests
+Status ErrNoLeader();             // etcdserver: no leader
+Status ErrNotLeader();            // etcdserver: not leader
+Status ErrTimeout();              // etcdserver: request timed out
+Status ErrTimeoutLeaderFail();    // ..., possibly due to previous leader failure
+Status ErrStopped();              // etcdserver: server stopped
+Status ErrMemberNotFound();       // etcdserver: member not found
+Status ErrBadLeaderTransferee();  // etcdserver: bad leader transferee
+Status ErrNoSpace();              // etcdserver: mvcc: database space exceeded
+Status ErrCorrupt();              // etcdserver: corrupt cluster
 
 // Changes of the members.
 Status ErrMemberExists();        // etcdserver: member ID already exist
@@ -42,6 +42,30 @@ Status ErrLearnerNotReady();     // ..., which is in sync with leader
 Status ErrTooManyLearners();     // etcdserver: too many learner members in cluster
 Status ErrUnhealthy();           // etcdserver: unhealthy cluster
 Status ErrLearnerUnsupported();  // etcdserver: rpc not supported for learner
+
+// Users, roles and rights.
+Status ErrPermissionDenied();      // etcdserver: permission denied
+Status ErrInvalidAuthToken();      // etcdserver: invalid auth token
+Status ErrAuthOldRevision();       // etcdserver: revision of auth store is old
+Status ErrAuthFailed();            // etcdserver: authentication failed, invalid user ID or password
+Status ErrAuthNotEnabled();        // etcdserver: authentication is not enabled
+Status ErrInvalidAuthMgmt();       // etcdserver: invalid auth management
+Status ErrRootUserNotExist();      // etcdserver: root user does not exist
+Status ErrRootRoleNotExist();      // etcdserver: root user does not have root role
+Status ErrUserEmpty();             // etcdserver: user name is empty
+Status ErrUserExists();            // etcdserver: user name already exists
+Status ErrUserNotFound();          // etcdserver: user name not found
+Status ErrRoleEmpty();             // etcdserver: role name is empty
+Status ErrRoleExists();            // etcdserver: role name already exists
+Status ErrRoleNotFound();          // etcdserver: role name not found
+Status ErrRoleNotGranted();        // etcdserver: role is not granted to the user
+Status ErrPermissionNotGranted();  // etcdserver: permission is not granted to the role
+Status ErrPermissionNotGiven();    // etcdserver: permission not given
+
+// For a read that began before authentication was turned on. Ours, not etcd's.
+Status ErrAskAgain();
+// Returns whether `status` means that the caller may not do this, or must log in first.
+bool IsRefusedByRights(const Status& status);
 
 // For a write that would delete more than these limits (delete_count.h). Ours, not etcd's.
 Status ErrTooManyDeletes(uint64_t keys_max, uint64_t key_bytes_max);
@@ -56,6 +80,9 @@ Status ErrTooManySessions();
 // For a repeated write whose first answer was too large to keep. The write was applied once, and
 // that answer reported `revision`.
 Status ErrSessionAnswerTooLarge(int64_t revision);
+
+// For a repeated write that was applied once, at `revision`, before authentication was turned on.
+Status ErrSessionAnswerWithheld(int64_t revision);
 
 // For a write whose answer held more than kWriteAnswerBytesMax (answer_room.h). The write was
 // applied, and the answer would have reported `revision`. Ours, not etcd's.

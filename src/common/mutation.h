@@ -38,6 +38,14 @@ enum class Mutation : uint8_t {
   kLostVotes,            // a node that lost what it acknowledged votes as if it had not
   kBootstrapAgain,       // a database without CURRENT is taken for none and made anew
   kWipedStarts,          // a member that lost its data directory starts as if it were new
+  kProgressAhead,        // a watch's progress is that of the store, not of its stream
+  kWatchSilent,          // watches miss what came with a snapshot
+  kEventsAgain,          // a watch that reads past events starts where it once became live
+  kCompactionSkipped,    // a watch that is behind goes on after a compaction as if nothing was lost
+  kRevisionSplit,        // a read of past events may end within a revision
+  kLeaseShort,           // a new leader does not give leases their TTL again
+  kExpiryAnyTerm,        // a command that ends leases is proposed, and takes effect, in any term
+  kRightsAtArrival,      // rights are not checked again when a write is applied
   kCount,
 };
 
@@ -66,7 +74,15 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "torn-tail-kept",
     "lost-votes",
     "bootstrap-again",
-    "wiped-starts"};
+    "wiped-starts",
+    "progress-ahead",
+    "watch-silent",
+    "events-again",
+    "compaction-skipped",
+    "revision-split",
+    "lease-short",
+    "expiry-any-term",
+    "rights-at-arrival"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

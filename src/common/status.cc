@@ -29,6 +29,12 @@ std::string_view CodeName(Code code) {
       return "cancelled";
     case Code::kUnimplemented:
       return "unimplemented";
+    case Code::kPermissionDenied:
+      return "permission_denied";
+    case Code::kUnauthenticated:
+      return "unauthenticated";
+    case Code::kUnknown:
+      return "unknown";
     case Code::kCorruption:
       return "corruption";
     case Code::kIoError:

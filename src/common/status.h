@@ -28,6 +28,9 @@ enum class Code {
   kDeadlineExceeded,
   kCancelled,
   kUnimplemented,
+  kPermissionDenied,
+  kUnauthenticated,
+  kUnknown,  // the text alone says what is wrong
   kCorruption,
   kIoError,
   kInternal,

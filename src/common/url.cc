@@ -11,7 +11,7 @@ std::string Url::HostPort() const {
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
-std::string Url::ToString() const { return "http://" + HostPort(); }
+std::string Url::ToString() const { return (is_https ? "https://" : "http://") + HostPort(); }
 
 // However it is written: "0" and "00.0" are 0.0.0.0, too.
 bool Url::IsUnspecified() const {
@@ -25,17 +25,21 @@ bool Url::IsUnspecified() const {
 
 StatusOr<Url> ParseUrl(const std::string& text) {
   const auto bad = [&text](const std::string& why) {
-    return Status(Code::kInvalidArgument,
-                  "'" + text + "' is not a URL of the form http://host:port: " + why);
+    return Status(
+        Code::kInvalidArgument,
+        "'" + text + "' is not a URL of the form http://host:port or https://host:port: " + why);
   };
-  constexpr std::string_view kScheme = "http://";
-  if (text.starts_with("https://")) return bad("TLS is not supported yet");
-  if (!text.starts_with(kScheme)) return bad("it does not start with http://");
-  std::string rest = text.substr(kScheme.size());
+  constexpr std::string_view kHttp = "http://";
+  constexpr std::string_view kHttps = "https://";
+  Url url;
+  url.is_https = text.starts_with(kHttps);
+  if (!url.is_https && !text.starts_with(kHttp)) {
+    return bad("it starts with neither http:// nor https://");
+  }
+  std::string rest = text.substr(url.is_https ? kHttps.size() : kHttp.size());
   if (rest.ends_with('/')) rest.pop_back();
   const size_t colon = rest.rfind(':');
   if (colon == std::string::npos) return bad("the port is missing");
-  Url url;
   url.host = rest.substr(0, colon);
   const bool is_v6 = url.host.size() > 2 && url.host.starts_with('[') && url.host.ends_with(']');
   if (is_v6) url.host = url.host.substr(1, url.host.size() - 2);
@@ -59,6 +63,10 @@ StatusOr<Url> ParseUrl(const std::string& text) {
     return bad("the port is not a number from 1 to 65535");
   }
   return url;
+}
+
+bool Url::IsLoopback() const {
+  return host == "localhost" || host == "::1" || host.starts_with("127.");
 }
 
 StatusOr<Url> ParseReachableUrl(const std::string& text) {

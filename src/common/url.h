@@ -1,4 +1,4 @@
-// Parses the only kind of URL used here: http://host:port.
+// Parses the only kinds of URL used here: http://host:port and https://host:port.
 #pragma once
 
 #include <cstdint>
@@ -9,16 +9,19 @@
 
 namespace raftkv {
 
-// An http:// URL taken apart. Only scheme, host and port are allowed.
+// A URL taken apart. Only scheme, host and port are allowed.
 struct Url {
   std::string host;
   uint16_t port = 0;
+  bool is_https = false;  // TLS is spoken there
 
   std::string HostPort() const;  // "127.0.0.1:2379", IPv6 in brackets
   std::string ToString() const;  // "http://127.0.0.1:2379"
   // Whether the host is an address such as 0.0.0.0 or [::]. A server that listens there is reached
   // at every address of its machine, but nobody else can connect to that address itself.
   bool IsUnspecified() const;
+  // Returns whether only this machine can connect to the host.
+  bool IsLoopback() const;
   bool operator==(const Url&) const = default;
 };
 

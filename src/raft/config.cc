@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <string>
 
-#include "common/check.h"
 #include "common/membership_codec.h"
 #include "raft/core.h"
 

@@ -2,7 +2,6 @@
 // committed.
 #include <algorithm>
 
-#include "common/check.h"
 #include "common/mutation.h"
 #include "raft/core.h"
 #include "raft/quorum.h"

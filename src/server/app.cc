@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -11,11 +12,13 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/peer/first_start_wait.h"
+#include "server/process/exposure.h"
 #include "server/process/foreign_directory.h"
 #include "server/process/marker_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 #include "store/files/wal_scanner.h"
+#include "tls/credentials.h"
 
 namespace raftkv::server {
 namespace {
@@ -91,18 +94,71 @@ App::~App() {
 }
 
 Status App::Start() {
+  RAFTKV_RETURN_IF_ERROR(OpenCertificates());
   RAFTKV_ASSIGN_OR_RETURN(descriptors_, ClaimDescriptors());
   RAFTKV_RETURN_IF_ERROR(OpenDirectory());
   RAFTKV_RETURN_IF_ERROR(CheckIdentity());
+  RAFTKV_RETURN_IF_ERROR(OpenLogins());
   RAFTKV_RETURN_IF_ERROR(Recover());
   if (stop_.stop_requested()) return ErrStopRequested();
   StartThreads();
   RAFTKV_RETURN_IF_ERROR(StartServers());
   raft_loop_->Start(event_loop_.get());
   upkeep_->Start();
+  const bool needs_login = recovered_.kv_store->auth_stamp() != 0;
+  if (needs_login) ForbidCoreFiles();
+  if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
+    LogWarning("{}", exposure);
+  }
+  const std::vector<Url>& http = options_.listen_http_urls;
   LogInfo("serving client={} http={} peer={}", options_.listen_client_urls[0].ToString(),
-          options_.listen_http_urls[0].ToString(), options_.listen_peer_urls[0].ToString());
+          http.empty() ? "same" : http[0].ToString(), options_.listen_peer_urls[0].ToString());
   return Status::Ok();
+}
+
+// Runs before anything else starts, so that an unusable file is reported at once.
+Status App::OpenCertificates() {
+  if (!options_.cipher_suites.empty()) {
+    const Status set = tls::SetCipherSuites(options_.cipher_suites);
+    if (!set.ok()) return {set.code(), "--cipher-suites: " + set.message()};
+  }
+  std::vector<Url> urls = options_.listen_client_urls;
+  urls.insert(urls.end(), options_.listen_http_urls.begin(), options_.listen_http_urls.end());
+  const auto plain = std::ranges::find_if_not(urls, &Url::is_https);
+  if (plain != urls.end() && options_.client_tls.has_certificate()) {
+    LogWarning(
+        "clients are served without TLS at {}, although there is a --cert-file; for TLS, make "
+        "it an https:// URL",
+        plain->ToString());
+  }
+  const auto plain_peers = std::ranges::find_if_not(options_.listen_peer_urls, &Url::is_https);
+  if (plain_peers != options_.listen_peer_urls.end() && options_.peer_tls.has_certificate()) {
+    LogWarning(
+        "other members may connect to {} without TLS, and so may anybody who reaches it; once all "
+        "members have certificates, make it an https:// URL",
+        plain_peers->ToString());
+  }
+  RAFTKV_ASSIGN_OR_RETURN(client_certificates_,
+                          PortCertificates::Open(options_.client_tls, options_.peer_tls.ca_file));
+  RAFTKV_ASSIGN_OR_RETURN(peer_certificates_, PortCertificates::Open(options_.peer_tls));
+  return Status::Ok();
+}
+
+Status App::OpenLogins() {
+  const AuthOptions& auth = options_.auth;
+  if (!auth.audit_file.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(audit_, AuditLog::Open(auth.audit_file, auth.audit_level, options_.id));
+  }
+  std::unique_ptr<Jwt> jwt;
+  if (auth.jwt) {
+    RAFTKV_ASSIGN_OR_RETURN(jwt, Jwt::Open(*auth.jwt));
+  }
+  logins_ = std::make_unique<Logins>(auth, std::move(jwt));
+  return Status::Ok();
+}
+
+AcceptorTls App::PeerTls() const {
+  return {peer_certificates_.own.get(), options_.needs_tls_1_3, /*at_http_urls=*/true};
 }
 
 // --- Disk -------------------------------------------------------------------------------------
@@ -120,9 +176,9 @@ Status App::BootstrapDirectory(const store::EngineOptions& engine) const {
       if (member.name != options_.name) others.push_back(member.peer_url);
     }
     LogInfo("joining a cluster: asking {} of its members who this node is", others.size());
-    RAFTKV_ASSIGN_OR_RETURN(
-        const JoinedCluster cluster,
-        AskToJoin(others, options_.initial_advertise_peer_urls, kJoinTimeout, stop_));
+    RAFTKV_ASSIGN_OR_RETURN(const JoinedCluster cluster,
+                            AskToJoin(others, options_.initial_advertise_peer_urls, kJoinTimeout,
+                                      stop_, peer_certificates_.dialer));
     identity.cluster = cluster.cluster;
     identity.node = cluster.self;
     // No members: it never campaigns, and learns of the others from the leader's log or snapshot.
@@ -134,6 +190,8 @@ Status App::BootstrapDirectory(const store::EngineOptions& engine) const {
       first.self = options_.id;
       first.members = options_.initial_cluster;
       first.listen_peer_urls = options_.listen_peer_urls;
+      first.tls = PeerTls();
+      first.dialer = peer_certificates_.dialer;
       RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(first, stop_));
     }
     for (const MemberOptions& member : options_.initial_cluster) {
@@ -290,13 +348,10 @@ Status App::StartPeerServer() {
         kMembersTimeout);
   };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
-    api_->maintenance().HashAt(static_cast<int64_t>(revision),
-                               [this, done](Status status, store::KvStore::Hash&& hash) {
-                                 HashKvAnswer answer = StandingOf(recovered_.kv_store->applied());
-                                 answer.hash = hash.hash;
-                                 answer.revision = static_cast<uint64_t>(hash.revision);
-                                 done(std::move(status), answer);
-                               });
+    api_->maintenance().HashAt(
+        static_cast<int64_t>(revision), [this, done](Status status, store::KvStore::Hash&& hash) {
+          done(std::move(status), AnswerOf(hash, recovered_.kv_store->applied()));
+        });
   };
   // Reads the record now, because the event loop, which answers, must not wait for the disk.
   StatusOr<std::unique_ptr<wal::FirstStart>> first =
@@ -308,6 +363,13 @@ Status App::StartPeerServer() {
     // Without it a member that starts for the first time is told that it has run before.
     LogWarning("{}", first.status().message());
   }
+  handlers.peer_urls = [this](NodeId member) -> std::vector<std::string> {
+    // Before the raft loop runs, its status has no membership.
+    const std::shared_ptr<const Membership> now = raft_loop_->status().membership;
+    const Membership& members = now != nullptr ? *now : recovered_.log.membership;
+    const auto info = members.info.find(member);
+    return info == members.info.end() ? std::vector<std::string>() : info->second.peer_urls;
+  };
   handlers.on_contact = [this](NodeId from, const std::string& url) {
     transport_->AddContact(from, url);
   };
@@ -315,26 +377,30 @@ Status App::StartPeerServer() {
       std::make_unique<PeerService>(options_.cluster_id, options_.id, std::move(handlers));
   peer_connections_ = std::make_unique<ConnectionLimit>("peer", descriptors_.peers_end);
   return peer_service_->Listen(options_.listen_peer_urls, event_loop_.get(),
-                               peer_connections_.get());
+                               peer_connections_.get(), PeerTls());
 }
 
 Status App::StartServers() {
+  // First: it closes the connections that come before a later step fails.
+  event_loop_->Start();
   RAFTKV_RETURN_IF_ERROR(StartPeerServer());
   client_connections_ = std::make_unique<ConnectionLimit>("client", descriptors_.clients_end);
   RAFTKV_ASSIGN_OR_RETURN(
-      client_api_,
-      ClientApi::Start(options_, &api_->methods(), event_loop_.get(), client_connections_.get()));
-  peer_service_->Accept();
-  event_loop_->Start();
-  serving_ = client_api_.get();
-  RAFTKV_ASSIGN_OR_RETURN(
-      http_api_, HttpApi::Start(options_, api_.get(), [this] {
+      http_api_, HttpApi::Start(options_, client_certificates_.own.get(), api_.get(), [this] {
         return metrics_.Text({engine_.get(), recovered_.kv_store.get(), apply_loop_.get(),
-                              log_writer_.get(), raft_loop_.get(), readers_.get(), upkeep_.get(),
-                              replica_check_.get(), snapshot_sender_.get(),
-                              snapshot_receiver_.get(), client_connections_.get(),
-                              peer_connections_.get()});
+                              log_writer_.get(), raft_loop_.get(), lease_loop_.get(),
+                              readers_.get(), upkeep_.get(), replica_check_.get(),
+                              snapshot_sender_.get(), snapshot_receiver_.get(),
+                              client_connections_.get(), peer_connections_.get(), logins_.get(),
+                              audit_.get(), api_->watch().stats()});
       }));
+  RAFTKV_ASSIGN_OR_RETURN(
+      client_api_,
+      ClientApi::Start(options_, client_certificates_.own.get(), api_->methods(), event_loop_.get(),
+                       client_connections_.get(),
+                       [this](int socket, bool is_tls) { http_api_->Take(socket, is_tls); }));
+  peer_service_->Start();
+  serving_ = client_api_.get();
   return Status::Ok();
 }
 
@@ -359,7 +425,9 @@ void App::FinishCalls(std::chrono::system_clock::time_point deadline) {
   std::promise<void> finished;
   std::thread answerer([this, deadline, done = finished.get_future()] {
     const auto late = done.wait_until(deadline + kLateCallsBound);
-    if (late == std::future_status::timeout && raft_loop_) raft_loop_->Stop();
+    if (late != std::future_status::timeout) return;
+    if (lease_loop_) lease_loop_->Stop();
+    if (raft_loop_) raft_loop_->Stop();
   });
   if (http_api_) http_api_->Stop(deadline);
   if (client_api_) {
@@ -376,7 +444,9 @@ Status App::Stop() {
   if (client_api_) client_api_->SetServing(false);
   // Before all that may have to wait for the disk: the others can go on then.
   if (raft_loop_ && client_api_) HandLeadershipOn();
+  if (api_) api_->StopStreams();
   if (api_) api_->maintenance().StopHashing();
+  if (logins_) logins_->Stop();
   if (defragmenter_) defragmenter_->Stop();
   if (upkeep_) upkeep_->Stop();
   if (snapshot_receiver_) snapshot_receiver_->Stop();
@@ -384,6 +454,7 @@ Status App::Stop() {
   // From here on nothing new comes in. The raft loop first: it feeds the others.
   serving_ = nullptr;
   if (snapshot_sender_) snapshot_sender_->Stop();
+  if (lease_loop_) lease_loop_->Stop();
   if (raft_loop_) raft_loop_->Stop();
   if (log_writer_) log_writer_->Stop();
   if (apply_loop_) apply_loop_->Stop();
@@ -402,9 +473,11 @@ Status App::Stop() {
   snapshot_sender_.reset();
   upkeep_.reset();
   replica_check_.reset();
+  auto_compactor_.reset();
   session_limits_.reset();
   api_.reset();
   log_writer_.reset();
+  lease_loop_.reset();
   raft_loop_.reset();
   readers_.reset();
   background_.reset();

@@ -11,18 +11,23 @@
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "server/api/node_api.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/logins.h"
 #include "server/config/options.h"
 #include "server/grpc/client_api.h"
 #include "server/http/http_api.h"
+#include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
 #include "server/metrics/metrics.h"
 #include "server/net/descriptors.h"
-#include "server/net/event_loop.h"
+#include "rpc/event_loop.h"
+#include "server/net/port_certificates.h"
 #include "server/peer/peer_service.h"
 #include "server/peer/transport.h"
 #include "server/replica/recovery.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
+#include "server/upkeep/auto_compactor.h"
 #include "server/upkeep/defragmenter.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
@@ -59,6 +64,9 @@ class App {
 
  private:
   // app.cc
+  Status OpenCertificates();
+  Status OpenLogins();
+  AcceptorTls PeerTls() const;
   Status OpenDirectory();
   Status BootstrapDirectory(const store::EngineOptions& engine) const;
   Status CheckIdentity();
@@ -69,9 +77,11 @@ class App {
   // app_threads.cc
   void StartThreads();
   void StartRaftLoop();
+  void MakeLeaseLoop();
   void StartUpkeep();
   void MakeReplicaCheck();
   void MakeSessionLimitsRequest();
+  void MakeAutoCompactor();
   void StartSnapshotSender();
   Status StartSnapshotReceiver();
   MaintenanceWork MakeMaintenanceWork();
@@ -100,11 +110,15 @@ class App {
   std::unique_ptr<ConnectionLimit> peer_connections_;
 
   // In the order in which they start; destroyed the other way round.
+  PortCertificates client_certificates_;  // for clients, HTTP and metrics
+  PortCertificates peer_certificates_;
+  std::unique_ptr<AuditLog> audit_;  // null: there is none
+  std::unique_ptr<Logins> logins_;
   std::unique_ptr<store::DirectoryLock> lock_;
   std::unique_ptr<store::Engine> engine_;
   Recovered recovered_;
   std::unique_ptr<store::ApplyLoop> apply_loop_;
-  std::unique_ptr<EventLoop> event_loop_;
+  std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<WorkerPool> readers_;
   // One thread for what takes long and can wait: hashes, comparisons.
@@ -112,6 +126,7 @@ class App {
   std::unique_ptr<Defragmenter> defragmenter_;
   std::atomic<bool> stopping_{false};
   std::unique_ptr<RaftLoop> raft_loop_;
+  std::unique_ptr<LeaseLoop> lease_loop_;
   std::unique_ptr<SnapshotSender> snapshot_sender_;
   std::unique_ptr<SnapshotReceiver> snapshot_receiver_;
   std::unique_ptr<wal::LogWriter> log_writer_;
@@ -119,6 +134,7 @@ class App {
   std::atomic<uint64_t> leads_in_term_{0};                // 0: this node does not lead
   std::unique_ptr<SessionLimitsRequest> session_limits_;  // null: its flags ask for nothing
   std::unique_ptr<ReplicaCheck> replica_check_;
+  std::unique_ptr<AutoCompactor> auto_compactor_;
   std::unique_ptr<Upkeep> upkeep_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<PeerService> peer_service_;

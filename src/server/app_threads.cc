@@ -9,6 +9,7 @@
 #include "common/random_id.h"
 #include "server/app.h"
 #include "server/peer/peer_hash.h"
+#include "server/process/exposure.h"
 #include "server/process/marker_file.h"
 #include "server/snapshot/snapshot_store.h"
 #include "store/files/engine_files.h"
@@ -18,6 +19,12 @@ namespace raftkv::server {
 namespace {
 
 constexpr size_t kReaderThreads = 2;
+// What a leader keeps of the log while every follower is up to date. It learns that one stops or falls
+// behind before so much is written.
+constexpr uint64_t kIdleLogTailBytes = 16 << 20;
+// How much a start may have to read of the WAL, beside what it replays.
+constexpr uint64_t kLogFlushEntries = 10'000;
+constexpr uint64_t kLogFlushBytes = 64 << 20;
 
 Status BackupCheckpoint(const std::string& path, uint64_t id,
                         const std::function<Status(std::string_view)>& write) {
@@ -31,15 +38,16 @@ void App::StartThreads() {
   apply_loop_ = std::make_unique<store::ApplyLoop>(
       recovered_.kv_store.get(), store::ApplyLoopOptions{},
       [this](Index applied, uint64_t microseconds) { OnApplied(applied, microseconds); });
-  event_loop_ = std::make_unique<EventLoop>();
+  event_loop_ = std::make_unique<rpc::EventLoop>();
   transport_ = std::make_unique<Transport>(
       options_.cluster_id, options_.id, options_.initial_cluster, event_loop_.get(),
       options_.initial_advertise_peer_urls[0].ToString(),
-      [this](const std::string& reason) { OnRemoved(reason); });
+      [this](const std::string& reason) { OnRemoved(reason); }, peer_certificates_.to_show.get());
   readers_ = std::make_unique<WorkerPool>(kReaderThreads);
   background_ = std::make_unique<WorkerPool>(1);
   defragmenter_ = std::make_unique<Defragmenter>(engine_.get(), options_.defrag_rate_bytes);
   StartRaftLoop();
+  MakeLeaseLoop();
   StartSnapshotSender();
   log_writer_ = std::make_unique<wal::LogWriter>(
       engine_.get(), recovered_.log_store.get(), recovered_.fence.get(),
@@ -58,11 +66,16 @@ void App::StartThreads() {
   parts.store = recovered_.kv_store.get();
   parts.apply_loop = apply_loop_.get();
   parts.raft_loop = raft_loop_.get();
+  parts.lease_loop = lease_loop_.get();
   parts.event_loop = event_loop_.get();
   parts.readers = readers_.get();
   parts.background = background_.get();
+  parts.dialer = client_certificates_.dialer;
+  parts.logins = logins_.get();
+  parts.audit = audit_.get();
   api_ =
       std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(), recovered_.log.membership);
+  lease_loop_->Start();
   MakeSessionLimitsRequest();
   StartUpkeep();
 }
@@ -101,8 +114,22 @@ void App::StartRaftLoop() {
     snapshot_sender_->Send(to, term, first_index);
   };
   hooks.removed = [this] { OnRemoved("its removal is committed"); };
+  hooks.lease_frame = [this](NodeId from, peer::v1::Frame&& frame) {
+    lease_loop_->OnFrame(from, std::move(frame));
+  };
   raft_loop_ = std::make_unique<RaftLoop>(loop, std::move(core), transport_.get(),
                                           apply_loop_.get(), std::move(hooks));
+}
+
+void App::MakeLeaseLoop() {
+  LeaseMemberOptions options;
+  options.election_timeout = std::chrono::milliseconds(options_.election_timeout_ms);
+  options.request_timeout = std::chrono::milliseconds(options_.RequestTimeoutMs());
+  LeaseLoopHooks hooks;
+  hooks.read_only = [this] { return !api_->alarms().CheckWrite().ok(); };
+  hooks.look_for_leader = [this] { api_->leases().LookForLeader(); };
+  lease_loop_ = std::make_unique<LeaseLoop>(options, recovered_.kv_store.get(), apply_loop_.get(),
+                                            raft_loop_.get(), transport_.get(), std::move(hooks));
 }
 
 void App::StartSnapshotSender() {
@@ -110,6 +137,7 @@ void App::StartSnapshotSender() {
   options.cluster = options_.cluster_id;
   options.self = options_.id;
   options.advertise_url = options_.initial_advertise_peer_urls[0].ToString();
+  options.dialer = peer_certificates_.dialer;
   options.rate_bytes = options_.snapshot_rate_bytes;
   snapshot_sender_ = std::make_unique<SnapshotSender>(
       options, StoreChunkSource(engine_.get(), options_.data_dir + "/snapshot.out"),
@@ -149,15 +177,13 @@ void App::MakeReplicaCheck() {
   hooks.hash_own = [this]() -> StatusOr<HashKvAnswer> {
     RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash hash,
                             recovered_.kv_store->HashAt(0, [this] { return stopping_.load(); }));
-    HashKvAnswer answer = StandingOf(recovered_.kv_store->applied());
-    answer.hash = hash.hash;
-    answer.revision = static_cast<uint64_t>(hash.revision);
-    return answer;
+    return AnswerOf(hash, recovered_.kv_store->applied());
   };
   hooks.ask = [this](NodeId id, uint64_t revision) -> StatusOr<HashKvAnswer> {
     const std::optional<Url> url = transport_->AddressOf(id);
     if (!url) return Status(Code::kUnavailable, "its address is not known");
     HashKvQuestion question{options_.cluster_id, options_.id, id, *url, revision};
+    question.dialer = peer_certificates_.dialer;
     return AskHashKv(question, [this] { return stopping_.load(); });
   };
   hooks.raise_alarm = [this](NodeId id) {
@@ -180,13 +206,30 @@ void App::MakeSessionLimitsRequest() {
       options_.max_sessions, options_.session_ttl_ms, std::move(hooks));
 }
 
+void App::MakeAutoCompactor() {
+  AutoCompactorHooks hooks;
+  hooks.leads = [this] { return raft_loop_->status().role == raft::Role::kLeader; };
+  hooks.revision = [this] { return static_cast<uint64_t>(recovered_.kv_store->revision()); };
+  hooks.compact = [this](uint64_t revision, const std::function<void(Status)>& done) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(static_cast<int64_t>(revision));
+    api_->kv().Compact(std::move(request), OwnContext(),
+                       [done](Status status, etcdserverpb::CompactionResponse&&) { done(status); });
+  };
+  auto_compactor_ = std::make_unique<AutoCompactor>(options_.auto_compaction, std::move(hooks));
+}
+
 void App::StartUpkeep() {
   MakeReplicaCheck();
+  MakeAutoCompactor();
   UpkeepOptions options;
   options.flush = {options_.replay_entries_max, options_.replay_bytes_max,
                    options_.replay_ms_max * 1000};
   options.log_tail_entries = options_.snapshot_catchup_entries;
   options.log_tail_bytes = options_.snapshot_catchup_bytes;
+  options.log_tail_bytes_idle = kIdleLogTailBytes;
+  options.log_flush_entries = kLogFlushEntries;
+  options.log_flush_bytes = kLogFlushBytes;
   options.free_space_reserve_bytes = options_.free_space_reserve_bytes;
   UpkeepHooks hooks;
   hooks.applied = [this] { return recovered_.kv_store->applied().position.index; };
@@ -198,9 +241,17 @@ void App::StartUpkeep() {
   hooks.bytes_applied = [this] { return raft_loop_->bytes_applied(); };
   hooks.apply_us = [this] { return apply_loop_->apply_cpu_us(); };
   hooks.log_first = [this] { return raft_loop_->status().first; };
+  hooks.first_needed = [this] {
+    const RaftStatus status = raft_loop_->status();
+    // Only the leader knows how far the others are. Another member may have to lead with one that is
+    // behind, and keeps what --snapshot-catchup-bytes allows.
+    if (status.role != raft::Role::kLeader) return status.first;
+    return FirstNeeded(status.peers, status.first);
+  };
   hooks.flush = [this] { return engine_->FlushKv(); };
   hooks.flush_log = [this] { return engine_->FlushLog(); };
   hooks.cut = [this](Index index) { raft_loop_->CutLog(index); };
+  hooks.deleted_to = [this] { return log_writer_->deleted_to(); };
   // What a snapshot being sent does not hold must still be there when it has arrived.
   hooks.hold_cut = [this] { return snapshot_sender_->sending(); };
   hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
@@ -214,6 +265,9 @@ void App::StartUpkeep() {
     api_->alarms().Refresh();
     raft_loop_->SetFeatureLevel(api_->cluster().FeatureLevel());
     replica_check_->Step(now);
+    auto_compactor_->Step(now);
+    defragmenter_->CollectIfDue();
+    if (recovered_.kv_store->auth_stamp() != 0) ForbidCoreFiles();
     if (session_limits_) session_limits_->Step(recovered_.kv_store->applied(), now);
   };
   hooks.took = [this](UpkeepTask task, double seconds) { metrics_.ObserveUpkeep(task, seconds); };
@@ -236,6 +290,7 @@ void App::OnApplied(Index applied, uint64_t microseconds) {
 void App::OnRoleChange(const raft::RoleChange& change) {
   if (ClientApi* api = serving_.load()) api->SetServing(!change.leader.none() && !stopping_);
   leads_in_term_ = change.role == raft::Role::kLeader ? change.term.value() : 0;
+  lease_loop_->OnRoleChange(change);
   if (!change.leader.none()) api_->cluster().PublishAttributes();
   if (change.role != raft::Role::kLeader) snapshot_sender_->CancelAll();
 }

@@ -1,5 +1,7 @@
 // raftkvd: one node.
 
+#include <unistd.h>
+
 #include <csignal>
 #include <cstdio>
 
@@ -10,6 +12,7 @@
 #include "server/app.h"
 #include "server/config/options.h"
 #include "server/process/logging.h"
+#include "server/process/ready_notice.h"
 #include "server/process/stderr_relay.h"
 #include "server/process/stop_signals.h"
 
@@ -36,6 +39,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     (void)app.Stop();
     return asked ? 0 : 1;
   }
+  SendReadyNotice();
   while (!WaitForStop(stop, std::chrono::hours(24))) {
   }
   LogInfo("stopping");
@@ -48,7 +52,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
 }
 
 int Main(int argc, char** argv, StopSignals* signals) {
-  const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv);
+  const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ);
   if (!parsed.ok()) {
     std::fprintf(stderr, "raftkvd: %s\n", parsed.status().message().c_str());
     return 2;
@@ -58,6 +62,8 @@ int Main(int argc, char** argv, StopSignals* signals) {
     return parsed->exit_code;
   }
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
+  for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);
+  for (const std::string& note : parsed->notes) LogInfo("{}", note);
   return RunNode(parsed->options, signals);
 }
 

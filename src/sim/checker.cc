@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/etcd_errors.h"
 #include "common/membership_codec.h"
 #include "store/records/command.h"
 
@@ -13,8 +14,6 @@ namespace {
 std::string Text(LogPosition position) {
   return std::to_string(position.index.value()) + "@" + std::to_string(position.term.value());
 }
-
-std::string Text(const std::optional<std::string>& value) { return value ? *value : "nothing"; }
 
 // What applying an entry came to, in a form to compare. What a transaction read is left out: it is
 // read where somebody wants to know.
@@ -37,7 +36,19 @@ bool Majority(const std::set<NodeId>& members, const std::set<NodeId>& with) {
   return 2 * static_cast<size_t>(n) > members.size();
 }
 
+// Returns all keys that clients put, and all at which ranges end.
+std::vector<std::string> AllKeys() {
+  std::vector<std::string> keys;
+  for (int i = 0; i < 10; ++i) {
+    for (const char* behind : {"", "b"}) keys.push_back("k" + std::to_string(i) + behind);
+  }
+  keys.emplace_back("l");
+  return keys;
+}
+
 }  // namespace
+
+Checker::Checker(const Membership& first) : rights_(AllKeys()) { configs_[Index()] = first; }
 
 // --- The shadow of a disk ---------------------------------------------------------------------
 
@@ -323,6 +334,33 @@ void Checker::CheckOverlap(const SimNode& node, const Membership& next) {
 
 // --- The state machine ------------------------------------------------------------------------
 
+// Checks that the command was applied if its user had the right to it at this place in the log, and
+// refused if not.
+void Checker::CheckRights(const SimNode& node, const Entry& entry,
+                          const store::ApplyResult& result) {
+  const store::Command command = store::DecodeCommand(entry.bytes()).value();
+  const Status expected =
+      rights_.Judge(command, [this](int64_t lease) { return history_.KeysOf(lease); });
+  const std::string what = Text(entry.position()) + ", by " +
+                           (command.caller ? "'" + command.caller->user + "'" : "nobody");
+  if (!expected.ok() && result.status.ok()) {
+    Fail(node, "applied " + what + ", who has no right to it: " + expected.message());
+  }
+  const bool was_refused = result.status == ErrPermissionDenied() ||
+                           result.status == ErrInvalidAuthToken() ||
+                           result.status == ErrUserEmpty();
+  if (expected.ok() && was_refused) {
+    Fail(node, "refused " + what + ", who has the right to it: " + result.status.message());
+  }
+  if (command.type != store::CommandType::kAuth || !expected.ok()) return;
+  rights::Change change;
+  change.ParseFromString(std::string(command.body));
+  if (const Status changed = rights_.Apply(change); changed != result.status) {
+    Fail(node, "changed users by " + what + ": " + result.status.ToString() + ", expected was " +
+                   changed.ToString());
+  }
+}
+
 void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::ApplyResult& result) {
   Learn(node, entry);
   GhostEntry& ghost = ghost_[entry.index.value() - 1];
@@ -334,36 +372,14 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
     return;
   }
   ghost.result = text;
+  if (entry.kind == EntryKind::kCommand && !result.from_session) CheckRights(node, entry, result);
   if (entry.kind != EntryKind::kCommand || !result.status.ok() || result.from_session) return;
   const StatusOr<store::Command> command = store::DecodeCommand(entry.bytes());
-  std::string key;
-  Change change;
-  if (const auto* put = std::get_if<etcdserverpb::PutResponse>(&result.response)) {
-    etcdserverpb::PutRequest request;
-    request.ParseFromString(std::string(command->body));
-    key = request.key();
-    change = {put->header().revision(), request.value()};
-  } else if (const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response)) {
-    etcdserverpb::TxnRequest request;
-    request.ParseFromString(std::string(command->body));
-    key = request.compare(0).key();
-    const auto before = ValueAt(key, newest_revision_);
-    if (txn->succeeded() != (before == request.compare(0).value())) {
-      Fail(node, "a transaction was decided as if " + key + " was not " + Text(before));
-    }
-    if (!txn->succeeded()) return;
-    change = {txn->header().revision(), request.success(0).request_put().value()};
-  } else if (const auto* removed =
-                 std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) {
-    etcdserverpb::DeleteRangeRequest request;
-    request.ParseFromString(std::string(command->body));
-    key = request.key();
-    change.revision = removed->header().revision();
-    if (removed->deleted() == 0) return;
-  } else {
-    return;
-  }
-  if (change.value) {
+  const int64_t before = history_.revision();
+  if (const auto wrong = history_.Apply(entry.position(), *command, result)) Fail(node, *wrong);
+  if (history_.revision() == before) return;
+  for (const KeyChange& change : history_.At(before + 1)) {
+    if (!change.value) continue;
     if (!applied_values_.try_emplace(*change.value, entry.index).second) {
       Fail(node, "the value " + *change.value + " was applied twice");
     }
@@ -371,9 +387,6 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
       Fail(node, "the value " + *change.value + " was applied after it was called dropped");
     }
   }
-  if (change.revision <= newest_revision_) Fail(node, "a write did not raise the revision");
-  newest_revision_ = change.revision;
-  keys_[key].push_back(std::move(change));
 }
 
 void Checker::OnInstalled(const SimNode& node, const store::AppliedRecord& applied) {
@@ -389,15 +402,6 @@ void Checker::NeverApplied(const std::string& value) {
   never_applied_.insert(value);
 }
 
-std::optional<std::string> Checker::ValueAt(const std::string& key, int64_t revision) const {
-  const auto changes = keys_.find(key);
-  if (changes == keys_.end()) return std::nullopt;
-  for (auto change = changes->second.rbegin(); change != changes->second.rend(); ++change) {
-    if (change->revision <= revision) return change->value;
-  }
-  return std::nullopt;
-}
-
 void Checker::OnFinished(const Finished& operation) {
   ++acknowledged_;
   const std::string who = std::string(operation.is_read ? "the read of " : "the write of ") +
@@ -407,27 +411,27 @@ void Checker::OnFinished(const Finished& operation) {
                     ", but revision " + std::to_string(operation.floor) +
                     " had been answered before it was asked");
   }
-  if (operation.revision > newest_revision_) {
+  if (operation.revision > history_.revision()) {
     throw Violation(who + " was answered at a revision that does not exist yet");
   }
-  const std::optional<std::string> value = ValueAt(operation.key, operation.revision);
+  const std::optional<std::string> value = history_.ValueAt(operation.key, operation.revision);
   if (value != operation.value) {
     throw Violation(who + " at revision " + std::to_string(operation.revision) + " says " +
-                    Text(operation.value) + ", the log " + Text(value));
+                    ToString(operation.value) + ", the log " + ToString(value));
   }
 }
 
 void Checker::CheckState(const SimNode& node) const {
-  for (const auto& [key, changes] : keys_) {
+  for (const std::string& key : history_.Keys()) {
     etcdserverpb::RangeRequest request;
     request.set_key(key);
     const auto response = node.store().Range(request);
     if (!response.ok()) throw DiskFailed("can't read " + key + ": " + response.status().message());
     std::optional<std::string> value;
     if (response->kvs_size() > 0) value = response->kvs(0).value();
-    const auto expected = ValueAt(key, response->header().revision());
+    const auto expected = history_.ValueAt(key, response->header().revision());
     if (value != expected) {
-      Fail(node, key + " is " + Text(value) + ", by the log it is " + Text(expected));
+      Fail(node, key + " is " + ToString(value) + ", by the log it is " + ToString(expected));
     }
   }
 }

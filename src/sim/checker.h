@@ -9,7 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "sim/key_history.h"
 #include "sim/node.h"
+#include "sim/rights_model.h"
 
 namespace raftkv::sim {
 
@@ -48,7 +50,7 @@ struct Finished {
 class Checker : public NodeObserver {
  public:
   // `first` is the configuration with which the nodes are bootstrapped.
-  explicit Checker(const Membership& first) { configs_[Index()] = first; }
+  explicit Checker(const Membership& first);
 
   void OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
                    const store::AppliedRecord& applied) override;
@@ -79,6 +81,8 @@ class Checker : public NodeObserver {
   // members, alarms), with those of another node at the same log position.
   void CompareHash(const SimNode& node);
 
+  const KeyHistory& history() const { return history_; }
+  std::vector<int64_t> TakeEndedLeases() { return history_.TakeEndedLeases(); }
   Index committed() const { return Index(ghost_.size()); }
   uint64_t acknowledged() const { return acknowledged_; }
   uint64_t hashes_compared() const { return hashes_compared_; }
@@ -91,10 +95,6 @@ class Checker : public NodeObserver {
     std::string bytes;
     std::optional<std::string> result;  // the result of applying it
   };
-  struct Change {
-    int64_t revision = 0;
-    std::optional<std::string> value;
-  };
 
   [[noreturn]] void Fail(const SimNode& node, const std::string& what) const;
   void CheckHardState(const SimNode& node, const HardState& before, const HardState& after) const;
@@ -104,9 +104,9 @@ class Checker : public NodeObserver {
   void CheckConfig(const SimNode& node) const;
   void Learn(const SimNode& node, const Entry& entry);
   void CheckTime(const SimNode& node, const Entry& entry);
+  void CheckRights(const SimNode& node, const Entry& entry, const store::ApplyResult& result);
   void CheckStoredByQuorum(const SimNode& node, LogPosition position) const;
   void CheckOverlap(const SimNode& node, const Membership& membership);
-  std::optional<std::string> ValueAt(const std::string& key, int64_t revision) const;
 
   std::map<NodeId, Shadow> shadows_;
   std::map<NodeId, std::vector<Shadow>> promised_;  // by nodes whose disks were damaged later
@@ -120,7 +120,8 @@ class Checker : public NodeObserver {
   // For each entry that any node stored: the term of the entry before it, and a hash of its
   // content.
   std::map<std::pair<Index, Term>, std::pair<Term, size_t>> stored_entries_;
-  std::map<std::string, std::vector<Change>> keys_;
+  KeyHistory history_;
+  RightsModel rights_;
   std::map<std::string, Index> applied_values_;
   std::set<std::string> never_applied_;
   struct StateHash {
@@ -130,8 +131,7 @@ class Checker : public NodeObserver {
     bool operator==(const StateHash&) const = default;
   };
   std::map<Index, StateHash> hashes_;
-  std::map<NodeId, Index> commit_seen_;  // of the running nodes
-  int64_t newest_revision_ = 1;
+  std::map<NodeId, Index> commit_seen_;    // of the running nodes
   std::optional<uint64_t> first_time_ms_;  // the first timestamp of a command
   uint64_t acknowledged_ = 0;
   uint64_t hashes_compared_ = 0;

@@ -39,6 +39,10 @@ void Cluster::NextOperation(Client* client) {
                  : dice < 40                      ? Client::Kind::kPut
                  : dice < 50                      ? Client::Kind::kSwap
                                                   : Client::Kind::kDelete;
+  if (client->kind == Client::Kind::kPut && rng_.Percent(20)) client->kind = Client::Kind::kPutTwo;
+  if (client->kind == Client::Kind::kDelete && rng_.Percent(30)) {
+    client->kind = Client::Kind::kClear;
+  }
   client->expected = known_values_[client->key];
   if (rng_.Percent(2)) Compact();
   client->value = "v" + std::to_string(++last_value_) + "-";
@@ -55,9 +59,8 @@ void Cluster::Compact() {
   compact.set_revision(1 +
                        static_cast<int64_t>(rng_.Below(static_cast<uint64_t>(answered_revision_))));
   const uint64_t request = ++last_request_;
-  On(leader, Latency(), [leader, request, body = compact.SerializeAsString()] {
-    leader->node.Write(request,
-                       store::EncodeCommand(store::CommandType::kCompact, request, {}, body));
+  On(leader, Latency(), [this, leader, request, body = compact.SerializeAsString()] {
+    WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
   });
 }
 
@@ -79,7 +82,7 @@ void Cluster::SendOperation(Client* client) {
   }
   const uint64_t request = ++last_request_;
   client->request = request;
-  requests_[request] = client;
+  requests_[request] = [this, client](const Answer& answer) { TakeAnswer(client, answer); };
   Host* const host = HostOf(client->target);
   On(host, Latency(), [this, host, client, request] {
     if (client->request == request) TakeOperation(host, client, request);
@@ -127,15 +130,25 @@ void Cluster::TakeOperation(Host* host, Client* client, uint64_t request) {
       txn.add_failure()->mutable_request_range()->set_key(client->key);
       body = txn.SerializeAsString();
       type = store::CommandType::kTxn;
+    } else if (client->kind == Client::Kind::kPutTwo) {
+      etcdserverpb::TxnRequest txn;
+      for (const char* other : {"", "b"}) {
+        etcdserverpb::PutRequest* const put = txn.add_success()->mutable_request_put();
+        put->set_key(client->key + other);
+        put->set_value(client->value + other);
+      }
+      body = txn.SerializeAsString();
+      type = store::CommandType::kTxn;
     } else {
       etcdserverpb::DeleteRangeRequest remove;
       remove.set_key(client->key);
+      if (client->kind == Client::Kind::kClear) remove.set_range_end("l");
       body = remove.SerializeAsString();
       type = store::CommandType::kDeleteRange;
     }
     ++client->proposals;
     const bool leads = host->node.core().role() == raft::Role::kLeader;
-    host->node.Write(request, store::EncodeCommand(type, request, session, body));
+    WriteAs(host, UserName(client->number), request, type, session, body);
     // Nobody has heard of it yet.
     if (const uint64_t isolate = leads ? std::exchange(isolate_us_, 0) : 0; isolate > 0) {
       Isolate(host, isolate, Fault::kIsolate);
@@ -152,7 +165,7 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
     // Anything else means that this try was not applied, and never will be.
     const bool is_unknown = answer.status.code() == Code::kOutcomeUnknown;
     if (!is_read && !is_unknown && --client->proposals == 0 && !client->with_session &&
-        client->kind != Client::Kind::kDelete) {
+        !client->Deletes()) {
       checker_.NeverApplied(client->value);
       client->value += "+";  // another try is another value
     }
@@ -178,7 +191,7 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
   operation.node = client->target.value();
   if (operation.is_read) {
     operation.value = answer.value;
-  } else if (client->kind != Client::Kind::kDelete) {
+  } else if (!client->Deletes()) {
     operation.value = client->value;
   }
   if (trace_) {
@@ -196,7 +209,8 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
 // than a client tries: forgotten, it would be a first write once more. Any later one is refused.
 bool Cluster::MayRetry(const Client& client) const {
   if (client.kind == Client::Kind::kGet || client.proposals == 0) return true;
-  return client.with_session && (client.sequence > 1 || plan_.of(Fault::kSessionLimits) == 0);
+  const bool may_be_forgotten = plan_.of(Fault::kSessionLimits) > 0;
+  return client.with_session && (client.sequence > 1 || !may_be_forgotten);
 }
 
 void Cluster::EndOperation(Client* client) {

@@ -10,6 +10,11 @@
 namespace raftkv::sim {
 namespace {
 
+// Faults, watches and leases each have random numbers of their own. These two came after the first
+// kinds of faults, and later kinds after these, so that runs stay what they were.
+constexpr size_t kWatchNumbers = 25;
+constexpr size_t kLeaseNumbers = 26;
+
 constexpr uint64_t kEpochUs = 1'700'000'000ull * 1'000'000;  // what the clocks start at
 
 Membership FirstMembers(const Plan& plan) {
@@ -35,17 +40,20 @@ void RunSummary::Add(const RunSummary& other) {
   snapshots += other.snapshots;
   configs += other.configs;
   hashes_compared += other.hashes_compared;
+  watches.Add(other.watches);
+  leases_ended += other.leases_ended;
   for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
 }
 
 std::string ToString(const RunSummary& summary) {
-  char text[512];
+  char text[768];
   std::snprintf(text, sizeof(text),
                 "simulated hours %.3f, steps %llu, disk operations %llu, messages %llu\n"
                 "entries committed %llu, answers checked %llu, leaders %llu, state hashes "
                 "compared %llu\nrestarts %llu, starts refused after a harsh loss %llu, healed "
                 "after a loss %llu, snapshots "
-                "%llu, configurations %llu\nfaults:",
+                "%llu, configurations %llu\nwatches: events checked %llu, resumed %llu, compacted "
+                "%llu, reports of progress %llu; leases ended %llu\nfaults:",
                 static_cast<double>(summary.micros) / 3.6e9,
                 static_cast<unsigned long long>(summary.steps),
                 static_cast<unsigned long long>(summary.disk_operations),
@@ -58,7 +66,12 @@ std::string ToString(const RunSummary& summary) {
                 static_cast<unsigned long long>(summary.refused),
                 static_cast<unsigned long long>(summary.healed),
                 static_cast<unsigned long long>(summary.snapshots),
-                static_cast<unsigned long long>(summary.configs));
+                static_cast<unsigned long long>(summary.configs),
+                static_cast<unsigned long long>(summary.watches.events),
+                static_cast<unsigned long long>(summary.watches.resumed),
+                static_cast<unsigned long long>(summary.watches.compacted),
+                static_cast<unsigned long long>(summary.watches.progress),
+                static_cast<unsigned long long>(summary.leases_ended));
   std::string all = text;
   for (size_t i = 0; i < kFaultKinds; ++i) {
     all += " " + std::string(FaultName(static_cast<Fault>(i))) + " " +
@@ -72,10 +85,12 @@ Cluster::Cluster(const Plan& plan, bool trace)
       trace_(trace),
       rng_(plan.seed),
       first_members_(FirstMembers(plan)),
-      checker_(first_members_) {
+      checker_(first_members_),
+      watch_rng_(plan.seed * 1000003 + kWatchNumbers),
+      lease_rng_(plan.seed * 1000003 + kLeaseNumbers) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
   for (size_t i = 0; i < kFaultKinds; ++i) {
-    fault_rngs_.emplace_back(plan.seed * 1000003 + i);
+    fault_rngs_.emplace_back(plan.seed * 1000003 + (i < kWatchNumbers ? i : i + 2));
   }
   for (size_t i = 1; i <= plan.nodes + plan.spares; ++i) {
     const NodeId id(i);
@@ -95,6 +110,8 @@ Cluster::~Cluster() = default;
 RunSummary Cluster::Run() {
   for (const auto& host : hosts_) Start(host.get());
   StartClients();
+  StartWatchers();
+  StartLeaseHolders();
   ScheduleFaults();
   while (summary_.steps < plan_.steps) StepOnce();
   Heal();
@@ -110,6 +127,7 @@ RunSummary Cluster::summary() const {
   summary.acknowledged = checker_.acknowledged();
   summary.hashes_compared = checker_.hashes_compared();
   summary.leaders = checker_.leaders();
+  summary.watches = watch_counts_;
   for (const auto& host : hosts_) {
     summary.disk_operations += host->node.disk().trace().operations;
     summary.hash = Mix(summary.hash, host->node.disk().trace().hash);
@@ -189,6 +207,11 @@ Cluster::Host* Cluster::Leader() {
   return leader;
 }
 
+bool Cluster::IsMember(const Host& host) {
+  const Host* const leader = Leader();
+  return leader != nullptr && leader->node.core().membership().Contains(host.node.id());
+}
+
 void Cluster::Start(Host* host) {
   if (host->lost || host->node.up() || !MayCreateDatabase(host)) return;
   SetClocks(host);
@@ -257,6 +280,10 @@ void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
   host->disk_failed = false;
   host->log_scheduled = host->apply_scheduled = false;
   host->report_scheduled = host->background_scheduled = false;
+  host->watch_scheduled = host->history_scheduled = host->lease_scheduled = false;
+  for (const auto& client : watch_clients_) {
+    if (client->host == host) EndStream(client.get(), client->stream);
+  }
   At(down_us, [this, host, epoch = host->epoch] {
     if (host->epoch == epoch) Start(host);
   });
@@ -327,17 +354,22 @@ void Cluster::Maintain(Host* host) {
   }
 }
 
+void Cluster::GiveAnswer(Answer answer) {
+  At(Latency(), [this, answer = std::move(answer)] {
+    const auto it = requests_.find(answer.request);
+    if (it == requests_.end()) return;
+    const auto take = std::move(it->second);
+    requests_.erase(it);
+    take(answer);
+  });
+}
+
 // What a node has left for others to do.
 void Cluster::Collect(Host* host) {
   for (Packet& packet : host->node.TakeOutbox()) Send(std::move(packet));
-  for (Answer& answer : host->node.TakeAnswers()) {
-    At(Latency(), [this, answer = std::move(answer)] {
-      const auto it = requests_.find(answer.request);
-      if (it == requests_.end()) return;
-      Client* const client = it->second;
-      requests_.erase(it);
-      TakeAnswer(client, answer);
-    });
+  for (Answer& answer : host->node.TakeAnswers()) GiveAnswer(std::move(answer));
+  for (WatchOutput& output : host->node.watches().TakeOutput()) {
+    TakeWatchOutput(host, std::move(output));
   }
   for (const NodeId to : host->node.TakeSnapshotsWanted()) SendSnapshot(host, to);
   if (host->node.is_removed()) {
@@ -377,6 +409,7 @@ void Cluster::ScheduleWork(Host* host) {
     if (!node->HasApplyWork()) return;
     node->ApplySome();
     if (node->disk().dead()) return;
+    CheckEndedLeases();
     if (node->store().applied().position.index.value() % 64 == 0) checker_.CompareHash(*node);
   });
   schedule(node->HasReports(), &host->report_scheduled, rng_.Below(500), [node] {
@@ -384,6 +417,12 @@ void Cluster::ScheduleWork(Host* host) {
   });
   schedule(node->HasBackgroundWork(), &host->background_scheduled, rng_.Below(20 * kMillisecond),
            [node] { node->RunBackgroundWork(); });
+  schedule(node->watches().HasWork(), &host->watch_scheduled, rng_.Below(1000),
+           [node] { node->WorkOnWatches(); });
+  schedule(node->watches().HasReads(), &host->history_scheduled, rng_.Below(20 * kMillisecond),
+           [node] { node->ReadForWatches(); });
+  schedule(node->HasLeaseWork(), &host->lease_scheduled, rng_.Below(1000),
+           [node] { node->WorkOnLeases(); });
 }
 
 }  // namespace raftkv::sim

@@ -16,6 +16,7 @@
 #include "sim/node.h"
 #include "sim/plan.h"
 #include "sim/seams.h"
+#include "sim/watcher.h"
 
 namespace raftkv::sim {
 
@@ -45,6 +46,8 @@ struct RunSummary {
   uint64_t snapshots = 0;
   uint64_t configs = 0;
   uint64_t hashes_compared = 0;
+  WatchCounts watches;
+  uint64_t leases_ended = 0;
   std::array<uint64_t, kFaultKinds> faults{};  // how often each kind happened
 
   void Add(const RunSummary& other);
@@ -64,6 +67,8 @@ class Cluster {
  private:
   struct Host;  // a node and what surrounds it
   struct Client;
+  struct WatchClient;
+  struct LeaseHolder;
   struct Event {
     uint64_t time = 0;
     uint64_t number = 0;
@@ -81,6 +86,8 @@ class Cluster {
   void StepOnce();
   void Do(Host* host, const std::function<void()>& run);
   void Collect(Host* host);
+  // Sends an answer to its client, after a while.
+  void GiveAnswer(Answer answer);
   void ScheduleWork(Host* host);
   void Start(Host* host);
   void Crash(Host* host, CrashKind kind, uint64_t down_us);
@@ -93,7 +100,7 @@ class Cluster {
   void Maintain(Host* host);
   Host* HostOf(NodeId id);
   Host* Leader();
-  bool IsMember(const Host& host) const;
+  bool IsMember(const Host& host);
   void Trace(const std::string& event) const;
 
   // first_start.cc: members of the new cluster ask each other before they create a database.
@@ -148,6 +155,37 @@ class Cluster {
   // Returns whether the client can repeat its operation without the risk that it is applied twice.
   bool MayRetry(const Client& client) const;
 
+  // watches.cc
+  void StartWatchers();
+  int64_t RevisionOf(const Host& host) const;
+  void Connect(WatchClient* client);
+  // Lets the client know, after a while, that its stream has ended.
+  void EndStream(WatchClient* client, uint64_t stream);
+  void SendRequests(WatchClient* client, std::vector<etcdserverpb::WatchRequest> requests);
+  void TakeWatchOutput(Host* host, WatchOutput output);
+  void ActOnWatches(WatchClient* client);
+  bool AreWatchersServed() const;
+
+  // rights.cc
+  void ChangeRights(Rng* rng);
+  // Checks whether the node accepts a user's write. Sets `caller` if authentication is on.
+  Status Admit(const Host& host, const std::string& user, store::CommandType type,
+               const std::string& body, std::optional<store::Caller>* caller) const;
+  void WriteAs(Host* host, const std::string& user, uint64_t request, store::CommandType type,
+               const store::SessionRef& session, const std::string& body);
+
+  // leases.cc
+  void StartLeaseHolders();
+  void ActOnLease(LeaseHolder* holder);
+  void Grant(LeaseHolder* holder);
+  void Renew(LeaseHolder* holder);
+  void WriteForLease(LeaseHolder* holder, store::CommandType type,
+                     const google::protobuf::MessageLite& body,
+                     std::function<void(const Answer&)> done);
+  uint64_t Expect(LeaseHolder* holder, std::function<void(const Answer&)> done);
+  void Promise(int64_t id, uint64_t asked, int64_t ttl_s);
+  void CheckEndedLeases();
+
   // quiet.cc: after the faults.
   void Heal();
   void Converge();
@@ -163,6 +201,14 @@ class Cluster {
   Checker checker_;
   std::vector<std::unique_ptr<Host>> hosts_;
   std::vector<std::unique_ptr<Client>> clients_;
+  std::vector<std::unique_ptr<WatchClient>> watch_clients_;
+  WatchCounts watch_counts_;
+  Rng watch_rng_;
+  uint64_t last_stream_ = 0;
+  std::vector<std::unique_ptr<LeaseHolder>> lease_holders_;
+  std::map<int64_t, uint64_t> lease_promises_;  // until when each lease must live at least
+  Rng lease_rng_;
+  int64_t last_lease_ = 0;
   std::priority_queue<Event, std::vector<Event>, std::greater<>> events_;
   uint64_t now_ = 0;
   uint64_t last_event_ = 0;
@@ -171,7 +217,7 @@ class Cluster {
   std::set<std::pair<NodeId, NodeId>> cut_;
   uint64_t isolate_us_ = 0;  // not 0: cuts off the next leader that takes a write
   uint64_t flaky_until_ = 0;
-  std::map<uint64_t, Client*> requests_;
+  std::map<uint64_t, std::function<void(const Answer&)>> requests_;  // that wait for an answer
   uint64_t last_request_ = 0;
   uint64_t last_value_ = 0;
   uint64_t last_snapshot_ = 0;

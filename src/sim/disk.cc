@@ -123,7 +123,6 @@ DiskResult SimDisk::Sync(const std::string& path, Inode* file) {
       if (from >= file->data.size()) continue;
       const uint64_t n = std::min<uint64_t>(page_bytes_, file->data.size() - from);
       file->synced.replace(from, n, file->data, from, n);
-      trace_.synced_bytes += n;
     }
   }
   file->dirty_pages.clear();

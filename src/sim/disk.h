@@ -60,7 +60,6 @@ using InodePtr = std::shared_ptr<Inode>;
 struct DiskTrace {
   uint64_t hash = 0;
   uint64_t operations = 0;
-  uint64_t synced_bytes = 0;
 };
 
 // Not thread-safe. Names are absolute paths; "/" always exists.

@@ -99,6 +99,7 @@ void Cluster::ScheduleFaults() {
     host->slow_until = now_ + rng->Between(kSecond, 10 * kSecond);
   });
   Repeat(Fault::kSessionLimits, [this](Rng* rng) { ChangeSessionLimits(rng); });
+  Repeat(Fault::kRights, [this](Rng* rng) { ChangeRights(rng); });
 }
 
 // Such a node may refuse to start, or forget, so that a majority must be spared, always the same

@@ -2,12 +2,18 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 
 #include "sim/cluster.h"
+#include "sim/watcher.h"
 
 namespace raftkv::sim {
+
+// The users in whose names clients write. They share few names, so that each is several clients'.
+inline constexpr size_t kUsers = 3;
+std::string UserName(size_t number);
 
 struct Cluster::Host {
   Host(NodeId id, const NodeOptions& options, uint64_t seed, Checker* checker)
@@ -33,11 +39,16 @@ struct Cluster::Host {
   bool apply_scheduled = false;
   bool report_scheduled = false;
   bool background_scheduled = false;
+  bool watch_scheduled = false;
+  bool history_scheduled = false;
+  bool lease_scheduled = false;
 };
 
 struct Cluster::Client {
   // kSwap is a transaction that puts the key if it has the expected value, and reads it otherwise.
-  enum class Kind { kPut, kDelete, kSwap, kGet };
+  // kPutTwo and kClear change several keys in one revision: they put the key and another one, and
+  // delete all keys from the key on.
+  enum class Kind { kPut, kPutTwo, kDelete, kClear, kSwap, kGet };
 
   size_t number = 0;
   bool only_reads = false;
@@ -48,6 +59,7 @@ struct Cluster::Client {
 
   // The current operation.
   bool busy = false;
+  bool Deletes() const { return kind == Kind::kDelete || kind == Kind::kClear; }
   Kind kind = Kind::kPut;
   std::string key;
   std::string value;
@@ -56,6 +68,28 @@ struct Cluster::Client {
   uint64_t request = 0;
   uint64_t tries = 0;
   uint64_t proposals = 0;  // attempts that may have reached a log
+};
+
+// A client that holds one lease at a time.
+struct Cluster::LeaseHolder {
+  std::string user;
+  int64_t id = 0;  // 0: none
+  bool is_busy = false;
+};
+
+// A client that watches keys, with its stream to a node. What is under way on the stream waits in
+// order.
+struct Cluster::WatchClient {
+  WatchClient(uint64_t seed, const KeyHistory* history, WatchCounts* counts)
+      : watcher(seed, history, counts) {}
+
+  Watcher watcher;
+  Host* host = nullptr;
+  uint64_t stream = 0;   // replaced by a new one when the client resumes
+  bool is_open = false;  // the node knows the stream
+  std::deque<etcdserverpb::WatchRequest> requests;
+  std::deque<etcdserverpb::WatchResponse> responses;
+  uint64_t slow_until = 0;
 };
 
 }  // namespace raftkv::sim

@@ -49,9 +49,11 @@ void Cluster::Deliver(Packet packet) {
     summary_.hash = Mix(Mix(summary_.hash, message->term.value()), message->body.index());
     if (trace_) Trace(raft::ToString(*message));
   } else if (trace_) {
-    const bool refused = std::holds_alternative<RefusedWrites>(packet.body);
-    Trace(std::to_string(packet.from.value()) + "->" + std::to_string(packet.to.value()) +
-          (refused ? " refuses forwarded writes" : " forwards writes"));
+    const char* const what =
+        std::holds_alternative<RefusedWrites>(packet.body) ? " refuses forwarded writes"
+        : std::holds_alternative<LeaseFrame>(packet.body)  ? " asks or answers about leases"
+                                                           : " forwards writes";
+    Trace(std::to_string(packet.from.value()) + "->" + std::to_string(packet.to.value()) + what);
   }
   Do(to, [to, &packet] { to->node.Receive(std::move(packet)); });
 }

@@ -6,7 +6,6 @@
 
 #include "common/coding.h"
 #include "common/crc32c.h"
-#include "common/etcd_errors.h"
 #include "common/mutation.h"
 #include "sim/seams.h"
 #include "store/engine/kv_kinds.h"
@@ -78,6 +77,8 @@ SimNode::~SimNode() {
 }
 
 Status SimNode::CheckLogIsDurable(store::Engine* engine) const {
+  // The power may have gone just after the sync. Then there is nothing to look at.
+  if (disk_.dead()) return Status::Ok();
   const uint64_t from =
       engine->IntProperty(engine->raft_log(), rocksdb::DB::Properties::kMinLogNumberToKeep);
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<store::WalFile> files,
@@ -144,6 +145,8 @@ Status SimNode::Recover(Process* process) {
   RAFTKV_RETURN_IF_ERROR(
       server::BeginRun(process->engine.get(), options, clock_.micros, &recovered));
   if (writes) observer_->OnSynced(*this, CheckLogIsDurable(process->engine.get()));
+  process->watches =
+      std::make_unique<WatchService>(options_.watch, recovered.kv_store.get(), rng_.Next());
   raft::Options raft = options_.raft;
   raft.id = id_;
   raft.run = recovered.fence->run();
@@ -152,6 +155,8 @@ Status SimNode::Recover(Process* process) {
       std::make_unique<raft::Core>(raft, recovered.StartingState(), *recovered.log_store,
                                    Rng(rng_.Next())),
       static_cast<server::ReplicaIo*>(this));
+  process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
+                                                   process->replica.get(), rng_.Next());
   return Status::Ok();
 }
 
@@ -212,7 +217,9 @@ server::Replica::Time SimNode::Deadline() const {
 }
 
 uint64_t SimNode::wake_at() const {
-  const auto at = process_->replica->NextDeadline().time_since_epoch();
+  const auto at = std::min({process_->replica->NextDeadline(), process_->watches->NextDeadline(),
+                            process_->leases->NextDeadline()})
+                      .time_since_epoch();
   return static_cast<uint64_t>(std::chrono::ceil<std::chrono::microseconds>(at).count());
 }
 
@@ -232,6 +239,8 @@ void SimNode::AfterInput() {
 void SimNode::Wake() {
   const SimEnv::Scope scope(&env_);
   Work();
+  if (SteadyNow() >= process_->watches->NextDeadline()) process_->watches->Work(SteadyNow());
+  if (SteadyNow() >= process_->leases->NextDeadline()) WorkOnLeases();
 }
 
 void SimNode::Receive(Packet packet) {
@@ -243,6 +252,9 @@ void SimNode::Receive(Packet packet) {
     replica.OnForward(packet.from, std::move(writes->commands), SteadyNow(), clock_.micros / 1000);
   } else if (auto* refused = std::get_if<RefusedWrites>(&packet.body)) {
     replica.OnForwardRefused(refused->request_ids, refused->reason);
+  } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
+    process_->leases->OnFrame(packet.from, std::move(*leases));
+    return;
   }
   AfterInput();
 }
@@ -359,14 +371,17 @@ void SimNode::WriteLog() {
   store::Engine* const engine = process_->engine.get();
   server::Recovered& recovered = process_->recovered;
   bool has_synced = false;
-  OrFail(wal::WriteToLog(engine, recovered.log_store.get(), recovered.fence.get(), tasks, [&] {
+  rocksdb::WriteBatch batch;
+  const auto sync = [&] {
     has_synced = true;
     rocksdb::Status synced = engine->db()->SyncWAL();
     if (Mutated(Mutation::kSyncRetried) && !synced.ok() && !disk_.dead()) {
       synced = SyncWalAgain(&env_);
     }
     return synced;
-  }));
+  };
+  OrFail(wal::WriteToLog(engine, recovered.log_store.get(), recovered.fence.get(), tasks, &batch,
+                         sync));
   if (has_synced) observer_->OnSynced(*this, CheckLogIsDurable(engine));
   for (const raft::AppendTask& task : tasks) Send(task.after_sync);
   process_->appended = tasks.back().seq;
@@ -460,8 +475,7 @@ StatusOr<uint32_t> SimNode::HashRecords() const {
   const std::unique_ptr<rocksdb::Iterator> it(
       process_->engine->db()->NewIterator(read, process_->engine->kv().get()));
   uint32_t crc = Crc32c(store::EncodeSessionLimits(store().applied().session_limits));
-  for (const char kind : {store::kConfigKind, store::kMemberKind, store::kSessionKind,
-                          store::kAlarmKind, store::kSessionTimeKind}) {
+  for (const char kind : store::kReplicatedKinds) {
     for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
       for (const rocksdb::Slice& slice : {it->key(), it->value()}) {
         std::string size;
@@ -477,7 +491,15 @@ StatusOr<uint32_t> SimNode::HashRecords() const {
 
 void SimNode::FlushKv() {
   const SimEnv::Scope scope(&env_);
-  OrFail(process_->engine->FlushKv());
+  store::Engine* const engine = process_->engine.get();
+  OrFail(engine->FlushKv());
+  // As Defragmenter::CollectIfDue, for the little that a run writes.
+  constexpr uint64_t kGrowthMin = 100'000;
+  if (!process_->collector) {
+    process_->collector = std::make_unique<store::BlobCollector>(engine, kGrowthMin);
+  }
+  std::atomic<bool> canceled{false};
+  if (process_->collector->IsDue()) OrFail(process_->collector->Collect(&canceled));
 }
 
 void SimNode::CutLog() {

@@ -18,6 +18,9 @@
 #include "server/replica/replica.h"
 #include "sim/disk.h"
 #include "sim/env.h"
+#include "sim/lease_service.h"
+#include "sim/watch_service.h"
+#include "store/engine/blob_collector.h"
 #include "store/kv_store.h"
 #include "wal/first_start.h"
 
@@ -28,6 +31,8 @@ struct NodeOptions {
   store::EngineOptions engine;  // except path and env
   raft::Options raft;           // except the id
   server::ReplicaOptions replica;
+  server::WatchHubOptions watch;
+  server::LeaseMemberOptions lease;
   uint64_t request_timeout_us = 2'500'000;
   uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
   uint32_t page_bytes = 4096;
@@ -43,6 +48,7 @@ struct Answer {
   std::optional<std::string> value;  // the value read; none: no such key
   bool succeeded = true;             // for a transaction
   bool repeated = false;             // the stored answer of a session's earlier attempt
+  int64_t lease_ttl_s = 0;           // of a renewed lease; 0: there is none
 };
 
 // A snapshot that is being sent.
@@ -63,7 +69,7 @@ struct RefusedWrites {
 struct Packet {
   NodeId from;
   NodeId to;
-  std::variant<raft::Message, ForwardedWrites, RefusedWrites> body;
+  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame> body;
 };
 
 class SimNode;
@@ -149,6 +155,7 @@ class SimNode : private server::ReplicaIo {
   // Sends a client's write, an encoded command. It always gets an answer.
   void Write(uint64_t request, std::string command);
   void ReadKey(uint64_t request, std::string key);
+  void RenewLease(uint64_t request, int64_t id);
   void ChangeMembers(server::ConfigChange change, server::ConfigDone done);
   void TransferLeadership(NodeId to);
   // Returns whether the removal of this member is committed. Its process must then end for good.
@@ -168,6 +175,13 @@ class SimNode : private server::ReplicaIo {
   void Report();
   bool HasBackgroundWork() const { return env_.HasWork(); }
   void RunBackgroundWork();
+  // The hub of watches, which has a thread of its own on a real node.
+  WatchService& watches() { return *process_->watches; }
+  void WorkOnWatches();
+  void ReadForWatches();
+  // The node's part in leases, likewise.
+  bool HasLeaseWork() const { return process_->leases->HasWork(); }
+  void WorkOnLeases();
   // Upkeep.
   void FlushKv();
   void CutLog();
@@ -191,8 +205,11 @@ class SimNode : private server::ReplicaIo {
   };
   struct Process {
     std::unique_ptr<store::Engine> engine;
+    std::unique_ptr<store::BlobCollector> collector;
     server::Recovered recovered;
     std::unique_ptr<server::Replica> replica;
+    std::unique_ptr<WatchService> watches;
+    std::unique_ptr<LeaseService> leases;
     std::deque<raft::AppendTask> log_queue;
     std::deque<std::variant<store::ApplyBatch, Switch>> apply_queue;
     std::optional<raft::AppendSeq> appended;
@@ -233,7 +250,10 @@ class SimNode : private server::ReplicaIo {
   Index applied() const override { return store().applied().position.index; }
   uint32_t feature_level() const override { return store::kFeatureLevel; }
   uint64_t applied_time_ms() const override { return store().applied().time_ms; }
-  void OnRoleChange(const raft::RoleChange&) override {}
+  void OnRoleChange(const raft::RoleChange& change) override {
+    process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
+                             change.leader);
+  }
   void OnMembershipChange(const Membership&) override {}
   void OnMembershipCommitted(const Membership& membership) override {
     removed_members_.insert(membership.removed.begin(), membership.removed.end());

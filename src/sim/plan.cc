@@ -9,12 +9,24 @@ namespace raftkv::sim {
 namespace {
 
 constexpr std::array<std::string_view, kFaultKinds> kNames{
-    "power-loss", "kill",       "mid-io",      "harsh-loss",     "lost-tail",
-    "bit-rot",    "pause",      "partition",   "loss",           "duplicate",
-    "slow",       "sync-error", "write-error", "no-space",       "skew",
-    "clock-jump", "transfer",   "membership",  "isolate",        "flaky",
-    "read-error", "slow-disk",  "short-read",  "session-limits", "wiped"};
+    "power-loss",  "kill",      "mid-io",     "harsh-loss", "lost-tail",  "bit-rot",
+    "pause",       "partition", "loss",       "duplicate",  "slow",       "sync-error",
+    "write-error", "no-space",  "skew",       "clock-jump", "transfer",   "membership",
+    "isolate",     "flaky",     "read-error", "slow-disk",  "short-read", "session-limits",
+    "wiped",       "rights"};
 
+// Tiny limits make watches fall behind and their responses come in parts.
+server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
+  server::WatchHubOptions options;
+  options.progress_interval = std::chrono::milliseconds(rng->Between(100, 3000));
+  options.reads_max = rng->Between(1, 2);
+  if (rng->Percent(50)) options.recent_bytes_max = rng->Below(5000);
+  if (rng->Percent(50)) options.limits.stream_bytes_max = rng->Between(1, 2000);
+  if (rng->Percent(20)) options.limits.events_bytes_max = rng->Between(1, 5000);
+  if (rng->Percent(50)) options.limits.fragment_bytes = rng->Between(1, 500);
+  if (rng->Percent(30)) options.limits.answers_max = rng->Between(1, 3);
+  return options;
+}
 
 }  // namespace
 
@@ -105,13 +117,20 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   node.raft.defer_commit = rng.Percent(50);  // the product always does; the core can do both
   sometimes(Fault::kWiped, 30, 3 * kSecond, 30 * kSecond);
   if (members_change) plan.faults[static_cast<size_t>(Fault::kWiped)] = 0;
+  plan.watchers = rng.Below(4);
+  node.watch = ChooseWatchOptions(&rng);
+  plan.lease_holders = rng.Below(4);
+  node.lease.election_timeout = node.raft.election_ticks * node.replica.tick;
+  node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
+  sometimes(Fault::kRights, 25, 200 * kMillisecond, 2 * kSecond);
   return plan;
 }
 
 std::string ToString(const Plan& plan) {
   std::string text =
       "nodes=" + std::to_string(plan.nodes) + " clients=" + std::to_string(plan.clients) +
-      " readers=" + std::to_string(plan.readers) + " keys=" + std::to_string(plan.keys) +
+      " readers=" + std::to_string(plan.readers) + " watchers=" + std::to_string(plan.watchers) +
+      " leases=" + std::to_string(plan.lease_holders) + " keys=" + std::to_string(plan.keys) +
       " value=" + std::to_string(plan.value_bytes) +
       " page=" + std::to_string(plan.node.page_bytes) +
       " fill=" + std::to_string(plan.node.wal_fill_bytes) +

@@ -40,6 +40,7 @@ enum class Fault : uint8_t {
   kShortRead,
   kSessionLimits,  // a leader changes how many sessions are remembered, and for how long
   kWiped,          // a node's whole directory is gone; only on the minority of kHarshLoss
+  kRights,         // users, roles and passwords change; authentication goes on and off
   kCount,
 };
 inline constexpr size_t kFaultKinds = static_cast<size_t>(Fault::kCount);
@@ -53,7 +54,9 @@ struct Plan {
   size_t nodes = 3;
   size_t spares = 0;  // nodes that are not members at first
   size_t clients = 3;
-  size_t readers = 0;  // clients that only read, each from one node while that answers
+  size_t lease_holders = 0;
+  size_t watchers = 0;  // clients that watch keys, each over one stream
+  size_t readers = 0;   // clients that only read, each from one node while that answers
   size_t keys = 3;
   uint64_t value_bytes = 20;
   NodeOptions node;

@@ -58,7 +58,7 @@ void Cluster::Converge() {
     return std::any_of(clients_.begin(), clients_.end(),
                        [](const auto& client) { return client->busy; });
   };
-  while (busy() || !HasConverged()) {
+  while (busy() || !HasConverged() || !AreWatchersServed() || checker_.history().leases() > 0) {
     if (now_ > patience + 120 * kSecond) {
       std::string state;
       for (const auto& host : hosts_) {
@@ -75,6 +75,8 @@ void Cluster::Converge() {
                  std::to_string(core.applied().value()) +
                  (core.acknowledged().lost() ? " lacking entries;" : ";");
       }
+      state += " " + std::to_string(checker_.history().leases()) + " leases;";
+      for (const auto& client : watch_clients_) state += " " + client->watcher.ToString();
       throw Stuck("the nodes did not come to agree after the faults had stopped:" + state);
     }
     StepOnce();

@@ -1,22 +1,25 @@
 # RocksDB: its files, and the one database of a node. The Raft log uses it too.
 raftkv_library(raftkv_engine
   SOURCES
-    files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
+    files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
     files/wal_presence.cc files/wal_scanner.cc
-    engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
+    engine/blob_collector.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
     engine/identity_codec.cc engine/info_log.cc engine/kv_prefix.cc engine/small_tables.cc
-  DEPENDS raftkv_common RocksDB::rocksdb-shared spdlog::spdlog PkgConfig::XXHASH)
+  DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.
 raftkv_library(raftkv_store
   SOURCES
-    apply_loop.cc batch_applier.cc kv_store.cc validate.cc
-    mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/live_hash.cc mvcc/mvcc_view.cc
+    apply_loop.cc batch_applier.cc kv_store.cc lease_applier.cc rights_applier.cc validate.cc
+    mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/history.cc mvcc/live_hash.cc
+    mvcc/mvcc_view.cc
     mvcc/newest_versions.cc mvcc/overlay.cc mvcc/range_read.cc mvcc/txn.cc
-    records/command.cc records/mvcc.cc records/session_limits.cc
+    records/auth.cc records/command.cc records/lease.cc records/mvcc.cc records/record_frame.cc
+    records/session_limits.cc
+    rights/auth_state.cc rights/authorize.cc rights/key_set.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc
-    tables/cluster_clock.cc tables/cluster_state.cc tables/session_answer.cc
-    tables/session_table.cc
+    tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
+    tables/session_answer.cc tables/session_table.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto)

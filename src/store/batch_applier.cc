@@ -20,6 +20,24 @@ std::string Name(const Entry& entry) {
          std::to_string(entry.term.value());
 }
 
+// Replaces the answer to a repeated write by an error that says only at which revision it was
+// applied. The answer may contain keys that the sender may not read: the write may be from before
+// authentication was turned on, or a member that missed that may have sent the repetition.
+void Withhold(ApplyResult* result) {
+  const int64_t revision = std::visit(
+      [](const auto& response) -> int64_t {
+        if constexpr (requires { response.header(); }) {
+          return response.header().revision();
+        } else {
+          return 0;
+        }
+      },
+      result->response);
+  if (revision == 0) return;
+  result->response = {};
+  result->status = ErrSessionAnswerWithheld(revision);
+}
+
 // Keeps the response only if the request succeeded.
 void SetStatus(Status status, ApplyResult* result) {
   RAFTKV_CHECK(status.code() != Code::kCorruption && status.code() != Code::kIoError,
@@ -30,19 +48,24 @@ void SetStatus(Status status, ApplyResult* result) {
 
 }  // namespace
 
-BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, ClusterState* cluster,
-                           NewestVersions* newest, const AppliedRecord& before,
-                           rocksdb::WriteBatch* batch)
+BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases,
+                           ClusterState* cluster, NewestVersions* newest,
+                           const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
+                           rocksdb::WriteBatch* batch, std::vector<Change>* changes)
     : sessions_(sessions),
+      leases_(leases),
       cluster_(cluster),
       applied_(before),
-      writer_(engine->db(), engine->kv(), newest, before.revision, batch) {}
+      writer_(engine->db(), engine->kv(), newest, leases, before.revision, batch, changes),
+      lease_applier_(leases, &writer_, &applied_),
+      rights_applier_(std::move(auth), leases, &applied_) {}
 
 void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) {
   RAFTKV_CHECK(entry.index == applied_.position.index + 1,
                Name(entry) + " does not follow the applied index " +
                    std::to_string(applied_.position.index.value()));
   RAFTKV_CHECK(entry.term >= applied_.position.term, Name(entry) + " is of an older term");
+  applied_.position = entry.position();
   if (entry.kind == EntryKind::kCommand) {
     StatusOr<Command> command = DecodeCommand(entry.bytes());
     RAFTKV_CHECK(command.ok(), Name(entry) + ": " + command.status().ToString());
@@ -50,7 +73,6 @@ void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) 
   } else if (entry.kind == EntryKind::kConfig) {
     Configure(entry);
   }
-  applied_.position = entry.position();
 }
 
 void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResult* result) {
@@ -59,18 +81,23 @@ void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResul
     Execute(command, awaited, result);
     return;
   }
-  SessionTable::Verdict verdict = sessions_->Admit(command.session, applied_.session_limits,
+  const std::string user = command.caller ? command.caller->user : "";
+  SessionTable::Verdict verdict = sessions_->Admit(command.session, user, applied_.session_limits,
                                                    applied_.time_ms, &applied_.sessions);
   if (!verdict.refused.ok()) {
     result->status = std::move(verdict.refused);
   } else if (verdict.answer) {
     *result = FromSessionRecord(*verdict.answer);
+    if (rights_applier_.enabled() && verdict.answer->user != user) Withhold(result);
   } else {
     // Wanted by the session, on every member.
     Execute(command, /*answer_wanted=*/true, result);
+    // The refused write is not recorded: the client may log in and send it again.
+    if (IsRefusedByRights(result->status)) return;
     SessionRecord record = ToSessionRecord(*result);
     if (!awaited && record.kind == AnswerKind::kTooLarge) result->response = {};
-    sessions_->Store(command.session, applied_.time_ms, std::move(record), &applied_.sessions);
+    sessions_->Store(command.session, user, applied_.time_ms, std::move(record),
+                     &applied_.sessions);
   }
 }
 
@@ -82,13 +109,24 @@ const Request& BatchApplier::Parse(const Command& command) {
   return *request;
 }
 
+template <typename Request>
+const Request* BatchApplier::ParseAllowed(const Command& command, ApplyResult* result) {
+  const Request& request = Parse<Request>(command);
+  Status status = rights_applier_.Check(command, request);
+  if (status.ok()) return &request;
+  result->status = std::move(status);
+  return nullptr;
+}
+
 template <typename Request, typename Response>
 void BatchApplier::Write(const Command& command, bool answer_wanted,
                          Status (Transaction::*write)(const Request&, Response*),
                          ApplyResult* result) {
+  const auto* request = ParseAllowed<Request>(command, result);
+  if (request == nullptr) return;
   Transaction transaction(&writer_, applied_.compact_revision, AnswerRoom::ForWrite(answer_wanted));
   auto* response = &result->response.emplace<Response>();
-  SetStatus((transaction.*write)(Parse<Request>(command), response), result);
+  SetStatus((transaction.*write)(*request, response), result);
   if (transaction.room().given_up()) {
     result->given_up_at = response->header().revision();
     result->status = ErrAnswerTooLarge(result->given_up_at);
@@ -110,23 +148,59 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       Write(command, answer_wanted, &Transaction::Run, result);
       break;
     case CommandType::kCompact: {
+      const auto* request = ParseAllowed<etcdserverpb::CompactionRequest>(command, result);
+      if (request == nullptr) break;
       auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      const auto& request = Parse<etcdserverpb::CompactionRequest>(command);
-      SetStatus(Compact(request.revision(), response), result);
+      SetStatus(Compact(request->revision(), response), result);
       break;
     }
     case CommandType::kMemberAttributes:
       StoreMember(Parse<etcdserverpb::Member>(command));
       break;
     case CommandType::kAlarm: {
-      ChangeAlarms(Parse<etcdserverpb::AlarmRequest>(command),
-                   &result->response.emplace<etcdserverpb::AlarmResponse>());
+      const auto* request = ParseAllowed<etcdserverpb::AlarmRequest>(command, result);
+      if (request == nullptr) break;
+      ChangeAlarms(*request, &result->response.emplace<etcdserverpb::AlarmResponse>());
       break;
     }
     case CommandType::kSessionLimits: {
       const StatusOr<SessionLimits> limits = DecodeSessionLimits(command.body);
       RAFTKV_CHECK(limits.ok(), limits.status().ToString());
       applied_.session_limits = *limits;
+      break;
+    }
+    case CommandType::kLeaseGrant: {
+      const auto* request = ParseAllowed<etcdserverpb::LeaseGrantRequest>(command, result);
+      if (request == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::LeaseGrantResponse>();
+      SetStatus(lease_applier_.Grant(*request, response), result);
+      break;
+    }
+    case CommandType::kLeaseRevoke: {
+      const auto* request = ParseAllowed<etcdserverpb::LeaseRevokeRequest>(command, result);
+      if (request == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::LeaseRevokeResponse>();
+      SetStatus(lease_applier_.Revoke(request->id(), response), result);
+      break;
+    }
+    case CommandType::kLeaseExpire: {
+      const StatusOr<LeaseExpiry> expiry = DecodeLeaseExpiry(command.body);
+      RAFTKV_CHECK(expiry.ok(), expiry.status().ToString());
+      lease_applier_.Expire(*expiry);
+      break;
+    }
+    case CommandType::kLeaseCheckpoint: {
+      const StatusOr<LeaseCheckpoint> checkpoint = DecodeLeaseCheckpoint(command.body);
+      RAFTKV_CHECK(checkpoint.ok(), checkpoint.status().ToString());
+      lease_applier_.Checkpoint(*checkpoint);
+      break;
+    }
+    case CommandType::kAuth: {
+      const auto* change = ParseAllowed<rights::Change>(command, result);
+      if (change == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::AuthStatusResponse>();
+      response->mutable_header()->set_revision(writer_.begin_revision());
+      SetStatus(rights_applier_.Change(*change, writer_.kv(), writer_.batch()), result);
       break;
     }
   }
@@ -224,6 +298,7 @@ void BatchApplier::Finish() {
   applied_.revision = writer_.begin_revision();
   writer_.Finish();
   sessions_->Flush(writer_.batch());
+  leases_->Flush(writer_.batch());
   if (!Mutated(Mutation::kAppliedApart)) Put(AppliedKey(), EncodeAppliedRecord(applied_));
 }
 

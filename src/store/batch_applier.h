@@ -4,15 +4,20 @@
 #include <google/protobuf/arena.h>
 
 #include <cstddef>
+#include <memory>
+#include <vector>
 
 #include "common/types.h"
 #include "store/engine/engine.h"
+#include "store/lease_applier.h"
 #include "store/mvcc/batch_writer.h"
 #include "store/mvcc/txn.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
+#include "store/rights_applier.h"
 #include "store/tables/cluster_state.h"
+#include "store/tables/lease_table.h"
 #include "store/tables/session_table.h"
 
 namespace raftkv::store {
@@ -22,10 +27,12 @@ namespace raftkv::store {
 // not decide what replicas hold.
 class BatchApplier {
  public:
-  // `before` is the state before the batch. `cluster` and `newest` are kept up to date. `batch`
-  // must be empty, and receives the changes.
-  BatchApplier(Engine* engine, SessionTable* sessions, ClusterState* cluster,
-               NewestVersions* newest, const AppliedRecord& before, rocksdb::WriteBatch* batch);
+  // `before` and `auth` are the state before the batch. `cluster` and `newest` are kept up to date.
+  // `batch` must be empty, and receives the changes. `changes` is as for BatchWriter.
+  BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
+               NewestVersions* newest, const AppliedRecord& before,
+               std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
+               std::vector<Change>* changes = nullptr);
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. Unless
   // `awaited` says that somebody waits for the answer, `result` may lack what would have to be read
@@ -42,6 +49,10 @@ class BatchApplier {
   const AppliedRecord& applied() const { return applied_; }
   // Whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
+  // What happened to leases, in order.
+  std::vector<LeaseEvent>& lease_events() { return lease_applier_.events(); }
+  // Returns the users and roles after the batch, or null if it did not change them. Call it once.
+  std::shared_ptr<const AuthState> ChangedAuth() { return rights_applier_.Changed(); }
 
  private:
   static constexpr size_t kBatchBytesMax = 64 << 20;
@@ -53,6 +64,10 @@ class BatchApplier {
              Status (Transaction::*write)(const Request&, Response*), ApplyResult* result);
   template <typename Request>
   const Request& Parse(const Command& command);
+  // Returns the request in the command. If its user may not make it, returns null and puts the
+  // error into `result`.
+  template <typename Request>
+  const Request* ParseAllowed(const Command& command, ApplyResult* result);
   Status Compact(int64_t revision, etcdserverpb::CompactionResponse* response);
   void StoreMember(const etcdserverpb::Member& member);
   void Configure(const Entry& entry);
@@ -63,12 +78,15 @@ class BatchApplier {
   void Delete(const std::string& key);
 
   SessionTable* sessions_;
+  LeaseTable* leases_;
   ClusterState* cluster_;
   AppliedRecord applied_;
   bool cluster_changed_ = false;
   size_t answer_bytes_ = 0;
   google::protobuf::Arena arena_;  // requests: the writer's overlay points into them
   BatchWriter writer_;
+  LeaseApplier lease_applier_;
+  RightsApplier rights_applier_;
 };
 
 }  // namespace raftkv::store

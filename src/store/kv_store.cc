@@ -1,11 +1,13 @@
 #include "store/kv_store.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/write_batch.h>
 
 #include "common/check.h"
@@ -19,11 +21,12 @@
 #include "store/mvcc/take_view.h"
 #include "store/mvcc/txn.h"
 #include "store/records/mvcc.h"
+#include "store/tables/auth_reader.h"
+#include "store/tables/lease_reader.h"
 #include "store/validate.h"
 
 namespace raftkv::store {
 namespace {
-
 
 // Whether the column family holds anything at all.
 StatusOr<bool> IsEmpty(Engine* engine, const FamilyHandle& kv) {
@@ -61,6 +64,12 @@ Status CheckAgainstData(Engine* engine, const FamilyHandle& kv, const AppliedRec
               ", but the newest change in the revision index is of " + std::to_string(newest)};
 }
 
+rocksdb::ReadOptions InMemoryOptions() {
+  rocksdb::ReadOptions options;
+  options.read_tier = rocksdb::kBlockCacheTier;
+  return options;
+}
+
 // Keeps the memory, unless that would hold on to what one large batch took.
 void ClearForReuse(rocksdb::WriteBatch* batch) {
   constexpr size_t kBytesKept = 4 << 20;
@@ -91,6 +100,13 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
   }
   RAFTKV_ASSIGN_OR_RETURN(contents.cluster, ReadClusterState(engine->db(), kv));
   RAFTKV_RETURN_IF_ERROR(ReadMembers(engine, kv).status());
+  RAFTKV_ASSIGN_OR_RETURN(contents.auth, ReadAuthState(engine->db(), kv));
+  if (contents.auth.revision() != contents.applied.auth_revision) {
+    return Status(Code::kCorruption, "kv: the applied record says auth revision " +
+                                         std::to_string(contents.applied.auth_revision) +
+                                         ", but the users and roles are of " +
+                                         std::to_string(contents.auth.revision()));
+  }
   return contents;
 }
 
@@ -108,9 +124,11 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   current_ = contents.applied;
   cluster_ = std::move(contents.cluster);
   sessions_.emplace(engine_->db(), kv);
+  leases_.emplace(engine_->db(), kv);
   compactor_.emplace(engine_->db(), kv);
   newest_ = std::make_shared<NewestVersions>(engine_->newest_versions_bytes());
   auto served = std::make_shared<Served>(std::move(kv), newest_, current_);
+  PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
   std::lock_guard lock(mutex_);
   served_ = std::move(served);
   published_ = current_;
@@ -127,7 +145,28 @@ void KvStore::SwitchTo(uint64_t staged_id) {
                "a snapshot of index " + std::to_string(contents->applied.position.index.value()) +
                    " is not ahead of the applied index " +
                    std::to_string(current_.position.index.value()));
+  const int64_t before = current_.revision;
   Install(std::move(kv), std::move(contents).value());
+  Report(before, {}, /*complete=*/false);
+  TellLeaseObserver({{LeaseEvent::Kind::kReplaced}});
+}
+
+// Reports the revisions after `before`. The observer gets copies: the batch's own memory is about to
+// go.
+void KvStore::Report(int64_t before, const std::vector<Change>& changes, bool complete) const {
+  ChangeObserver* const observer = observer_.load();
+  if (observer == nullptr || current_.revision == before || !observer->WantsChanges()) return;
+  size_t bytes = 0;
+  for (const Change& change : changes) {
+    bytes += change.version.key.size() + change.version.value.size();
+  }
+  auto report = std::make_shared<Changes>(before + 1, current_.revision, bytes);
+  report->complete = complete;
+  report->list.reserve(changes.size());
+  for (const Change& change : changes) {
+    report->list.push_back({report->Keep(change.version), change.previous});
+  }
+  observer->OnChanges(std::move(report));
 }
 
 AppliedRecord KvStore::applied() const {
@@ -156,12 +195,19 @@ StatusOr<AppliedRecord> KvStore::DurableApplied() const {
 size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
                           const std::vector<bool>& awaited, std::vector<ApplyResult>* results) {
   StopCountingOnThisThread();
-  BatchApplier applier(engine_, &*sessions_, &cluster_, newest_.get(), current_, &batch_);
+  const ChangeObserver* const observer = observer_.load();
+  const bool observed = observer != nullptr && observer->WantsChanges();
+  changes_.clear();
+  BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, newest_.get(), current_, auth(),
+                       &batch_, observed ? &changes_ : nullptr);
   size_t next = first;
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
   } while (++next < entries.size() && !applier.full());
   applier.Finish();
+  if (std::shared_ptr<const AuthState> changed = applier.ChangedAuth()) {
+    PublishAuth(std::move(changed));
+  }
   Write(&batch_);
   ClearForReuse(&batch_);
   if (Mutated(Mutation::kAppliedApart) && entries[next - 1].index.value() % 2 == 0) {
@@ -169,8 +215,11 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
     (void)apart.Put(engine_->kv().get(), AppliedKey(), EncodeAppliedRecord(applier.applied()));
     Write(&apart);
   }
+  const int64_t before = current_.revision;
   current_ = applier.applied();
   Publish(current_, applier.cluster_changed());
+  Report(before, changes_, observed);
+  TellLeaseObserver(std::move(applier.lease_events()));
   return next;
 }
 
@@ -217,6 +266,21 @@ void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {
   published_ = applied;
 }
 
+void KvStore::PublishAuth(std::shared_ptr<const AuthState> auth) {
+  // Disabling raises the revision, so that no two states with rights have the same stamp.
+  const uint64_t stamp = auth->enabled() ? auth->revision() : 0;
+  {
+    std::lock_guard lock(mutex_);
+    auth_ = std::move(auth);
+  }
+  if (auth_stamp_.exchange(stamp) != stamp && auth_observer_) auth_observer_();
+}
+
+std::shared_ptr<const AuthState> KvStore::auth() const {
+  std::lock_guard lock(mutex_);
+  return auth_;
+}
+
 std::pair<MvccView, ReadBounds> KvStore::Take(
     const std::function<MvccView(const FamilyHandle&)>& make) const {
   const std::shared_ptr<Served> served = Serve();
@@ -257,22 +321,11 @@ bool KvStore::GetRemembered(const etcdserverpb::RangeRequest& request,
     AnswerOneKey(nullptr, bounds, request, response);
     return true;
   }
-  rocksdb::ReadOptions options;
-  options.read_tier = rocksdb::kBlockCacheTier;
-  const std::string data_key = DataKey(request.key(), mod);
   rocksdb::PinnableSlice bytes;
-  const rocksdb::Status status = engine_->db()->Get(options, served->kv.get(), data_key, &bytes);
-  // RocksDB says OK and gives nothing when the table that may have it is not open.
-  if (!status.ok() || bytes.empty()) return false;
-  DataRecord record;
-  if (!DecodeDataRecord(data_key, bytes.ToStringView(), &record).ok()) return false;
-  const KeyVersion version{.key = request.key(),
-                           .mod = mod,
-                           .create_revision = record.create_revision,
-                           .version = record.version,
-                           .lease = record.lease,
-                           .value = record.value};
-  AnswerOneKey(&version, bounds, request, response);
+  const auto version =
+      ReadVersion(engine_->db(), InMemoryOptions(), served->kv, request.key(), mod, &bytes);
+  if (!version.ok() || !*version) return false;
+  AnswerOneKey(&**version, bounds, request, response);
   return true;
 }
 
@@ -313,6 +366,34 @@ Status KvStore::CheckDeletes(const Request& request) const {
 template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&) const;
 template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&) const;
 
+StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  // In this order, for the reasons that take_view.h gives.
+  const int64_t revision = served->revision.load();
+  rocksdb::ManagedSnapshot snapshot(engine_->db());
+  History history;
+  const int64_t compact_revision = served->compact_revision.load();
+  if (request.from < compact_revision) {
+    history.compacted = compact_revision;
+    return history;
+  }
+  RAFTKV_ASSIGN_OR_RETURN(
+      history.changes, store::ReadHistory(engine_->db(), served->kv, snapshot.snapshot(), request,
+                                          std::max(revision, request.from - 1)));
+  return history;
+}
+
+bool KvStore::UseVersionInMemory(std::string_view key, Revision revision,
+                                 const std::function<void(const KeyVersion*)>& use) const {
+  rocksdb::PinnableSlice bytes;
+  const auto version =
+      ReadVersion(engine_->db(), InMemoryOptions(), Serve()->kv, key, revision, &bytes);
+  if (!version.ok()) return false;
+  use(*version ? &**version : nullptr);
+  return true;
+}
+
 std::optional<Membership> KvStore::Configuration() const {
   std::lock_guard lock(mutex_);
   return published_cluster_.configuration;
@@ -337,7 +418,38 @@ StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bo
   hash.revision = revision > 0 ? revision : bounds.revision;
   hash.compact_revision = bounds.compact_revision;
   RAFTKV_ASSIGN_OR_RETURN(hash.hash, HashLiveKeys(&view, hash.revision, stop));
+  RAFTKV_ASSIGN_OR_RETURN(const UnversionedHash leases,
+                          HashUnversioned(engine_->db(), Serve()->kv, stop));
+  hash.leases_hash = leases.hash;
+  hash.leases_index = leases.applied;
   return hash;
+}
+
+StatusOr<std::optional<Lease>> KvStore::FindLease(int64_t id) const {
+  return ReadLease(engine_->db(), Serve()->kv, id);
+}
+
+StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_t max) const {
+  return ReadLeases(engine_->db(), Serve()->kv, after, max);
+}
+
+StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id) const {
+  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read,
+                          ReadLeaseKeys(engine_->db(), Serve()->kv, id, kReadAnswerBytesMax));
+  if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
+  return std::move(read.keys);
+}
+
+StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
+  return store::LeaseHasKeyOutside(engine_->db(), Serve()->kv, id, keys);
+}
+
+void KvStore::SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer) {
+  lease_observer_ = std::move(observer);
+}
+
+void KvStore::TellLeaseObserver(std::vector<LeaseEvent> events) const {
+  if (lease_observer_ && !events.empty()) lease_observer_(std::move(events));
 }
 
 std::vector<etcdserverpb::Member> KvStore::Members() const {
@@ -355,10 +467,12 @@ StatusOr<std::vector<etcdserverpb::Member>> KvStore::ReadMembers(Engine* engine,
   std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
   std::vector<etcdserverpb::Member> members;
   for (it->Seek(begin); it->Valid(); it->Next()) {
-    RAFTKV_ASSIGN_OR_RETURN(const std::string_view bytes,
-                            DecodeMemberRecord(it->key().ToStringView(), it->value().ToStringView()));
+    RAFTKV_ASSIGN_OR_RETURN(
+        const std::string_view bytes,
+        DecodeMemberRecord(it->key().ToStringView(), it->value().ToStringView()));
     if (!members.emplace_back().ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return Status(Code::kCorruption, "kv: the record under key \"" + Printable(it->key().ToStringView()) +
+      return Status(Code::kCorruption, "kv: the record under key \"" +
+                                           Printable(it->key().ToStringView()) +
                                            "\" holds no member");
     }
   }

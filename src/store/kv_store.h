@@ -11,6 +11,8 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -20,13 +22,18 @@
 #include "rpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/mvcc/answer_room.h"
+#include "store/mvcc/changes.h"
 #include "store/mvcc/compactor.h"
+#include "store/mvcc/history.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/newest_versions.h"
 #include "store/mvcc/range_read.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
+#include "store/records/lease.h"
+#include "store/rights/auth_state.h"
 #include "store/tables/cluster_state.h"
+#include "store/tables/lease_table.h"
 #include "store/tables/session_table.h"
 
 namespace raftkv::store {
@@ -74,6 +81,34 @@ class KvStore {
   // state is damaged, since the snapshot was verified before. Apply thread only.
   void SwitchTo(uint64_t staged_id);
 
+  // Has `observer` follow all changes from now on. It must outlive the store's last Apply.
+  void SetObserver(ChangeObserver* observer) { observer_ = observer; }
+
+  // Past changes, or that some of them are gone.
+  struct History {
+    // If not 0: `from` lies below this compact revision, and `changes` is null.
+    int64_t compacted = 0;
+    std::shared_ptr<const Changes> changes;
+  };
+  // Reads the changes of revisions from `request.from` on, until one of its limits is reached or
+  // there are no more. Any thread; may wait for the disk.
+  StatusOr<History> ReadHistory(const HistoryRequest& request) const;
+  // Reads one version from memory and calls `use` with it, or with null if compaction has removed
+  // it. Returns false, without a call, if the version would have to be read from disk. Any thread.
+  bool UseVersionInMemory(std::string_view key, Revision revision,
+                          const std::function<void(const KeyVersion*)>& use) const;
+
+  // Returns the users, roles and rights as of the last Apply that returned, or a later one. Never
+  // null.
+  std::shared_ptr<const AuthState> auth() const;
+  // Returns 0 while authentication is off, else a number that changes whenever users or roles
+  // change. It changes before any later write can be read. So if it is the same before and after a
+  // read, the read has returned nothing that was written after a change of rights.
+  uint64_t auth_stamp() const { return auth_stamp_.load(); }
+  // Sets a function that the apply thread calls when auth_stamp() has changed, before
+  // ChangeObserver learns of later writes. It must not block. Call this before the first Apply.
+  void SetAuthObserver(std::function<void()> observer) { auth_observer_ = std::move(observer); }
+
   // The last configuration applied; none before the first.
   std::optional<Membership> Configuration() const;
   // The alarms that are raised.
@@ -87,6 +122,10 @@ class KvStore {
     uint32_t hash = 0;
     int64_t revision = 0;
     int64_t compact_revision = 0;
+    // Of the leases and the keys attached to them, as of the applied index `leases_index`: they have
+    // no revisions.
+    uint32_t leases_hash = 0;
+    Index leases_index;
   };
   StatusOr<Hash> HashAt(int64_t revision, const std::function<bool()>& stop) const;
 
@@ -108,6 +147,23 @@ class KvStore {
   // would delete now (delete_count.h). Reads the keys that it would delete, up to the limit.
   template <typename Request>
   Status CheckDeletes(const Request& request) const;
+
+  // Leases, as of the last Apply that returned. Any thread; they may wait for the disk. An error is
+  // kCorruption, or that of the disk.
+  //
+  // The lease with this id, if it exists.
+  StatusOr<std::optional<Lease>> FindLease(int64_t id) const;
+  // Up to `max` leases by ascending id, from the first one whose id is above `after`.
+  StatusOr<std::vector<Lease>> Leases(std::optional<int64_t> after, size_t max) const;
+  // The keys attached to a lease, in byte order. ErrReadTooLarge when they would take more memory
+  // than kReadAnswerBytesMax.
+  StatusOr<std::vector<std::string>> LeaseKeys(int64_t id) const;
+  // Returns whether the lease has a key that is not in `keys`.
+  StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;
+  // Sets who is told what happens to leases: on the apply thread, in order, when the changes can be
+  // read and before anybody gets an answer to them. It must not wait. Call this before the first
+  // Apply.
+  void SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer);
 
   // The attributes that members published (name, client URLs), by node id. Open has already read
   // all of them; a record that was damaged since then aborts the process.
@@ -134,6 +190,7 @@ class KvStore {
   struct Contents {
     AppliedRecord applied;
     ClusterState cluster;
+    AuthState auth;
   };
 
   KvStore(Engine* engine, FamilyHandle kv, Contents contents);
@@ -147,19 +204,29 @@ class KvStore {
   bool GetRemembered(const etcdserverpb::RangeRequest& request,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
+  void TellLeaseObserver(std::vector<LeaseEvent> events) const;
   void Publish(const AppliedRecord& applied, bool cluster_changed);
+  void PublishAuth(std::shared_ptr<const AuthState> auth);
+  void Report(int64_t before, const std::vector<Change>& changes, bool complete) const;
   void Install(FamilyHandle kv, Contents contents);
 
   Engine* const engine_;
+  std::function<void(std::vector<LeaseEvent>)> lease_observer_;
+  std::function<void()> auth_observer_;
 
-  // Used by the apply thread only. The last three belong to one column family, and are made anew
+  // Used by the apply thread only. The last four belong to one column family, and are made anew
   // for another.
   AppliedRecord current_;
   rocksdb::WriteBatch batch_;  // kept, so that the next batch reuses its memory
   ClusterState cluster_;
   std::optional<SessionTable> sessions_;
+  std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
   std::shared_ptr<NewestVersions> newest_;
+  std::vector<Change> changes_;  // of the current batch, for the observer
+
+  std::atomic<ChangeObserver*> observer_{nullptr};
+  std::atomic<uint64_t> auth_stamp_{0};
 
   // What readers use. All of it is guarded by mutex_, and changes together when the state is
   // replaced.
@@ -167,6 +234,7 @@ class KvStore {
   std::shared_ptr<Served> served_;
   AppliedRecord published_;
   ClusterState published_cluster_;
+  std::shared_ptr<const AuthState> auth_;
 };
 
 }  // namespace raftkv::store

@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "rights.pb.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 #include "store/records/session_limits.h"
 
 namespace raftkv::store {
@@ -174,6 +176,14 @@ bool OpsSerializable(const Ops& ops, size_t* ranges) {
   return true;
 }
 
+// What the member that took the request must have filled in.
+Status ValidateGrant(const etcdserverpb::LeaseGrantRequest& grant) {
+  if (grant.id() == 0 || grant.ttl() <= 0) {
+    return {Code::kInvalidArgument, "raftkv: the command grants a lease without an id or a TTL"};
+  }
+  return grant.ttl() > kLeaseTtlMaxS ? ErrLeaseTtlTooLarge() : Status::Ok();
+}
+
 template <typename Request>
 StatusOr<Request> ParseBody(const Command& command) {
   Request request;
@@ -240,6 +250,19 @@ Status ValidateCommand(std::string_view payload) {
       return ParseBody<etcdserverpb::AlarmRequest>(command).status();
     case CommandType::kSessionLimits:
       return DecodeSessionLimits(command.body).status();
+    case CommandType::kLeaseGrant: {
+      RAFTKV_ASSIGN_OR_RETURN(const auto grant,
+                              ParseBody<etcdserverpb::LeaseGrantRequest>(command));
+      return ValidateGrant(grant);
+    }
+    case CommandType::kLeaseRevoke:
+      return ParseBody<etcdserverpb::LeaseRevokeRequest>(command).status();
+    case CommandType::kLeaseExpire:
+      return DecodeLeaseExpiry(command.body).status();
+    case CommandType::kLeaseCheckpoint:
+      return DecodeLeaseCheckpoint(command.body).status();
+    case CommandType::kAuth:
+      return ParseBody<rights::Change>(command).status();
   }
   return {Code::kCorruption, "a command of unknown type"};
 }

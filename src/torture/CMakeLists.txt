@@ -1,8 +1,9 @@
 # Everything but main and the shim, so that tests can reach it. It knows a node only from outside: by
 # its client API, its process and its files.
 raftkv_library(raftkv_torture_lib
-  SOURCES answers.cc cluster.cc machine.cc nemesis.cc network.cc observer.cc options.cc process.cc recorder.cc
-          report.cc report_html.cc run.cc undo_log.cc wipe.cc workload.cc
+  SOURCES answers.cc cluster.cc historian.cc lease_holders.cc lease_judge.cc machine.cc nemesis.cc network.cc
+          observer.cc options.cc process.cc recorder.cc report.cc report_html.cc run.cc security.cc store_history.cc
+          stream_proof.cc undo_log.cc watch_call.cc watch_judge.cc watchers.cc wipe.cc workload.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

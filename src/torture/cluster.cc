@@ -125,16 +125,16 @@ std::vector<std::string> Cluster::Command(int i) const {
   const Node& node = *nodes_[i];
   std::string peers;
   for (const auto& peer : nodes_) {
-    peers += (peers.empty() ? "" : ",") + peer->name + "=" + Url(peer->called_port);
+    peers += (peers.empty() ? "" : ",") + peer->name + "=" + SecureUrl(peer->called_port);
   }
   std::vector<std::string> command = {
       options_.raftkvd,
       "--name=" + node.name,
       "--data-dir=" + node.directory + "/data",
-      "--listen-client-urls=" + Url(node.client_port),
-      "--advertise-client-urls=" + Url(node.client_port),
-      "--listen-peer-urls=" + Url(node.peer_port),
-      "--initial-advertise-peer-urls=" + Url(node.called_port),
+      "--listen-client-urls=" + SecureUrl(node.client_port),
+      "--advertise-client-urls=" + SecureUrl(node.client_port),
+      "--listen-peer-urls=" + SecureUrl(node.peer_port),
+      "--initial-advertise-peer-urls=" + SecureUrl(node.called_port),
       "--listen-http-urls=" + Url(node.http_port),
       "--advertise-http-urls=" + Url(node.http_port),
       "--initial-cluster=" + peers,
@@ -147,6 +147,7 @@ std::vector<std::string> Cluster::Command(int i) const {
       "--replay-entries-max=2000",
       "--snapshot-catchup-entries=1000",
       "--corrupt-check-time-s=10",
+      "--watch-progress-notify-interval=300ms",
   };
   // Every other life stops taking writes in time; the others meet the full disk in the middle of
   // one.
@@ -154,6 +155,7 @@ std::vector<std::string> Cluster::Command(int i) const {
     command.push_back(std::string("--free-space-reserve-bytes=") +
                       (node.lives % 2 == 0 ? "16777216" : "0"));
   }
+  command.insert(command.end(), tls_flags_.begin(), tls_flags_.end());
   command.insert(command.end(), options_.raftkvd_flags.begin(), options_.raftkvd_flags.end());
   return command;
 }
@@ -328,7 +330,17 @@ std::string Cluster::LogOfThisLife(int i) const {
   return ReadFrom(LogPath(i), nodes_[i]->log_bytes_before);
 }
 
-std::string Cluster::PeerUrl(int i) const { return Url(nodes_[i]->called_port); }
+std::string Cluster::PeerUrl(int i) const { return SecureUrl(nodes_[i]->called_port); }
+
+std::string Cluster::SecureUrl(int port) const {
+  std::string url = Url(port);
+  return tls_flags_.empty() ? url : url.insert(url.find(':'), "s");
+}
+
+void Cluster::UseTls(std::vector<std::string> flags) {
+  tls_flags_ = std::move(flags);
+  for (auto& node : nodes_) node->endpoint = SecureUrl(node->client_port);
+}
 
 Status Cluster::Stop() {
   for (auto& node : nodes_) node->process.Signal(SIGTERM);

@@ -84,6 +84,8 @@ class Cluster {
   Status CheckRunning();
   // How often that was.
   int ended_by_full_disk() const { return ended_by_full_disk_; }
+  // Has nodes started with these flags too, for TLS. Call it before the first start.
+  void UseTls(std::vector<std::string> flags);
   // The end of a node's log.
   std::string LogTail(int i) const;
   // All that it said since it was last started.
@@ -108,9 +110,12 @@ class Cluster {
   std::string UndoPath(int i) const { return nodes_[i]->directory + ".undo"; }
   std::vector<std::string> Command(int i) const;
   std::vector<std::string> Environment(int i) const;
+  // The URL of a port that speaks TLS if the nodes do.
+  std::string SecureUrl(int port) const;
 
   const Options options_;
   const NodeLibraries libraries_;
+  std::vector<std::string> tls_flags_;  // empty: no TLS
   int ended_by_full_disk_ = 0;
   std::vector<std::unique_ptr<Node>> nodes_;
   Network network_;

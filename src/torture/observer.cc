@@ -7,6 +7,7 @@
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/support/text.h"
+#include "torture/security.h"
 
 namespace raftkv::torture {
 namespace {
@@ -23,8 +24,7 @@ using tools::ctl::Verdict;
 constexpr milliseconds kAskEvery{100};
 
 Client MakeClient(const std::vector<std::string>& endpoints, milliseconds timeout) {
-  tools::ctl::ClientOptions options;
-  options.endpoints = endpoints;
+  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, endpoints);
   options.dial_timeout = timeout;
   options.command_timeout = timeout;
   return Client(options, tools::ctl::Clock::Real());

@@ -10,7 +10,7 @@
 namespace raftkv::torture {
 namespace {
 
-constexpr int kExitCouldNotRun = 2;
+constexpr int kExitBadOptions = 2;
 constexpr int kClientsOfAKeyMax = 10;
 
 std::string NamesOf(const std::set<Fault>& faults) {
@@ -46,6 +46,9 @@ std::string Check(const Options& options) {
   }
   if (options.seconds < 1) return "--seconds: at least 1";
   if (options.clients < 1 || options.rate < 1) return "--clients and --rate: at least 1";
+  if (options.watchers < 0 || options.lease_holders < 0) {
+    return "--watchers and --lease-holders: at least 0";
+  }
   const int keys_min = (options.clients + kClientsOfAKeyMax - 1) / kClientsOfAKeyMax;
   if (options.keys < keys_min) {
     return "--keys: " + std::to_string(options.clients) + " clients want at least " +
@@ -75,12 +78,14 @@ std::string FaultName(Fault fault) {
 }
 
 std::string ReplayCommand(const Options& options) {
-  std::string command = "raftkv-torture --seed " + std::to_string(options.seed) + " --seconds " +
-                        std::to_string(static_cast<int>(options.seconds)) + " --nodes " +
-                        std::to_string(options.nodes) + " --clients " +
-                        std::to_string(options.clients) + " --keys " +
-                        std::to_string(options.keys) + " --rate " + std::to_string(options.rate) +
-                        " --faults " + NamesOf(options.faults);
+  std::string command =
+      "raftkv-torture --seed " + std::to_string(options.seed) + " --seconds " +
+      std::to_string(static_cast<int>(options.seconds)) + " --nodes " +
+      std::to_string(options.nodes) + " --clients " + std::to_string(options.clients) + " --keys " +
+      std::to_string(options.keys) + " --rate " + std::to_string(options.rate) + " --watchers " +
+      std::to_string(options.watchers) + " --lease-holders " +
+      std::to_string(options.lease_holders) + " --faults " + NamesOf(options.faults);
+  if (options.secure) command += " --secure";
   if (options.lying_disk) command += " --lying-disk";
   return command;
 }
@@ -109,6 +114,10 @@ ParsedOptions ParseOptions(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--rate", o.rate, "Operations a second, of all clients together")
       ->capture_default_str();
+  app.add_option("--watchers", o.watchers, "More clients, which watch the keys")
+      ->capture_default_str();
+  app.add_option("--lease-holders", o.lease_holders, "More clients, which hold leases")
+      ->capture_default_str();
   app.add_option("--faults", faults,
                  "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
                  "clock, disk, wipe")
@@ -127,12 +136,15 @@ ParsedOptions ParseOptions(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--check-memory-mb", o.check_megabytes, "What the checker may take")
       ->capture_default_str();
+  app.add_flag("--secure", o.secure,
+               "Use TLS and authentication: the load runs as an ordinary user, while users, roles "
+               "and passwords change");
   app.add_flag("--lying-disk", o.lying_disk,
                "Syncs do nothing: to see the run fail when the power does");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
-    parsed.exit_code = app.exit(error) == 0 ? 0 : kExitCouldNotRun;
+    parsed.exit_code = app.exit(error) == 0 ? 0 : kExitBadOptions;
     return parsed;
   }
   if (app.count("--seed") == 0) o.seed = std::random_device()() % 1'000'000;
@@ -146,12 +158,13 @@ ParsedOptions ParseOptions(int argc, char** argv) {
     }
     if (app.count("--faults") == 0) faults = "none";
     if (faults != "none") problem = "--faults: none are made in a cluster that is there";
+    if (o.secure) problem = "--secure: not with a cluster that is there";
   }
   if (problem.empty()) problem = ReadFaults(faults, &o);
   if (problem.empty()) problem = Check(o);
   if (!problem.empty()) {
     std::fprintf(stderr, "raftkv-torture: %s\n", problem.c_str());
-    parsed.exit_code = kExitCouldNotRun;
+    parsed.exit_code = kExitBadOptions;
   }
   return parsed;
 }

@@ -31,7 +31,9 @@ struct Options {
   int nodes = 3;
   int clients = 20;
   int keys = 6;
-  int rate = 500;  // operations a second of all clients together
+  int rate = 500;         // operations a second of all clients together
+  int watchers = 4;       // clients with watches
+  int lease_holders = 4;  // clients with leases
   std::set<Fault> faults;
   std::set<Fault> named;  // of these, those that --faults names: all but "all" of them must be had
   std::string directory;  // empty: a temporary one, removed when all is well
@@ -42,6 +44,8 @@ struct Options {
   std::vector<std::string> endpoints;  // of a cluster that is there; then there are no faults
   double check_seconds = 600;
   uint64_t check_megabytes = 4096;
+  // TLS, authentication, and users that change meanwhile (security.h).
+  bool secure = false;
   // Syncs do nothing, so that a power cut takes acknowledged writes: the run must fail.
   bool lying_disk = false;
 };

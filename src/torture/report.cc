@@ -8,6 +8,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/text.h"
+
 namespace raftkv::torture {
 namespace {
 
@@ -74,12 +76,6 @@ std::vector<std::string> EnabledFaults(const Report& report) {
   return names;
 }
 
-std::string Joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& text : list) out += (out.empty() ? "" : "; ") + text;
-  return out;
-}
-
 // The commonest reasons, without the ports and addresses that make one into many.
 std::vector<std::pair<std::string, uint64_t>> CommonErrors(const Report& report) {
   std::map<std::string, uint64_t> merged;
@@ -99,6 +95,9 @@ std::vector<std::string> NotProven(const Report& report) {
   std::vector<std::string> why;
   if (!report.checked || report.check.verdict == check::Verdict::kUnknown) {
     why.emplace_back("the checker could not decide");
+  }
+  if (!report.streams.is_complete) {
+    why.emplace_back("watches and leases were not judged to the end");
   }
   if (report.interrupted) why.emplace_back("the run was interrupted");
   why.insert(why.end(), report.hindrances.begin(), report.hindrances.end());
@@ -197,12 +196,19 @@ std::string TextReport(const Report& report) {
                 VerdictName(report).c_str(), static_cast<unsigned long long>(report.operations),
                 report.check.groups, report.check_seconds);
   if (!report.check.why.empty()) out += " (" + report.check.why + ")";
-  out += "\nhistory: " + report.history + "\n";
+  out += "\n";
+  const StreamReport& streams = report.streams;
+  out += Format("watches: %zu, which got %llu events\n", streams.watches,
+                static_cast<unsigned long long>(streams.events));
+  out += Format(
+      "leases: %zu, promised %zu times; the latest was seen to end %.1f s after its last promise\n",
+      streams.leases, streams.promises, static_cast<double>(streams.latest_end_ns) / 1e9);
+  out += "history: " + report.history + "\n";
   for (const std::string& problem : report.problems) out += "PROBLEM: " + problem + "\n";
   const int code = ExitCode(report);
   out += code == 0   ? "PASS\n"
          : code == 1 ? "FAIL; again: " + ReplayCommand(report.options) + "\n"
-                     : "NOT PROVEN: " + Joined(NotProven(report)) + "\n";
+                     : "NOT PROVEN: " + Join(NotProven(report), "; ") + "\n";
   return out;
 }
 
@@ -221,6 +227,10 @@ std::string JsonReport(const Report& report) {
   out["left_out"] = report.left_out;
   out["operations"] = {{"ok", totals.ok}, {"failed", totals.failed}, {"unknown", totals.unknown}};
   out["latency_us"] = {{"p50", totals.p50_us}, {"p99", totals.p99_us}, {"max", totals.max_us}};
+  out["watches"] = {{"watches", report.streams.watches}, {"events", report.streams.events}};
+  out["leases"] = {{"leases", report.streams.leases},
+                   {"promises", report.streams.promises},
+                   {"latest_end_ns", report.streams.latest_end_ns}};
   out["errors"] = report.errors;
   out["machine"] = {{"links_late", report.machine.links_late},
                     {"processors_busy", report.machine.processors_busy},

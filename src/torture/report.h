@@ -10,6 +10,7 @@
 #include "torture/machine.h"
 #include "torture/options.h"
 #include "torture/recorder.h"
+#include "torture/stream_proof.h"
 #include "torture/undo_log.h"
 
 namespace raftkv::torture {
@@ -27,6 +28,7 @@ struct Report {
   int ended_by_full_disk = 0;  // nodes, as they are to
   check::CheckReport check;
   bool checked = false;
+  StreamReport streams;
   uint64_t operations = 0;
   double check_seconds = 0;
   std::vector<std::string> problems;  // beside what the checker says; none is a pass

@@ -26,6 +26,8 @@
 #include "torture/observer.h"
 #include "torture/recorder.h"
 #include "torture/report.h"
+#include "torture/security.h"
+#include "torture/stream_proof.h"
 #include "torture/workload.h"
 
 namespace raftkv::torture {
@@ -253,6 +255,10 @@ class TortureRun {
     }
     RAFTKV_ASSIGN_OR_RETURN(libraries.caller, Library(kCallerName, {Fault::kCut, Fault::kDelay}));
     RAFTKV_ASSIGN_OR_RETURN(cluster_, Cluster::Make(options(), options().directory, libraries));
+    if (options().secure) {
+      RAFTKV_ASSIGN_OR_RETURN(security_, Security::Make(options().directory + "/certificates"));
+      cluster_->UseTls(security_->NodeFlags());
+    }
     if (cluster_->small_disk() >= 0) return Status::Ok();
     return LeaveOut(Fault::kDisk, "this user may not mount a tmpfs");
   }
@@ -277,6 +283,12 @@ class TortureRun {
     }
     observer_ = std::make_unique<Observer>(endpoints_, names);
     workload_ = std::make_unique<Workload>(options(), endpoints_, recorder_.get());
+    if (security_) {
+      RAFTKV_RETURN_IF_ERROR(
+          security_->Start(endpoints_, workload_->prefix(), options().seed * 1000039));
+    }
+    RAFTKV_ASSIGN_OR_RETURN(
+        streams_, StreamProof::Start(options(), endpoints_, workload_->prefix(), recorder_.get()));
     workload_->Start();
     return Status::Ok();
   }
@@ -310,12 +322,17 @@ class TortureRun {
   void Settle() {
     Say("the faults are over");
     meter_.emplace(network());
+    streams_->OnFaultsOver();
     if (Proven(cluster_ ? cluster_->Heal() : Status::Ok()) && Proven(WaitForProgress())) {
       workload_->Stop();
-      (void)(Proven(workload_->ReadAll()) && Proven(CompareHashes(endpoints_, kSettleSeconds)));
+      (void)(Proven(workload_->ReadAll()) && Proven(streams_->EndLeases(kSettleSeconds)) &&
+             Proven(streams_->EndWatches(kSettleSeconds)) &&
+             Proven(CompareHashes(endpoints_, kSettleSeconds)));
     }
     workload_->Stop();
+    streams_->Stop();
     observer_->Stop();
+    if (security_) security_->Stop();
     for (const std::string& malformed : recorder_->malformed()) Problem(malformed);
     if (!observer_->two_leaders().empty()) Problem(observer_->two_leaders());
     report_.seconds = static_cast<double>(NowNs()) / 1e9;
@@ -325,6 +342,12 @@ class TortureRun {
     report_.leaders = observer_->leader_changes();
     report_.timeline = recorder_->seconds();
     report_.errors = recorder_->errors();
+    if (!security_) return;
+    Say("users, roles and passwords changed " + std::to_string(security_->changes()) + " times");
+    if (security_->changes() == 0) Problem("users could not be changed");
+    for (const auto& [error, times] : report_.errors) {
+      if (IsRefusal(error)) Problem("the load was refused what it may do: " + error);
+    }
   }
 
   // Every node serves, and every client gets a write through.
@@ -360,6 +383,9 @@ class TortureRun {
     check::History history = recorder_->TakeHistory();
     report_.operations = history.size();
     if (recorder_->ok() == 0) return Problem("no operation succeeded: nothing was checked");
+    Say("checking watches and leases");
+    report_.streams = streams_->Judge(history);
+    for (const std::string& wrong : report_.streams.wrong) Problem(wrong);
     Say("checking " + std::to_string(history.size()) + " operations");
     check::ExpandRanges(&history);
     check::CheckOptions options;
@@ -415,8 +441,10 @@ class TortureRun {
   std::optional<MachineMeter> meter_;  // of this part of the run
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Cluster> cluster_;
+  std::unique_ptr<Security> security_;  // null: no TLS, no users
   std::unique_ptr<Observer> observer_;
   std::unique_ptr<Workload> workload_;
+  std::unique_ptr<StreamProof> streams_;
 };
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "torture/observer.h"
+#include "torture/security.h"
 
 namespace raftkv::torture {
 namespace {
@@ -36,8 +37,7 @@ constexpr std::chrono::seconds kOperationsWithin{5};
 constexpr const char* kAdvice[] = {"member remove", "member add", "--initial-cluster-state"};
 
 tools::ctl::Client MakeClient(const std::vector<std::string>& endpoints) {
-  tools::ctl::ClientOptions options;
-  options.endpoints = endpoints;
+  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, endpoints);
   options.dial_timeout = milliseconds(500);
   options.command_timeout = milliseconds(3000);
   return {options, tools::ctl::Clock::Real()};

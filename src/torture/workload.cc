@@ -7,6 +7,7 @@
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "torture/answers.h"
+#include "torture/security.h"
 
 namespace raftkv::torture {
 namespace {
@@ -115,8 +116,7 @@ class Workload::Worker {
 
  private:
   tools::ctl::ClientOptions ClientOptions() {
-    tools::ctl::ClientOptions options;
-    options.endpoints = w_->endpoints_;
+    tools::ctl::ClientOptions options = ClientOptionsOf(As::kUser, w_->endpoints_);
     std::rotate(options.endpoints.begin(),
                 options.endpoints.begin() + static_cast<long>(rng_.Below(options.endpoints.size())),
                 options.endpoints.end());
@@ -313,7 +313,7 @@ Workload::Workload(const Options& options, std::vector<std::string> endpoints, R
 Workload::~Workload() { Stop(); }
 
 std::string Workload::Prefix(size_t group, uint64_t epoch) const {
-  return "torture/" + run_ + "g" + std::to_string(group) + "/e" + std::to_string(epoch) + "/";
+  return prefix() + "g" + std::to_string(group) + "/e" + std::to_string(epoch) + "/";
 }
 
 void Workload::Start() {

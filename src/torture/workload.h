@@ -27,6 +27,9 @@ class Workload {
   // What the client of this number is called in the history.
   static std::string ClientName(int number) { return "c" + std::to_string(number); }
 
+  // What all keys start with.
+  std::string prefix() const { return "torture/" + run_; }
+
   void Start();
   // Waits for what is under way.
   void Stop();

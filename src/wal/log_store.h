@@ -85,8 +85,12 @@ class LogStore : public raft::LogReader {
   // The hard state as of the last task added to a batch.
   const HardState& hard_state() const { return hard_state_; }
 
-  // Whether entries below the log's start may still have to be deleted.
-  bool HasLeftovers() const { return deleted_to_ < first_ || has_whole_tables_; }
+  // Entries below this one are deleted.
+  Index deleted_to() const { return deleted_to_; }
+  // Whether there are entries below the log's start that are not deleted.
+  bool HasCutEntries() const { return deleted_to_ < first_; }
+  // The same, or tables that hold only deleted entries.
+  bool HasLeftovers() const { return HasCutEntries() || has_whole_tables_; }
   // Deletes a bounded part of them. Call this only once the batch that moved the start is on disk.
   // Deletions that a crash undoes are repeated after the next start.
   Status DeleteLeftovers();

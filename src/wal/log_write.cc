@@ -3,6 +3,9 @@
 namespace raftkv::wal {
 namespace {
 
+// A larger batch gives its memory back once it is written.
+constexpr size_t kBatchBytesKept = 1 << 20;
+
 Status Named(const Status& status, const char* what) {
   if (status.ok()) return status;
   return {status.code(), std::string(what) + " the Raft log failed: " + status.message()};
@@ -11,11 +14,11 @@ Status Named(const Status& status, const char* what) {
 }  // namespace
 
 Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
-                  std::span<const raft::AppendTask> tasks,
+                  std::span<const raft::AppendTask> tasks, rocksdb::WriteBatch* batch,
                   const std::function<rocksdb::Status()>& sync) {
-  rocksdb::WriteBatch batch;
+  batch->Clear();
   for (const raft::AppendTask& task : tasks) {
-    RAFTKV_RETURN_IF_ERROR(Named(log->AddToBatch(task, &batch), "preparing a write to"));
+    RAFTKV_RETURN_IF_ERROR(Named(log->AddToBatch(task, batch), "preparing a write to"));
   }
   const raft::AppendTask& newest = tasks.back();
   if (fence != nullptr) {
@@ -24,14 +27,15 @@ Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
         Named(fence->Cover(now.term, now.vote, newest.last, newest.owed), "guarding"));
   }
   // Every earlier batch was synced before this one was looked at.
-  if (batch.Count() == 0) return Status::Ok();
+  if (batch->Count() == 0) return Status::Ok();
   // Not sync=true: writes to kv would then wait behind the sync (13 ms at the median when a sync
   // takes 20). A separate SyncWAL keeps nobody waiting but this thread.
   rocksdb::WriteOptions write;
   write.sync = false;
   write.disableWAL = false;
   RAFTKV_RETURN_IF_ERROR(
-      Named(store::FromRocksDb(engine->db()->Write(write, &batch), "write"), "writing to"));
+      Named(store::FromRocksDb(engine->db()->Write(write, batch), "write"), "writing to"));
+  if (batch->GetDataSize() > kBatchBytesKept) *batch = rocksdb::WriteBatch();
   RAFTKV_RETURN_IF_ERROR(Named(store::FromRocksDb(sync(), "sync"), "syncing"));
   return fence == nullptr ? Status::Ok() : Named(fence->Note(newest.last), "guarding");
 }

@@ -4,6 +4,8 @@
 #include <functional>
 #include <span>
 
+#include <rocksdb/write_batch.h>
+
 #include "common/status.h"
 #include "raft/core.h"
 #include "store/engine/engine.h"
@@ -15,9 +17,10 @@ namespace raftkv::wal {
 // Makes the tasks durable, in order, by one batch and one sync. `sync` calls DB::SyncWAL. It is not
 // called when there is nothing to write, because tasks that only carry messages promise what is
 // already on disk. `fence` may be null. After an error the process must end (see LogWriter); the
-// message says what failed.
+// message says what failed. `batch` is only memory to work in: whoever writes often keeps it, so
+// that it need not grow anew each time. It keeps no more than about a MiB between two calls.
 Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
-                  std::span<const raft::AppendTask> tasks,
+                  std::span<const raft::AppendTask> tasks, rocksdb::WriteBatch* batch,
                   const std::function<rocksdb::Status()>& sync);
 
 }  // namespace raftkv::wal

@@ -41,6 +41,7 @@ LogWriter::LogWriter(store::Engine* engine, LogStore* log, Fence* fence, OnDurab
       on_durable_(std::move(on_durable)),
       on_sync_(std::move(on_sync)),
       on_deleted_(std::move(on_deleted)),
+      deleted_to_(log->deleted_to().value()),
       queue_(std::numeric_limits<size_t>::max()),
       thread_([this] { Run(); }) {}
 
@@ -56,7 +57,7 @@ void LogWriter::Stop() {
 void LogWriter::Run() {
   pthread_setname_np(pthread_self(), "log-writer");
   store::StopCountingOnThisThread();
-  // While entries are to be deleted, a step is made whenever nothing waits to be written, and after
+  // While files are to be deleted, a step is made whenever nothing waits to be written, and after
   // this many batches even then, so that the log does not grow without bound under constant load.
   constexpr int kBatchesPerStep = 16;
   std::vector<raft::AppendTask> tasks;
@@ -69,7 +70,9 @@ void LogWriter::Run() {
       Write(tasks);
       on_durable_(tasks);
     }
-    if (tasks.empty() || ++batches % kBatchesPerStep == 0) DeleteLeftovers();
+    if (tasks.empty() || log_->HasCutEntries() || ++batches % kBatchesPerStep == 0) {
+      DeleteLeftovers();
+    }
   }
   while (log_->HasLeftovers()) DeleteLeftovers();
 }
@@ -78,6 +81,7 @@ void LogWriter::DeleteLeftovers() {
   if (!log_->HasLeftovers()) return;
   const auto start = std::chrono::steady_clock::now();
   AbortUnlessOk(log_->DeleteLeftovers());
+  deleted_to_ = log_->deleted_to().value();
   if (on_deleted_) on_deleted_(MicrosecondsSince(start));
 }
 
@@ -88,7 +92,7 @@ void LogWriter::Write(std::span<raft::AppendTask> tasks) {
     added.entries += task.entries.size();
     ++added.tasks;
   }
-  AbortUnlessOk(WriteToLog(engine_, log_, fence_, tasks, [&] {
+  AbortUnlessOk(WriteToLog(engine_, log_, fence_, tasks, &batch_, [&] {
     const auto start = std::chrono::steady_clock::now();
     const rocksdb::Status synced = engine_->db()->SyncWAL();
     if (synced.ok() && on_sync_) on_sync_(MicrosecondsSince(start));

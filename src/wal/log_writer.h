@@ -2,6 +2,7 @@
 // one sync.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -28,8 +29,9 @@ struct LogWriterStats {
 // may have been dropped, and the next sync then succeeds (Rebello et al., "Can Applications Recover
 // from fsync Failures?", 2020). Only a restart, which reads what is there, can tell.
 //
-// The same thread deletes the entries that were cut off the log, in small steps between the
-// batches, after the batch with the cut was synced and reported.
+// The same thread deletes the entries that were cut off the log, after the batch with the cut was
+// synced and reported: first all of them at once for RocksDB, so that a flush leaves them out, then
+// the files that hold nothing else, in small steps between the batches.
 class LogWriter {
  public:
   // Called on the writer's thread with tasks that have just been synced, in order.
@@ -57,6 +59,9 @@ class LogWriter {
   // not be called on the writer's own thread.
   void Stop();
 
+  // Entries below this one are deleted. Thread-safe.
+  Index deleted_to() const { return Index(deleted_to_.load()); }
+
   LogWriterStats stats() const;
   size_t queue_depth() const;
 
@@ -72,6 +77,8 @@ class LogWriter {
   const OnDurable on_durable_;
   const OnTime on_sync_;
   const OnTime on_deleted_;
+  rocksdb::WriteBatch batch_;  // used by the thread only
+  std::atomic<uint64_t> deleted_to_;
   Mailbox<raft::AppendTask> queue_;
   mutable std::mutex stats_mutex_;
   LogWriterStats stats_;  // guarded by stats_mutex_

@@ -3,7 +3,7 @@
 find_package(benchmark REQUIRED)
 add_executable(micro_bench ${CMAKE_SOURCE_DIR}/bench/micro_bench.cc)
 target_link_libraries(micro_bench PRIVATE
-  raftkv_store_harness wal_testing raftkv_server raftkv_options benchmark::benchmark)
+  raftkv_store_harness wal_testing raftkv_server raftkv_bench_parts raftkv_options benchmark::benchmark)
 set_target_properties(micro_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 target_include_directories(micro_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 
@@ -14,5 +14,5 @@ if(NOT RAFTKV_SANITIZE)
 endif()
 
 raftkv_test(bench_test SEPARATE
-  SOURCES generators_test.cc histogram_test.cc options_test.cc output_test.cc schedule_test.cc
+  SOURCES channel_test.cc generators_test.cc histogram_test.cc options_test.cc output_test.cc schedule_test.cc
   DEPENDS raftkv_bench_parts)

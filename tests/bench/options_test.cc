@@ -41,6 +41,22 @@ TEST(BenchOptionsTest, WhatWouldMeasureNothingIsRefused) {
   EXPECT_THAT(Refusal({"--endpoints=,"}), HasSubstr("--endpoints"));
 }
 
+TEST(BenchOptionsTest, EndpointsNeedAPort) {
+  EXPECT_THAT(Refusal({"--endpoints=127.0.0.1:2379,localhost"}), HasSubstr("the port is missing"));
+  EXPECT_EQ(Refusal({"--endpoints=127.0.0.1:2379,https://[::1]:2379"}), "");
+}
+
+TEST(BenchOptionsTest, CertificatesSwitchOnTls) {
+  std::vector<std::string> words = {"raftkv-bench", "put", "--endpoints=a:1,http://b:2",
+                                    "--cacert=ca.pem"};
+  std::vector<char*> argv;
+  for (std::string& word : words) argv.push_back(word.data());
+  BenchOptions options;
+  int exit_code = 0;
+  ASSERT_TRUE(ParseBenchOptions(static_cast<int>(argv.size()), argv.data(), &options, &exit_code));
+  EXPECT_THAT(options.servers, testing::ElementsAre(Url{"a", 1, true}, Url{"b", 2, false}));
+}
+
 TEST(BenchOptionsTest, ZerosThatMeanSomethingAreTaken) {
   EXPECT_EQ(Refusal({"--warmup=0", "--operations=0", "--rate=0", "--interval=0", "--put-percent=0",
                      "--value-bytes=0", "--seconds=0.3"}),

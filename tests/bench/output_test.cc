@@ -97,16 +97,9 @@ TEST_F(OutputTest, JsonHasTheHistogram) {
   EXPECT_FALSE(interval.contains("histogram_us"));
 }
 
-TEST(CpuMeterTest, ReadsUserAndSystemTimeBehindAnyName) {
-  EXPECT_DOUBLE_EQ(CpuMeter::SecondsOfStat("12 (a) b) R 1 2 3 4 5 6 7 8 9 10 150 50 99 99 20", 100),
-                   2.0);
-  EXPECT_DOUBLE_EQ(CpuMeter::SecondsOfStat("", 100), 0.0);
-}
-
 TEST(CpuMeterTest, CountsWhatThisProcessUses) {
   CpuMeter cpu({getpid()});
   cpu.Begin();
-  // Until the kernel's clock of processes, hundredths of a second, must have ticked.
   const std::clock_t begin = std::clock();
   while (std::clock() - begin < CLOCKS_PER_SEC / 20) {
   }
@@ -115,7 +108,15 @@ TEST(CpuMeterTest, CountsWhatThisProcessUses) {
   EXPECT_GT(cpu.own_percent(), 0);
   EXPECT_LE(cpu.own_percent(), 100.5);
   ASSERT_EQ(cpu.others_seconds().size(), 1U);
-  EXPECT_GE(cpu.others_seconds()[0], 0.02);
+  EXPECT_NEAR(cpu.others_seconds()[0], cpu.own_seconds(), 0.001);
+}
+
+TEST(CpuMeterTest, AProcessThatDoesNotExistUsesNothing) {
+  constexpr int kNoProcess = 1 << 22;  // Linux gives out lower ids only
+  CpuMeter cpu({kNoProcess});
+  cpu.Begin();
+  cpu.End();
+  EXPECT_EQ(cpu.others_seconds(), std::vector<double>{0});
 }
 
 TEST(OptionsTest, NamesAreChecked) {

@@ -14,6 +14,7 @@ import threading
 import time
 
 import pytest
+from harness.certificates import Authority
 from harness.client import prefix_end
 from harness.cluster import BIN_DIR, REPO, Cluster, spawn
 from harness.ports import free_port
@@ -99,6 +100,19 @@ def test_mixed_takes_a_percentage(node):
     assert revision(node) == before + 50
     total(node, "mixed", "--put-percent=0", "--operations=50")
     assert revision(node) == before + 50
+
+
+def test_load_over_tls(make_cluster, tmp_path):
+    ca, stranger = Authority(tmp_path / "ca"), Authority(tmp_path / "stranger")
+    node = make_cluster(1).nodes[0]
+    node.serve_https(ca.issue("server"), trusted_ca_file=ca.cert, client_cert_auth="true")
+    node.start().wait_ready()
+    own = ca.issue("client")
+    flags = ["--operations=50", "--clients=8", "--connections=2", f"--cert={own.cert}", f"--key={own.key}"]
+    run(node.address, "put", f"--cacert={ca.cert}", *flags)
+    refused = run(node.address, "put", f"--cacert={stranger.cert}", "--format=json", *flags, code=1)
+    assert json.loads(refused.stdout)["failures_by_code"] == {"UNAVAILABLE": 50}
+    assert "certificate verify failed" in refused.stderr
 
 
 def test_text_and_csv(node):
@@ -205,28 +219,33 @@ def script(name, *arguments, timeout_s=100):
     return done.stdout
 
 
-def compare(*arguments):
-    return script("compare", *arguments)
+def compare(*arguments, timeout_s=100):
+    return script("compare", *arguments, timeout_s=timeout_s)
 
 
-@pytest.mark.deadline(120)
+@pytest.mark.deadline(150)
 @pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
 def test_compare_measures_and_reports(tmp_path):
     raw, dir_ = tmp_path / "raw.json", tmp_path / "docs"
     dir_.mkdir()
     out = compare("--quick", "--rounds=1", "--seconds=0.3", "--keys=1000", "--stages", "one node",
-                  "--only", "put-1", "put-64", "--json", raw)
+                  "same load", "--only", "put-1", "put-64", "cost-64", "--json", raw, timeout_s=140)
     runs = json.loads(raw.read_text())["runs"]
     assert [(run["system"], run["work"]) for run in runs] == [
-        (system, work) for system in ("raftkv", "etcd", "ceiling") for work in ("put-1", "put-64")]
+        # Of three nodes: what the same load is half of.
+        ("raftkv", "put-64"), ("etcd", "put-64"), ("raftkv", "cost-64"), ("etcd", "cost-64"),
+        *((system, work) for system in ("raftkv", "etcd", "ceiling") for work in ("put-1", "put-64"))]
     for run_ in runs:
-        assert run_["result"]["failures"] == 0 and run_["result"]["ops"] > 0
-    # The kernel counts hundredths of a second: one node alone may have used less.
-    assert sum(run_["result"]["others_cpu_us_per_op"] for run_ in runs) > 0
+        result = run_["result"]
+        assert result["failures"] == 0 and result["ops"] > 0
+        assert 0 < result["busiest_cpu_us_per_op"] <= result["others_cpu_us_per_op"] + 0.001
+    half = round(min(run_["result"]["ops_per_s"] for run_ in runs[:2]) / 2)
+    assert [run_["result"]["rate"] for run_ in runs[2:4]] == [half, half]
     assert "| put, 64 clients |" in out
     compare("--report", raw, "--docs", dir_)
     text = (dir_ / "benchmarks.md").read_text()
-    assert "one node, put, 64 clients, over the ceiling" in text
+    assert "one node, puts, 64 clients, relative to a bare gRPC server" in text
+    assert "## CPU at the same load" in text
     for name in re.findall(r"\((benchmarks-\S+\.svg)\)", text):
         assert (dir_ / name).read_text().startswith("<svg")
 
@@ -247,14 +266,15 @@ def test_growth_measures_and_reports(tmp_path):
     assert "| raftkv, 1,000 |" in (tmp_path / "growth-benchmarks.md").read_text()
 
 
-def raw_results(rates, p99_us=(100, 200)):
+def raw_results(rates, p99_us=(100, 200), cpu_us=(50, 150)):
     """A round of made-up results: {(stage, work): (raftkv's rate, etcd's)}."""
     runs = []
     for (stage, work), both in rates.items():
-        for system, rate, p99 in zip(("raftkv", "etcd"), both, p99_us):
+        for system, rate, p99, cpu in zip(("raftkv", "etcd"), both, p99_us, cpu_us):
             runs.append({"stage": stage, "round": 1, "system": system, "work": work, "title": work,
                          "result": {"ops": 10, "ops_per_s": rate, "p50_us": 1, "p99_us": p99,
-                                    "max_us": 300, "gap_us": 201_000, "others_cpu_us_per_op": 1,
+                                    "max_us": 300, "gap_us": 201_000, "others_cpu_us_per_op": cpu,
+                                    "busiest_cpu_us_per_op": cpu / 2, "rate": 500,
                                     "rss_peak_mib": 1.0, "generator_cpu_us_per_op": 1,
                                     "generator_cpu_percent": 1}})
     return {"quick": False, "length": {"rounds": 1, "seconds": 5, "keys": 1000}, "runs": runs,
@@ -263,19 +283,25 @@ def raw_results(rates, p99_us=(100, 200)):
 
 
 def test_the_report_says_which_targets_are_met(tmp_path):
-    raw = tmp_path / "raw.json"
+    raw, growth = tmp_path / "raw.json", tmp_path / "growth.json"
     raw.write_text(json.dumps(raw_results({
-        ("three nodes", "put-1"): (2000, 1000), ("three nodes", "put-64"): (2490, 1000),
-        ("sustained", "sustained"): (3000, 1000)})))
-    compare("--report", raw, "--docs", tmp_path)
-    rows = [line for line in (tmp_path / "benchmarks.md").read_text().splitlines() if "|" in line]
+        ("three nodes", "put-1"): (2000, 1000), ("three nodes", "put-64"): (2520, 1000),
+        ("same load", "cost-64"): (500, 500), ("sustained", "sustained"): (2200, 1000)})))
+    growth.write_text(json.dumps({"runs": [
+        {"system": "raftkv", "keys": 10_000_000, "put": {"written_per_byte": {"disk": 18}}}]}))
+    compare("--report", raw, "--growth", growth, "--docs", tmp_path)
+    text = (tmp_path / "benchmarks.md").read_text()
+    rows = [line for line in text.splitlines() if "|" in line]
 
     def verdict(start):
-        return next(row for row in rows if row.startswith(f"| {start} |")).split("|")[-2].strip()
+        return next(row for row in rows if row.startswith(f"| {start}")).split("|")[-2].strip()
 
-    assert verdict("puts, 1 client, against etcd") == "met"
-    assert verdict("puts, 64 clients") == "**missed** by 0%"
+    assert verdict("puts, 1 client, against etcd") == "met by 25%"
+    assert verdict("puts, 64 clients") == "**missed** by 10%"
     assert verdict("puts, 1,000 clients") == "not measured"
-    assert verdict("p99 of puts, 64 clients, over etcd's") == "met"
-    assert verdict("puts on end, 1,000 clients") == "met"
-    assert verdict("longest time without an answer meanwhile, in any round") == "**missed** by 0%"
+    assert verdict("CPU of all nodes a put at the same load, 64 clients") == "met"
+    assert verdict("p99 of puts, 64 clients, relative to etcd's") == "**missed** by 43%"
+    assert verdict("sustained puts, 1,000 clients") == "met"
+    assert verdict("bytes written to disk per byte put, 10 million keys") == "**missed** by 20%"
+    assert verdict("longest time without an answer during sustained puts") == "**missed** by 0%"
+    assert "| 50 | 150 | **3.00** | 25 | 75 | **3.00** |" in text

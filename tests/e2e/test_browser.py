@@ -1,4 +1,5 @@
-"""Pages of other sites, in a real browser on a node's own machine, neither write nor read keys."""
+"""A real browser on a node's own machine: pages of other sites neither write nor read keys, and a page
+that may use the API watches them."""
 
 import contextlib
 import http.client
@@ -12,6 +13,9 @@ import subprocess
 import threading
 
 import pytest
+from harness.client import op_put
+from harness.raw_http import RawConnection
+from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -36,6 +40,12 @@ const submit = async () => {
   form.submit();
   await done;
 };
+const watch = () => new Promise(done => {
+  const source = new EventSource(node + "/v1/watch?from=1");
+  const end = what => { source.close(); seen.push(["watch", what, ""]); done(); };
+  source.onopen = () => end("the secret");
+  source.onerror = () => end("failed");
+});
 const include = async () => {
   const script = document.createElement("script");
   const done = loaded(script);
@@ -51,6 +61,7 @@ const include = async () => {
   await read("read blindly", node + "/v1/kv/secret", {mode: "no-cors"});
   await submit();
   await include();
+  await watch();
   // From here on the page's own name leads to the node.
   await read("write rebound", own + "/v1/kv/rebound", {method: "POST", body: "x"});
   await read("read rebound", own + "/v1/kv/secret");
@@ -66,8 +77,8 @@ class Site(http.server.ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, node):
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, node, handler=None):
+        super().__init__(("127.0.0.1", 0), handler or _Handler)
         self.node = node
         self.reports = queue.Queue()
         self.url = f"http://evil.example:{self.server_port}"
@@ -130,6 +141,21 @@ def browser(directory, url, *flags, **kwargs):
         process.wait()
 
 
+QUIET = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+
+
+@contextlib.contextmanager
+def serving(site):
+    thread = threading.Thread(target=site.serve_forever)
+    thread.start()
+    try:
+        yield
+    finally:
+        site.shutdown()
+        thread.join()
+        site.server_close()
+
+
 @pytest.fixture
 def node(make_cluster):
     return make_cluster(1).start().nodes[0]
@@ -144,18 +170,10 @@ def test_a_page_of_another_site_neither_writes_nor_reads(node, tmp_path):
     node.client.put(b"secret", b"the secret")
     node.client.put(b"script", b"window.secret = 'the secret'")
     site = Site(node)
-    serving = threading.Thread(target=site.serve_forever)
-    serving.start()
-    try:
-        with open(tmp_path / "browser.log", "wb") as log:
-            with browser(tmp_path, site.url, stdout=log, stderr=log):
-                seen = site.reports.get(timeout=40)
-    finally:
-        site.shutdown()
-        serving.join()
-        site.server_close()
-    assert len(seen) == 8, seen
-    assert not [what for what in seen if "the secret" in what[2]], seen
+    with serving(site), browser(tmp_path, site.url, **QUIET):
+        seen = site.reports.get(timeout=40)
+    assert len(seen) == 9, seen
+    assert not [what for what in seen if "the secret" in what[1] + what[2]], seen
     # What is rebound can be read; it is a refusal.
     assert all("--host-whitelist" in text for what, _, text in seen if "rebound" in what), seen
     assert sorted(kv.key for kv in node.client.range(b"\0", b"\0").kvs) == [b"script", b"secret"]
@@ -166,3 +184,64 @@ def test_a_person_may_look_at_a_node(node, tmp_path):
     with browser(tmp_path, url, "--dump-dom", stdout=subprocess.PIPE,
                  stderr=subprocess.DEVNULL) as process:
         assert b"etcd_api" in process.communicate(timeout=40)[0]
+
+
+# Reports all events once the last key has come.
+WATCHING_PAGE = """<!doctype html><body><script>
+const seen = [];
+const source = new EventSource("/v1/watch?prefix=page/&from=1");
+source.onmessage = event => {
+  seen.push([event.lastEventId, JSON.parse(event.data)]);
+  if (event.data.includes(btoa("page/last"))) {
+    source.close();
+    fetch("/report", {method: "POST", body: JSON.stringify(seen)});
+  }
+};
+</script>"""
+
+
+class OwnSite(Site):
+    """A page that the browser takes for one of the node's own, since it gets both from one address.
+    Connections break in the middle of an event."""
+
+    def __init__(self, node):
+        super().__init__(node, _OwnHandler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.watches = queue.Queue()  # the Last-Event-ID of each connection
+
+
+class _OwnHandler(_Handler):
+    def do_GET(self):
+        if self.path == "/":
+            self._answer(200, "text/html", WATCHING_PAGE.encode())
+            return
+        if not self.path.startswith("/v1/watch"):
+            self._answer(404, "text/plain", b"")
+            return
+        lines = [f"GET {self.path} HTTP/1.1"]
+        lines += [f"{name}: {value}" for name, value in self.headers.items()]
+        self.server.watches.put(self.headers.get("Last-Event-ID"))
+        with RawConnection(self.server.node, timeout_s=40) as node:
+            node.send("\r\n".join(lines + ["", ""]).encode())
+            # The third connection stays whole.
+            left = 700 if self.server.watches.qsize() < 3 else 1 << 30
+            while left > 0 and (data := node.socket.recv(min(left, 1 << 16))):
+                self.wfile.write(data)
+                left -= len(data)
+
+
+def test_a_page_misses_nothing_when_its_connection_breaks(node, tmp_path):
+    revisions = [node.client.txn(success=[op_put(b"page/%d" % i, b"%d" % i), op_put(b"page/x", b"x")])
+                 .header.revision for i in range(20)]
+    site = OwnSite(node)
+    # Without a debugger's port the browser ends when the page is loaded.
+    with serving(site), browser(tmp_path, site.url, "--remote-debugging-port=0", **QUIET):
+        wait_until(lambda: site.watches.qsize() == 3, "the page has connected again, twice", 40)
+        for key in (b"page/20", b"other", b"page/last"):
+            revisions.append(node.client.put(key, b"v").header.revision)
+        seen = site.reports.get(timeout=40)
+    revisions.pop(-2)
+    assert [data["revision"] for _, data in seen] == revisions
+    assert [int(last_id) for last_id, _ in seen] == revisions
+    assert [len(data["events"]) for _, data in seen] == [2] * 20 + [1, 1]
+    assert site.watches.get() is None and int(site.watches.get()) < int(site.watches.get())

@@ -318,11 +318,6 @@ def test_session_errors(client, prefix):
 @raftkv_only
 def test_other_methods_answer_unimplemented(client):
     calls = {
-        "watch": lambda: list(rpc.WatchStub(client.channel).Watch(iter(()), timeout=5)),
-        "lease": lambda: rpc.LeaseStub(client.channel).LeaseGrant(
-            rpc.LeaseGrantRequest(TTL=5), timeout=5),
-        "auth": lambda: rpc.AuthStub(client.channel).AuthEnable(
-            rpc.AuthEnableRequest(), timeout=5),
         "downgrade": lambda: client.channel.unary_unary(
             "/etcdserverpb.Maintenance/Downgrade")(b"", timeout=5),
         "no such": lambda: client.channel.unary_unary("/no.such/Method")(b"", timeout=5),

@@ -205,7 +205,8 @@ def test_a_node_starts_on_what_was_salvaged(damage, crashed, make_cluster):
     _, directory, served = crashed
     db = directory / "db"
     if damage == "flip":
-        table = max(db.glob("*.sst"))
+        # One that the kill caught at its beginning is still empty.
+        table = max(path for path in db.glob("*.sst") if path.stat().st_size > 0)
         data = bytearray(table.read_bytes())
         data[len(data) // 3] ^= 4
         table.write_bytes(data)

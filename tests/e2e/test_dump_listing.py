@@ -36,7 +36,7 @@ def test_listings_of_a_killed_node_agree_with_what_it_then_serves(make_cluster):
     assert seen["start"]["would_start"] and not seen["problems"]
     # None: it was killed before any state was flushed.
     assert (seen["live_keys"] or 0) == len(flushed["key"])
-    applied = seen["applied"]
+    applied = seen["applied"] or {"index": 0, "revision": 1, "sessions": 0}
     assert applied["sessions"] == len(sessions["session"])
     indexes = [entry["index"] for entry in log["entry"]]
     assert [indexes[0], indexes[-1]] == [seen["log"]["first"], seen["log"]["last"]]
@@ -60,7 +60,7 @@ def test_listings_of_a_killed_node_agree_with_what_it_then_serves(make_cluster):
     assert f"replay={seen['start']['entries_to_replay']}" in recovered
     assert rows(replayed) == cluster.contents(node)
     (member,) = members["member"]
-    assert (member["name"], member["role"]) == (node.name, "voter")
+    assert (member["name"], member["role"]) == (node.name if seen["applied"] else None, "voter")
     assert member["id"] == f"{node.status().header.member_id:x}"
 
 

@@ -23,6 +23,15 @@ def wait_refused(node, *words):
         assert word in node.log_tail(1500), node.log_tail(1500)
 
 
+def add_anew(node, others):
+    """Does what the message says."""
+    raftkvctl(others, "member", "remove", id_text(member_id(others, node)))
+    raftkvctl(others, "member", "add", node.name, "--peer-urls", node.peer_url)
+    shutil.rmtree(node.data_dir, ignore_errors=True)
+    node.own_flags["initial-cluster-state"] = "existing"
+    node.start().wait_ready(30)
+
+
 @pytest.mark.deadline(100)
 def test_a_member_that_lost_its_directory_takes_no_write_away(make_cluster):
     cluster = make_cluster(3).start()
@@ -44,12 +53,22 @@ def test_a_member_that_lost_its_directory_takes_no_write_away(make_cluster):
     cluster.wait_ready()
     pair = [whole, behind]
     assert cluster.leader(pair).client.get(b"k") == b"v"
-    raftkvctl(pair, "member", "remove", id_text(member_id(pair, wiped)))
-    raftkvctl(pair, "member", "add", wiped.name, "--peer-urls", wiped.peer_url)
-    shutil.rmtree(wiped.data_dir)
-    wiped.own_flags["initial-cluster-state"] = "existing"
-    wiped.start().wait_ready(30)
+    add_anew(wiped, pair)
     cluster.assert_same_contents()
+
+
+@pytest.mark.deadline(100)
+def test_members_that_joined_later_know_that_the_cluster_has_started(make_cluster):
+    cluster = make_cluster(3).start()
+    wiped = cluster.nodes[0]
+    for node in cluster.nodes[1:]:
+        node.stop()
+        lose_directory(node)
+        add_anew(node, cluster.others(node))
+    wiped.stop()
+    lose_directory(wiped)
+    wiped.start()
+    wait_refused(wiped, "its data directory is gone", "raftkvctl member remove")
 
 
 @pytest.mark.deadline(60)

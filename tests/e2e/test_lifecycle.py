@@ -315,7 +315,7 @@ def test_bad_flags(single):
     refuses(single, "max-request-bytes", max_request_bytes="-1")
     refuses(single, "listen-client-urls", listen_client_urls="127.0.0.1:2379")
     refuses(single, "listen-peer-urls", listen_peer_urls="http://127.0.0.1")
-    refuses(single, "https", listen_client_urls="https://127.0.0.1:2379")
+    refuses(single, "--cert-file", listen_client_urls="https://127.0.0.1:2379")
     refuses(single, "initial-cluster", "n9", name="n9")
     refuses(single, "twice", initial_cluster=f"n1=http://127.0.0.1:1,n1=http://127.0.0.1:2")
     refuses(single, "initial-cluster", initial_cluster="nonsense")

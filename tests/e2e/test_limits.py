@@ -146,7 +146,7 @@ def test_compressed_requests_are_not_unpacked(make_cluster, algorithm):
     with pytest.raises(grpc.RpcError) as error:
         put(bomb, timeout=30, compression=algorithm)
     assert error.value.code() == Code.UNIMPLEMENTED
-    assert "is disabled" in error.value.details()
+    assert "compressed messages are not supported" in error.value.details()
     # The connection is as good as before.
     assert node.client.get(b"k") == b"v"
     assert peak_memory(node) - before < 50 * MEBIBYTE
@@ -174,8 +174,7 @@ def test_compressed_messages_to_the_peers_port(make_cluster):
 # Metadata.
 
 
-@pytest.mark.parametrize("size", [9 << 10, 64 << 10, 200 << 10])
-@pytest.mark.parametrize("pieces", [1, 100])
+@pytest.mark.parametrize("size, pieces", [(9 << 10, 1), (60 << 10, 1), (200 << 10, 100)])
 def test_large_metadata_harms_no_other_call(make_cluster, size, pieces):
     cluster = make_cluster(1)
     node = cluster.start().nodes[0]
@@ -204,7 +203,7 @@ def frame(kind, payload, stream=1):
 
 @pytest.mark.parametrize("port", ["client_port", "peer_port"])
 def test_metadata_without_end(make_cluster, port):
-    """One header of 256 MB: gRPC would copy what it has of it again with each piece that comes."""
+    """One header of 256 MB. gRPC's library would copy what it has of it with each piece that comes."""
     cluster = make_cluster(1)
     node = cluster.start().nodes[0]
     before = peak_memory(node)

@@ -3,11 +3,14 @@
 import base64
 import itertools
 import json
+import re
 import subprocess
+import time
 import urllib.parse
 
 import pytest
 from harness.http import call, curl, key_path
+from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
 _unique = itertools.count(1)
@@ -297,7 +300,11 @@ def test_health_and_version(cluster):
         assert curl(node, "GET", "/readyz").status == 200
         version = curl(node, "GET", "/version")
         assert version.status == 200
-        assert set(json.loads(version.body)) == {"raftkv", "etcd_api"}
+        versions = json.loads(version.body)
+        assert set(versions) == {"raftkv", "etcd_api", "etcdserver", "etcdcluster"}
+        # Clients parse these as three numbers.
+        assert re.fullmatch(r"\d+\.\d+\.\d+", versions["etcdserver"])
+        assert json.loads(curl(node, "GET", "/health").body) == {"health": "true", "reason": ""}
 
 
 SERIES = (
@@ -336,3 +343,44 @@ def test_metrics(cluster, prefix):
     for node in cluster.nodes:
         for family in ("raft_meta", "raft_log", "kv"):
             assert f'family="{family}"' in node.http_get("/metrics")[1].decode()
+
+
+def test_time_to_live(cluster, node, prefix):
+    begin = time.monotonic()
+    path = key_path(prefix + b"k")
+    created = curl(node, "POST", path + "?ttl=2", b"v")
+    assert (created.status, created.headers["x-raftkv-ttl"]) == (201, "2")
+    lease = created.headers["x-raftkv-lease"]
+    assert curl(cluster.leader(), "GET", path).headers["x-raftkv-lease"] == lease
+    assert listing(node, prefix=prefix)["kvs"][0]["lease"] == lease
+    wait_until(lambda: curl(node, "GET", path).status == 404, "the key has gone", 10)
+    assert time.monotonic() - begin >= 2
+
+
+def test_each_write_decides_about_the_time_to_live(node, prefix):
+    path = key_path(prefix + b"k")
+    assert curl(node, "PUT", path + "?upsert=true&ttl=2", b"1").status == 200
+    # A new time from now on.
+    assert curl(node, "PUT", path + "?ttl=600", b"2").headers["x-raftkv-ttl"] == "600"
+    other = key_path(prefix + b"other")
+    assert curl(node, "POST", other + "?ttl=2", b"1").status == 201
+    assert curl(node, "PUT", other, b"2").status == 200  # stays
+    last = key_path(prefix + b"last")
+    assert curl(node, "POST", last + "?ttl=3", b"1").status == 201
+    wait_until(lambda: curl(node, "GET", last).status == 404, "the last key has gone", 10)
+    assert curl(node, "GET", path).body == curl(node, "GET", other).body == b"2"
+    assert "x-raftkv-lease" not in curl(node, "GET", other).headers
+
+
+def test_a_refused_write_leaves_no_lease(cluster, node, prefix):
+    leader = cluster.leader()
+    wait_until(lambda: leader.metric("raftkv_leases_overdue") == 0, "no lease is about to end")
+    before = leader.metric("raftkv_leases")
+    path = key_path(prefix + b"k")
+    refused(curl(node, "PUT", path + "?ttl=600", b"v"), 404, "not_found")
+    session = {"X-Raftkv-Client": "c", "X-Raftkv-Sequence": "1"}
+    refused(curl(node, "POST", path + "?ttl=600", b"v", session), 400, "invalid_argument")
+    for ttl in ("0", "-1", "x", ""):
+        refused(curl(node, "POST", f"{path}?ttl={ttl}", b"v"), 400, "invalid_argument")
+    assert leader.metric("raftkv_leases") <= before
+    assert curl(node, "GET", path).status == 404

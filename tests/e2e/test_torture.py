@@ -77,6 +77,15 @@ def test_a_run_with_every_fault_passes(tmp_path):
     assert check.returncode == 0, check.stdout
 
 
+@pytest.mark.deadline(180)
+def test_a_run_with_tls_and_users_passes(tmp_path):
+    done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 20, "--secure", "--faults", "kill,pause,cut,wipe",
+                   timeout_s=170)
+    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
+    changes = re.search(r"users, roles and passwords changed (\d+) times", done.stdout)
+    assert int(changes[1]) > 0, done.stdout[-3000:]
+
+
 @pytest.mark.deadline(150)
 def test_the_links_of_five_nodes_fit_on_one_processor(tmp_path):
     # A power cut or a kill of all has every node call every other at once, again and again.
@@ -112,8 +121,8 @@ def test_a_disk_that_lies_is_found_out(tmp_path):
     assert done.returncode == 1, done.stdout[-3000:] + done.stderr
     assert "FAIL; again: raftkv-torture --seed 1" in done.stdout
     # Where enough of a fence or a log is left, the nodes find out themselves what is gone, and stand
-    # still rather than answer; it depends on what the cut left.
-    noticed = re.search(r"^PROBLEM: .* (does not serve|ended)", done.stdout, re.M)
+    # still rather than answer; it depends on what the cut left. Watches may notice first.
+    noticed = re.search(r"^PROBLEM: .*(does not serve|ended|watch|event|histor)", done.stdout, re.M)
     illegal = "checker: ILLEGAL" in done.stdout
     assert illegal or noticed, done.stdout[-3000:]
     assert illegal == (tmp_path / "run/report.violation.html").exists()

@@ -3,7 +3,9 @@
 import random
 import subprocess
 
+import grpc
 import pytest
+from etcd3 import etcdrpc as rpc
 from harness.cluster import ETCD, REPO
 from harness.wait import wait_until
 from harness.workload import Workload
@@ -33,6 +35,9 @@ def restart_each(cluster, binary, workload, rng):
         workload.wait_acked(100)
 
 
+LEVEL = 4  # kFeatureLevel in src/store/records/command.h
+
+
 @pytest.mark.deadline(1500)
 def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
     rng = random.Random(14)
@@ -51,10 +56,43 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
             workload.close()
         workload.check_cluster(cluster, rng)
         # All of a cluster know what the members have in common.
-        level = 2 if binary == new else None  # the previous version has no such metric
+        level = LEVEL if binary == new else None  # the previous version has no such metric
         for node in cluster.nodes:
             wait_until(lambda node=node: node.metric("raftkv_feature_level") == level,
                        lambda node=node: f"{node} has level {level}", 10)
+
+
+@pytest.mark.deadline(1500)
+def test_leases_wait_until_all_members_know_them(make_cluster, previous):
+    """An older member could not apply a grant, which would end it."""
+    cluster = make_cluster(3)
+    old, asked, other = cluster.nodes
+    new, old.binary = old.binary, previous
+    cluster.start()
+    # A new cluster learns of each member's version when that has published its name, and looks at it
+    # ten times a second.
+    wait_until(lambda: all(member.name for member in asked.client.members().members),
+               "all members have published what they are", 10)
+    for node in (asked, other):
+        wait_until(lambda node=node: node.metric("raftkv_feature_level") == 1,
+                   f"{node} knows that one is old", 10)
+    leases = rpc.LeaseStub(asked.client.channel)
+    with pytest.raises(grpc.RpcError) as error:
+        leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=60), timeout=10)
+    assert "version" in error.value.details()
+    assert old.running
+    old.stop()
+    old.binary = new
+    old.start().wait_ready()
+    wait_until(lambda: asked.metric("raftkv_feature_level") == LEVEL, "all members know leases", 10)
+    wait_until(lambda: granted(leases), "a lease is granted", 10)
+
+
+def granted(leases):
+    try:
+        return leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=60), timeout=10).ID
+    except grpc.RpcError:
+        return None  # the leader may not have heard of it yet
 
 
 @pytest.mark.deadline(1500)

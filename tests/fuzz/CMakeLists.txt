@@ -1,7 +1,7 @@
 # Decoders of outside bytes. fuzz_replay feeds them the corpus, with any compiler; raftkv-fuzz is
 # libFuzzer's, in the preset "fuzz" (make fuzz).
-set(targets command config_file export_file fence history http_request kv_record log_record
-    membership peer_frame rest_target snapshot wal_file)
+set(targets client_hello command config_file export_file fence history http2_calls http_request kv_record
+    log_record membership peer_frame rest_target snapshot wal_file)
 # Of raftkv-dump only what is needed: all of it would have make fuzz build gRPC's stubs.
 set(dump_sources ${CMAKE_SOURCE_DIR}/src/tools/dump/export_format.cc
     ${CMAKE_SOURCE_DIR}/src/tools/dump/wal_records.cc)
@@ -14,7 +14,7 @@ endforeach()
 add_library(fuzz_targets OBJECT ${sources})
 set_target_properties(fuzz_targets PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(fuzz_targets
-  PUBLIC raftkv_check raftkv_server_decoders raftkv_store raftkv_tools_support raftkv_wal
+  PUBLIC raftkv_check raftkv_rpc raftkv_server_decoders raftkv_store raftkv_tools_support raftkv_wal
   PRIVATE raftkv_options)
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 
@@ -28,7 +28,7 @@ endforeach()
 
 # Writes the corpus anew: fuzz_seeds tests/fuzz/corpus.
 add_executable(fuzz_seeds EXCLUDE_FROM_ALL make_seeds.cc ${dump_sources})
-target_link_libraries(fuzz_seeds PRIVATE raftkv_check raftkv_tools_support raftkv_server_decoders
+target_link_libraries(fuzz_seeds PRIVATE raftkv_check raftkv_rpc raftkv_tools_support raftkv_server_decoders
   raftkv_store raftkv_wal raftkv_options)
 target_include_directories(fuzz_seeds PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 

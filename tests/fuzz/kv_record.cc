@@ -2,7 +2,9 @@
 // record; the record is sealed, or not.
 #include "fuzz/fuzz.h"
 #include "fuzz/kv_seal.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/rights/auth_state.h"
 
 namespace raftkv::fuzz {
 namespace {
@@ -24,6 +26,14 @@ void DecodeKeys(std::string_view key) {
   }
   if (store::DecodeSessionKey(key, &client).ok()) {
     Require(store::SessionKey(client) == key, "a session key has two encodings");
+  }
+  int64_t lease = 0;
+  if (store::DecodeLeaseKey(key, &lease).ok()) {
+    Require(store::LeaseKey(lease) == key, "a lease key has two encodings");
+  }
+  if (std::string_view attached; store::DecodeLeaseAttachmentKey(key, &lease, &attached).ok()) {
+    Require(store::LeaseAttachmentKey(lease, attached) == key,
+            "a lease attachment key has two encodings");
   }
   (void)store::DecodeSessionTimeKey(key, &second_ms, &client);
   (void)store::DecodeMemberKey(key, &node);
@@ -49,6 +59,13 @@ FUZZ_TARGET(kv_record) {
   (void)store::DecodeSessionTimeRecord(key, record);
   (void)store::DecodeMemberRecord(key, record);
   (void)store::DecodeAlarmRecord(key, record);
+  (void)store::DecodeLeaseAttachmentRecord(key, record);
+  if (const auto lease = store::DecodeLeaseRecord(key, record); lease.ok()) {
+    const auto again = store::DecodeLeaseRecord(key, store::EncodeLeaseRecord(key, *lease));
+    Require(again.ok() && *again == *lease, "a lease changed when it was encoded");
+  }
+  store::AuthState auth;
+  if (auth.Load(key, record).ok()) (void)auth.Finish();
   // These have one key each.
   std::string body(pieces.size() < 2 ? "" : pieces[1]);
   SealKvRecord((choice & 1) != 0 ? store::AppliedKey() : store::ConfigKey(), &body);

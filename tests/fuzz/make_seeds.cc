@@ -8,11 +8,15 @@
 #include "common/membership_codec.h"
 #include "common/sealed_record.h"
 #include "fuzz/fuzz.h"
+#include "rights.pb.h"
 #include "rpc.pb.h"
+#include "rpc/pipe.h"
 #include "server/peer/peer_codec.h"
 #include "store/engine/identity_codec.h"
 #include "store/files/wal_format.h"
+#include "store/records/auth.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "store/records/session_limits.h"
 #include "store/snapshot/sha256.h"
@@ -73,9 +77,40 @@ Seeds PeerFrames() {
       {"read_index_response", raft::ReadIndexResponse{5, Index(7)}}};
   Seeds seeds;
   for (const auto& [name, body] : bodies) {
-    peer::v1::Frame frame;
-    server::EncodeMessage({NodeId(1), NodeId(2), Term(4), body}, &frame);
-    seeds[name] = frame.SerializeAsString();
+    EncodedMessage sent;
+    server::EncodeMessage({NodeId(1), NodeId(2), Term(4), body}, &sent);
+    peer::v1::FrameBatch batch;
+    batch.ParseFromString(Join(sent));
+    seeds[name] = batch.frames(0).SerializeAsString();
+  }
+  return seeds;
+}
+
+// What clients send first.
+Seeds Http2Calls() {
+  Seeds seeds;
+  for (const bool ends : {false, true}) {
+    struct Call final : rpc::Stream {
+      void OnField(std::string_view, std::string_view) override {}
+      void OnMessage(std::string) override {}
+      void OnMessagesEnd() override {}
+      void OnClosed() override {}
+    } calls[2];  // until the connection has closed them
+    rpc::Wire to_client;
+    rpc::Wire to_server;
+    Rng rng(1);
+    rpc::Connection::Options options;
+    options.side = rpc::Connection::Side::kClient;
+    rpc::Connection client(std::make_unique<rpc::PipeEnd>(&to_client, &to_server, &rng), options);
+    for (Call& call : calls) {
+      client.Call(&call, "/etcdserverpb.KV/Put", "127.0.0.1:2379", {{"token", "abc"}});
+      call.Send({"message", {}});
+      if (ends) call.EndMessages();
+    }
+    client.Send();
+    if (!ends) calls[0].Cancel();
+    client.Send();
+    seeds[ends ? "whole" : "cancelled"] = WithChoice(17, to_server.bytes);
   }
   return seeds;
 }
@@ -118,14 +153,40 @@ Seeds Commands() {
   *txn.add_success()->mutable_request_put() = put;
   txn.add_failure()->mutable_request_range()->set_key("key");
   *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_put() = put;
+  const store::LeaseExpiry expiry{Term(3), {{7, Index(5)}, {-3, Index(300)}}};
+  const store::LeaseCheckpoint checkpoint{Term(3), {{7, Index(5), 600}}};
+  rights::Change grant;
+  grant.mutable_role_grant_permission()->set_name("role");
+  grant.mutable_role_grant_permission()->mutable_perm()->set_key("a");
+  grant.mutable_role_grant_permission()->mutable_perm()->set_range_end("b");
+  rights::Change user;
+  user.mutable_user_add()->set_name("user");
+  user.mutable_user_add()->set_hashedpassword("hash");
   using store::CommandType;
-  return {{"put", store::EncodeCommand(CommandType::kPut, 7, {}, put.SerializeAsString())},
-          {"put_in_session",
-           store::EncodeCommand(CommandType::kPut, 7, {"client", 300}, put.SerializeAsString())},
-          {"txn", store::EncodeCommand(CommandType::kTxn, 8, {}, txn.SerializeAsString())},
-          {"compact", store::EncodeCommand(CommandType::kCompact, 9, {}, "\x08\x05")},
-          {"session_limits", store::EncodeCommand(CommandType::kSessionLimits, 9, {},
-                                                  store::EncodeSessionLimits({300, 60'000}))}};
+  const store::Caller caller{"user", 300};
+  return {
+      {"put_by_user",
+       store::EncodeCommand(CommandType::kPut, 7, {}, put.SerializeAsString(), caller)},
+      {"txn_by_user_in_session",
+       store::EncodeCommand(CommandType::kTxn, 7, {"client", 3}, txn.SerializeAsString(), caller)},
+      {"put_by_member",
+       store::EncodeCommand(CommandType::kPut, 7, {}, put.SerializeAsString(), store::Caller())},
+      {"auth_grant",
+       store::EncodeCommand(CommandType::kAuth, 7, {}, grant.SerializeAsString(), caller)},
+      {"auth_user", store::EncodeCommand(CommandType::kAuth, 7, {}, user.SerializeAsString())},
+      {"put", store::EncodeCommand(CommandType::kPut, 7, {}, put.SerializeAsString())},
+      {"put_in_session",
+       store::EncodeCommand(CommandType::kPut, 7, {"client", 300}, put.SerializeAsString())},
+      {"txn", store::EncodeCommand(CommandType::kTxn, 8, {}, txn.SerializeAsString())},
+      {"compact", store::EncodeCommand(CommandType::kCompact, 9, {}, "\x08\x05")},
+      {"session_limits", store::EncodeCommand(CommandType::kSessionLimits, 9, {},
+                                              store::EncodeSessionLimits({300, 60'000}))},
+      {"lease_grant", store::EncodeCommand(CommandType::kLeaseGrant, 9, {}, "\x08\x05\x10\x07")},
+      {"lease_revoke", store::EncodeCommand(CommandType::kLeaseRevoke, 9, {}, "\x08\x07")},
+      {"lease_expire",
+       store::EncodeCommand(CommandType::kLeaseExpire, 9, {}, store::EncodeLeaseExpiry(expiry))},
+      {"lease_checkpoint", store::EncodeCommand(CommandType::kLeaseCheckpoint, 9, {},
+                                                store::EncodeLeaseCheckpoint(checkpoint))}};
 }
 
 store::AppliedRecord SomeApplied() {
@@ -150,16 +211,39 @@ std::map<std::string, std::pair<std::string, std::string>> KvRecords() {
   kv["revision"] = {revision_key, record};
   const std::string session_key = store::SessionKey("client");
   kv["session"] = {session_key,
-                   store::EncodeSessionRecord(
-                       session_key, {3, 1000, Status::Ok(), store::AnswerKind::kPut, "answer"})};
+                   store::EncodeSessionRecord(session_key, {"user", 3, 1000, Status::Ok(),
+                                                            store::AnswerKind::kPut, "answer"})};
   const std::string time_key = store::SessionTimeKey(1000, "client");
   kv["session_time"] = {time_key, store::EncodeSessionTimeRecord(time_key)};
   const std::string member_key = store::MemberKey(NodeId(2));
   kv["member"] = {member_key, store::EncodeMemberRecord(member_key, "\x12\x02n1")};
   const std::string alarm_key = store::AlarmKey(NodeId(2), 1);
   kv["alarm"] = {alarm_key, store::EncodeAlarmRecord(alarm_key)};
+  const std::string lease_key = store::LeaseKey(-3);
+  kv["lease"] = {lease_key, store::EncodeLeaseRecord(
+                                lease_key, {.id = -3, .ttl_s = 600, .granted = Index(5)})};
+  const std::string attachment_key = store::LeaseAttachmentKey(-3, "key");
+  kv["lease_attachment"] = {attachment_key, store::EncodeLeaseAttachmentRecord(attachment_key)};
   kv["applied"] = {store::AppliedKey(), store::EncodeAppliedRecord(SomeApplied())};
   kv["config"] = {store::ConfigKey(), store::EncodeConfigRecord(SomeMembership())};
+  return kv;
+}
+
+std::map<std::string, std::pair<std::string, std::string>> AuthRecords() {
+  std::map<std::string, std::pair<std::string, std::string>> kv;
+  rights::User user;
+  user.set_password_hash("hash");
+  user.set_credential(3);
+  user.add_roles("role");
+  rights::Role role;
+  role.add_permissions()->set_key("a");
+  rights::Head head;
+  head.set_enabled(true);
+  head.set_revision(4);
+  head.set_token_key("key");
+  kv["user"] = {store::UserKey("user"), store::EncodeAuthRecord(store::UserKey("user"), user)};
+  kv["role"] = {store::RoleKey("role"), store::EncodeAuthRecord(store::RoleKey("role"), role)};
+  kv["auth"] = {store::AuthKey(), store::EncodeAuthRecord(store::AuthKey(), head)};
   return kv;
 }
 
@@ -169,7 +253,16 @@ Seeds KvRecordSeeds() {
   applied.session_limits = {300, 60'000};
   seeds["applied_with_limits"] =
       WithChoice(1, Pieced({store::AppliedKey(), store::EncodeAppliedRecord(applied)}));
-  for (const auto& [name, kv] : KvRecords()) {
+  applied.leases = 1;
+  applied.leases_granted = 2;
+  seeds["applied_with_leases"] =
+      WithChoice(1, Pieced({store::AppliedKey(), store::EncodeAppliedRecord(applied)}));
+  applied.auth_revision = 4;
+  seeds["applied_with_users"] =
+      WithChoice(1, Pieced({store::AppliedKey(), store::EncodeAppliedRecord(applied)}));
+  auto records = KvRecords();
+  records.merge(AuthRecords());
+  for (const auto& [name, kv] : records) {
     seeds[name] = WithChoice(name == "config" ? 0 : 1, Pieced({kv.first, kv.second}));
     seeds[name + "_open"] =
         WithChoice(name == "config" ? 0x80 : 0x81, Pieced({kv.first, kv.second}));
@@ -308,6 +401,26 @@ Seeds HttpRequests() {
        WithChoice(9, "PUT" + host + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\nabc")}};
 }
 
+Seeds ClientHellos() {
+  // Behind a length of `size` bytes.
+  const auto list = [](size_t size, const std::string& content) {
+    std::string length;
+    AppendBigEndian64(&length, content.size());
+    return length.substr(length.size() - size) + content;
+  };
+  const auto record = [&list](const std::string& content) {
+    return "\x16\x03\x01" + list(2, content);
+  };
+  const std::string start = "\x03\x03" + std::string(32, 'r') + list(1, "") + list(2, "\x13\x01") +
+                            list(1, std::string(1, '\0'));
+  const std::string protocols = std::string("\0\x10", 2) + list(2, list(2, "\x02h2\x08http/1.1"));
+  const std::string versions = std::string("\0\x2b", 2) + list(2, list(1, "\x7a\x7a\x03\x04"));
+  const std::string whole = "\x01" + list(3, start + list(2, protocols + versions));
+  return {{"whole", record(whole)},
+          {"two_records", record(whole.substr(0, 50)) + record(whole.substr(50))},
+          {"old", record("\x01" + list(3, start))}};
+}
+
 Seeds ConfigFiles() {
   return {{"full",
            "# a node\nname = \"n1\"\ndata-dir = '/tmp/n1'\nlisten-client-urls = "
@@ -348,14 +461,21 @@ int Main(int argc, char** argv) {
     std::fprintf(stderr, "usage: fuzz_seeds DIRECTORY\n");
     return 2;
   }
-  const std::map<std::string, Seeds> corpus = {
-      {"command", Commands()},        {"config_file", ConfigFiles()},
-      {"export_file", ExportFiles()}, {"fence", Fences()},
-      {"history", Histories()},       {"http_request", HttpRequests()},
-      {"kv_record", KvRecordSeeds()}, {"log_record", LogRecords()},
-      {"membership", Memberships()},  {"peer_frame", PeerFrames()},
-      {"rest_target", RestTargets()}, {"snapshot", Snapshots()},
-      {"wal_file", WalFiles()}};
+  const std::map<std::string, Seeds> corpus = {{"client_hello", ClientHellos()},
+                                               {"command", Commands()},
+                                               {"config_file", ConfigFiles()},
+                                               {"export_file", ExportFiles()},
+                                               {"fence", Fences()},
+                                               {"history", Histories()},
+                                               {"http_request", HttpRequests()},
+                                               {"kv_record", KvRecordSeeds()},
+                                               {"log_record", LogRecords()},
+                                               {"membership", Memberships()},
+                                               {"http2_calls", Http2Calls()},
+                                               {"peer_frame", PeerFrames()},
+                                               {"rest_target", RestTargets()},
+                                               {"snapshot", Snapshots()},
+                                               {"wal_file", WalFiles()}};
   for (const auto& [target, seeds] : corpus) {
     const fs::path directory = fs::path(argv[1]) / target;
     fs::create_directories(directory);

@@ -18,9 +18,13 @@ FUZZ_TARGET(peer_frame) {
       last = {entry.index, entry.term};
     }
   }
-  peer::v1::Frame again;
-  server::EncodeMessage(*message, &again);
-  const StatusOr<raft::Message> copy = server::DecodeMessage(NodeId(1), NodeId(2), &again);
+  EncodedMessage sent;
+  server::EncodeMessage(*message, &sent);
+  peer::v1::FrameBatch again;
+  Require(again.ParseFromString(Join(sent)) && again.frames_size() == 1,
+          "not a batch of one frame");
+  const StatusOr<raft::Message> copy =
+      server::DecodeMessage(NodeId(1), NodeId(2), again.mutable_frames(0));
   Require(copy.ok() && ToString(*copy) == ToString(*message), "a message changed on the way");
 }
 

@@ -37,11 +37,11 @@ INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
 HASHES = frozenset(["openssl/evp.h"])
 POSIX = frozenset("""
 dirent.h fcntl.h poll.h pthread.h signal.h sys/file.h sys/resource.h sys/mman.h sys/socket.h
-sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/wait.h unistd.h netdb.h netinet/in.h
+sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/wait.h unistd.h netdb.h netinet/in.h
 netinet/tcp.h arpa/inet.h stdio.h sys/prctl.h sys/utsname.h termios.h malloc.h
 """.split())
 
-MESSAGES = r"(rpc|kv)\.pb\.h"
+MESSAGES = r"(auth|kv|rights|rpc)\.pb\.h"
 ANYTHING = r".*"
 
 
@@ -63,9 +63,9 @@ class Layer:
 
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
-STORE = [*ENGINE, "store/records", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "server/replica"]
-SERVER = ["server/config", "server/net", "server/process", "server/snapshot", "server/peer",
+STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
+MEMBER = [*STORE, "raft", "wal", "server/replica", "server/watch", "server/lease"]
+SERVER = ["tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
           "server/http", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + r"|spdlog/.*|fmt/core\.h)"
@@ -73,6 +73,8 @@ STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*"
 
 LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
+    "tls": Layer(["tls", "common"], r"(openssl|grpcpp)/.*"),
+    "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|sys/(epoll|eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     "store/files": Layer(ENGINE[:2], r"rocksdb/.*|xxhash\.h"),
     "store/engine": Layer(ENGINE, r"(rocksdb|spdlog)/.*"),
@@ -82,14 +84,16 @@ LAYERS = {
     # Judges from the outside: it must not share a mistake with what it judges.
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
-    "server/replica": Layer(MEMBER, r"(?!)"),
+    "server/replica": Layer(MEMBER[:-2], r"(?!)"),
+    "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
+    "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
-       for folder in SERVER},
+       for folder in SERVER[2:]},
     "sim": Layer(["sim", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
-    "torture": Layer(["torture", "tools/ctl", "tools/support", "check", "common"], ANYTHING,
+    "torture": Layer(["torture", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
-    "tools": Layer(["tools/*", "check", "raft", "wal", *STORE], ANYTHING, ANYTHING),
+    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", *STORE], ANYTHING, ANYTHING),
 }
 
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")

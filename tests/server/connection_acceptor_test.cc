@@ -8,6 +8,9 @@
 #include <chrono>
 #include <climits>
 #include <string>
+#include <thread>
+
+#include "server/test_certificates.h"
 
 namespace raftkv::server {
 namespace {
@@ -27,24 +30,28 @@ int Connect(int port) {
 // A gRPC server without a service, which tells its clients its settings at once.
 class Server {
  public:
-  Server(const Url& url, ConnectionLimit* limit) {
-    auto acceptor = ConnectionAcceptor::Listen({url}, limit);
+  Server(const Url& url, ConnectionLimit* limit, const AcceptorTls& tls = {}) {
+    auto acceptor = ConnectionAcceptor::Listen({url}, limit, tls);
     EXPECT_TRUE(acceptor.ok()) << acceptor.status();
     acceptor_ = *std::move(acceptor);
     grpc::ServerBuilder builder;
     acceptor_->AddTo(&builder);
     queue_ = builder.AddCompletionQueue();
     server_ = builder.BuildAndStart();
+    // It does what gRPC has to do for connections.
+    thread_ = std::thread([this] {
+      void* tag = nullptr;
+      bool ok = false;
+      while (queue_->Next(&tag, &ok)) {
+      }
+    });
     acceptor_->Start();
   }
   ~Server() {
     acceptor_->Stop();
     server_->Shutdown(std::chrono::system_clock::now());
     queue_->Shutdown();
-    void* tag = nullptr;
-    bool ok = false;
-    while (queue_->Next(&tag, &ok)) {
-    }
+    thread_.join();
   }
 
   int port() const { return acceptor_->ports().at(0); }
@@ -54,6 +61,7 @@ class Server {
   std::unique_ptr<ConnectionAcceptor> acceptor_;
   std::unique_ptr<grpc::ServerCompletionQueue> queue_;
   std::unique_ptr<grpc::Server> server_;
+  std::thread thread_;
 };
 
 TEST(ConnectionAcceptorTest, TheServerTakesConnections) {
@@ -104,6 +112,55 @@ TEST(ConnectionAcceptorTest, AnAddressOfAnotherMachineIsRefused) {
   const auto other = ConnectionAcceptor::Listen({{"192.0.2.1", 2379}}, &limit);
   ASSERT_FALSE(other.ok());
   EXPECT_EQ(other.status().code(), Code::kUnavailable);
+}
+
+// Says what every client of HTTP/2 does first, and returns whether the server answers.
+bool IsServed(int port, SSL_CTX* context) {
+  constexpr char kStart[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+  const int client = Connect(port);
+  char byte = 0;
+  bool served = false;
+  if (context == nullptr) {
+    send(client, kStart, sizeof(kStart) - 1, MSG_NOSIGNAL);
+    served = recv(client, &byte, 1, 0) == 1;
+  } else {
+    const std::unique_ptr<SSL, decltype(&SSL_free)> ssl(SSL_new(context), SSL_free);
+    SSL_set_alpn_protos(ssl.get(), reinterpret_cast<const uint8_t*>("\x02h2"), 3);
+    SSL_set_fd(ssl.get(), client);
+    served = SSL_connect(ssl.get()) == 1 && SSL_read(ssl.get(), &byte, 1) == 1;
+  }
+  close(client);
+  return served;
+}
+
+TEST(ConnectionAcceptorTest, TheUrlSaysWhetherTlsIsUsed) {
+  ConnectionLimit limit("client", INT_MAX);
+  const TestCertificates certificates;
+  const AcceptorTls tls{certificates.server()};
+  Server plain({"127.0.0.1", 0}, &limit, tls);
+  EXPECT_TRUE(IsServed(plain.port(), nullptr));
+  Server secure({"127.0.0.1", 0, /*is_https=*/true}, &limit, tls);
+  EXPECT_FALSE(IsServed(secure.port(), nullptr));
+  EXPECT_TRUE(IsServed(secure.port(), certificates.client()));
+}
+
+// Members of a cluster change over one by one.
+TEST(ConnectionAcceptorTest, APortMayTakeBoth) {
+  ConnectionLimit limit("peer", INT_MAX);
+  const TestCertificates certificates;
+  Server both({"127.0.0.1", 0}, &limit, {certificates.server(), false, /*at_http_urls=*/true});
+  EXPECT_TRUE(IsServed(both.port(), nullptr));
+  EXPECT_TRUE(IsServed(both.port(), certificates.client()));
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> nobody(SSL_CTX_new(TLS_client_method()),
+                                                                 SSL_CTX_free);
+  EXPECT_FALSE(IsServed(both.port(), nobody.get())) << "it shows no certificate";
+}
+
+TEST(ConnectionAcceptorTest, HttpsWithoutACertificateIsRefused) {
+  ConnectionLimit limit("client", INT_MAX);
+  const auto acceptor = ConnectionAcceptor::Listen({{"127.0.0.1", 0, /*is_https=*/true}}, &limit);
+  ASSERT_FALSE(acceptor.ok());
+  EXPECT_EQ(acceptor.status().code(), Code::kInvalidArgument);
 }
 
 TEST(ConnectionAcceptorTest, NobodyConnectsAfterStop) {

@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
-#include "server/peer/peer_codec.h"
 #include "server/peer_node.h"
 #include "store/kv_store.h"
 #include "wal/log_store.h"
@@ -65,6 +65,10 @@ class LoopNode {
     apply_loop_ = std::make_unique<store::ApplyLoop>(
         kv_store_.get(), store::ApplyLoopOptions{},
         [this](Index applied, uint64_t) { loop_->OnApplied(applied); });
+    hooks.role_changed = [this, others = std::move(hooks.role_changed)](const auto& change) {
+      lease_loop_->OnRoleChange(change);
+      if (others) others(change);
+    };
     raft::Options raft_options;
     raft_options.id = NodeId(1);
     raft_options.election_ticks = 1'000'000;  // only a sole voter elects itself, at its start
@@ -73,6 +77,13 @@ class LoopNode {
     loop_ = std::make_unique<RaftLoop>(
         options, std::make_unique<raft::Core>(raft_options, state, *log_store_, Rng(7)),
         transport_.get(), apply_loop_.get(), std::move(hooks));
+    LeaseLoopHooks lease_hooks;
+    lease_hooks.read_only = [] { return false; };
+    lease_hooks.look_for_leader = [] {};
+    lease_loop_ =
+        std::make_unique<LeaseLoop>(LeaseMemberOptions{}, kv_store_.get(), apply_loop_.get(),
+                                    loop_.get(), transport_.get(), std::move(lease_hooks));
+    lease_loop_->Start();
     log_writer_ = std::make_unique<wal::LogWriter>(
         engine_.get(), log_store_.get(), /*fence=*/nullptr,
         [this](std::span<raft::AppendTask> tasks) {
@@ -85,6 +96,7 @@ class LoopNode {
   }
 
   ~LoopNode() {
+    lease_loop_->Stop();
     loop_->Stop();
     log_writer_->Stop();
     apply_loop_->Stop();
@@ -124,9 +136,7 @@ class LoopNode {
 
   // What `from` says in `term`.
   void Hear(NodeId from, Term term, raft::MessageBody body) {
-    peer::v1::FrameBatch batch;
-    EncodeMessage({from, NodeId(1), term, std::move(body)}, batch.add_frames());
-    loop_->OnPeerBatch(from, std::move(batch));
+    loop_->OnPeerBatch(from, Received({from, NodeId(1), term, std::move(body)}));
   }
 
   std::future<StatusOr<Membership>> Change(ConfigChange change) {
@@ -137,10 +147,11 @@ class LoopNode {
   }
 
   RaftLoop& loop() { return *loop_; }
-  EventLoop* event_loop() { return event_loop_.get(); }
+  rpc::EventLoop* event_loop() { return event_loop_.get(); }
   store::Engine& engine() { return *engine_; }
   store::KvStore& store() { return *kv_store_; }
   store::ApplyLoop& apply_loop() { return *apply_loop_; }
+  LeaseLoop& lease_loop() { return *lease_loop_; }
 
  private:
   uint64_t request_id_ = 100;
@@ -151,6 +162,7 @@ class LoopNode {
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<store::ApplyLoop> apply_loop_;
   std::unique_ptr<RaftLoop> loop_;
+  std::unique_ptr<LeaseLoop> lease_loop_;
   std::unique_ptr<wal::LogWriter> log_writer_;
 };
 

@@ -2,6 +2,8 @@
 
 #include "server/api/node_api.h"
 
+#include "server/api/local_stream.h"
+
 #include <gtest/gtest.h>
 
 #include <set>
@@ -19,12 +21,13 @@ using etcdserverpb::AlarmRequest;
 constexpr char kNoSpaceText[] = "etcdserver: mvcc: database space exceeded";
 constexpr char kCorruptText[] = "etcdserver: corrupt cluster";
 
-NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const EventLoop* event_loop) {
+NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const rpc::EventLoop* event_loop) {
   NodeApi::Parts parts;
   parts.engine = &node->engine();
   parts.store = &node->store();
   parts.apply_loop = &node->apply_loop();
   parts.raft_loop = &node->loop();
+  parts.lease_loop = &node->lease_loop();
   parts.event_loop = event_loop;
   parts.readers = readers;
   parts.background = readers;
@@ -348,12 +351,23 @@ TEST_F(NodeApiTest, EveryMethodIsServed) {
       std::promise<Status> answer;
     };
     if (method.path.ends_with("/Snapshot") || method.path.ends_with("/Defragment")) continue;
+    if (method.serve_stream) {
+      // It goes on until the client leaves.
+      std::promise<Status> end;
+      const auto stream = LocalStream::Start(
+          api_.local_events(), method, {}, [](const std::string&) {},
+          [&end](const Status& status) { end.set_value(status); });
+      stream->Cancel();
+      EXPECT_FALSE(Await(end.get_future()).ok()) << method.path;
+      continue;
+    }
     EmptyCall call;
     method.serve(&call);
     const Status status = Await(call.answer.get_future());
     EXPECT_TRUE(status.ok() || !status.message().empty()) << method.path;
     const std::string_view name = method.path.substr(method.path.rfind('/') + 1);
-    EXPECT_TRUE(call.name.starts_with(name.substr(0, 4))) << method.path << " takes " << call.name;
+    EXPECT_NE(call.name.find(name.substr(0, 4)), std::string::npos)
+        << method.path << " takes " << call.name;
   }
   EXPECT_EQ(FindMethod(api_.methods(), "/etcdserverpb.KV/None"), nullptr);
 }

@@ -69,7 +69,7 @@ TEST(Options, SessionLimitsAreAskedForOnlyWhereTheyAreGiven) {
 TEST(Options, BadInputSaysWhatToDo) {
   ExpectRefused({"--no-such-flag"}, "no-such-flag");
   ExpectRefused({"--listen-client-urls=127.0.0.1:1"}, "http://");
-  ExpectRefused({"--listen-client-urls=https://127.0.0.1:1"}, "TLS");
+  ExpectRefused({"--listen-client-urls=https://127.0.0.1:1"}, "--cert-file");
   ExpectRefused({"--listen-client-urls=http://127.0.0.1"}, "port");
   ExpectRefused({"--listen-peer-urls=http://127.0.0.1:99999"}, "port");
   ExpectRefused({"--listen-peer-urls=,"}, "at least one");
@@ -207,11 +207,27 @@ TEST_F(ConfigFileTest, QuotesInQuotesAndCommentsAreTaken) {
   EXPECT_EQ(parsed->options.log_level, "warn");
 }
 
+TEST(Options, DurationsAreThoseOfEtcd) {
+  for (const auto& [text, ms] :
+       {std::pair("5s", 5000), {"0.5s", 500}, {"1m30s", 90'000}, {"2h", 7'200'000}}) {
+    const std::string flag = std::string("--watch-progress-notify-interval=") + text;
+    const auto parsed = Parse({flag.c_str()});
+    ASSERT_TRUE(parsed.ok()) << parsed.status();
+    EXPECT_EQ(parsed->options.watch_progress_interval_ms, ms) << text;
+  }
+  for (const char* text : {"5", "s", "-5s", "5s1", "10ms"}) {
+    const std::string flag = std::string("--watch-progress-notify-interval=") + text;
+    EXPECT_FALSE(Parse({flag.c_str()}).ok()) << text;
+  }
+}
+
 TEST(Url, Ipv6) {
   const auto url = ParseUrl("http://[::1]:2379/");
   ASSERT_TRUE(url.ok());
   EXPECT_EQ(url->host, "::1");
   EXPECT_EQ(url->ToString(), "http://[::1]:2379");
+  EXPECT_EQ(ParseUrl("https://[::1]:2379/")->ToString(), "https://[::1]:2379");
+  EXPECT_NE(*ParseUrl("https://a:1"), *ParseUrl("http://a:1"));
 }
 
 TEST(Url, MalformedHosts) {

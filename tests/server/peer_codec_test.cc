@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "server/peer_node.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -9,11 +11,9 @@ using raft::Message;
 
 // Through the wire's bytes and back.
 StatusOr<Message> RoundTrip(const Message& message) {
-  peer::v1::Frame frame;
-  EncodeMessage(message, &frame);
-  peer::v1::Frame arrived;
-  EXPECT_TRUE(arrived.ParseFromString(frame.SerializeAsString()));
-  return DecodeMessage(message.from, message.to, &arrived);
+  peer::v1::FrameBatch batch = Received(message);
+  EXPECT_EQ(batch.frames_size(), 1);
+  return DecodeMessage(message.from, message.to, batch.mutable_frames(0));
 }
 
 Message Make(raft::MessageBody body) { return {NodeId(1), NodeId(2), Term(7), std::move(body)}; }
@@ -54,6 +54,35 @@ TEST(PeerCodec, EntriesGetTheirIndexesFromTheirPlace) {
   EXPECT_EQ(out.entries[1].position(), (LogPosition{Index(6), Term(3)}));
   EXPECT_EQ(out.entries[1].kind, EntryKind::kCommand);
   EXPECT_EQ(out.entries[1].bytes(), std::string_view("a\0b", 3));
+}
+
+// Large payloads are sent from where they are. Around them are others, and other messages.
+TEST(PeerCodec, ABatchHoldsItsMessagesWhateverTheirSize) {
+  EncodedMessage sent;
+  std::vector<std::string> payloads;
+  for (const size_t size : {0, 1, 127, 128, 8191, 8192, 300'000, 5, 20'000, 20'000}) {
+    payloads.emplace_back(size, static_cast<char>('a' + payloads.size()));
+  }
+  for (int message = 0; message < 3; ++message) {
+    raft::AppendRequest append{{Index(4), Term(2)}, Index(3), {}};
+    for (const std::string& payload : payloads) {
+      append.entries.push_back({Index(5 + append.entries.size()), Term(1ull << 40),
+                                EntryKind::kCommand, std::make_shared<const std::string>(payload)});
+    }
+    EncodeMessage(Make(append), &sent);
+    EncodeMessage(Make(raft::Heartbeat{Index(3), 1}), &sent);
+  }
+  peer::v1::FrameBatch batch;
+  ASSERT_TRUE(batch.ParseFromString(Join(sent)));
+  ASSERT_EQ(batch.frames_size(), 6);
+  for (int i = 0; i < 6; i += 2) {
+    const auto received = DecodeMessage(NodeId(1), NodeId(2), batch.mutable_frames(i));
+    ASSERT_TRUE(received.ok()) << received.status();
+    const auto& entries = std::get<raft::AppendRequest>(received->body).entries;
+    ASSERT_EQ(entries.size(), payloads.size());
+    for (size_t n = 0; n < payloads.size(); ++n) EXPECT_EQ(entries[n].bytes(), payloads[n]) << n;
+    EXPECT_EQ(batch.frames(i + 1).heartbeat().commit(), 3u);
+  }
 }
 
 // What tells a restarted follower, and one that lost entries.

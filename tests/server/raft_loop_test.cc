@@ -152,6 +152,34 @@ TEST_F(RaftLoopTest, AForwardedWriteThatTheLeaderRefusesHasFailed) {
   EXPECT_EQ(Await(std::move(put)).status, ErrMembersTooOld());
 }
 
+// Puts a key, but only as the leader of `term`.
+Status PutOnlyIn(Term term, LoopNode* node) {
+  etcdserverpb::PutRequest put;
+  put.set_key("k");
+  auto promise = std::make_shared<std::promise<Status>>();
+  node->loop().Write(
+      store::EncodeCommand(store::CommandType::kPut, 1, {}, put.SerializeAsString()),
+      [promise](const store::ApplyResult& result) { promise->set_value(result.status); },
+      /*internal=*/true, term);
+  return Await(promise->get_future());
+}
+
+TEST_F(RaftLoopTest, AWriteForOneTermIsProposedInThatTermAlone) {
+  LoopNode node(dir_, 1, options_);
+  ASSERT_TRUE(Await(node.Put("k", "1")).status.ok());
+  const Term term = node.loop().term();
+  EXPECT_TRUE(PutOnlyIn(term, &node).ok());
+  EXPECT_EQ(PutOnlyIn(term + 1, &node), ErrNotLeader());
+}
+
+TEST_F(RaftLoopTest, AWriteForOneTermIsNeverForwarded) {
+  SilentPeer leader(NodeId(2));
+  LoopNode node(dir_, 3, options_, {{2, leader.port()}});
+  EXPECT_EQ(PutOnlyIn(Term(5), &node), ErrNotLeader()) << "nor does it wait for a leader";
+  node.Hear(NodeId(2), Term(5), raft::Heartbeat{});
+  EXPECT_EQ(PutOnlyIn(Term(5), &node), ErrNotLeader());
+}
+
 TEST_F(RaftLoopTest, AWriteThatSomeMemberCouldNotApplyIsRefused) {
   LoopNode node(dir_, 1, options_);
   ASSERT_TRUE(Await(node.Put("k", "1")).status.ok());

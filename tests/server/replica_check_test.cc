@@ -64,6 +64,20 @@ TEST(CorruptMembersTest, WhoIsOnlyLateOrAheadIsRight) {
   EXPECT_EQ(CorruptMembers(unclear, kSelf), Ids{});
 }
 
+TEST(CorruptMembersTest, LeasesAreComparedAtTheSameIndex) {
+  HashKvAnswer own = At(50, 100);
+  own.leases_index = Index(50);
+  own.leases_hash = 1;
+  HashKvAnswer other = own;
+  EXPECT_FALSE(Contradict(own, other));
+  other.leases_hash = 2;
+  EXPECT_TRUE(Contradict(own, other));
+  other.leases_index = Index(51);
+  EXPECT_FALSE(Contradict(own, other)) << "an entry between them may have changed a lease";
+  other.leases_index = own.leases_index = Index();
+  EXPECT_FALSE(Contradict(own, other)) << "older versions";
+}
+
 // A leader of three, made of numbers. What is posted waits until Work.
 class ReplicaCheckTest : public testing::Test {
  protected:

@@ -63,5 +63,24 @@ TEST(SiteGuard, OwnPagesAndPeopleMayAsk) {
   EXPECT_EQ(Check(guard, "localhost:2381", {}, "none"), Verdict::kAllowed);
 }
 
+TEST(SiteGuard, PagesOfInvitedSitesMayAsk) {
+  const SiteGuard guard({"kv.example"}, {"https://UI.example:8443"});
+  EXPECT_EQ(Check(guard, "kv.example", "https://ui.example:8443", "cross-site"), Verdict::kAllowed);
+  EXPECT_EQ(Check(guard, "evil.example", "https://ui.example:8443"), Verdict::kForeignHost);
+  for (const char* origin : {"https://ui.example", "http://ui.example:8443", "null", ""}) {
+    EXPECT_FALSE(guard.Invites(origin)) << origin;
+    EXPECT_EQ(Check(guard, "kv.example", origin), Verdict::kForeignSite) << origin;
+  }
+  EXPECT_EQ(Check(guard, "kv.example", {}, "cross-site"), Verdict::kForeignSite)
+      << "it does not say which site";
+}
+
+TEST(SiteGuard, AStarInvitesEverySite) {
+  const SiteGuard guard({"kv.example"}, {"*"});
+  EXPECT_EQ(Check(guard, "kv.example", "null"), Verdict::kAllowed);
+  EXPECT_EQ(Check(guard, "kv.example", {}, "cross-site"), Verdict::kAllowed);
+  EXPECT_EQ(Check(guard, "evil.example", "http://evil.example"), Verdict::kForeignHost);
+}
+
 }  // namespace
 }  // namespace raftkv::server

@@ -10,7 +10,8 @@
 #include <mutex>
 #include <set>
 
-#include "server/net/peer_channel.h"
+#include "server/net/dialer.h"
+#include "server/net/peer_metadata.h"
 #include "server/peer_node.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
@@ -195,7 +196,7 @@ class SnapshotTransfer : public testing::Test {
 
 // A hand-made sender's stream.
 struct RawStream {
-  explicit RawStream(const Url& url) : stub(peer::v1::Peer::NewStub(MakePeerChannel(url))) {
+  explicit RawStream(const Url& url) : stub(peer::v1::Peer::NewStub(Dialer().ConnectToPeer(url))) {
     AddPeerMetadata(&context, kCluster, kLeader, kFollower, "");
     context.set_deadline(std::chrono::system_clock::now() + kPatience);
     stream = stub->Snapshot(&context);

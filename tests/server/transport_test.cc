@@ -12,15 +12,16 @@
 #include <set>
 #include <thread>
 
-#include "server/peer/peer_codec.h"
 #include "server/peer_node.h"
 
 namespace raftkv::server {
 namespace {
 
 const ClusterId kCluster(77);
-const NodeId kA(1);
-const NodeId kB(2);
+const NodeId kPeerA(1);
+const NodeId kPeerB(2);
+
+using Reads = ListeningPeer::Reads;
 
 // Collects what arrives; tests wait for it, bounded by ctest's timeout.
 class Inbox {
@@ -57,8 +58,8 @@ class Inbox {
 // Node B's receiving end, on a port of the system's choice or a given one.
 class Receiver {
  public:
-  explicit Receiver(ClusterId cluster, int port = 0, NodeId self = kB)
-      : peer_(cluster, self, Handlers(), port) {}
+  explicit Receiver(ClusterId cluster, int port = 0, NodeId self = kPeerB, Reads reads = {})
+      : reads_(reads), peer_(cluster, self, Handlers(), port, reads) {}
 
   bool up() const { return peer_.up(); }
   Url url() const { return peer_.url(); }
@@ -72,6 +73,7 @@ class Receiver {
   PeerHandlers Handlers() {
     PeerHandlers handlers;
     handlers.on_batch = [this](NodeId from, peer::v1::FrameBatch&& batch) {
+      EXPECT_EQ(peer_.loop()->IsThisThread(), reads_ == Reads::kOnEventLoop);
       inbox.Add(from, std::move(batch));
     };
     handlers.on_contact = [this](NodeId from, const std::string& url) {
@@ -82,45 +84,47 @@ class Receiver {
       if (revision > 9) {
         return done(Status(Code::kOutOfRange, "a future revision"), {0, 0, Index(44), 9, 2});
       }
-      done(Status::Ok(), {0xabcdef0123456789, revision, Index(44), 9, 2});
+      done(Status::Ok(), {0xabcdef0123456789, revision, Index(44), 9, 2, 8, Index(43)});
     };
     return handlers;
   }
 
+  const Reads reads_;
   ListeningPeer peer_;
 };
 
 std::vector<MemberOptions> Members(int port_b) {
-  return {{"a", kA, {"127.0.0.1", 1}}, {"b", kB, {"127.0.0.1", static_cast<uint16_t>(port_b)}}};
+  return {{"a", kPeerA, {"127.0.0.1", 1}},
+          {"b", kPeerB, {"127.0.0.1", static_cast<uint16_t>(port_b)}}};
 }
 
 std::vector<raft::Message> Beat(uint64_t round) {
-  return {{kA, kB, Term(3), raft::Heartbeat{Index(1), round}}};
+  return {{kPeerA, kPeerB, Term(3), raft::Heartbeat{Index(1), round}}};
 }
 
-class TransportTest : public testing::Test {
+class TransportTest : public testing::TestWithParam<Reads> {
  protected:
   RunningLoop loop_;  // of the sending ends
 };
 
-TEST_F(TransportTest, ArrivesInOrderWithTheSendersName) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, ArrivesInOrderWithTheSendersName) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
-  Transport a(kCluster, kA, Members(b.port()), loop_.get());
+  Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   constexpr uint64_t kMessages = 500;
   for (uint64_t i = 1; i <= kMessages; ++i) a.Send(Beat(i));
   ASSERT_TRUE(b.inbox.WaitFor(kMessages));
   const auto frames = b.inbox.frames();
   for (uint64_t i = 0; i < kMessages; ++i) {
     EXPECT_EQ(frames[i].heartbeat().read_round(), i + 1);
-    EXPECT_EQ(b.inbox.from(i), kA);
+    EXPECT_EQ(b.inbox.from(i), kPeerA);
   }
 }
 
-TEST_F(TransportTest, AnotherClusterIsRefused) {
-  Receiver b(ClusterId(78));
+TEST_P(TransportTest, AnotherClusterIsRefused) {
+  Receiver b(ClusterId(78), 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
-  Transport a(kCluster, kA, Members(b.port()), loop_.get());
+  Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   for (int i = 0; i < 5; ++i) {
     a.Send(Beat(1));
     EXPECT_FALSE(b.inbox.WaitFor(1, std::chrono::milliseconds(60)));
@@ -128,29 +132,29 @@ TEST_F(TransportTest, AnotherClusterIsRefused) {
 }
 
 // B's address in the hands of a node that means another one by it.
-TEST_F(TransportTest, StreamsForAnotherNodeAreRefused) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, StreamsForAnotherNodeAreRefused) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
   const NodeId other(3);
   std::vector<MemberOptions> members = Members(b.port());
   members[1].id = other;
-  Transport to_another(kCluster, kA, members, loop_.get());
-  const std::vector<raft::Message> beat{{kA, other, Term(3), raft::Heartbeat{Index(1), 1}}};
+  Transport to_another(kCluster, kPeerA, members, loop_.get());
+  const std::vector<raft::Message> beat{{kPeerA, other, Term(3), raft::Heartbeat{Index(1), 1}}};
   for (int i = 0; i < 5; ++i) {
     to_another.Send(beat);
     EXPECT_FALSE(b.inbox.WaitFor(1, std::chrono::milliseconds(60)));
   }
 }
 
-TEST_F(TransportTest, ReconnectsAfterThePeerRestarted) {
-  auto b = std::make_unique<Receiver>(kCluster);
+TEST_P(TransportTest, ReconnectsAfterThePeerRestarted) {
+  auto b = std::make_unique<Receiver>(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b->up());
   const int port = b->port();
-  Transport a(kCluster, kA, Members(port), loop_.get());
+  Transport a(kCluster, kPeerA, Members(port), loop_.get());
   a.Send(Beat(1));
   ASSERT_TRUE(b->inbox.WaitFor(1));
   b = nullptr;
-  b = std::make_unique<Receiver>(kCluster, port);
+  b = std::make_unique<Receiver>(kCluster, port, kPeerB, GetParam());
   ASSERT_TRUE(b->up());
   // As a leader would: repeat until one arrives.
   bool arrived = false;
@@ -161,8 +165,8 @@ TEST_F(TransportTest, ReconnectsAfterThePeerRestarted) {
   EXPECT_TRUE(arrived);
 }
 
-// The peer's consent comes on a thread of gRPC's own, some time after the first message is heard,
-// and is only to be seen in what the transport does.
+// The peer's consent comes some time after the first message is heard, and is only to be seen in what
+// the transport does.
 template <typename Condition>
 bool Eventually(const Condition& holds) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
@@ -173,21 +177,21 @@ bool Eventually(const Condition& holds) {
   return true;
 }
 
-TEST_F(TransportTest, ForwardIsRefusedWithoutAConnection) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, ForwardIsRefusedWithoutAConnection) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
-  Transport a(kCluster, kA, Members(b.port()), loop_.get());
+  Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   // Nothing was ever sent: whether B is there is not known, so the write must not be given away.
-  EXPECT_FALSE(a.Forward(kB, {"x"}));
+  EXPECT_FALSE(a.Forward(kPeerB, {"x"}));
   a.Send(Beat(1));
   ASSERT_TRUE(b.inbox.WaitFor(1));
-  ASSERT_TRUE(Eventually([&] { return a.Forward(kB, {"one", "two"}); }));
+  ASSERT_TRUE(Eventually([&] { return a.Forward(kPeerB, {"one", "two"}); }));
   ASSERT_TRUE(b.inbox.WaitFor(2));
   EXPECT_EQ(b.inbox.frames()[1].forward().payloads_size(), 2);
 }
 
-TEST_F(TransportTest, StoppingWithAPeerThatIsNotThereDoesNotHang) {
-  Transport a(kCluster, kA, Members(1), loop_.get());  // nobody listens on port 1
+TEST_P(TransportTest, StoppingWithAPeerThatIsNotThereDoesNotHang) {
+  Transport a(kCluster, kPeerA, Members(1), loop_.get());  // nobody listens on port 1
   a.Send(Beat(1));
   a.Stop();
 }
@@ -210,65 +214,65 @@ Membership MembersAt(std::map<NodeId, std::string> urls) {
   return membership;
 }
 
-TEST_F(TransportTest, AMemberThatWasAddedIsReachedAndAFormerOneStillAnswered) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, AMemberThatWasAddedIsReachedAndAFormerOneStillAnswered) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
-  Transport a(kCluster, kA, {}, loop_.get());
+  Transport a(kCluster, kPeerA, {}, loop_.get());
   a.Send(Beat(1));
   EXPECT_TRUE(a.Links().empty());
-  a.SetMembers(MembersAt({{kA, "http://127.0.0.1:1"}, {kB, b.url().ToString()}}));
+  a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, b.url().ToString()}}));
   ASSERT_EQ(a.Links().size(), 1u);
-  EXPECT_EQ(a.AddressOf(kB), b.url());
+  EXPECT_EQ(a.AddressOf(kPeerB), b.url());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(2)[0], &b.inbox, 1));
   EXPECT_EQ(b.inbox.frames()[0].heartbeat().read_round(), 2u);
   // Its removal may not be committed yet, and it may be the leader: it is still answered.
-  Membership without_b = MembersAt({{kA, "http://127.0.0.1:1"}});
-  without_b.removed = {kB};
+  Membership without_b = MembersAt({{kPeerA, "http://127.0.0.1:1"}});
+  without_b.removed = {kPeerB};
   a.SetMembers(without_b);
   EXPECT_FALSE(a.Links().at(0).member);
   ASSERT_TRUE(SendUntilHeard(&a, Beat(3)[0], &b.inbox, b.inbox.frames().size() + 1));
 }
 
-TEST_F(TransportTest, AMemberIsFollowedToItsNewAddressAndAnUnchangedOneKeepsItsStream) {
-  Receiver before(kCluster);
-  Receiver after(kCluster);
+TEST_P(TransportTest, AMemberIsFollowedToItsNewAddressAndAnUnchangedOneKeepsItsStream) {
+  Receiver before(kCluster, 0, kPeerB, GetParam());
+  Receiver after(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(before.up() && after.up());
-  Transport a(kCluster, kA, Members(before.port()), loop_.get());
+  Transport a(kCluster, kPeerA, Members(before.port()), loop_.get());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &before.inbox, 1));
   ASSERT_TRUE(Eventually([&] { return a.Links()[0].connected; }));
   // No URL of its own: the one of --initial-cluster, where it is connected.
   Membership same;
-  same.voters = {kA, kB};
+  same.voters = {kPeerA, kPeerB};
   a.SetMembers(same);
   EXPECT_TRUE(a.Links()[0].connected);
-  a.SetMembers(MembersAt({{kA, "http://127.0.0.1:1"}, {kB, after.url().ToString()}}));
+  a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, after.url().ToString()}}));
   ASSERT_TRUE(SendUntilHeard(&a, Beat(2)[0], &after.inbox, 1));
   EXPECT_EQ(after.inbox.frames()[0].heartbeat().read_round(), 2u);
 }
 
-TEST_F(TransportTest, ANodeThatIsNoMemberIsHeardAndAnswered) {
-  Receiver at_b(kCluster);
-  Receiver at_a(kCluster, 0, kA);
+TEST_P(TransportTest, ANodeThatIsNoMemberIsHeardAndAnswered) {
+  Receiver at_b(kCluster, 0, kPeerB, GetParam());
+  Receiver at_a(kCluster, 0, kPeerA, GetParam());
   ASSERT_TRUE(at_b.up() && at_a.up());
   // B knows of no member at all, as a node that joins.
-  Transport b(kCluster, kB, {}, loop_.get());
+  Transport b(kCluster, kPeerB, {}, loop_.get());
   at_b.contact_for = &b;
-  Transport a(kCluster, kA, Members(at_b.port()), loop_.get(), at_a.url().ToString());
+  Transport a(kCluster, kPeerA, Members(at_b.port()), loop_.get(), at_a.url().ToString());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &at_b.inbox, 1));
-  EXPECT_EQ(at_b.inbox.from(0), kA);
-  const raft::Message answer{kB, kA, Term(3), raft::HeartbeatResponse{1}};
+  EXPECT_EQ(at_b.inbox.from(0), kPeerA);
+  const raft::Message answer{kPeerB, kPeerA, Term(3), raft::HeartbeatResponse{1}};
   ASSERT_TRUE(SendUntilHeard(&b, answer, &at_a.inbox, 1));
-  EXPECT_EQ(at_a.inbox.from(0), kB);
+  EXPECT_EQ(at_a.inbox.from(0), kPeerB);
   EXPECT_FALSE(b.Links().at(0).member);
 }
 
 // Who only contacted us is answered, but a crowd of them costs no more than a few links: those used
 // last.
-TEST_F(TransportTest, LinksToContactsAreFewAndTheLeastUsedGoes) {
+TEST_P(TransportTest, LinksToContactsAreFewAndTheLeastUsedGoes) {
   constexpr uint64_t kLinksMax = 8;
-  Transport a(kCluster, kA, {}, loop_.get());
+  Transport a(kCluster, kPeerA, {}, loop_.get());
   const auto answer = [&](uint64_t id) {
-    a.Send(std::vector<raft::Message>{{kA, NodeId(id), Term(3), raft::HeartbeatResponse{1}}});
+    a.Send(std::vector<raft::Message>{{kPeerA, NodeId(id), Term(3), raft::HeartbeatResponse{1}}});
   };
   const auto linked = [&] {
     std::set<uint64_t> ids;
@@ -286,7 +290,7 @@ TEST_F(TransportTest, LinksToContactsAreFewAndTheLeastUsedGoes) {
   answer(30);
   EXPECT_EQ(linked(), (std::set<uint64_t>{10, 12, 13, 14, 15, 16, 17, 30}));
   // Members are no contacts: they don't count, and are not closed for one.
-  a.SetMembers(MembersAt({{kA, "http://127.0.0.1:1"}, {kB, "http://127.0.0.1:1"}}));
+  a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, "http://127.0.0.1:1"}}));
   answer(11);
   EXPECT_EQ(linked(), (std::set<uint64_t>{2, 10, 11, 13, 14, 15, 16, 17, 30})) << "12 went";
 }
@@ -310,45 +314,80 @@ struct RemovedReport {
   }
 };
 
-TEST_F(TransportTest, ARemovedMemberIsCutOffAndLearnsWhy) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, ARemovedMemberIsCutOffAndLearnsWhy) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
   RemovedReport report;
-  Transport a(kCluster, kA, Members(b.port()), loop_.get(), "", report.Callback());
+  Transport a(kCluster, kPeerA, Members(b.port()), loop_.get(), "", report.Callback());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &b.inbox, 1));
   Membership without_a;
-  without_a.voters = {kB};
+  without_a.voters = {kPeerB};
   b.service()->SetMembers(without_a);  // not a member, but not removed either: it is heard
   const size_t heard = b.inbox.frames().size();
   ASSERT_TRUE(SendUntilHeard(&a, Beat(2)[0], &b.inbox, heard + 1));
-  without_a.removed = {kA};
+  without_a.removed = {kPeerA};
   b.service()->SetMembers(without_a);  // its open stream ends
   ASSERT_TRUE(report.Wait());
   EXPECT_NE(report.reasons[0].find("removed from the cluster"), std::string::npos)
       << report.reasons[0];
 }
 
-TEST_F(TransportTest, ARemovedMemberThatComesBackIsRefused) {
-  Receiver b(kCluster);
+TEST_P(TransportTest, ARemovedMemberThatComesBackIsRefused) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
   ASSERT_TRUE(b.up());
   Membership without_a;
-  without_a.voters = {kB};
-  without_a.removed = {kA};
+  without_a.voters = {kPeerB};
+  without_a.removed = {kPeerA};
   b.service()->SetMembers(without_a);
   RemovedReport report;
-  Transport a(kCluster, kA, Members(b.port()), loop_.get(), "", report.Callback());
+  Transport a(kCluster, kPeerA, Members(b.port()), loop_.get(), "", report.Callback());
   a.Send(Beat(1));
   ASSERT_TRUE(report.Wait());
   EXPECT_TRUE(b.inbox.frames().empty());
 }
 
+// A server's shutdown does not wait for the last event of its streams, and gRPC aborts the process
+// when a stream then starts another operation on a queue that was shut down.
+TEST_P(TransportTest, StopsAmongOpenStreams) {
+  for (int round = 0; round < 30; ++round) {
+    PeerHandlers handlers;
+    handlers.on_batch = [](NodeId, peer::v1::FrameBatch&&) {
+      const auto until =
+          std::chrono::steady_clock::now() + std::chrono::microseconds(200);  // much to do
+      while (std::chrono::steady_clock::now() < until) {
+      }
+    };
+    auto peer = std::make_unique<ListeningPeer>(ClusterId(1), NodeId(2), handlers, 0, GetParam());
+    ASSERT_TRUE(peer->up());
+    std::vector<std::unique_ptr<Transport>> senders;
+    for (uint64_t id = 10; id < 30; ++id) {
+      const std::vector<MemberOptions> members = {{"b", NodeId(2), peer->url()}};
+      senders.push_back(
+          std::make_unique<Transport>(ClusterId(1), NodeId(id), members, loop_.get()));
+    }
+    for (int i = 0; i < 20; ++i) {
+      for (const auto& sender : senders) {
+        sender->Send(std::vector<raft::Message>{
+            {NodeId(1), NodeId(2), Term(1), raft::Heartbeat{Index(1), 1}}});
+      }
+    }
+    peer = nullptr;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Streams, TransportTest,
+                         testing::Values(Reads::kOnEventLoop, Reads::kWithGrpc),
+                         [](const auto& test) {
+                           return test.param == Reads::kOnEventLoop ? "OnEventLoop" : "WithGrpc";
+                         });
+
 TEST(PeerHash, AnswersAndErrorsCross) {
   Receiver b(kCluster);
   ASSERT_TRUE(b.up());
-  HashKvQuestion question{kCluster, kA, kB, b.url(), 7};
+  HashKvQuestion question{kCluster, kPeerA, kPeerB, b.url(), 7};
   const auto answer = AskHashKv(question);
   ASSERT_TRUE(answer.ok()) << answer.status();
-  EXPECT_EQ(*answer, (HashKvAnswer{0xabcdef0123456789, 7, Index(44), 9, 2}));
+  EXPECT_EQ(*answer, (HashKvAnswer{0xabcdef0123456789, 7, Index(44), 9, 2, 8, Index(43)}));
   question.revision = 10;
   const auto standing = AskHashKv(question);
   ASSERT_TRUE(standing.ok()) << standing.status();

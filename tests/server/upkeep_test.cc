@@ -89,9 +89,11 @@ struct Fake {
   uint64_t bytes = 0;
   uint64_t apply_us = 0;
   Index first = Index(1);
+  Index first_needed;
   uint64_t free = 1 << 30;
   bool raised = false;
   bool hold = false;
+  bool deletes = true;
   int flushes = 0;
   int log_flushes = 0;
   size_t cuts_at_log_flush = 0;
@@ -107,6 +109,7 @@ struct Fake {
     hooks.bytes_applied = [this] { return bytes; };
     hooks.apply_us = [this] { return apply_us; };
     hooks.log_first = [this] { return first; };
+    hooks.first_needed = [this] { return first_needed; };
     hooks.flush = [this] {
       ++flushes;
       durable = applied;
@@ -118,6 +121,7 @@ struct Fake {
       return Status::Ok();
     };
     hooks.cut = [this](Index index) { cuts.push_back(index); };
+    hooks.deleted_to = [this] { return deletes && !cuts.empty() ? cuts.back() + 1 : Index(1); };
     hooks.hold_cut = [this] { return hold; };
     hooks.free_bytes = [this]() -> StatusOr<uint64_t> { return free; };
     hooks.space_alarm_raised = [this] { return raised; };
@@ -191,6 +195,76 @@ TEST(UpkeepTest, KeepsFewerEntriesWhereTheyAreLarge) {
     }
   }
   EXPECT_FALSE(node.cuts.empty());
+}
+
+// Of large entries few are kept, but for a follower that is behind as many as the other limits let.
+TEST(UpkeepTest, KeepsWhatAFollowerNeeds) {
+  Fake node;
+  UpkeepOptions options = Options();
+  options.log_tail_bytes = 15'000;
+  options.log_tail_bytes_idle = 5000;
+  Upkeep maintenance(options, node.Hooks());
+  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
+  const auto write_up_to = [&](uint64_t last) {
+    for (uint64_t i = node.applied.value() + 1; i <= last; ++i) {
+      node.applied = Index(i);
+      node.bytes = 500 * i;
+      maintenance.Step(now);
+      if (!node.cuts.empty()) node.first = node.cuts.back() + 1;
+    }
+    return node.cuts.back();
+  };
+  EXPECT_EQ(write_up_to(100), Index(90));
+  node.first_needed = Index(95);
+  EXPECT_EQ(write_up_to(120), Index(94));
+  // 30 entries are 15,000 bytes. A cut comes once it is worth it.
+  const Index later = write_up_to(140);
+  EXPECT_LE(later, Index(110));
+  EXPECT_GT(later, Index(100));
+  node.first_needed = Index();
+  EXPECT_GT(write_up_to(150), Index(135));
+}
+
+TEST(UpkeepPlanTest, TheLeaderKeepsWhatAFollowerMayAskFor) {
+  const auto follower = [](uint64_t match) {
+    raft::PeerStatus status;
+    status.match = Index(match);
+    return status;
+  };
+  EXPECT_TRUE(FirstNeeded({}, Index(50)).none());
+  EXPECT_EQ(FirstNeeded(std::vector{follower(80), follower(60)}, Index(50)), Index(61));
+  // It will get a snapshot.
+  EXPECT_EQ(FirstNeeded(std::vector{follower(80), follower(48)}, Index(50)), Index(81));
+  EXPECT_EQ(FirstNeeded(std::vector{follower(49)}, Index(50)), Index(50));
+  // Unknown yet.
+  EXPECT_EQ(FirstNeeded(std::vector{follower(80), follower(0)}, Index(50)), Index(50));
+  // One that has a snapshot up to 69, which it has not confirmed yet.
+  raft::PeerStatus fresh = follower(48);
+  fresh.next = Index(70);
+  EXPECT_EQ(FirstNeeded(std::vector{follower(80), fresh}, Index(50)), Index(70));
+}
+
+TEST(UpkeepTest, FlushesTheLogOnceWhatWasCutOffIsDeleted) {
+  Fake node;
+  node.deletes = false;
+  UpkeepOptions options = Options();
+  options.log_flush_entries = 150;
+  options.log_flush_bytes = 1'000'000;
+  Upkeep maintenance(options, node.Hooks());
+  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
+  node.applied = Index(101);
+  for (int i = 0; i < 30; ++i) maintenance.Step(now);
+  EXPECT_EQ(node.log_flushes, 0) << "too little for that";
+  node.applied = Index(202);
+  for (int i = 0; i < 5; ++i) maintenance.Step(now);
+  EXPECT_EQ(node.log_flushes, 0);
+  node.deletes = true;
+  maintenance.Step(now);
+  EXPECT_EQ(node.log_flushes, 1);
+  node.deletes = false;
+  node.applied = Index(404);
+  for (int i = 0; i < 30; ++i) maintenance.Step(now);
+  EXPECT_EQ(node.log_flushes, 2) << "not kept for ever";
 }
 
 TEST(UpkeepTest, FlushesTheLogOnceAfterTheCutWasCarriedOut) {

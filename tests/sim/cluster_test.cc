@@ -47,6 +47,11 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.snapshots, 0u);
   EXPECT_GT(all.configs, 0u);
   EXPECT_GT(all.hashes_compared, 0u);
+  EXPECT_GT(all.watches.events, 0u);
+  EXPECT_GT(all.watches.resumed, 0u);
+  EXPECT_GT(all.watches.compacted, 0u);
+  EXPECT_GT(all.watches.progress, 0u);
+  EXPECT_GT(all.leases_ended, 0u);
 }
 
 TEST(SimClusterTest, RandomSeeds) {

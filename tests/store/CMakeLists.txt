@@ -35,6 +35,17 @@ raftkv_test(store_in_memory_test
 raftkv_test(store_session_limits_test
   SOURCES session_limits_test.cc
   DEPENDS raftkv_store_harness)
+raftkv_test(store_lease_test
+  SOURCES lease_test.cc
+  DEPENDS raftkv_store_harness)
+raftkv_test(store_rights_test
+  SOURCES key_set_test.cc auth_state_test.cc authorize_test.cc rights_applier_test.cc
+  DEPENDS raftkv_store_harness)
+raftkv_test(store_rights_model_test
+  SOURCES rights_model_test.cc random_requests.cc reference_model.cc
+          ${CMAKE_SOURCE_DIR}/src/sim/rights_model.cc
+  DEPENDS raftkv_store_harness
+  TIMEOUT 300)
 raftkv_test(store_cluster_clock_test
   SOURCES cluster_clock_test.cc
   DEPENDS raftkv_store_harness)

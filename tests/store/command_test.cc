@@ -1,5 +1,6 @@
 // The command codec, etcd's error texts, and what the edge refuses.
 #include "store/records/command.h"
+#include "store/records/lease.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -37,6 +38,24 @@ TEST(Command, LayoutIsAsDocumented) {
                                  "B"));
 }
 
+TEST(Command, SaysWhoWantsIt) {
+  for (const SessionRef& session : {SessionRef{}, SessionRef{"c", 1}}) {
+    for (const Caller& caller : {Caller{}, Caller{"u", 300}, Caller{std::string(500, 'x'), 0}}) {
+      const std::string payload = EncodeCommand(CommandType::kPut, 7, session, "body", caller);
+      const auto command = DecodeCommand(payload);
+      ASSERT_TRUE(command.ok()) << command.status();
+      EXPECT_EQ(command->caller, caller);
+      EXPECT_EQ(command->session, session);
+      EXPECT_EQ(command->body, "body");
+      for (size_t size = 0; size < payload.size() - 4; ++size) {
+        EXPECT_FALSE(DecodeCommand(payload.substr(0, size)).ok()) << size;
+      }
+    }
+  }
+  EXPECT_EQ(EncodeCommand(CommandType::kPut, 0, {"id", 1}, "B", Caller{"u", 300}),
+            std::string("\x01\x01") + std::string(16, '\0') + "\x03\x02id\x01\x01u\xac\x02" + "B");
+}
+
 TEST(Command, RefusesWhatItDoesNotKnow) {
   const std::string good = EncodeCommand(CommandType::kPut, 1, {"c", 1}, "");
   for (size_t size = 0; size < good.size(); ++size) {
@@ -49,8 +68,8 @@ TEST(Command, RefusesWhatItDoesNotKnow) {
   };
   EXPECT_EQ(with(0, 2), Code::kCorruption);  // version
   EXPECT_EQ(with(1, 0), Code::kCorruption);  // type
-  EXPECT_EQ(with(1, 8), Code::kCorruption);
-  EXPECT_EQ(with(18, 2), Code::kCorruption);  // flags
+  EXPECT_EQ(with(1, 13), Code::kCorruption);
+  EXPECT_EQ(with(18, 4), Code::kCorruption);  // flags
   EXPECT_EQ(with(19, 0), Code::kCorruption);  // empty client
   EXPECT_EQ(with(21, 0), Code::kCorruption);  // sequence 0
   EXPECT_EQ(CommandRequestId("short"), 0u);
@@ -72,6 +91,59 @@ TEST(Command, SessionLimits) {
   EXPECT_EQ(EncodeSessionLimits({300, 5}), std::string("\xac\x02\x05"));
 }
 
+TEST(Command, LeaseExpiriesAndCheckpoints) {
+  const LeaseExpiry expiry{Term(300), {{-3, Index(5)}, {INT64_MAX, Index(UINT64_MAX)}}};
+  EXPECT_EQ(DecodeLeaseExpiry(EncodeLeaseExpiry(expiry)).value(), expiry);
+  const LeaseCheckpoint checkpoint{Term(2),
+                                   {{INT64_MIN, Index(5), kLeaseTtlMaxS}, {7, Index(6), 0}}};
+  EXPECT_EQ(DecodeLeaseCheckpoint(EncodeLeaseCheckpoint(checkpoint)).value(), checkpoint);
+  for (const auto& [type, body] :
+       {std::pair(CommandType::kLeaseExpire, EncodeLeaseExpiry(expiry)),
+        std::pair(CommandType::kLeaseCheckpoint, EncodeLeaseCheckpoint(checkpoint))}) {
+    EXPECT_TRUE(ValidateCommand(EncodeCommand(type, 1, {}, body)).ok());
+    for (const std::string& bad : {body + "x", body.substr(0, body.size() - 1), std::string()}) {
+      EXPECT_EQ(ValidateCommand(EncodeCommand(type, 1, {}, bad)).code(), Code::kCorruption);
+    }
+  }
+}
+
+TEST(Command, AGrantHasItsFinalIdAndTtl) {
+  const auto validate = [](int64_t id, int64_t ttl) {
+    etcdserverpb::LeaseGrantRequest grant;
+    grant.set_id(id);
+    grant.set_ttl(ttl);
+    return ValidateCommand(
+        EncodeCommand(CommandType::kLeaseGrant, 1, {}, grant.SerializeAsString()));
+  };
+  EXPECT_TRUE(validate(-3, kLeaseTtlMaxS).ok());
+  EXPECT_EQ(validate(7, kLeaseTtlMaxS + 1), ErrLeaseTtlTooLarge());
+  EXPECT_EQ(validate(0, 60).code(), Code::kInvalidArgument);
+  EXPECT_EQ(validate(7, 0).code(), Code::kInvalidArgument);
+}
+
+// The leader refuses them while a member runs a version that does not know them.
+TEST(Command, LeasesNeedFeatureLevel3) {
+  const auto level = [](CommandType type) {
+    return FeatureLevelOf(EncodeCommand(type, 1, {}, ""));
+  };
+  EXPECT_EQ(level(CommandType::kSessionLimits), 1u);
+  EXPECT_EQ(level(CommandType::kLeaseGrant), 3u);
+  EXPECT_EQ(level(CommandType::kLeaseCheckpoint), 3u);
+  EXPECT_LE(level(CommandType::kLeaseCheckpoint), kFeatureLevel);
+}
+
+TEST(Command, UsersNeedFeatureLevel4) {
+  const auto level = [](CommandType type, const std::optional<Caller>& caller) {
+    return FeatureLevelOf(EncodeCommand(type, 1, {"c", 1}, "", caller));
+  };
+  EXPECT_EQ(level(CommandType::kPut, std::nullopt), 1u);
+  EXPECT_EQ(level(CommandType::kPut, Caller{"u", 1}), 4u);
+  EXPECT_EQ(level(CommandType::kPut, Caller{}), 4u);
+  EXPECT_EQ(level(CommandType::kAuth, std::nullopt), 4u);
+  EXPECT_EQ(FeatureLevelOf("\x01\x0d"), kFeatureLevel + 1) << "a type of a later version";
+  EXPECT_EQ(FeatureLevelOf(""), kFeatureLevel + 1);
+}
+
 TEST(Command, SessionsAreValidatedBeforeTheyAreEncoded) {
   EXPECT_TRUE(ValidateSession({}).ok());
   EXPECT_TRUE(ValidateSession({"c", 1}).ok());
@@ -89,13 +161,13 @@ TEST(Errors, TextsAndCodesAreThoseOfEtcd) {
       {ErrDuplicateKey(),
        {Code::kInvalidArgument, "etcdserver: duplicate key given in txn request"}},
       {ErrInvalidSortOption(), {Code::kInvalidArgument, "etcdserver: invalid sort option"}},
-      {ErrInvalidClientApiVersion(),
-       {Code::kInvalidArgument, "etcdserver: invalid client api version"}},
       {ErrCompacted(),
        {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"}},
       {ErrFutureRevision(),
        {Code::kOutOfRange, "etcdserver: mvcc: required revision is a future revision"}},
       {ErrLeaseNotFound(), {Code::kNotFound, "etcdserver: requested lease not found"}},
+      {ErrLeaseExists(), {Code::kFailedPrecondition, "etcdserver: lease already exists"}},
+      {ErrLeaseTtlTooLarge(), {Code::kOutOfRange, "etcdserver: too large lease TTL"}},
       {ErrRequestTooLarge(), {Code::kInvalidArgument, "etcdserver: request is too large"}},
       {ErrTooManyRequests(), {Code::kResourceExhausted, "etcdserver: too many requests"}},
       {ErrNoLeader(), {Code::kUnavailable, "etcdserver: no leader"}},
@@ -104,8 +176,6 @@ TEST(Errors, TextsAndCodesAreThoseOfEtcd) {
       {ErrTimeoutLeaderFail(),
        {Code::kUnavailable,
         "etcdserver: request timed out, possibly due to previous leader failure"}},
-      {ErrTimeoutConnectionLost(),
-       {Code::kUnavailable, "etcdserver: request timed out, possibly due to connection lost"}},
       {ErrStopped(), {Code::kUnavailable, "etcdserver: server stopped"}},
       {ErrMemberNotFound(), {Code::kNotFound, "etcdserver: member not found"}},
       {ErrBadLeaderTransferee(), {Code::kFailedPrecondition, "etcdserver: bad leader transferee"}},

@@ -50,11 +50,11 @@ TEST(Open, RefusesANewerFormat) {
   TestNode node;
   node.Put("a", "1");
   std::string bytes = node.RawContent().at(AppliedKey());
-  bytes[0] = 3;
+  bytes[0] = 5;
   node.WriteRaw(AppliedKey(), bytes);
   ASSERT_TRUE(node.engine().FlushKv().ok());
   node.Close();
-  EXPECT_THAT(node.TryOpen().message(), HasSubstr("format version 3"));
+  EXPECT_THAT(node.TryOpen().message(), HasSubstr("format version 5"));
 }
 
 TEST(Open, RefusesDataWithoutAnAppliedRecord) {

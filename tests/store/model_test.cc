@@ -63,7 +63,8 @@ class ModelRun {
     for (const Entry& entry : node_.log()) {
       const auto command = DecodeCommand(entry.bytes());
       ASSERT_TRUE(command.ok());
-      AppendRaw(entry, *command, &other);
+      other.AppendRaw(command->type, command->body, command->session, command->time_ms);
+      ASSERT_EQ(other.log().back().bytes(), entry.bytes());
     }
     std::vector<ApplyResult> ignored;
     while (other.store().applied().position.index.value() < other.last_index()) {
@@ -84,22 +85,6 @@ class ModelRun {
   }
 
  private:
-  static void AppendRaw(const Entry& entry, const Command& command, TestNode* node) {
-    if (command.type == CommandType::kSessionLimits) {
-      node->AppendSessionLimits(DecodeSessionLimits(command.body).value());
-    }
-    auto parse = [&](auto request) {
-      ASSERT_TRUE(
-          request.ParseFromArray(command.body.data(), static_cast<int>(command.body.size())));
-      node->Append(command.type, request, command.session, command.time_ms);
-    };
-    if (command.type == CommandType::kPut) parse(etcdserverpb::PutRequest());
-    if (command.type == CommandType::kDeleteRange) parse(etcdserverpb::DeleteRangeRequest());
-    if (command.type == CommandType::kTxn) parse(etcdserverpb::TxnRequest());
-    if (command.type == CommandType::kCompact) parse(etcdserverpb::CompactionRequest());
-    ASSERT_EQ(node->log().back().bytes(), entry.bytes());
-  }
-
   // Applied with the next writes.
   void SetSessionLimits(const SessionLimits& limits) {
     node_.AppendSessionLimits(limits);
@@ -108,8 +93,29 @@ class ModelRun {
     asked_.push_back("session limits");
   }
 
+  // Ends some leases, as a leader does, and leaves alone those whose grant it does not know.
+  void ExpireLeases() {
+    LeaseExpiry expiry;
+    expiry.term = Term(rng_.Percent(90) ? 1 : 2);
+    std::vector<int64_t> ended;
+    for (const auto& [id, ttl] : model_.leases()) {
+      if (rng_.Percent(50)) continue;
+      const StatusOr<std::optional<Lease>> lease = node_.store().FindLease(id);
+      ASSERT_TRUE(lease.ok() && lease->has_value());
+      ASSERT_EQ((*lease)->ttl_s, ttl);
+      const bool same = rng_.Percent(80);
+      expiry.leases.push_back({id, same ? (*lease)->granted : (*lease)->granted + 1});
+      if (same && expiry.term == Term(1)) ended.push_back(id);
+    }
+    node_.AppendRaw(CommandType::kLeaseExpire, EncodeLeaseExpiry(expiry));
+    model_.ExpireLeases(ended);
+    answers_.push_back(Text(ApplyResult{}));
+    asked_.push_back("lease expiry");
+  }
+
   void Write() {
     const size_t from = node_.store().applied().position.index.value();
+    if (rng_.Percent(10)) ExpireLeases();
     if (rng_.Percent(5)) {
       SetSessionLimits({.sessions_max = rng_.Below(8), .ttl_ms = rng_.Below(15'000)});
     }
@@ -124,11 +130,13 @@ class ModelRun {
                        command.request->ShortDebugString());
     }
     CheckAnswers(from, node_.ApplyPending(rng_.Percent(50) ? 0 : 3));
+    CheckLeases();
     const AppliedRecord applied = node_.store().applied();
     ASSERT_EQ(applied.revision, model_.revision());
     ASSERT_EQ(applied.compact_revision, model_.compact_revision());
     ASSERT_EQ(applied.sessions, model_.sessions());
     ASSERT_EQ(applied.time_ms, model_.time_ms());
+    ASSERT_EQ(applied.leases, model_.leases().size());
     ASSERT_EQ(applied.position.index.value(), node_.last_index());
   }
 
@@ -194,6 +202,16 @@ class ModelRun {
       request.set_revision(at);
       ASSERT_EQ(Text(node_.store().Range(request)), Text(model_.Range(request))) << "at " << at;
     }
+  }
+
+  void CheckLeases() {
+    size_t keys = 0;
+    for (const auto& [id, ttl] : model_.leases()) {
+      ASSERT_EQ(node_.store().LeaseKeys(id).value(), model_.LeaseKeys(id)) << id;
+      keys += model_.LeaseKeys(id).size();
+    }
+    ASSERT_EQ(node_.CountKind(kLeaseKind), model_.leases().size());
+    ASSERT_EQ(node_.CountKind(kLeaseKeyKind), keys);
   }
 
   void CheckLeftovers() {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/rng.h"
+#include "store/records/lease.h"
 
 namespace raftkv::store {
 namespace {
@@ -175,13 +176,58 @@ TEST(AppliedRecord, OtherThanDefaultSessionLimitsMakeItVersion2) {
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_EQ(DecodeAppliedRecord(bytes.substr(0, size)).status().code(), Code::kCorruption);
   }
-  bytes[0] = 3;
-  EXPECT_NE(DecodeAppliedRecord(bytes).status().message().find("format version 3"),
+  bytes[0] = 5;
+  EXPECT_NE(DecodeAppliedRecord(bytes).status().message().find("format version 5"),
             std::string::npos);
   std::string config = EncodeConfigRecord({});
   config[0] = 2;
   EXPECT_NE(CheckRecord(ConfigKey(), config).message().find("format version 2"), std::string::npos)
       << "no other record has a version 2";
+}
+
+// For good: sessions may hold answers that an older program can't decode, also when all leases are
+// gone.
+TEST(AppliedRecord, AGrantedLeaseMakesItVersion3) {
+  AppliedRecord record = SomeApplied();
+  record.leases_granted = 1;
+  const std::string bytes = EncodeAppliedRecord(record);
+  EXPECT_EQ(bytes[0], 3);
+  EXPECT_EQ(*DecodeAppliedRecord(bytes), record);
+  for (size_t size = 0; size < bytes.size(); ++size) {
+    EXPECT_EQ(DecodeAppliedRecord(bytes.substr(0, size)).status().code(), Code::kCorruption);
+  }
+  record.leases = 2;
+  EXPECT_EQ(DecodeAppliedRecord(EncodeAppliedRecord(record)).status().code(), Code::kCorruption)
+      << "more exist than were granted";
+}
+
+TEST(LeaseKey, IdsSortAscendingSignIncluded) {
+  const int64_t ids[] = {INT64_MIN, -3, -1, 1, 7, 256, INT64_MAX};
+  for (size_t i = 0; i < std::size(ids); ++i) {
+    int64_t id = 0;
+    ASSERT_TRUE(DecodeLeaseKey(LeaseKey(ids[i]), &id).ok());
+    EXPECT_EQ(id, ids[i]);
+    std::string_view user_key;
+    const std::string attachment = LeaseAttachmentKey(ids[i], "a\0b"s);
+    ASSERT_TRUE(DecodeLeaseAttachmentKey(attachment, &id, &user_key).ok());
+    EXPECT_EQ(id, ids[i]);
+    EXPECT_EQ(user_key, "a\0b"s);
+    if (i == 0) continue;
+    EXPECT_LT(LeaseKey(ids[i - 1]), LeaseKey(ids[i]));
+    EXPECT_LT(LeaseAttachmentKey(ids[i - 1], "z"), LeaseAttachmentKey(ids[i], "a"));
+  }
+}
+
+TEST(LeaseRecord, RoundTrips) {
+  const Lease lease{.id = INT64_MIN,
+                    .ttl_s = kLeaseTtlMaxS,
+                    .remaining_s = 5,
+                    .granted = Index(9),
+                    .ending = true};
+  const std::string key = LeaseKey(lease.id);
+  const StatusOr<Lease> decoded = DecodeLeaseRecord(key, EncodeLeaseRecord(key, lease));
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(*decoded, lease);
 }
 
 TEST(SessionRecord, RoundTripsAnswersAndErrors) {
@@ -239,6 +285,13 @@ std::vector<Sealed> AllRecords() {
   all.push_back(
       {"member", MemberKey(NodeId(1)), EncodeMemberRecord(MemberKey(NodeId(1)), "pb"),
        [](std::string_view k, std::string_view v) { return DecodeMemberRecord(k, v).status(); }});
+  all.push_back(
+      {"lease", LeaseKey(-3),
+       EncodeLeaseRecord(LeaseKey(-3), {.id = -3, .ttl_s = 600, .granted = Index(5)}),
+       [](std::string_view k, std::string_view v) { return DecodeLeaseRecord(k, v).status(); }});
+  all.push_back({"lease attachment", LeaseAttachmentKey(-3, "key"),
+                 EncodeLeaseAttachmentRecord(LeaseAttachmentKey(-3, "key")),
+                 DecodeLeaseAttachmentRecord});
   return all;
 }
 

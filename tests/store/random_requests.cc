@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 
 #include "store/validate.h"
 
@@ -9,18 +10,27 @@ namespace raftkv::store {
 
 using etcdserverpb::RangeRequest;
 
-std::string RandomRequests::Key() {
-  static const std::string kKeys[] = {"a",
-                                      std::string("a\0", 2),
-                                      std::string("a\0b", 3),
-                                      "ab",
-                                      "b",
-                                      std::string("\0", 1),
-                                      "c",
-                                      "\xff",
-                                      "d"};
-  return kKeys[rng_.Below(std::size(kKeys))];
+namespace {
+
+const std::string kKeys[] = {"a",
+                             std::string("a\0", 2),
+                             std::string("a\0b", 3),
+                             "ab",
+                             "b",
+                             std::string("\0", 1),
+                             "c",
+                             "\xff",
+                             "d"};
+
+}  // namespace
+
+std::vector<std::string> RandomRequests::Keys() {
+  std::vector<std::string> keys(std::begin(kKeys), std::end(kKeys));
+  std::ranges::sort(keys);
+  return keys;
 }
+
+std::string RandomRequests::Key() { return kKeys[rng_.Below(std::size(kKeys))]; }
 
 std::string RandomRequests::End() {
   if (rng_.Percent(40)) return "";
@@ -42,6 +52,11 @@ int64_t RandomRequests::Revision(int64_t revision, int64_t compact_revision) {
   return low + static_cast<int64_t>(rng_.Below(static_cast<uint64_t>(revision - low + 3)));
 }
 
+int64_t RandomRequests::Lease() {
+  static const int64_t kLeases[] = {7, 8, -3, std::numeric_limits<int64_t>::min()};
+  return kLeases[rng_.Below(std::size(kLeases))];
+}
+
 etcdserverpb::PutRequest RandomRequests::Put() {
   etcdserverpb::PutRequest request;
   request.set_key(Key());
@@ -49,7 +64,7 @@ etcdserverpb::PutRequest RandomRequests::Put() {
   request.set_ignore_value(rng_.Percent(10));
   request.set_ignore_lease(rng_.Percent(5));
   if (!request.ignore_value()) request.set_value(Value());
-  if (!request.ignore_lease() && rng_.Percent(2)) request.set_lease(7);
+  if (!request.ignore_lease() && rng_.Percent(20)) request.set_lease(Lease());
   return request;
 }
 
@@ -99,7 +114,7 @@ etcdserverpb::Compare RandomRequests::Compare(int64_t revision) {
       compare.set_mod_revision(near);
       break;
     case etcdserverpb::Compare::LEASE:
-      compare.set_lease(static_cast<int64_t>(rng_.Below(2)));
+      compare.set_lease(rng_.Percent(50) ? 0 : Lease());
       break;
     default:
       compare.set_value(std::to_string(rng_.Below(values_ + 1)));
@@ -155,13 +170,24 @@ RandomCommand RandomRequests::Next(int64_t revision, int64_t compact_revision) {
   } else if (what < 65) {
     command.type = CommandType::kDeleteRange;
     command.request = std::make_shared<etcdserverpb::DeleteRangeRequest>(Delete());
-  } else if (what < 97) {
+  } else if (what < 92) {
     command.type = CommandType::kTxn;
     etcdserverpb::TxnRequest request;
     do {
       request = Txn(revision, compact_revision, 2);
     } while (!Validate(request).ok());
     command.request = std::make_shared<etcdserverpb::TxnRequest>(request);
+  } else if (what < 96) {
+    command.type = CommandType::kLeaseGrant;
+    auto request = std::make_shared<etcdserverpb::LeaseGrantRequest>();
+    request->set_id(Lease());
+    request->set_ttl(static_cast<int64_t>(rng_.Between(1, 100)));
+    command.request = request;
+  } else if (what < 97) {
+    command.type = CommandType::kLeaseRevoke;
+    auto request = std::make_shared<etcdserverpb::LeaseRevokeRequest>();
+    request->set_id(Lease());
+    command.request = request;
   } else {
     command.type = CommandType::kCompact;
     auto request = std::make_shared<etcdserverpb::CompactionRequest>();

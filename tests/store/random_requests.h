@@ -27,11 +27,14 @@ class RandomRequests {
   RandomCommand Next(int64_t revision, int64_t compact_revision);
   etcdserverpb::RangeRequest Range(int64_t revision, int64_t compact_revision);
   Rng& rng() { return rng_; }
+  // All keys and range ends there are, in byte order.
+  static std::vector<std::string> Keys();
 
  private:
   std::string Key();
   std::string End();
   std::string Value();
+  int64_t Lease();
   int64_t Revision(int64_t revision, int64_t compact_revision);
   etcdserverpb::PutRequest Put();
   etcdserverpb::DeleteRangeRequest Delete();

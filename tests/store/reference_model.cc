@@ -18,6 +18,7 @@ mvccpb::KeyValue ReferenceModel::ToKv(const std::string& key, const Version& ver
   kv.set_create_revision(version.create);
   kv.set_mod_revision(version.mod);
   kv.set_version(version.version);
+  kv.set_lease(version.lease);
   return kv;
 }
 
@@ -45,8 +46,30 @@ std::vector<std::string> ReferenceModel::State::Keys(const std::string& key, con
   return found;
 }
 
-void ReferenceModel::State::Put(const std::string& key, const std::string& value, int64_t at) {
-  Version version{at, at, 1, value};
+std::vector<std::string> ReferenceModel::State::LeaseKeys(int64_t id) const {
+  std::vector<std::string> found;
+  for (const auto& [key, versions] : keys) {
+    if (const Version* version = Find(key, revision); version != nullptr && version->lease == id) {
+      found.push_back(key);
+    }
+  }
+  return found;
+}
+
+void ReferenceModel::State::EndLease(int64_t id) {
+  const std::vector<std::string> found = LeaseKeys(id);
+  if (!found.empty()) ++revision;
+  for (const std::string& key : found) keys[key].push_back({revision, 0, 0, ""});
+  leases.erase(id);
+}
+
+void ReferenceModel::ExpireLeases(const std::vector<int64_t>& ids) {
+  for (const int64_t id : ids) state_.EndLease(id);
+}
+
+void ReferenceModel::State::Put(const std::string& key, const std::string& value, int64_t lease,
+                                int64_t at) {
+  Version version{at, at, 1, value, lease};
   if (const Version* previous = Find(key, at)) {
     version.create = previous->create;
     version.version = previous->version + 1;
@@ -134,7 +157,7 @@ bool ReferenceModel::State::Holds(const TxnRequest& request) const {
       if (c.target() == Compare::VERSION) a = v.version, b = c.version();
       if (c.target() == Compare::CREATE) a = v.create, b = c.create_revision();
       if (c.target() == Compare::MOD) a = v.mod, b = c.mod_revision();
-      if (c.target() == Compare::LEASE) b = c.lease();
+      if (c.target() == Compare::LEASE) a = v.lease, b = c.lease();
       if (c.target() == Compare::VALUE) a = v.value.compare(c.value()), b = 0;
       if (c.result() == Compare::EQUAL && a != b) return false;
       if (c.result() == Compare::NOT_EQUAL && a == b) return false;
@@ -151,12 +174,14 @@ void ReferenceModel::Put(const State& before, const etcdserverpb::PutRequest& re
     *response->mutable_prev_kv() = ToKv(request.key(), *previous);
   }
   std::string value = request.value();
-  if (request.ignore_value()) {
+  int64_t lease = request.lease();
+  if (request.ignore_value() || request.ignore_lease()) {
     const Version* kept = state->Find(request.key(), at);
     if (kept == nullptr) kept = before.Find(request.key(), before.revision);
-    value = kept->value;
+    if (request.ignore_value()) value = kept->value;
+    if (request.ignore_lease()) lease = kept->lease;
   }
-  state->Put(request.key(), value, at);
+  state->Put(request.key(), value, lease, at);
   response->mutable_header()->set_revision(state->revision);
 }
 
@@ -207,7 +232,9 @@ ApplyResult ReferenceModel::Execute(CommandType type, const google::protobuf::Me
   if (type == CommandType::kPut) {
     const auto& put = dynamic_cast<const etcdserverpb::PutRequest&>(request);
     const bool keeps = put.ignore_value() || put.ignore_lease();
-    if (put.lease() != 0) return {ErrLeaseNotFound(), {}, false};
+    if (put.lease() != 0 && !state_.leases.contains(put.lease())) {
+      return {ErrLeaseNotFound(), {}, false};
+    }
     if (keeps && state_.Find(put.key(), state_.revision) == nullptr) {
       return {ErrKeyNotFound(), {}, false};
     }
@@ -226,7 +253,9 @@ ApplyResult ReferenceModel::Execute(CommandType type, const google::protobuf::Me
           state_.Find(put.key(), state_.revision) == nullptr) {
         return {ErrKeyNotFound(), {}, false};
       }
-      if (put.lease() != 0) return {ErrLeaseNotFound(), {}, false};
+      if (put.lease() != 0 && !state_.leases.contains(put.lease())) {
+        return {ErrLeaseNotFound(), {}, false};
+      }
     }
     for (const RequestOp* op : flat) {
       if (!op->has_request_range()) continue;
@@ -246,6 +275,20 @@ ApplyResult ReferenceModel::Execute(CommandType type, const google::protobuf::Me
     if (revision > state_.revision) return {ErrFutureRevision(), {}, false};
     state_.compact_revision = revision;
     result.response.emplace<etcdserverpb::CompactionResponse>().mutable_header()->set_revision(
+        state_.revision);
+  } else if (type == CommandType::kLeaseGrant) {
+    const auto& grant = dynamic_cast<const etcdserverpb::LeaseGrantRequest&>(request);
+    if (!state_.leases.emplace(grant.id(), grant.ttl()).second)
+      return {ErrLeaseExists(), {}, false};
+    auto& response = result.response.emplace<etcdserverpb::LeaseGrantResponse>();
+    response.mutable_header()->set_revision(state_.revision);
+    response.set_id(grant.id());
+    response.set_ttl(grant.ttl());
+  } else if (type == CommandType::kLeaseRevoke) {
+    const int64_t id = dynamic_cast<const etcdserverpb::LeaseRevokeRequest&>(request).id();
+    if (!state_.leases.contains(id)) return {ErrLeaseNotFound(), {}, false};
+    state_.EndLease(id);
+    result.response.emplace<etcdserverpb::LeaseRevokeResponse>().mutable_header()->set_revision(
         state_.revision);
   }
   return result;

@@ -27,6 +27,11 @@ class ReferenceModel {
   int64_t compact_revision() const { return state_.compact_revision; }
   size_t sessions() const { return sessions_.size(); }
   uint64_t time_ms() const { return time_ms_; }
+  // Ends leases in order, each in a revision of its own, as a kLeaseExpire command does.
+  void ExpireLeases(const std::vector<int64_t>& ids);
+  // TTL by id.
+  const std::map<int64_t, int64_t>& leases() const { return state_.leases; }
+  std::vector<std::string> LeaseKeys(int64_t id) const { return state_.LeaseKeys(id); }
   // How many versions are left when compaction is through.
   size_t VersionsLeft() const;
 
@@ -36,6 +41,7 @@ class ReferenceModel {
     int64_t create = 0;
     int64_t version = 0;  // 0: deleted
     std::string value;
+    int64_t lease = 0;
   };
   struct Session {
     uint64_t sequence = 0;
@@ -46,12 +52,15 @@ class ReferenceModel {
 
   struct State {
     std::map<std::string, std::vector<Version>> keys;
+    std::map<int64_t, int64_t> leases;
     int64_t revision = 1;
     int64_t compact_revision = 0;
 
     const Version* Find(const std::string& key, int64_t at) const;
     std::vector<std::string> Keys(const std::string& key, const std::string& end, int64_t at) const;
-    void Put(const std::string& key, const std::string& value, int64_t at);
+    std::vector<std::string> LeaseKeys(int64_t id) const;
+    void Put(const std::string& key, const std::string& value, int64_t lease, int64_t at);
+    void EndLease(int64_t id);
     StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request) const;
     bool Holds(const etcdserverpb::TxnRequest& request) const;
   };

@@ -9,6 +9,7 @@
 //   compact N
 //   step [N]       removes old versions, looking at N changes
 //   steps          removes all there is to remove
+//   grant ID TTL / revoke ID       a lease
 //   as CLIENT SEQUENCE COMMAND...   one of put, del, txn, compact, in a session
 //   time MS        the leader's clock from here on
 //   batch / apply  commands in between are applied in one batch
@@ -105,6 +106,7 @@ class Runner {
     if (verb == "index") return SayIndex();
     if (verb == "sessions") return SaySessions();
     if (verb == "limits") return Limits(words);
+    if (verb == "grant" || verb == "revoke") return ChangeLease(verb, words);
     Say("unknown command " + verb);
   }
 
@@ -137,6 +139,20 @@ class Runner {
     if (!batching_) ApplyBatch();
   }
 
+  void ChangeLease(const std::string& verb, const std::vector<std::string>& words) {
+    const int64_t id = std::stoll(words.at(0));
+    if (verb == "grant") {
+      etcdserverpb::LeaseGrantRequest request;
+      request.set_id(id);
+      request.set_ttl(std::stoll(words.at(1)));
+      Propose(CommandType::kLeaseGrant, request);
+    } else {
+      etcdserverpb::LeaseRevokeRequest request;
+      request.set_id(id);
+      Propose(CommandType::kLeaseRevoke, request);
+    }
+  }
+
   void ApplyBatch() {
     batching_ = false;
     for (const ApplyResult& result : node_.ApplyPending()) SayResult(result);
@@ -148,7 +164,8 @@ class Runner {
     std::visit(
         [&](const auto& response) {
           using T = std::decay_t<decltype(response)>;
-          if constexpr (std::is_same_v<T, std::monostate>) {
+          if constexpr (std::is_same_v<T, std::monostate> ||
+                        std::is_same_v<T, etcdserverpb::AuthStatusResponse>) {
             Say("ok" + again);
           } else if constexpr (std::is_same_v<T, etcdserverpb::AlarmResponse>) {
             Say("ok alarms=" + std::to_string(response.alarms_size()) + again);
@@ -169,6 +186,15 @@ class Runner {
          << " version=" << kv.version();
     if (kv.lease() != 0) line << " lease=" << kv.lease();
     Say(line.str());
+  }
+  void SayResponse(const etcdserverpb::LeaseGrantResponse& r, const std::string& again,
+                   const std::string& indent) {
+    Say(indent + "grant " + Rev(r.header()) + " lease=" + std::to_string(r.id()) +
+        " ttl=" + std::to_string(r.ttl()) + again);
+  }
+  void SayResponse(const etcdserverpb::LeaseRevokeResponse& r, const std::string& again,
+                   const std::string& indent) {
+    Say(indent + "revoke " + Rev(r.header()) + again);
   }
   void SayResponse(const etcdserverpb::PutResponse& r, const std::string& again,
                    const std::string& indent) {

@@ -31,8 +31,8 @@ Entry MakeEntry(Index index, CommandType type, const google::protobuf::MessageLi
 }
 
 Entry MakeRawEntry(Index index, CommandType type, std::string_view body, const SessionRef& session,
-                   uint64_t time_ms) {
-  std::string payload = EncodeCommand(type, /*request_id=*/index.value(), session, body);
+                   uint64_t time_ms, const std::optional<Caller>& caller) {
+  std::string payload = EncodeCommand(type, /*request_id=*/index.value(), session, body, caller);
   StampCommandTime(&payload, time_ms);
   return {index, Term(1), EntryKind::kCommand,
           std::make_shared<const std::string>(std::move(payload))};
@@ -93,16 +93,18 @@ void TestNode::Restart() {
 
 Index TestNode::Append(CommandType type, const google::protobuf::MessageLite& request,
                        const SessionRef& session, uint64_t time_ms) {
+  return AppendRaw(type, request.SerializeAsString(), session, time_ms);
+}
+
+Index TestNode::AppendRaw(CommandType type, std::string_view body, const SessionRef& session,
+                          uint64_t time_ms, const std::optional<Caller>& caller) {
   const Index index(log_.size() + 1);
-  log_.push_back(MakeEntry(index, type, request, session, time_ms));
+  log_.push_back(MakeRawEntry(index, type, body, session, time_ms, caller));
   return index;
 }
 
 Index TestNode::AppendSessionLimits(const SessionLimits& limits) {
-  const Index index(log_.size() + 1);
-  log_.push_back(
-      MakeRawEntry(index, CommandType::kSessionLimits, EncodeSessionLimits(limits), {}, 0));
-  return index;
+  return AppendRaw(CommandType::kSessionLimits, EncodeSessionLimits(limits));
 }
 
 Index TestNode::AppendNoop() {
@@ -136,6 +138,15 @@ ApplyResult TestNode::Apply(CommandType type, const google::protobuf::MessageLit
                             const SessionRef& session, uint64_t time_ms, bool awaited) {
   Append(type, request, session, time_ms);
   std::vector<ApplyResult> results = ApplyPending(/*batch=*/0, awaited);
+  RAFTKV_CHECK(results.size() == 1, "something else was pending");
+  return std::move(results[0]);
+}
+
+ApplyResult TestNode::ApplyAs(const std::optional<Caller>& caller, CommandType type,
+                              const google::protobuf::MessageLite& request,
+                              const SessionRef& session) {
+  AppendRaw(type, request.SerializeAsString(), session, /*time_ms=*/0, caller);
+  std::vector<ApplyResult> results = ApplyPending();
   RAFTKV_CHECK(results.size() == 1, "something else was pending");
   return std::move(results[0]);
 }
@@ -299,6 +310,7 @@ Message Proto(std::string_view text) {
 }
 
 template etcdserverpb::RangeRequest Proto(std::string_view);
+template etcdserverpb::WatchCreateRequest Proto(std::string_view);
 template etcdserverpb::PutRequest Proto(std::string_view);
 template etcdserverpb::DeleteRangeRequest Proto(std::string_view);
 template etcdserverpb::TxnRequest Proto(std::string_view);

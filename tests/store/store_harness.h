@@ -37,7 +37,7 @@ Entry MakeEntry(Index index, CommandType type, const google::protobuf::MessageLi
                 const SessionRef& session = {}, uint64_t time_ms = 0);
 
 Entry MakeRawEntry(Index index, CommandType type, std::string_view body, const SessionRef& session,
-                   uint64_t time_ms);
+                   uint64_t time_ms, const std::optional<Caller>& caller = {});
 
 // One node's applied state and the log it came from. Keeps every entry, so that a restart can
 // replay what was not flushed.
@@ -54,6 +54,8 @@ class TestNode {
   // Appends an entry to the log without applying it.
   Index Append(CommandType type, const google::protobuf::MessageLite& request,
                const SessionRef& session = {}, uint64_t time_ms = 0);
+  Index AppendRaw(CommandType type, std::string_view body, const SessionRef& session = {},
+                  uint64_t time_ms = 0, const std::optional<Caller>& caller = {});
   Index AppendSessionLimits(const SessionLimits& limits);
   Index AppendNoop();
   Index AppendConfig(const Membership& membership);
@@ -63,6 +65,9 @@ class TestNode {
   // Append and apply one.
   ApplyResult Apply(CommandType type, const google::protobuf::MessageLite& request,
                     const SessionRef& session = {}, uint64_t time_ms = 0, bool awaited = true);
+  // Does the same for a command that names its user.
+  ApplyResult ApplyAs(const std::optional<Caller>& caller, CommandType type,
+                      const google::protobuf::MessageLite& request, const SessionRef& session = {});
   ApplyResult Put(const std::string& key, const std::string& value);
   ApplyResult Delete(const std::string& key, const std::string& end = "");
   ApplyResult Compact(int64_t revision);

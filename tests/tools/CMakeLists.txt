@@ -1,6 +1,6 @@
 raftkv_test(tools_ctl_test SEPARATE
-  SOURCES ctl_admin_test.cc ctl_client_test.cc ctl_printer_test.cc ctl_program_test.cc ctl_requests_test.cc
-          ctl_snapshot_test.cc
+  SOURCES ctl_admin_test.cc ctl_auth_test.cc ctl_certs_test.cc ctl_client_test.cc ctl_coordination_test.cc ctl_printer_test.cc
+          ctl_program_test.cc ctl_requests_test.cc ctl_snapshot_test.cc ctl_tls_test.cc
   DEPENDS raftkv_ctl raftkv_store)
 target_compile_definitions(tools_ctl_test PRIVATE RAFTKVCTL="$<TARGET_FILE:raftkvctl>")
 add_dependencies(tools_ctl_test raftkvctl)
@@ -14,6 +14,7 @@ raftkv_test(tools_dump_test
     dump_files_test.cc
     dump_fixture.cc
     dump_keys_test.cc
+    dump_leases_test.cc
     dump_live_test.cc
     dump_log_test.cc
     dump_meta_test.cc
@@ -21,6 +22,8 @@ raftkv_test(tools_dump_test
     dump_program_test.cc
     dump_steps_test.cc
     dump_summary_test.cc
+    dump_users.cc
+    dump_users_test.cc
     dump_verify_details_test.cc
     dump_verify_test.cc
     dump_wal_test.cc
@@ -35,8 +38,10 @@ raftkv_test(tools_dump_build_test
     dump_fixture.cc
     dump_golden_test.cc
     dump_history_test.cc
+    dump_large_values_test.cc
     dump_replay_test.cc
     dump_salvage_test.cc
+    dump_users.cc
     golden_directory.cc
     new_node.cc
   DEPENDS raftkv_dump

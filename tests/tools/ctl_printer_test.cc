@@ -103,6 +103,46 @@ TEST_F(PrinterTest, Txn) {
           "\n");
 }
 
+TEST_F(PrinterTest, Watch) {
+  const auto events = Parse<etcdserverpb::WatchResponse>(
+      kHeader + "events { kv " + kFirst +
+      "} events { type: DELETE kv { key: 'a' mod_revision: 6 } " + "prev_kv " + kFirst + "}");
+  EXPECT_EQ(simple_->Watch(events), "PUT\na\n1\nDELETE\na\n1\na\n\n");
+  const std::string header = kHeaderJson.substr(std::string("\"header\":").size());
+  const std::string flags = R"("CompactRevision":0,"Canceled":false,"Created":false})"
+                            "\n";
+  EXPECT_EQ(json_->Watch(events), R"({"Header":)" + header + R"(,"Events":[{"kv":)" + kFirstJson +
+                                      R"(},{"type":1,"kv":{"key":"YQ==","mod_revision":6},)" +
+                                      R"("prev_kv":)" + kFirstJson + "}]," + flags);
+  const auto progress = Parse<etcdserverpb::WatchResponse>(kHeader);
+  EXPECT_EQ(simple_->Watch(progress), "progress notify: 7\n");
+  EXPECT_EQ(json_->Watch(progress), R"({"Header":)" + header + R"(,"Events":[],)" + flags);
+}
+
+TEST_F(PrinterTest, Leases) {
+  const auto granted = Parse<etcdserverpb::LeaseGrantResponse>("ID: 77 TTL: 30");
+  EXPECT_EQ(simple_->LeaseGrant(granted), "lease 000000000000004d granted with TTL(30s)\n");
+  EXPECT_EQ(json_->LeaseGrant(granted), R"({"ID":77,"TTL":30,"Error":""})"
+                                        "\n");
+  EXPECT_EQ(simple_->LeaseRevoke({}, -3), "lease -000000000000003 revoked\n");
+  const auto left = Parse<etcdserverpb::LeaseTimeToLiveResponse>(
+      "ID: 77 TTL: 29 grantedTTL: 30 keys: 'a' keys: 'b'");
+  const std::string text = "lease 000000000000004d granted with TTL(30s), remaining(29s)";
+  EXPECT_EQ(simple_->LeaseTimeToLive(left, false), text + "\n");
+  EXPECT_EQ(simple_->LeaseTimeToLive(left, true), text + ", attached keys([a b])\n");
+  EXPECT_EQ(json_->LeaseTimeToLive(left, true),
+            R"({"id":77,"ttl":29,"granted-ttl":30,"keys":["YQ==","Yg=="]})"
+            "\n");
+  const auto gone = Parse<etcdserverpb::LeaseTimeToLiveResponse>("ID: 77 TTL: -1");
+  EXPECT_EQ(simple_->LeaseTimeToLive(gone, true), "lease 000000000000004d already expired\n");
+  EXPECT_EQ(json_->LeaseTimeToLive(gone, true), R"({"id":77,"ttl":-1,"granted-ttl":0,"keys":null})"
+                                                "\n");
+  const auto all = Parse<etcdserverpb::LeaseLeasesResponse>("leases { ID: 77 } leases { ID: 78 }");
+  EXPECT_EQ(simple_->LeaseList(all), "found 2 leases\n000000000000004d\n000000000000004e\n");
+  EXPECT_EQ(json_->LeaseList(all), R"({"leases":[{"id":77},{"id":78}]})"
+                                   "\n");
+}
+
 TEST_F(PrinterTest, MemberList) {
   const auto members = Parse<etcdserverpb::MemberListResponse>(
       kHeader +
@@ -294,6 +334,49 @@ TEST(Text, Durations) {
   for (const char* bad : {"", "s", "-1s", "0", "5 s", "5x", "nan", "inf", "1e300s"}) {
     EXPECT_FALSE(ParseDurationMs(bad)) << bad;
   }
+}
+
+TEST_F(PrinterTest, Users) {
+  const auto user = Parse<etcdserverpb::AuthUserGetResponse>(kHeader + R"(roles: "r" roles: "s")");
+  EXPECT_EQ(simple_->UserGet("alice", user), "User: alice\nRoles: r s\n");
+  EXPECT_EQ(simple_->UserGet("alice", {}), "User: alice\nRoles:\n");
+  EXPECT_EQ(json_->UserGet("alice", user), "{" + kHeaderJson + R"(,"roles":["r","s"]})" + "\n");
+  const auto users =
+      Parse<etcdserverpb::AuthUserListResponse>(kHeader + R"(users: "alice" users: "root")");
+  EXPECT_EQ(simple_->UserList(users), "alice\nroot\n");
+  EXPECT_EQ(json_->UserList(users), "{" + kHeaderJson + R"(,"users":["alice","root"]})" + "\n");
+  EXPECT_EQ(simple_->AuthChange(users.header(), "User alice created"), "User alice created\n");
+  EXPECT_EQ(json_->AuthChange(users.header(), "User alice created"), "{" + kHeaderJson + "}\n");
+}
+
+TEST_F(PrinterTest, Roles) {
+  const RoleDetail role{
+      "r",
+      Parse<etcdserverpb::AuthRoleGetResponse>(
+          kHeader + R"(perm { permType: READWRITE key: "a" range_end: "b" } perm { key: "c" } )"
+                    R"(perm { permType: WRITE key: "foo" range_end: "fop" } )"
+                    R"(perm { key: "x" range_end: "\000" } perm { key: "y" range_end: "z1" })")};
+  const std::string simple =
+      "Role r\nKV Read:\n\t[a, b) (prefix a)\n\tc\n\t[x, <open ended>\n\t[y, z1)\nKV Write:\n"
+      "\t[a, b) (prefix a)\n\t[foo, fop) (prefix foo)\n";
+  const std::string permissions =
+      R"([{"permType":2,"key":"YQ==","range_end":"Yg=="},{"key":"Yw=="},)"
+      R"({"permType":1,"key":"Zm9v","range_end":"Zm9w"},{"key":"eA==","range_end":"AA=="},)"
+      R"({"key":"eQ==","range_end":"ejE="}])";
+  EXPECT_EQ(simple_->RoleGet(role), simple);
+  EXPECT_EQ(json_->RoleGet(role), "{" + kHeaderJson + ",\"perm\":" + permissions + "}\n");
+  const auto user = Parse<etcdserverpb::AuthUserGetResponse>(kHeader + R"(roles: "r")");
+  EXPECT_EQ(simple_->UserDetail("alice", user, {role}), "User: alice\n\n" + simple);
+  EXPECT_EQ(json_->UserDetail("alice", user, {role}),
+            "{" + kHeaderJson + R"(,"roles":["r"],"perm":{"r":)" + permissions + "}}\n");
+}
+
+TEST_F(PrinterTest, AuthStatus) {
+  const auto status =
+      Parse<etcdserverpb::AuthStatusResponse>(kHeader + "enabled: true authRevision: 5");
+  EXPECT_EQ(simple_->AuthStatus(status), "Authentication Status: true\nAuthRevision: 5\n");
+  EXPECT_EQ(json_->AuthStatus(status),
+            "{" + kHeaderJson + R"(,"enabled":true,"authRevision":5})" + "\n");
 }
 
 }  // namespace

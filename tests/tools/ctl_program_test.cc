@@ -25,11 +25,26 @@ TEST(CtlProgram, WrongUsageIsTwoAndNothingIsSent) {
                                              {"get", "k", "-w", "yaml"},
                                              {"compact", "x"},
                                              {"move-leader", "xyz"},
+                                             {"get", "k", "--cert", "/nowhere"},
+                                             {"get", "k", "--cacert", "/nowhere"},
+                                             {"certs"},
+                                             {"certs", "create"},
+                                             {"certs", "create", "--member", "n1"},
                                              {"member"},
                                              {"member", "add", "n4"},
                                              {"member", "add", "n4", "--peer-urls", "x"},
                                              {"member", "remove", "xyz"},
-                                             {"alarm"}}) {
+                                             {"alarm"},
+                                             {"watch"},
+                                             {"watch", "--", "ls"},
+                                             {"watch", "a", "b", "c"},
+                                             {"watch", ""},
+                                             {"watch", "a", "--prefix", "--from-key"},
+                                             {"lease", "grant"},
+                                             {"lease", "grant", "x"},
+                                             {"lease", "revoke", "xyz"},
+                                             {"lock"},
+                                             {"elect", "name"}}) {
     const ProgramResult result = Ctl(arguments);
     EXPECT_EQ(result.exit_code, 2) << testing::PrintToString(arguments);
     EXPECT_NE(result.err, "");
@@ -38,8 +53,9 @@ TEST(CtlProgram, WrongUsageIsTwoAndNothingIsSent) {
 }
 
 TEST(CtlProgram, HelpShowsAnExampleOfEachCommand) {
-  for (const std::string command : {"put", "get", "del", "txn", "status", "health", "member",
-                                    "move-leader", "compact", "alarm", "defrag", "hashkv"}) {
+  for (const std::string command :
+       {"put", "get", "del", "txn", "status", "health", "member", "move-leader", "compact", "alarm",
+        "defrag", "hashkv", "watch", "lease", "lock", "elect", "certs", "user", "role", "auth"}) {
     const ProgramResult result = Ctl({command, "--help"});
     EXPECT_EQ(result.exit_code, 0);
     EXPECT_THAT(result.out, HasSubstr("Example:\n"));

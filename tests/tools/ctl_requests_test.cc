@@ -89,6 +89,26 @@ TEST(Requests, AMissingValueIsReadWholeAndAnEmptyOneIsAValue) {
   EXPECT_EQ(ToPut(flags, kBytes, [&] { return input; })->value(), "");
 }
 
+TEST(Requests, Watch) {
+  WatchFlags flags;
+  flags.keys.prefix = true;
+  flags.revision = 7;
+  const auto all = ToWatch(flags, kBytes).value();
+  EXPECT_EQ(all.key(), kNul);
+  EXPECT_EQ(all.range_end(), kNul);
+  EXPECT_EQ(all.start_revision(), 7);
+  flags.revision = -1;
+  EXPECT_THAT(ToWatch(flags, kBytes).status().message(), HasSubstr("can't be negative"));
+  EXPECT_THAT(ToWatch({}, kBytes).status().message(), HasSubstr("the key is empty"));
+}
+
+TEST(Requests, LeaseIds) {
+  EXPECT_EQ(ParseLeaseId("694d81417acd4b07").value(), 0x694d81417acd4b07);
+  EXPECT_EQ(ParseLeaseId("-00000000000003").value(), -3);
+  EXPECT_FALSE(ParseLeaseId("xyz").ok());
+  EXPECT_FALSE(ParseLeaseId("").ok());
+}
+
 TEST(Requests, HexInput) {
   PutFlags flags;
   flags.key = "00fF";

@@ -12,6 +12,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "common/identity.h"
+#include "rights.pb.h"
 #include "rpc.grpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
@@ -42,7 +43,15 @@ Entry Put(uint64_t index, const std::string& key) {
           std::make_shared<const std::string>(std::move(payload))};
 }
 
-// The bytes of a snapshot of a store with the keys k1 to k3, at revision 4.
+Entry AddUser(uint64_t index, const std::string& name) {
+  rights::Change change;
+  change.mutable_user_add()->set_name(name);
+  return {Index(index), Term(1), EntryKind::kCommand,
+          std::make_shared<const std::string>(store::EncodeCommand(
+              store::CommandType::kAuth, 0x1000 + index, {}, change.SerializeAsString()))};
+}
+
+// The bytes of a snapshot of a store with the keys k1 to k3, at revision 4, and the user root.
 std::string SnapshotBytes(const std::string& directory) {
   store::EngineOptions options;
   options.path = directory + "/db";
@@ -57,7 +66,8 @@ std::string SnapshotBytes(const std::string& directory) {
   {
     const auto kv = store::KvStore::Open(engine.get()).value();
     std::vector<store::ApplyResult> results;
-    const std::vector<Entry> entries = {Put(1, "k1"), Put(2, "k2"), Put(3, "k3")};
+    const std::vector<Entry> entries = {Put(1, "k1"), Put(2, "k2"), Put(3, "k3"),
+                                        AddUser(4, "root")};
     kv->Apply(entries, &results);
   }
   Check(engine->MakeCheckpoint(directory + "/checkpoint"));
@@ -220,6 +230,24 @@ TEST_F(CtlSnapshotTest, RestoreMakesANodeOfANewClusterOnce) {
   }
   EXPECT_EQ(RunSnapshotRestore(output_, Flags()), kExitFailed);
   EXPECT_THAT(err_.str(), HasSubstr("is not empty"));
+}
+
+TEST_F(CtlSnapshotTest, RestoreKeepsUsersUnlessToldOtherwise) {
+  WriteBackup(bytes_);
+  for (const bool drop_auth : {false, true}) {
+    RestoreFlags flags = Flags();
+    flags.data_dir += drop_auth ? "-without" : "-with";
+    flags.drop_auth = drop_auth;
+    err_.str("");
+    ASSERT_EQ(RunSnapshotRestore(output_, flags), kExitOk) << err_.str();
+    const bool says_so = err_.str().find("users and roles are left out") != std::string::npos;
+    EXPECT_EQ(says_so, drop_auth) << err_.str();
+    store::EngineOptions options;
+    options.path = flags.data_dir + "/db";
+    const auto engine = store::Engine::Open(options).value();
+    EXPECT_EQ(store::KvStore::Open(engine.get()).value()->auth()->users().size(),
+              drop_auth ? 0u : 1u);
+  }
 }
 
 TEST_F(CtlSnapshotTest, RestoreRefusesTheOldClusterWrongFlagsAndDamage) {

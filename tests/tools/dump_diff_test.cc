@@ -67,7 +67,8 @@ TEST_F(DumpDiffTest, WhatOnlyOneHas) {
   EXPECT_EQ(result.exit_code, kExitFine) << result.out;
   EXPECT_THAT(result.out, AllOf(HasSubstr("only B has index 10 to 11: A has not got that far"),
                                 HasSubstr("only B has revision 8 to 9"),
-                                HasSubstr("sessions, members and alarms were not compared")));
+                                HasSubstr("sessions, leases, users, members and alarms were not "
+                                          "compared")));
 }
 
 TEST_F(DumpDiffTest, OtherSessionLimits) {

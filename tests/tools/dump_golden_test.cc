@@ -20,6 +20,8 @@ namespace fs = std::filesystem;
 using testing::HasSubstr;
 
 const char kGolden[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1";
+const char kGoldenLeases[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1-leases";
+const char kGoldenUsers[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1-users";
 
 class DumpGoldenTest : public DumpTest {
  protected:
@@ -43,6 +45,11 @@ class DumpGoldenTest : public DumpTest {
       text += line + "\n" + result.out + "\n";
     }
     return text;
+  }
+
+  std::string EverythingAndUsers(const std::string& directory) {
+    return Everything(directory) + DumpOf(directory, {"users"}).out +
+           DumpOf(directory, {"sessions"}).out;
   }
 
   std::string Copy(const std::string& name) {
@@ -69,6 +76,40 @@ TEST_F(DumpGoldenTest, TheGeneratorMakesTheSame) {
   MakeGoldenDirectory(made, scratch);
   EXPECT_EQ(Everything(made),
             ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1.txt"));
+}
+
+TEST_F(DumpGoldenTest, LeasesAreReadAsTheyAlwaysWere) {
+  const auto before = Snapshot(kGoldenLeases);
+  const ProgramResult leases = DumpOf(kGoldenLeases, {"leases", "--keys"});
+  EXPECT_EQ(leases.exit_code, kExitFine) << leases.out << leases.err;
+  ExpectGolden("golden-v1-leases.txt", Everything(kGoldenLeases) + leases.out);
+  EXPECT_EQ(Snapshot(kGoldenLeases), before);
+  const ProgramResult whole = DumpOf(kGoldenLeases, {"verify", "--deep"});
+  EXPECT_EQ(whole.exit_code, kExitFine) << whole.out << whole.err;
+}
+
+TEST_F(DumpGoldenTest, TheGeneratorMakesTheSameLeases) {
+  const char* keep = std::getenv("RAFTKV_WRITE_GOLDEN_LEASES");
+  const std::string made = keep != nullptr ? keep : temp_.path() + "/made";
+  MakeGoldenLeases(made);
+  EXPECT_EQ(Everything(made) + DumpOf(made, {"leases", "--keys"}).out,
+            ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1-leases.txt"));
+}
+
+TEST_F(DumpGoldenTest, UsersAreReadAsTheyAlwaysWere) {
+  const auto before = Snapshot(kGoldenUsers);
+  ExpectGolden("golden-v1-users.txt", EverythingAndUsers(kGoldenUsers));
+  EXPECT_EQ(Snapshot(kGoldenUsers), before);
+  const ProgramResult whole = DumpOf(kGoldenUsers, {"verify", "--deep"});
+  EXPECT_EQ(whole.exit_code, kExitFine) << whole.out << whole.err;
+}
+
+TEST_F(DumpGoldenTest, TheGeneratorMakesTheSameUsers) {
+  const char* keep = std::getenv("RAFTKV_WRITE_GOLDEN_USERS");
+  const std::string made = keep != nullptr ? keep : temp_.path() + "/made";
+  MakeGoldenUsers(made);
+  EXPECT_EQ(EverythingAndUsers(made),
+            ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1-users.txt"));
 }
 
 TEST_F(DumpGoldenTest, ANodeOpensIt) {

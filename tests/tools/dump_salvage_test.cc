@@ -11,7 +11,9 @@
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
 #include "store/files/wal_file_system.h"
+#include "store/records/mvcc.h"
 #include "tools/dump_fixture.h"
+#include "tools/dump_users.h"
 #include "tools/new_node.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
@@ -39,6 +41,8 @@ class DumpSalvageTest : public DumpTest {
     std::vector<std::string> problems;
     Keys keys;  // of the new node
     int64_t revision = 0;
+    size_t users = 0;
+    bool has_auth = false;  // authentication is on
   };
 
   // Also: the directory is as it was, and a node starts on what was made.
@@ -58,6 +62,8 @@ class DumpSalvageTest : public DumpTest {
     EXPECT_NE(node.identity().cluster, ClusterId(0xc1));
     result.keys = node.Keys();
     result.revision = node.kv()->revision();
+    result.users = node.kv()->auth()->users().size();
+    result.has_auth = node.kv()->auth()->enabled();
     EXPECT_EQ(result.salvaged["keys"], result.keys.size());
     return result;
   }
@@ -200,6 +206,44 @@ TEST_F(DumpSalvageTest, WithoutAProvenStateWhatIsLeftOfTheKeysIsSaid) {
                                    "is missing: keys from \"\" to the last may be missing, or show "
                                    "an older version, or be there though deleted")));
   EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 5 to 9 are intact")));
+}
+
+TEST_F(DumpSalvageTest, UsersAndRolesAreKeptIfAllAreThere) {
+  MakeNode();
+  node_->Apply(UserEntries(10));
+  node_->Append(UserEntries(10), {Term(2), NodeId(0xa1), Index(18)});
+  node_->FlushAll();
+  const std::string key = store::DataKey("txn", {6, 0});
+  node_->Overwrite(node_->engine()->kv().get(), key, [](std::string* r) { r->back() ^= 1; });
+  node_->FlushAll();
+  Cut(18, 2);
+  Crash();
+  const Result result = Salvage();
+  ASSERT_TRUE(result.salvaged.is_object()) << result.text;
+  EXPECT_EQ(result.exit_code, kExitProblems);
+  EXPECT_EQ(result.salvaged["proven"], false);
+  EXPECT_EQ(result.users, 3u);
+  EXPECT_TRUE(result.has_auth);
+  EXPECT_THAT(result.problems, testing::Not(testing::Contains(HasSubstr("users and roles"))));
+}
+
+// Of a lost table nobody knows whether it took rights away.
+TEST_F(DumpSalvageTest, UsersAndRolesAreLeftOutIfSomeMayBeLost) {
+  MakeNode();
+  const std::string older = TableOf("kv");
+  node_->Apply(UserEntries(10));
+  node_->Append(UserEntries(10), {Term(2), NodeId(0xa1), Index(18)});
+  node_->FlushAll();
+  Cut(18, 2);
+  Crash();
+  fs::remove(older);
+  const Result result = Salvage();
+  EXPECT_EQ(result.exit_code, kExitProblems);
+  EXPECT_EQ(result.users, 0u);
+  EXPECT_FALSE(result.has_auth);
+  EXPECT_THAT(result.problems,
+              testing::Contains(
+                  HasSubstr("authentication is off in the new directory, so that everybody")));
 }
 
 TEST_F(DumpSalvageTest, ALostManifestIsSaidAndTheTablesAreRead) {

@@ -129,7 +129,9 @@ TEST_F(DumpVerifyTest, RequestsThatDoNotParse) {
   for (const auto type :
        {store::CommandType::kPut, store::CommandType::kDeleteRange, store::CommandType::kTxn,
         store::CommandType::kCompact, store::CommandType::kMemberAttributes,
-        store::CommandType::kAlarm, store::CommandType::kSessionLimits}) {
+        store::CommandType::kAlarm, store::CommandType::kSessionLimits,
+        store::CommandType::kLeaseGrant, store::CommandType::kLeaseRevoke,
+        store::CommandType::kLeaseExpire, store::CommandType::kLeaseCheckpoint}) {
     node_->Open();
     node_->Overwrite(Log(), wal::LogKey(Index(8)), [type](std::string* record) {
       *record = wal::EncodeEntry(

@@ -29,10 +29,12 @@ class SkippingClock : public Clock {
 // Serves `services`, which must outlive it, on a port of its own.
 class FakeServer {
  public:
-  explicit FakeServer(std::initializer_list<grpc::Service*> services) {
+  explicit FakeServer(std::initializer_list<grpc::Service*> services,
+                      const std::shared_ptr<grpc::ServerCredentials>& credentials =
+                          grpc::InsecureServerCredentials()) {
     grpc::ServerBuilder builder;
     int port = 0;
-    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
+    builder.AddListeningPort("127.0.0.1:0", credentials, &port);
     for (grpc::Service* service : services) builder.RegisterService(service);
     server_ = builder.BuildAndStart();
     endpoint_ = "127.0.0.1:" + std::to_string(port);

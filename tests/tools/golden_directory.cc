@@ -6,9 +6,11 @@
 #include "common/check.h"
 #include "common/identity.h"
 #include "common/membership_codec.h"
+#include "store/records/lease.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
 #include "tools/dump_fixture.h"
+#include "tools/dump_users.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -91,6 +93,17 @@ std::vector<std::string> Copies(const std::vector<std::string>& tables) {
   return copies;
 }
 
+void Finish(const std::string& path) {
+  std::ofstream(path + "/member") << kGoldenName << "\n";
+  // RocksDB's own notes are nobody's data: it opens the database without them.
+  for (const auto& file : fs::directory_iterator(path + "/db")) {
+    const std::string name = file.path().filename();
+    if (name.starts_with("LOG") || name.starts_with("OPTIONS") || name == "LOCK") {
+      fs::remove(file.path());
+    }
+  }
+}
+
 }  // namespace
 
 void MakeGoldenDirectory(const std::string& path, const std::string& scratch) {
@@ -144,15 +157,64 @@ void MakeGoldenDirectory(const std::string& path, const std::string& scratch) {
   // A snapshot that was staged, and never installed.
   RAFTKV_CHECK(node.engine()->StageKv(copies).ok(), "staging");
   node.Close();
+  Finish(path);
+}
 
-  std::ofstream(path + "/member") << kGoldenName << "\n";
-  // RocksDB's own notes are nobody's data: it opens the database without them.
-  for (const auto& file : fs::directory_iterator(path + "/db")) {
-    const std::string name = file.path().filename();
-    if (name.starts_with("LOG") || name.starts_with("OPTIONS") || name == "LOCK") {
-      fs::remove(file.path());
-    }
-  }
+void MakeGoldenLeases(const std::string& path) {
+  using store::CommandType;
+  const auto grant = [](uint64_t index, int64_t id, int64_t ttl) {
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_id(id);
+    request.set_ttl(ttl);
+    return CommandEntry(index, 1, CommandType::kLeaseGrant, request);
+  };
+  const auto put = [](uint64_t index, const std::string& key, int64_t lease) {
+    etcdserverpb::PutRequest request;
+    request.set_key(key);
+    request.set_value("v");
+    request.set_lease(lease);
+    return CommandEntry(index, 1, CommandType::kPut, request);
+  };
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(7);
+  const store::LeaseCheckpoint checkpoint{Term(1), {{-3, Index(3), 300}}};
+  const store::LeaseExpiry expiry{Term(1), {{8, Index(4)}}};
+
+  Node node(path, Identity(), Alone());
+  const std::vector<Entry> flushed = {
+      Noop(1, 1),
+      grant(2, 7, 60),
+      grant(3, -3, 600),
+      grant(4, 8, 2),
+      put(5, "revoked", 7),
+      put(6, "kept", -3),
+      put(7, "s", 8),
+      RawCommandEntry(8, 1, CommandType::kLeaseCheckpoint, store::EncodeLeaseCheckpoint(checkpoint),
+                      /*session=*/{})};
+  node.Append(flushed, {Term(1), Self(), Index(8)});
+  node.Apply(flushed);
+  node.FlushAll();
+  node.Append({CommandEntry(9, 1, CommandType::kLeaseRevoke, revoke),
+               RawCommandEntry(10, 1, CommandType::kLeaseExpire, store::EncodeLeaseExpiry(expiry),
+                               /*session=*/{})},
+              {Term(1), Self(), Index(10)});
+  node.Close();
+  Finish(path);
+}
+
+void MakeGoldenUsers(const std::string& path) {
+  Node node(path, Identity(), Alone());
+  std::vector<Entry> flushed = UserEntries(2);
+  flushed.insert(flushed.begin(), Noop(1, 2));
+  flushed.push_back(PutBy("root", 11, "s", "by root", {"client-1", 1}));
+  node.Append(flushed, {Term(2), Self(), Index(11)});
+  node.Apply(flushed);
+  node.FlushAll();
+  // The first is refused, since alice may only read there.
+  node.Append({PutBy("alice", 12, "a", "refused"), PutBy("alice", 13, "z", "by alice")},
+              {Term(2), Self(), Index(13)});
+  node.Close();
+  Finish(path);
 }
 
 }  // namespace raftkv::tools::dump

@@ -24,6 +24,7 @@ Report Good() {
   report.operations = 6;
   report.checked = true;
   report.check.verdict = check::Verdict::kOk;
+  report.streams.is_complete = true;
   return report;
 }
 
@@ -53,6 +54,10 @@ TEST(Report, LessThanWasAskedForIsNotAPass) {
   Report report = Good();
   report.interrupted = true;
   EXPECT_TRUE(not_proven(report, "the run was interrupted")) << TextReport(report);
+  report = Good();
+  report.streams.is_complete = false;
+  EXPECT_TRUE(not_proven(report, "watches and leases were not judged to the end"))
+      << TextReport(report);
   report = Good();
   report.faults.pop_back();
   EXPECT_TRUE(not_proven(report, "no cut fault came up")) << TextReport(report);

@@ -32,6 +32,10 @@ raftkv_test(wal_table_file_system_test
   SOURCES table_file_system_test.cc
   DEPENDS wal_testing)
 
+raftkv_test(wal_blob_file_test
+  SOURCES blob_file_test.cc
+  DEPENDS wal_testing)
+
 raftkv_test(wal_engine_test
   SOURCES engine_test.cc
   DEPENDS wal_testing)

@@ -14,14 +14,17 @@
 
 namespace raftkv::server {
 
-ClusterApi::ClusterApi(const ServerOptions& options, RequestPath* path, store::KvStore* store,
-                       RaftLoop* raft_loop, WorkerPool* readers, WorkerPool* admin, Membership base)
+ClusterApi::ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
+                       store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers,
+                       WorkerPool* admin, Dialer dialer, Membership base)
     : options_(options),
       path_(path),
+      gate_(gate),
       store_(store),
       raft_loop_(raft_loop),
       readers_(readers),
       admin_(admin),
+      dialer_(std::move(dialer)),
       base_(std::move(base)) {}
 
 Membership ClusterApi::AppliedConfiguration() const {
@@ -113,9 +116,9 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
   }
   // The answer reads the store, and the leader's takes its time: neither is for the raft thread.
   raft_loop_->ChangeMembers(
-      std::move(change), [this, method, request, forwarded = context.forwarded,
-                          done = std::move(done)](StatusOr<Membership> result) {
-        admin_->Post([this, method, request, forwarded, done, result = std::move(result)] {
+      std::move(change),
+      [this, method, request, context, done = std::move(done)](StatusOr<Membership> result) {
+        admin_->Post([this, method, request, context, done, result = std::move(result)] {
           Response response;
           if (result.ok()) {
             path_->FillHeader(response.mutable_header());
@@ -127,9 +130,10 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
             return;
           }
           Status status = result.status();
-          if (status == ErrNotLeader() && !forwarded) {
-            status = AskLeader(LeaderClientUrl(), method, request, &response,
-                               std::chrono::milliseconds(options_.RequestTimeoutMs()));
+          if (status == ErrNotLeader() && !context.forwarded) {
+            status =
+                AskLeader(dialer_, LeaderClientUrl(), method, gate_->TokenFor(context), request,
+                          &response, std::chrono::milliseconds(options_.RequestTimeoutMs()));
           }
           done(std::move(status), std::move(response));
         });
@@ -188,13 +192,16 @@ void ClusterApi::MemberPromote(etcdserverpb::MemberPromoteRequest request,
 uint32_t ClusterApi::FeatureLevel() const {
   const std::shared_ptr<const Membership> membership = raft_loop_->status().membership;
   if (membership == nullptr) return 1;
-  std::set<NodeId> silent = membership->All();
+  const std::set<NodeId> members = membership->All();
   uint32_t level = store::kFeatureLevel;
   for (const etcdserverpb::Member& member : store_->Members()) {
-    if (silent.erase(NodeId(member.id())) == 0) continue;
+    if (!members.contains(NodeId(member.id()))) continue;
     level = std::min(level, std::max<uint32_t>(member.feature_level(), 1));
   }
-  return silent.empty() ? level : 1;
+  // Once there were users, every write may name its user. A member that can't read such writes has
+  // stopped, and must not hold up the others.
+  constexpr uint32_t kLevelOfAuth = 4;
+  return store_->applied().auth_revision > 1 ? std::max(level, kLevelOfAuth) : level;
 }
 
 void ClusterApi::PublishAttributes() {

@@ -7,9 +7,11 @@
 
 #include "common/membership.h"
 #include "rpc.pb.h"
+#include "server/api/gate.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "server/config/options.h"
+#include "server/net/dialer.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -18,9 +20,10 @@ namespace raftkv::server {
 class ClusterApi {
  public:
   // All pointers must outlive it. `base` is the configuration before the first configuration entry
-  // that was applied. `admin` runs calls to the leader, which wait for its answer.
-  ClusterApi(const ServerOptions& options, RequestPath* path, store::KvStore* store,
-             RaftLoop* raft_loop, WorkerPool* readers, WorkerPool* admin, Membership base);
+  // that was applied. Calls to the leader block, so they run on `admin`; `dialer` connects to it.
+  ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
+             store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers, WorkerPool* admin,
+             Dialer dialer, Membership base);
 
   // Linearizable unless the request says otherwise.
   void MemberList(etcdserverpb::MemberListRequest request, const RequestContext& context,
@@ -43,7 +46,9 @@ class ClusterApi {
   std::vector<etcdserverpb::Member> Describe(const Membership& membership) const;
 
   // Returns the feature level that all members of the configuration in force have, as they have
-  // published it (store/records/command.h). Reads the store.
+  // published it (store/records/command.h). Members that have never run here don't count: nobody
+  // could be granted a lease while one that was added has yet to start. It does not fall below what
+  // the log already holds. Reads the store.
   uint32_t FeatureLevel() const;
 
   // Publishes this member's name, client URLs and feature level through the log, unless that was
@@ -60,10 +65,12 @@ class ClusterApi {
 
   const ServerOptions options_;
   RequestPath* const path_;
+  const Gate* const gate_;
   store::KvStore* const store_;
   RaftLoop* const raft_loop_;
   WorkerPool* const readers_;
   WorkerPool* const admin_;
+  const Dialer dialer_;
   mutable std::mutex base_mutex_;
   Membership base_;
   std::atomic<bool> publishing_{false};

@@ -24,29 +24,29 @@ bool Puts(const etcdserverpb::TxnRequest& txn) {
 }  // namespace
 
 template <typename Request, typename Response>
-void KvApi::Write(store::CommandType type, const Request& request, const store::SessionRef& session,
+void KvApi::Write(store::CommandType type, const Request& request, const RequestContext& context,
                   Done<Response> done) {
   if (Status status = alarms_->CheckWrite(); !status.ok()) {
     done(std::move(status), {});
     return;
   }
-  path_->Submit<Response>(type, request, session, std::move(done));
+  path_->Submit<Response>(type, request, context, std::move(done));
 }
 
 template <typename Request, typename Response>
-void KvApi::WriteIfFew(store::CommandType type, Request request, const store::SessionRef& session,
+void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                        Done<Response> done) {
   if (!store::DeletesRanges(request)) {
-    Write(type, request, session, std::move(done));
+    Write(type, request, context, std::move(done));
     return;
   }
   readers_->Post(
-      [this, type, request = std::move(request), session, done = std::move(done)]() mutable {
+      [this, type, request = std::move(request), context, done = std::move(done)]() mutable {
         if (Status status = store_->CheckDeletes(request); !status.ok()) {
           done(std::move(status), {});
           return;
         }
-        Write(type, request, session, std::move(done));
+        Write(type, request, context, std::move(done));
       });
 }
 
@@ -74,7 +74,7 @@ void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
     done(std::move(status), {});
     return;
   }
-  Write(store::CommandType::kPut, request, context.session, std::move(done));
+  Write(store::CommandType::kPut, request, context, std::move(done));
 }
 
 void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestContext& context,
@@ -83,8 +83,7 @@ void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestC
     done(std::move(status), {});
     return;
   }
-  WriteIfFew(store::CommandType::kDeleteRange, std::move(request), context.session,
-             std::move(done));
+  WriteIfFew(store::CommandType::kDeleteRange, std::move(request), context, std::move(done));
 }
 
 void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
@@ -107,13 +106,13 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     done(std::move(status), {});
     return;
   }
-  WriteIfFew(store::CommandType::kTxn, std::move(request), context.session, std::move(done));
+  WriteIfFew(store::CommandType::kTxn, std::move(request), context, std::move(done));
 }
 
-void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContext& /*context*/,
+void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContext& context,
                     Done<etcdserverpb::CompactionResponse> done) {
   if (!request.physical()) {
-    Write(store::CommandType::kCompact, request, {}, std::move(done));
+    Write(store::CommandType::kCompact, request, context, std::move(done));
     return;
   }
   Done<etcdserverpb::CompactionResponse> when_logical =
@@ -132,7 +131,7 @@ void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContex
           }
         });
       };
-  Write(store::CommandType::kCompact, request, {}, std::move(when_logical));
+  Write(store::CommandType::kCompact, request, context, std::move(when_logical));
 }
 
 }  // namespace raftkv::server

@@ -37,12 +37,12 @@ class KvApi {
  private:
   // Proposes a change of the data, unless a member is known to be corrupt.
   template <typename Request, typename Response>
-  void Write(store::CommandType type, const Request& request, const store::SessionRef& session,
+  void Write(store::CommandType type, const Request& request, const RequestContext& context,
              Done<Response> done);
   // Does the same after a reader thread has counted what the request deletes, as that may be many
   // keys. Refuses too many.
   template <typename Request, typename Response>
-  void WriteIfFew(store::CommandType type, Request request, const store::SessionRef& session,
+  void WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                   Done<Response> done);
 
   RequestPath* const path_;

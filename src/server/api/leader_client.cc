@@ -11,17 +11,17 @@
 
 namespace raftkv::server {
 
-Status AskLeader(const std::string& client_url, const char* method,
-                 const google::protobuf::Message& request, google::protobuf::Message* response,
-                 std::chrono::milliseconds timeout) {
+Status AskLeader(const Dialer& dialer, const std::string& client_url, const char* method,
+                 const std::string& token, const google::protobuf::Message& request,
+                 google::protobuf::Message* response, std::chrono::milliseconds timeout) {
   const StatusOr<Url> url = ParseUrl(client_url);
   if (!url.ok()) return ErrNoLeader();
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  const auto channel =
-      grpc::CreateCustomChannel(url->HostPort(), grpc::InsecureChannelCredentials(), arguments);
+  const auto channel = dialer.Connect(*url, arguments);
   grpc::ClientContext call;
   call.AddMetadata(kForwardedMeta, "1");
+  if (!token.empty()) call.AddMetadata("token", token);
   call.set_deadline(std::chrono::system_clock::now() + timeout);
   const grpc::Status status = grpc::internal::BlockingUnaryCall<google::protobuf::MessageLite,
                                                                 google::protobuf::MessageLite>(

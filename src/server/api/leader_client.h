@@ -7,14 +7,16 @@
 #include <google/protobuf/message.h>
 
 #include "common/status.h"
+#include "server/net/dialer.h"
 
 namespace raftkv::server {
 
-// Calls `method` ("/package.Service/Method") of the member that serves clients at `client_url`, and
-// blocks until it has answered or `timeout` has passed. That member does not send the request on
-// again. Without an answer the status is kOutcomeUnknown, since the request may have arrived.
-Status AskLeader(const std::string& client_url, const char* method,
-                 const google::protobuf::Message& request, google::protobuf::Message* response,
-                 std::chrono::milliseconds timeout);
+// Connects with `dialer` to the member that serves clients at `client_url`, and calls `method`
+// ("/package.Service/Method") as the user whom `token` names, if it is not empty. Blocks until it
+// has answered or `timeout` has passed. That member does not send the request on again. Without an
+// answer the status is kOutcomeUnknown, because the request may have arrived.
+Status AskLeader(const Dialer& dialer, const std::string& client_url, const char* method,
+                 const std::string& token, const google::protobuf::Message& request,
+                 google::protobuf::Message* response, std::chrono::milliseconds timeout);
 
 }  // namespace raftkv::server

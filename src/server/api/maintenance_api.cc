@@ -62,7 +62,7 @@ void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/,
       [this, done = std::move(done)] { done(raftkv::Status::Ok(), NodeStatus()); });
 }
 
-void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& /*context*/,
+void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
                            Done<etcdserverpb::AlarmResponse> done) {
   if (request.action() != etcdserverpb::AlarmRequest::GET) {
     Done<etcdserverpb::AlarmResponse> refresh_first = [this, done = std::move(done)](
@@ -71,7 +71,7 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
       parts_.alarms->Refresh();
       done(std::move(status), std::move(response));
     };
-    parts_.path->Submit(store::CommandType::kAlarm, request, {}, std::move(refresh_first));
+    parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(refresh_first));
     return;
   }
   parts_.raft_loop->ReadBarrier([this, done = std::move(done)](raftkv::Status status) {
@@ -196,6 +196,13 @@ void MaintenanceApi::Ready(std::function<void(raftkv::Status)> done) {
     return;
   }
   parts_.raft_loop->ReadBarrier(std::move(done), ready_timeout_);
+}
+
+raftkv::Status MaintenanceApi::ReadOwnState() const {
+  etcdserverpb::RangeRequest range;
+  range.set_key("health");
+  range.set_keys_only(true);
+  return parts_.store->Range(range).status();
 }
 
 void MaintenanceApi::ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise) {

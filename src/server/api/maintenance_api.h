@@ -84,6 +84,13 @@ class MaintenanceApi {
   // Answers OK when this node hears a leader that a quorum follows, and has applied all it must.
   void Ready(std::function<void(raftkv::Status)> done);
 
+  // Reads from this member's own state, without asking other members and in spite of alarms. May
+  // wait for the disk.
+  raftkv::Status ReadOwnState() const;
+
+  // Returns whether this member votes, which a learner does not.
+  bool Votes() const { return parts_.raft_loop->votes(); }
+
   // Proposes an alarm of the node's own. It is tried once; its outcome shows in Alarms::Has.
   void ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise);
   // Proposes the cluster's session limits, on behalf of this node's flags.

@@ -13,6 +13,7 @@
 
 #include <google/protobuf/message.h>
 
+#include "common/encoded_message.h"
 #include "common/status.h"
 #include "server/api/request_context.h"
 
@@ -23,6 +24,9 @@ class ServerCall {
  public:
   virtual ~ServerCall() = default;
 
+  // Fills in context.credentials. Called only if they are needed, because it takes time. Callers
+  // within this process have filled them in, or context.caller.
+  virtual void ReadCredentials() {}
   // Reads the request into `request`, which is of the method's request type. Returns false if the
   // bytes are no such message.
   virtual bool Read(google::protobuf::Message* request) = 0;
@@ -36,14 +40,54 @@ class ServerCall {
   RequestContext context;
 };
 
+// Encodes a message. A large one is not copied again when it is sent.
+EncodedMessage Encode(const google::protobuf::Message& message);
+
+// One call of a method that exchanges messages with its client as both like, or that must learn
+// when its client goes away. The edge makes it, and destroys it after Handler::OnDone.
+//
+// At most one read and one write may be under way. They may be started on any thread.
+class StreamCall {
+ public:
+  // Receives what happens to a call: one event at a time, on the edge's thread, which must not
+  // block. After Finish, events other than OnDone may still come and mean nothing.
+  class Handler {
+   public:
+    virtual ~Handler() = default;
+    // A read has ended. If `ok`, StreamCall::Parse gives the message. If not, the client sends no
+    // more messages, but may go on to listen.
+    virtual void OnRead(bool ok) = 0;
+    // A write has ended: another may be started.
+    virtual void OnWritten() = 0;
+    // The client has gone away, or its deadline has passed. Finish must still be called.
+    virtual void OnCancelled() = 0;
+    // The call has ended. Comes once, last, after Finish.
+    virtual void OnDone() = 0;
+  };
+
+  virtual ~StreamCall() = default;
+
+  // Sets who receives the events. Call it first, unless the call is finished at once.
+  virtual void Serve(Handler* handler) = 0;
+  virtual void StartRead() = 0;
+  // Decodes the message that was read last. Returns false if it is of another type.
+  virtual bool Parse(google::protobuf::Message* request) = 0;
+  virtual void StartWrite(EncodedMessage message) = 0;
+  // Ends the call, after a write that is under way. Call it exactly once.
+  virtual void Finish(const Status& status) = 0;
+
+  RequestContext context;
+};
+
 struct Method {
   std::string_view path;  // as gRPC names it: "/etcdserverpb.KV/Put"
   // It changes something, so its context needs the session and whether the call was sent on.
   bool changes = false;
   bool is_frequent = false;  // many clients call it at the same time
   bool streams = false;      // it answers with any number of messages
-  // Serves a call, without blocking. Thread-safe.
-  std::function<void(ServerCall*)> serve;
+  // Serves a call, without blocking. Thread-safe. Each method has one of the two.
+  std::function<void(ServerCall*)> serve = nullptr;
+  std::function<void(StreamCall*)> serve_stream = nullptr;
 };
 
 using Methods = std::vector<Method>;
@@ -51,35 +95,48 @@ using Methods = std::vector<Method>;
 // Returns the method with this path, or null.
 const Method* FindMethod(const Methods& methods, std::string_view path);
 
-// Calls a method of this process and waits for its answer. The path must be in the table. For edges
-// that have a request of its type at hand. `Request` and `Response` are the method's.
+// Calls a method of this process. For edges that have a request of its type at hand. `done` gets the
+// answer, once, on a thread of the method's, and must not block. The path must be in the table.
+// `Request` and `Response` are the method's.
 template <typename Response, typename Request>
-std::pair<Status, Response> Ask(const Methods& methods, std::string_view path, Request request,
-                                RequestContext context) {
+void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
+          Done<Response> done) {
   class LocalCall final : public ServerCall {
    public:
-    explicit LocalCall(Request request) : request_(std::move(request)) {}
+    LocalCall(Request request, Done<Response> done)
+        : request_(std::move(request)), done_(std::move(done)) {}
     bool Read(google::protobuf::Message* request) override {
       static_cast<Request*>(request)->Swap(&request_);
       return true;
     }
     bool Write(const google::protobuf::Message&) override { return false; }
     void Finish(const Status& status, google::protobuf::Message* response) override {
-      std::pair<Status, Response> answer{status, {}};
-      if (status.ok()) answer.second.Swap(static_cast<Response*>(response));
-      answer_.set_value(std::move(answer));
+      Response answer;
+      if (status.ok()) answer.Swap(static_cast<Response*>(response));
+      done_(status, std::move(answer));
       delete this;
     }
-    std::future<std::pair<Status, Response>> answer() { return answer_.get_future(); }
 
    private:
     Request request_;
-    std::promise<std::pair<Status, Response>> answer_;
+    const Done<Response> done_;
   };
-  auto* call = new LocalCall(std::move(request));  // deletes itself in Finish
+  auto* call = new LocalCall(std::move(request), std::move(done));  // deletes itself in Finish
   call->context = std::move(context);
-  std::future<std::pair<Status, Response>> answer = call->answer();
   FindMethod(methods, path)->serve(call);
+}
+
+// Like Call, but waits for the answer.
+template <typename Response, typename Request>
+std::pair<Status, Response> Ask(const Methods& methods, std::string_view path, Request request,
+                                RequestContext context) {
+  using Answer = std::pair<Status, Response>;
+  auto promise = std::make_shared<std::promise<Answer>>();
+  std::future<Answer> answer = promise->get_future();
+  Call<Response>(methods, path, std::move(request), std::move(context),
+                 [promise](Status status, Response&& response) {
+                   promise->set_value({std::move(status), std::move(response)});
+                 });
   return answer.get();
 }
 

@@ -8,19 +8,12 @@ namespace {
 
 constexpr size_t kAdminThreads = 8;
 
-// Returns a function that reads the request, has `method` of `api` answer it, and finishes the call.
-template <typename Api, typename Request, typename Response>
-std::function<void(ServerCall*)> Serve(Api* api, void (Api::*method)(Request, const RequestContext&,
-                                                                     Done<Response>)) {
-  return [api, method](ServerCall* call) {
-    Request request;
-    if (!call->Read(&request)) {
-      call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
-      return;
-    }
-    (api->*method)(std::move(request), call->context,
-                   [call](Status status, Response&& response) { call->Finish(status, &response); });
-  };
+WatchHubOptions WatchOptions(const ServerOptions& options) {
+  constexpr size_t kOverheadBytes = 512 * 1024;  // as in etcd, whose clients expect such parts
+  WatchHubOptions watch;
+  watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
+  watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
+  return watch;
 }
 
 }  // namespace
@@ -30,62 +23,163 @@ const Method* FindMethod(const Methods& methods, std::string_view path) {
   return it == methods.end() ? nullptr : &*it;
 }
 
+EncodedMessage Encode(const google::protobuf::Message& message) {
+  constexpr size_t kSharedMin = 8 << 10;
+  std::string bytes = message.SerializeAsString();
+  if (bytes.size() < kSharedMin) return {std::move(bytes), {}};
+  return {"", {std::make_shared<const std::string>(std::move(bytes))}};
+}
+
+template <typename Api, typename Request, typename Response>
+Method NodeApi::Unary(std::string_view path, Use use, Api* api,
+                      void (Api::*method)(Request, const RequestContext&, Done<Response>)) {
+  const CallKind kind{path, use.changes};
+  const auto serve = [api, method](Request request, const RequestContext& context,
+                                   Done<Response> done) {
+    (api->*method)(std::move(request), context, std::move(done));
+  };
+  return {
+      path, use.changes, use.is_frequent, /*streams=*/false, [this, kind, serve](ServerCall* call) {
+        if (Status status = path_.CheckLeader(call->context); !status.ok()) {
+          call->Finish(status, nullptr);
+          return;
+        }
+        Request request;
+        if (!call->Read(&request)) {
+          call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
+          return;
+        }
+        gate_.Pass<Response>(call, kind, std::move(request), serve);
+      }};
+}
+
+template <typename Api>
+Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
+                       void (Api::*method)(StreamCall*)) {
+  return {path,
+          /*changes=*/false,
+          /*is_frequent=*/false,
+          streams,
+          /*serve=*/nullptr,
+          [this, api, method](StreamCall* call) {
+            gate_.Recognize(&call->context);
+            (api->*method)(call);
+          }};
+}
+
 NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
                  Membership base)
     : admin_(kAdminThreads),
       alarms_(options.id, parts.store),
-      path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.raft_loop,
-            parts.event_loop, parts.readers),
+      path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
+            parts.raft_loop, parts.event_loop, parts.readers),
+      gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
+             static_cast<int>(options.max_txn_ops)}),
       kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.readers,
           static_cast<int>(options.max_txn_ops)),
-      cluster_(options, &path_, parts.store, parts.raft_loop, parts.readers, &admin_,
-               std::move(base)),
+      cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,
+               parts.dialer, std::move(base)),
       maintenance_({&path_, &alarms_, parts.engine, parts.store, parts.raft_loop, parts.readers,
                     parts.background, &admin_},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
+      watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.readers},
+             WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),
+      leases_(options.id, std::chrono::milliseconds(options.election_timeout_ms),
+              {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
+               parts.readers}),
+      auth_(&path_, parts.store, parts.logins, parts.readers),
+      queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(MakeMethods()) {}
 
 Methods NodeApi::MakeMethods() {
-  constexpr bool kChanges = true;
-  constexpr bool kFrequent = true;
+  constexpr Use kRead{.changes = false, .is_frequent = false};
+  constexpr Use kOftenRead{.changes = false, .is_frequent = true};
+  constexpr Use kChange{.changes = true, .is_frequent = false};
+  constexpr Use kOftenChange{.changes = true, .is_frequent = true};
+  constexpr bool kStreams = true;
   return {
-      {"/etcdserverpb.KV/Range", !kChanges, kFrequent, false, Serve(&kv_, &KvApi::Range)},
-      {"/etcdserverpb.KV/Put", kChanges, kFrequent, false, Serve(&kv_, &KvApi::Put)},
-      {"/etcdserverpb.KV/DeleteRange", kChanges, kFrequent, false,
-       Serve(&kv_, &KvApi::DeleteRange)},
-      {"/etcdserverpb.KV/Txn", kChanges, kFrequent, false, Serve(&kv_, &KvApi::Txn)},
-      {"/etcdserverpb.KV/Compact", kChanges, !kFrequent, false, Serve(&kv_, &KvApi::Compact)},
+      Unary("/etcdserverpb.KV/Range", kOftenRead, &kv_, &KvApi::Range),
+      Unary("/etcdserverpb.KV/Put", kOftenChange, &kv_, &KvApi::Put),
+      Unary("/etcdserverpb.KV/DeleteRange", kOftenChange, &kv_, &KvApi::DeleteRange),
+      Unary("/etcdserverpb.KV/Txn", kOftenChange, &kv_, &KvApi::Txn),
+      Unary("/etcdserverpb.KV/Compact", kChange, &kv_, &KvApi::Compact),
 
-      {"/etcdserverpb.Cluster/MemberList", !kChanges, !kFrequent, false,
-       Serve(&cluster_, &ClusterApi::MemberList)},
-      {"/etcdserverpb.Cluster/MemberAdd", kChanges, !kFrequent, false,
-       Serve(&cluster_, &ClusterApi::MemberAdd)},
-      {"/etcdserverpb.Cluster/MemberRemove", kChanges, !kFrequent, false,
-       Serve(&cluster_, &ClusterApi::MemberRemove)},
-      {"/etcdserverpb.Cluster/MemberUpdate", kChanges, !kFrequent, false,
-       Serve(&cluster_, &ClusterApi::MemberUpdate)},
-      {"/etcdserverpb.Cluster/MemberPromote", kChanges, !kFrequent, false,
-       Serve(&cluster_, &ClusterApi::MemberPromote)},
+      TwoWay("/etcdserverpb.Watch/Watch", kStreams, &watch_, &WatchApi::Watch),
+      Unary("/etcdserverpb.Lease/LeaseGrant", kOftenChange, &leases_, &LeaseApi::Grant),
+      Unary("/etcdserverpb.Lease/LeaseRevoke", kOftenChange, &leases_, &LeaseApi::Revoke),
+      Unary("/etcdserverpb.Lease/LeaseTimeToLive", kOftenRead, &leases_, &LeaseApi::TimeToLive),
+      Unary("/etcdserverpb.Lease/LeaseLeases", kRead, &leases_, &LeaseApi::Leases),
+      TwoWay("/etcdserverpb.Lease/LeaseKeepAlive", kStreams, &leases_, &LeaseApi::KeepAlive),
 
-      {"/etcdserverpb.Maintenance/Status", !kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::Status)},
-      {"/etcdserverpb.Maintenance/Alarm", kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::Alarm)},
-      {"/etcdserverpb.Maintenance/MoveLeader", kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::MoveLeader)},
-      {"/etcdserverpb.Maintenance/Defragment", !kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::Defragment)},
-      {"/etcdserverpb.Maintenance/Hash", !kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::Hash)},
-      {"/etcdserverpb.Maintenance/HashKV", !kChanges, !kFrequent, false,
-       Serve(&maintenance_, &MaintenanceApi::HashKV)},
-      {"/etcdserverpb.Maintenance/Snapshot", !kChanges, !kFrequent, /*streams=*/true,
-       [this](ServerCall* call) {
-         maintenance_.Snapshot(
-             [call](const etcdserverpb::SnapshotResponse& piece) { return call->Write(piece); },
-             [call](const Status& status) { call->Finish(status, nullptr); });
-       }},
+      // Lock and Campaign answer once, but must learn that their client has gone.
+      TwoWay("/v3lockpb.Lock/Lock", !kStreams, &locks_, &LockApi::Lock),
+      Unary("/v3lockpb.Lock/Unlock", kChange, &locks_, &LockApi::Unlock),
+      TwoWay("/v3electionpb.Election/Campaign", !kStreams, &elections_, &ElectionApi::Campaign),
+      Unary("/v3electionpb.Election/Proclaim", kChange, &elections_, &ElectionApi::Proclaim),
+      Unary("/v3electionpb.Election/Leader", kRead, &elections_, &ElectionApi::Leader),
+      TwoWay("/v3electionpb.Election/Observe", kStreams, &elections_, &ElectionApi::Observe),
+      Unary("/v3electionpb.Election/Resign", kChange, &elections_, &ElectionApi::Resign),
+
+      Unary("/etcdserverpb.Cluster/MemberList", kRead, &cluster_, &ClusterApi::MemberList),
+      Unary("/etcdserverpb.Cluster/MemberAdd", kChange, &cluster_, &ClusterApi::MemberAdd),
+      Unary("/etcdserverpb.Cluster/MemberRemove", kChange, &cluster_, &ClusterApi::MemberRemove),
+      Unary("/etcdserverpb.Cluster/MemberUpdate", kChange, &cluster_, &ClusterApi::MemberUpdate),
+      Unary("/etcdserverpb.Cluster/MemberPromote", kChange, &cluster_, &ClusterApi::MemberPromote),
+
+      Unary("/etcdserverpb.Maintenance/Status", kRead, &maintenance_, &MaintenanceApi::Status),
+      Unary("/etcdserverpb.Maintenance/Alarm", kChange, &maintenance_, &MaintenanceApi::Alarm),
+      Unary("/etcdserverpb.Maintenance/MoveLeader", kChange, &maintenance_,
+            &MaintenanceApi::MoveLeader),
+      Unary("/etcdserverpb.Maintenance/Defragment", kRead, &maintenance_,
+            &MaintenanceApi::Defragment),
+      Unary("/etcdserverpb.Maintenance/Hash", kRead, &maintenance_, &MaintenanceApi::Hash),
+      Unary("/etcdserverpb.Maintenance/HashKV", kRead, &maintenance_, &MaintenanceApi::HashKV),
+      {"/etcdserverpb.Maintenance/Snapshot", /*changes=*/false, /*is_frequent=*/false, kStreams,
+       [this](ServerCall* call) { Snapshot(call); }},
+
+      Unary("/etcdserverpb.Auth/AuthEnable", kChange, &auth_, &AuthApi::Enable),
+      Unary("/etcdserverpb.Auth/AuthDisable", kChange, &auth_, &AuthApi::Disable),
+      Unary("/etcdserverpb.Auth/AuthStatus", kRead, &auth_, &AuthApi::Status),
+      Unary("/etcdserverpb.Auth/Authenticate", kRead, &auth_, &AuthApi::Authenticate),
+      Unary("/etcdserverpb.Auth/UserAdd", kChange, &auth_, &AuthApi::UserAdd),
+      Unary("/etcdserverpb.Auth/UserGet", kRead, &auth_, &AuthApi::UserGet),
+      Unary("/etcdserverpb.Auth/UserList", kRead, &auth_, &AuthApi::UserList),
+      Unary("/etcdserverpb.Auth/UserDelete", kChange, &auth_, &AuthApi::UserDelete),
+      Unary("/etcdserverpb.Auth/UserChangePassword", kChange, &auth_, &AuthApi::UserChangePassword),
+      Unary("/etcdserverpb.Auth/UserGrantRole", kChange, &auth_, &AuthApi::UserGrantRole),
+      Unary("/etcdserverpb.Auth/UserRevokeRole", kChange, &auth_, &AuthApi::UserRevokeRole),
+      Unary("/etcdserverpb.Auth/RoleAdd", kChange, &auth_, &AuthApi::RoleAdd),
+      Unary("/etcdserverpb.Auth/RoleGet", kRead, &auth_, &AuthApi::RoleGet),
+      Unary("/etcdserverpb.Auth/RoleList", kRead, &auth_, &AuthApi::RoleList),
+      Unary("/etcdserverpb.Auth/RoleDelete", kChange, &auth_, &AuthApi::RoleDelete),
+      Unary("/etcdserverpb.Auth/RoleGrantPermission", kChange, &auth_,
+            &AuthApi::RoleGrantPermission),
+      Unary("/etcdserverpb.Auth/RoleRevokePermission", kChange, &auth_,
+            &AuthApi::RoleRevokePermission),
   };
+}
+
+// Sends a backup. A slow client can make that take long, so its rights are checked before each
+// piece.
+void NodeApi::Snapshot(ServerCall* call) {
+  const CallKind kind{"/etcdserverpb.Maintenance/Snapshot"};
+  call->ReadCredentials();
+  const auto request = std::make_shared<const etcdserverpb::SnapshotRequest>();
+  gate_.Admit(&call->context, request, [=, this](const Status& admitted) {
+    gate_.Audit(kind, call->context, "", admitted);
+    if (!admitted.ok()) {
+      call->Finish(admitted, nullptr);
+      return;
+    }
+    maintenance_.Snapshot(
+        [=, this](const etcdserverpb::SnapshotResponse& piece) {
+          return gate_.Decide(&call->context, *request).ok() && call->Write(piece);
+        },
+        [=, this](const Status& status) {
+          const Status allowed = gate_.Decide(&call->context, *request);
+          call->Finish(allowed.ok() ? status : allowed, nullptr);
+        });
+  });
 }
 
 }  // namespace raftkv::server

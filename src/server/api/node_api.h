@@ -4,12 +4,19 @@
 #include "common/membership.h"
 #include "common/worker_pool.h"
 #include "server/api/alarms.h"
+#include "server/api/auth_api.h"
 #include "server/api/cluster_api.h"
+#include "server/api/election_api.h"
+#include "server/api/gate.h"
 #include "server/api/kv_api.h"
+#include "server/api/lease_api.h"
+#include "server/api/lock_api.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/methods.h"
 #include "server/api/request_path.h"
+#include "server/api/watch_api.h"
 #include "server/config/options.h"
+#include "server/net/dialer.h"
 
 namespace raftkv::server {
 
@@ -21,9 +28,13 @@ class NodeApi {
     store::KvStore* store = nullptr;
     store::ApplyLoop* apply_loop = nullptr;
     RaftLoop* raft_loop = nullptr;
-    const EventLoop* event_loop = nullptr;  // null: nothing is read on it
+    LeaseLoop* lease_loop = nullptr;
+    const rpc::EventLoop* event_loop = nullptr;  // null: nothing is read on it
     WorkerPool* readers = nullptr;
     WorkerPool* background = nullptr;  // one thread, for what takes long and can wait
+    Dialer dialer = {};                // connects to the client URLs of other members
+    Logins* logins = nullptr;
+    AuditLog* audit = nullptr;  // null: there is none
   };
   // All parts must outlive it. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
@@ -32,20 +43,53 @@ class NodeApi {
   KvApi& kv() { return kv_; }
   ClusterApi& cluster() { return cluster_; }
   MaintenanceApi& maintenance() { return maintenance_; }
+  WatchApi& watch() { return watch_; }
+  LeaseApi& leases() { return leases_; }
   const Methods& methods() const { return methods_; }
+  // For calls of LocalStream.
+  WorkerPool* local_events() { return &local_events_; }
 
+  // Ends the calls that would otherwise go on for ever, and those that come later.
+  void StopStreams() {
+    watch_.StopStreams();
+    leases_.StopStreams();
+  }
   // Waits for administrative calls under way; what they wait for must end by itself. Idempotent.
   void Stop() { admin_.Stop(); }
 
  private:
-  Methods MakeMethods();
+  // How a method is used; see Method.
+  struct Use {
+    bool changes = false;
+    bool is_frequent = false;
+  };
 
+  Methods MakeMethods();
+  // Returns a method with one request and one answer. The gate checks each call before `method` of
+  // `api` serves it.
+  template <typename Api, typename Request, typename Response>
+  Method Unary(std::string_view path, Use use, Api* api,
+               void (Api::*method)(Request, const RequestContext&, Done<Response>));
+  // Returns a method that exchanges messages with its client. It asks the gate itself, because each
+  // message may need other rights.
+  template <typename Api>
+  Method TwoWay(std::string_view path, bool streams, Api* api, void (Api::*method)(StreamCall*));
+  void Snapshot(ServerCall* call);
+
+  WorkerPool local_events_{1};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
   Alarms alarms_;
   RequestPath path_;
+  const Gate gate_;
   KvApi kv_;
   ClusterApi cluster_;
   MaintenanceApi maintenance_;
+  WatchApi watch_;
+  LeaseApi leases_;
+  AuthApi auth_;
+  const QueueParts queue_parts_;
+  LockApi locks_{&queue_parts_};
+  ElectionApi elections_{&queue_parts_};
   const Methods methods_;
 };
 

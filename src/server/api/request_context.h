@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "common/status.h"
+#include "server/auth/credentials.h"
 #include "store/records/command.h"
 
 namespace raftkv::server {
@@ -16,9 +17,24 @@ struct RequestContext {
   store::SessionRef session;
   // Another member has sent this request on. It is not sent on again.
   bool forwarded = false;
+  // The client wants an error rather than to wait while this node knows no leader.
+  bool requires_leader = false;
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
+  // What the client has sent to say who it is. For calls with one request,
+  // ServerCall::ReadCredentials fills it in.
+  Credentials credentials;
+  // The user that the gate (gate.h) has identified. Clients can't set it. Unset while
+  // authentication is off.
+  std::optional<store::Caller> caller;
 };
+
+// Returns the context for what a member does by itself. It may do everything.
+inline RequestContext OwnContext() {
+  RequestContext context;
+  context.caller.emplace();
+  return context;
+}
 
 // Takes the answer to a request. Called exactly once, on any thread, and must not block. The
 // response means something only with an OK status.

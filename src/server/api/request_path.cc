@@ -5,10 +5,11 @@
 
 namespace raftkv::server {
 
-RequestPath::RequestPath(const Options& options, const Alarms* alarms, RaftLoop* raft_loop,
-                         const EventLoop* event_loop, WorkerPool* readers)
+RequestPath::RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
+                         RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers)
     : options_(options),
       alarms_(alarms),
+      store_(store),
       raft_loop_(raft_loop),
       event_loop_(event_loop),
       readers_(readers),
@@ -23,13 +24,17 @@ void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
 void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
                             std::function<void(Status)> done) {
   raft_loop_->Write(
-      store::EncodeCommand(type, NextRequestId(), {}, body),
+      store::EncodeCommand(type, NextRequestId(), {}, body, ToLog(OwnContext().caller)),
       [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
       /*internal=*/true);
 }
 
 Status RequestPath::CheckVoting() const {
   return raft_loop_->votes() ? Status::Ok() : ErrLearnerUnsupported();
+}
+
+Status RequestPath::CheckLeader(const RequestContext& context) const {
+  return context.requires_leader && !raft_loop_->has_leader() ? ErrNoLeader() : Status::Ok();
 }
 
 }  // namespace raftkv::server

@@ -15,7 +15,8 @@
 #include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/loop/raft_loop.h"
-#include "server/net/event_loop.h"
+#include "rpc/event_loop.h"
+#include "store/kv_store.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
 
@@ -30,17 +31,18 @@ class RequestPath {
     uint64_t request_bytes_max = 0;
   };
 
-  // All pointers must outlive it. Reads of one key run on the thread of `event_loop` (null: there
-  // is none) if that takes no wait, and all others on `readers`.
-  RequestPath(const Options& options, const Alarms* alarms, RaftLoop* raft_loop,
-              const EventLoop* event_loop, WorkerPool* readers);
+  // All pointers must outlive it. `store` is the one that requests are applied to. Reads of one key
+  // run on the thread of `event_loop` (null: there is none) if that takes no wait, and all others
+  // on `readers`.
+  RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
+              RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers);
 
   // Sets everything but the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
 
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
   template <typename Response, typename Request>
-  void Submit(store::CommandType type, const Request& request, const store::SessionRef& session,
+  void Submit(store::CommandType type, const Request& request, const RequestContext& context,
               Done<Response> done);
 
   // Proposes a command of the node's own, whatever the alarms and the load.
@@ -60,10 +62,19 @@ class RequestPath {
   template <typename Response>
   void Read(bool serializable, Reading<Response> reading);
 
+  // Calls `done` with OK when this node has applied everything that was committed before the call.
+  void Barrier(std::function<void(Status)> done) { raft_loop_->ReadBarrier(std::move(done)); }
+
   // Returns the error for requests that only voting members serve, or OK.
   Status CheckVoting() const;
+  // Returns the error for a request that wants a leader while this node knows none, or OK.
+  Status CheckLeader(const RequestContext& context) const;
 
  private:
+  // Returns the user to name in a command: none while authentication is off.
+  std::optional<store::Caller> ToLog(const std::optional<store::Caller>& caller) const {
+    return store_->auth_stamp() == 0 ? std::nullopt : caller;
+  }
   uint64_t NextRequestId() { return next_request_id_.fetch_add(1, std::memory_order_relaxed); }
   template <typename Response>
   void ReadNow(std::shared_ptr<Reading<Response>> reading);
@@ -72,8 +83,9 @@ class RequestPath {
 
   const Options options_;
   const Alarms* const alarms_;
+  const store::KvStore* const store_;
   RaftLoop* const raft_loop_;
-  const EventLoop* const event_loop_;
+  const rpc::EventLoop* const event_loop_;
   WorkerPool* const readers_;
   // Ids must be unique among the requests that wait at the same time, over all nodes and restarts.
   // Counting from 64 random bits makes a collision as unlikely as a checksum's.
@@ -82,7 +94,7 @@ class RequestPath {
 
 template <typename Response, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,
-                         const store::SessionRef& session, Done<Response> done) {
+                         const RequestContext& context, Done<Response> done) {
   if (Status status = CheckVoting(); !status.ok()) {
     done(std::move(status), {});
     return;
@@ -93,7 +105,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     return;
   }
   raft_loop_->Write(
-      store::EncodeCommand(type, NextRequestId(), session, body),
+      store::EncodeCommand(type, NextRequestId(), context.session, body, ToLog(context.caller)),
       [this, done = std::move(done)](store::ApplyResult&& result) {
         if (!result.status.ok()) {
           done(std::move(result.status), {});

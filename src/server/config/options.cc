@@ -1,6 +1,9 @@
 #include "server/config/options.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
+#include <charconv>
+#include <cmath>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -8,7 +11,13 @@
 #include <sstream>
 #include <string_view>
 
+#include "common/text.h"
 #include "common/utf8.h"
+#include "server/config/auth_flags.h"
+#include "server/config/duration.h"
+#include "server/config/environment.h"
+#include "server/config/etcd_flags.h"
+#include "server/config/tls_flags.h"
 
 namespace raftkv::server {
 namespace {
@@ -47,11 +56,18 @@ struct RawOptions {
   std::string advertise_client_urls;
   std::string listen_peer_urls = "http://127.0.0.1:2380";
   std::string initial_advertise_peer_urls;
-  std::string listen_http_urls = "http://127.0.0.1:2381";
+  std::string listen_http_urls;
   std::string advertise_http_urls;
+  std::string listen_metrics_urls;
   std::string host_whitelist;
+  std::string cors;
   std::string initial_cluster;
   std::string initial_cluster_state = "new";
+  std::string corrupt_check_time;
+  std::string compaction_mode = "periodic";
+  std::string compaction_retention = "0";
+  TlsFlags tls;
+  AuthFlags auth;
 };
 
 // Refuses what CLI11 would misunderstand without a word. It takes a quote that is not closed, or
@@ -124,7 +140,7 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--data-dir", o->data_dir,
                   "Directory of this node's data (default: <name>.raftkv)");
   app->add_option("--listen-client-urls", raw->listen_client_urls,
-                  "Where the client API (gRPC, etcd v3) listens")
+                  "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics")
       ->capture_default_str();
   app->add_option("--advertise-client-urls", raw->advertise_client_urls,
                   "Client URLs told to others (default: --listen-client-urls)");
@@ -133,14 +149,19 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
                   "Peer URLs told to others (default: --listen-peer-urls)");
   app->add_option("--listen-http-urls", raw->listen_http_urls,
-                  "Where REST, health and metrics (HTTP) listen")
-      ->capture_default_str();
+                  "Also serve HTTP here, and no gRPC (default: only at --listen-client-urls)");
   app->add_option("--advertise-http-urls", raw->advertise_http_urls,
                   "HTTP URLs told to others (default: --listen-http-urls)");
+  app->add_option("--listen-metrics-urls", raw->listen_metrics_urls,
+                  "Also serve /metrics, /health, /livez and /readyz here, and nothing else");
   app->add_option(
       "--host-whitelist", raw->host_whitelist,
       "More host names by which HTTP clients may ask for this node (a,b,...); '*': any, "
       "which lets web pages use the node through a visitor's browser");
+  app->add_option(
+      "--cors", raw->cors,
+      "Web sites whose pages may use this node (https://ui.example,...); '*': any, which "
+      "lets every page use it through a visitor's browser (default: none)");
   app->add_option("--initial-cluster", raw->initial_cluster,
                   "All members: name=peer-url,... (default: this node alone)");
   app->add_option("--initial-cluster-state", raw->initial_cluster_state,
@@ -180,6 +201,15 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Write-ahead log files kept at most; a start reads all of them")
       ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 40))
       ->capture_default_str();
+  // As in etcd 3.6, and before it.
+  app->add_option(
+         "--watch-progress-notify-interval,--experimental-watch-progress-notify-interval",
+         o->watch_progress_interval_ms,
+         "How often watches that want it hear that they have missed nothing: 5s, 10m; at least "
+         "100ms")
+      ->transform(CLI::Validator(DurationToMs, "DURATION"))
+      ->check(CLI::Range(uint64_t{100}, uint64_t{1} << 40))
+      ->default_str("10m");
   app->add_option("--session-ttl", o->session_ttl_ms,
                   "Ask the cluster to remember idle client sessions for so many milliseconds; the "
                   "leader's flag decides (default: as the cluster does, at first 3600000)")
@@ -188,23 +218,34 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Ask the cluster to remember so many client sessions at once; the leader's flag "
                   "decides (default: as the cluster does, at first 100000)")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 32));
+  // Accepts etcd's values too: levels above error, and "console" for text.
   app->add_option("--log-level", o->log_level, "trace, debug, info, warn or error")
+      ->transform(CLI::Transformer({{"dpanic", "error"}, {"panic", "error"}, {"fatal", "error"}}))
       ->check(CLI::IsMember({"trace", "debug", "info", "warn", "error"}))
       ->capture_default_str();
   app->add_option("--log-format", o->log_format, "text or json")
+      ->transform(CLI::Transformer({{"console", "text"}}))
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
 }
 
 // How much log, replay and disk a node may take.
-void DefineUpkeepFlags(CLI::App* app, ServerOptions* o) {
+void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
+  app->add_option("--auto-compaction-retention", raw->compaction_retention,
+                  "How much history to keep: 12 (hours), 30m; or a number of revisions; 0: all of "
+                  "it, until somebody compacts it")
+      ->capture_default_str();
+  app->add_option("--auto-compaction-mode", raw->compaction_mode,
+                  "What --auto-compaction-retention counts: 'periodic' (time) or 'revision'")
+      ->check(CLI::IsMember({"periodic", "revision"}))
+      ->capture_default_str();
   const auto any = CLI::Range(uint64_t{0}, uint64_t{1} << 50);
   app->add_option("--snapshot-catchup-entries", o->snapshot_catchup_entries,
                   "Entries kept in the log behind the durable applied state, for late followers")
       ->check(any)
       ->capture_default_str();
   app->add_option("--snapshot-catchup-bytes", o->snapshot_catchup_bytes,
-                  "Keep fewer of those entries where they hold more bytes than this")
+                  "At most so many bytes of them; of large ones, less while no follower is behind")
       ->check(any)
       ->capture_default_str();
   app->add_option("--replay-entries-max", o->replay_entries_max,
@@ -234,13 +275,58 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o) {
                   "Seconds between comparisons of the members' data; 0: never")
       ->check(any)
       ->capture_default_str();
+  app->add_option("--corrupt-check-time,--experimental-corrupt-check-time", raw->corrupt_check_time,
+                  "The same as a duration, as etcd takes it: 5m, 1h; 0: never");
   app->add_option("--defrag-rate-bytes", o->defrag_rate_bytes,
                   "Bytes a second that defragmentation rewrites; 0: no limit")
       ->check(any)
       ->capture_default_str();
-  app->add_option("--max-learners", o->max_learners, "Most members that do not vote (yet) at once")
+  app->add_option("--max-learners,--experimental-max-learners", o->max_learners,
+                  "Most members that do not vote (yet) at once")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
+}
+
+constexpr uint64_t kCompactionPeriodMaxMs = 100ull * 365 * 24 * 3'600'000;
+
+// Returns the duration that the flag `name` was set to, or 0 if it is off.
+StatusOr<uint64_t> ReadDurationMs(const std::string& name, std::string text) {
+  if (text == "0" || text == "0s") return 0;
+  const std::string problem = DurationToMs(text);
+  if (!problem.empty()) return Status(Code::kInvalidArgument, name + ": " + problem);
+  return std::stoull(text);
+}
+
+Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o) {
+  if (!raw.corrupt_check_time.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(const uint64_t ms,
+                            ReadDurationMs("--corrupt-check-time", raw.corrupt_check_time));
+    o->corrupt_check_time_s = (ms + 999) / 1000;
+  }
+  const std::string& retention = raw.compaction_retention;
+  uint64_t number = 0;
+  const char* const text_end = retention.data() + retention.size();
+  const auto [end, error] = std::from_chars(retention.data(), text_end, number);
+  const bool is_number = error == std::errc() && end == text_end && number <= (1u << 31);
+  if (raw.compaction_mode == "revision") {
+    if (!is_number) {
+      return {Code::kInvalidArgument, "--auto-compaction-retention: '" + retention +
+                                          "' is no number of revisions, which "
+                                          "--auto-compaction-mode=revision takes; write it like "
+                                          "1000"};
+    }
+    o->auto_compaction.revisions = number;
+    return Status::Ok();
+  }
+  RAFTKV_ASSIGN_OR_RETURN(o->auto_compaction.period_ms,
+                          ReadDurationMs("--auto-compaction-retention",
+                                         is_number && number > 0 ? retention + "h" : retention));
+  if (o->auto_compaction.period_ms > kCompactionPeriodMaxMs) {
+    return InvalidArgument("--auto-compaction-retention: " + retention +
+                           " is more than 100 years; for a number of revisions, add "
+                           "--auto-compaction-mode=revision");
+  }
+  return Status::Ok();
 }
 
 Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
@@ -254,7 +340,8 @@ Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
     const size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
       return {Code::kInvalidArgument,
-              "--initial-cluster: '" + part + "' is not name=http://host:port"};
+              "--initial-cluster: '" + part +
+                  "' is not name=http://host:port or name=https://host:port"};
     }
     MemberOptions member;
     member.name = part.substr(0, equals);
@@ -308,17 +395,37 @@ Status Resolve(const RawOptions& raw, ServerOptions* o) {
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("initial-advertise-peer-urls",
                                          raw.initial_advertise_peer_urls, "listen-peer-urls",
                                          o->listen_peer_urls, &o->initial_advertise_peer_urls));
-  RAFTKV_RETURN_IF_ERROR(
-      ParseUrls("listen-http-urls", raw.listen_http_urls, ParseUrl, &o->listen_http_urls));
+  if (!raw.listen_http_urls.empty()) {
+    RAFTKV_RETURN_IF_ERROR(
+        ParseUrls("listen-http-urls", raw.listen_http_urls, ParseUrl, &o->listen_http_urls));
+  }
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-http-urls", raw.advertise_http_urls,
                                          "listen-http-urls", o->listen_http_urls,
                                          &o->advertise_http_urls));
+  if (!raw.listen_metrics_urls.empty()) {
+    RAFTKV_RETURN_IF_ERROR(ParseUrls("listen-metrics-urls", raw.listen_metrics_urls, ParseUrl,
+                                     &o->listen_metrics_urls));
+  }
+  RAFTKV_RETURN_IF_ERROR(ResolveTlsFlags(raw.tls, o));
+  RAFTKV_RETURN_IF_ERROR(ResolveAuthFlags(raw.auth, o));
+  RAFTKV_RETURN_IF_ERROR(ResolveUpkeep(raw, o));
   o->host_whitelist = SplitCommas(raw.host_whitelist);
   for (const std::string& name : o->host_whitelist) {
     if (name.find_first_of("/:[] ") != std::string::npos) {
       return {Code::kInvalidArgument, "--host-whitelist: '" + name +
                                           "' is not a host name; give it without http:// and port"};
     }
+  }
+  o->cors = SplitCommas(raw.cors);
+  for (const std::string& origin : o->cors) {
+    const size_t scheme = origin.find("://");
+    if (origin == "*" ||
+        (scheme != std::string::npos && origin.find('/', scheme + 3) == std::string::npos)) {
+      continue;
+    }
+    return {Code::kInvalidArgument, "--cors: '" + origin +
+                                        "' is not a site as browsers name it; write it like "
+                                        "https://ui.example:8443, without a path"};
   }
   if (o->election_timeout_ms < 5 * o->heartbeat_interval_ms) {
     return {Code::kInvalidArgument, "--election-timeout (" +
@@ -329,6 +436,23 @@ Status Resolve(const RawOptions& raw, ServerOptions* o) {
   return ResolveCluster(raw, o);
 }
 
+// Returns a reminder for error messages that variables set flags too, because the wrong flag may
+// not be on the command line.
+std::string SaidBy(const Environment& environment) {
+  if (environment.used.empty()) return "";
+  return " (the environment sets flags too: " + Join(environment.used, " ") + ")";
+}
+
+// Converts -name to --name. etcd accepts both, and old guides use one dash.
+std::vector<std::string> WithTwoDashes(std::vector<std::string> arguments) {
+  for (std::string& argument : arguments) {
+    if (argument.size() > 2 && argument[0] == '-' && argument[1] >= 'a' && argument[1] <= 'z') {
+      argument.insert(0, 1, '-');
+    }
+  }
+  return arguments;
+}
+
 }  // namespace
 
 ClusterId DeriveClusterId(const std::string& token, const std::vector<MemberOptions>& members) {
@@ -337,19 +461,34 @@ ClusterId DeriveClusterId(const std::string& token, const std::vector<MemberOpti
   return raftkv::DeriveClusterId(token, names);
 }
 
-StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv) {
+StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
+                                     const char* const* variables) {
   ParsedOptions parsed;
   RawOptions raw;
+  EtcdFlags etcd_flags;
   CLI::App app{"raftkvd: one node of a raftkv cluster", "raftkvd"};
   DefineFlags(&app, &parsed.options, &raw);
-  DefineUpkeepFlags(&app, &parsed.options);
+  DefineTlsFlags(&app, &parsed.options, &raw.tls);
+  DefineAuthFlags(&app, &parsed.options, &raw.auth);
+  DefineUpkeepFlags(&app, &parsed.options, &raw);
+  etcd_flags.Define(&app);
   app.set_version_flag("--version", "raftkvd " + Version());
   app.set_config("--config-file", "", "Read flags from this TOML file; the command line wins");
   app.config_formatter(std::make_shared<ConfigFile>());
   // A misspelt key must not be ignored: the operator believes it is in force.
   app.allow_config_extras(CLI::config_extras_mode::error);
+  std::vector<std::string> arguments = WithTwoDashes({argv + std::min(argc, 1), argv + argc});
+  for (const std::string& argument : arguments) {
+    // CLI11 would use the next flag as the value.
+    if (!argument.starts_with("--") || argument.find('=') != argument.size() - 1) continue;
+    return InvalidArgument(argument + " has no value; give one, or leave the flag out");
+  }
+  const Environment environment = ReadEnvironment(app, arguments, variables);
+  // They go first: behind a last flag that lacks its value, CLI11 would use one as that value.
+  arguments.insert(arguments.begin(), environment.flags.begin(), environment.flags.end());
+  std::ranges::reverse(arguments);  // the order that CLI11 expects
   try {
-    app.parse(argc, argv);
+    app.parse(std::move(arguments));
   } catch (const CLI::Success& success) {  // --help, --version
     parsed.exit_now = true;
     parsed.output = dynamic_cast<const CLI::CallForVersion*>(&success)
@@ -361,10 +500,25 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv) {
                   app["--config-file"]->as<std::string>() + ": " + error.what() +
                       "; see raftkvd --help for the config keys, which are the flags' names");
   } catch (const CLI::ParseError& error) {
-    return Status(Code::kInvalidArgument,
-                  std::string(error.what()) + "; see raftkvd --help for the flags and config keys");
+    return Status(Code::kInvalidArgument, std::string(error.what()) +
+                                              "; see raftkvd --help for the flags and config keys" +
+                                              SaidBy(environment));
   }
-  RAFTKV_RETURN_IF_ERROR(Resolve(raw, &parsed.options));
+  Status status = etcd_flags.Check(&parsed.notes);
+  if (status.ok() && app.count("--corrupt-check-time") > 0 &&
+      app.count("--corrupt-check-time-s") > 0) {
+    status = InvalidArgument(
+        "--corrupt-check-time and --corrupt-check-time-s set the same; give one of them");
+  }
+  if (status.ok()) status = Resolve(raw, &parsed.options);
+  if (!status.ok()) return Status(status.code(), status.message() + SaidBy(environment));
+  if (!environment.used.empty()) {
+    parsed.notes.push_back("flags are set by the environment: " + Join(environment.used, " "));
+  }
+  if (!environment.unknown.empty()) {
+    parsed.warnings.push_back("variables that name no flag are ignored: " +
+                              Join(environment.unknown, " "));
+  }
   return parsed;
 }
 

@@ -11,6 +11,8 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "common/url.h"
+#include "server/auth/auth_options.h"
+#include "tls/tls_config.h"
 
 namespace raftkv::server {
 
@@ -26,6 +28,12 @@ struct MemberOptions {
   Url peer_url;
 };
 
+// How much history of the keys the leader keeps. If both are 0, it keeps everything.
+struct AutoCompaction {
+  uint64_t period_ms = 0;  // keeps what is newer than this
+  uint64_t revisions = 0;  // keeps this many of the latest revisions
+};
+
 // Flags that etcd also has keep etcd's names, meanings and defaults.
 struct ServerOptions {
   std::string name = "default";
@@ -36,7 +44,13 @@ struct ServerOptions {
   std::vector<Url> initial_advertise_peer_urls;
   std::vector<Url> listen_http_urls;
   std::vector<Url> advertise_http_urls;
-  std::vector<std::string> host_whitelist;     // more host names that HTTP requests may use
+  std::vector<Url> listen_metrics_urls;
+  tls::TlsConfig client_tls;  // for clients, HTTP and metrics
+  tls::TlsConfig peer_tls;
+  bool needs_tls_1_3 = false;               // refuses TLS 1.2
+  std::vector<std::string> cipher_suites;   // for TLS 1.2, by IANA's names; empty: the usual ones
+  std::vector<std::string> host_whitelist;  // more host names that HTTP requests may use
+  std::vector<std::string> cors;            // origins whose web pages may use this node; "*": any
   std::vector<MemberOptions> initial_cluster;  // includes this node
   std::string initial_cluster_token = "raftkv-cluster";
   uint32_t heartbeat_interval_ms = 100;
@@ -48,7 +62,7 @@ struct ServerOptions {
   uint32_t max_inflight_requests = 20000;
   uint64_t block_cache_bytes = 256ull << 20;
   uint64_t memtable_bytes = 64ull << 20;
-  uint64_t wal_bytes_max = 128ull << 20;
+  uint64_t wal_bytes_max = 256ull << 20;
   // The session limits that this node requests from the cluster, if any: see
   // session_limits_request.h.
   std::optional<uint64_t> session_ttl_ms;
@@ -60,13 +74,17 @@ struct ServerOptions {
   // The applied state is flushed when a restart would have to replay more than any of these. The
   // last one is the CPU time that applying the entries took.
   uint64_t replay_entries_max = 40'000;
-  uint64_t replay_bytes_max = 16ull << 20;
+  uint64_t replay_bytes_max = 48ull << 20;
   uint64_t replay_ms_max = 500;
   uint64_t snapshot_rate_bytes = 100ull << 20;       // a second; 0: no limit
   uint64_t free_space_reserve_bytes = 256ull << 20;  // below it: alarm NOSPACE; 0: off
   uint64_t corrupt_check_time_s = 3600;              // 0: off
-  uint64_t defrag_rate_bytes = 32ull << 20;          // a second; 0: no limit
+  AutoCompaction auto_compaction;
+  AuthOptions auth;
+  uint64_t defrag_rate_bytes = 32ull << 20;  // a second; 0: no limit
   uint32_t max_learners = 3;
+  // How often quiet watches that want it are told that they have missed nothing.
+  uint64_t watch_progress_interval_ms = 600'000;
   std::string log_level = "info";
   std::string log_format = "text";
 
@@ -86,16 +104,22 @@ struct ParsedOptions {
   bool exit_now = false;  // --help or --version: print `output` and exit with `exit_code`
   int exit_code = 0;
   std::string output;
+  std::vector<std::string> warnings;  // for the log
+  // For the log: flags that have no effect, and flags set by the environment.
+  std::vector<std::string> notes;
 };
 
-// Reads the flags and --config-file; flags override the file. A wrong flag, key or value gives
-// kInvalidArgument with a message that says what to do.
-StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv);
+// Reads the flags from the command line, and from --config-file or, if there is none, from the
+// environment. The command line overrides both. For `variables`, see ReadEnvironment. Returns
+// kInvalidArgument if a flag, key or value is wrong, with a message that says what to do.
+StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
+                                     const char* const* variables = nullptr);
 
 // Returns the version of this binary, e.g. "0.1.0".
 std::string Version();
 
-// The etcd release whose client API this implements; clients choose features by it.
-inline constexpr char kEtcdApiVersion[] = "3.5.0";
+// The etcd release whose client API this implements; clients choose features by it. Kubernetes asks
+// for progress of watches from this one on.
+inline constexpr char kEtcdApiVersion[] = "3.5.13";
 
 }  // namespace raftkv::server

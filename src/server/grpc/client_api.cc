@@ -1,47 +1,39 @@
 #include "server/grpc/client_api.h"
 
-#include "rpc.grpc.pb.h"
-#include "server/net/server_arguments.h"
-
 namespace raftkv::server {
 namespace {
 
-// Room for what surrounds a request of the largest size, as etcd.
-constexpr int kReceiveOverheadBytes = 512 * 1024;
+// Room for what surrounds a request of the largest size, as in etcd.
+constexpr size_t kReceiveOverheadBytes = 512 * 1024;
 
 }  // namespace
 
-ClientApi::ClientApi(const Methods* methods, OpenCalls* open)
-    : methods_(methods, open),
-      health_(open),
-      reflection_(
-          {etcdserverpb::KV::service_full_name(), etcdserverpb::Cluster::service_full_name(),
-           etcdserverpb::Maintenance::service_full_name(),
-           grpc::health::v1::Health::service_full_name(),
-           grpc::reflection::v1alpha::ServerReflection::service_full_name()},
-          open) {}
+ClientApi::ClientApi(const Methods& methods)
+    : reflection_({"etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease",
+                   "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
+                   "v3lockpb.Lock", "v3electionpb.Election", "grpc.health.v1.Health",
+                   "grpc.reflection.v1alpha.ServerReflection"}),
+      methods_(methods) {
+  health_.AddTo(&methods_);
+  reflection_.AddTo(&methods_);
+}
 
 StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(const ServerOptions& options,
-                                                      const Methods* methods, EventLoop* loop,
-                                                      ConnectionLimit* connections) {
-  std::unique_ptr<ClientApi> api(new ClientApi(methods, loop->open()));
+                                                      const tls::CertificateFiles* certificates,
+                                                      const Methods& methods, rpc::EventLoop* loop,
+                                                      ConnectionLimit* connections,
+                                                      ConnectionAcceptor::Take take_http) {
+  std::unique_ptr<ClientApi> api(new ClientApi(methods));
+  const AcceptorTls tls{certificates, options.needs_tls_1_3};
   RAFTKV_ASSIGN_OR_RETURN(api->acceptor_,
-                          ConnectionAcceptor::Listen(options.listen_client_urls, connections));
-  grpc::ServerBuilder builder;
-  SetServerArguments(&builder);
-  builder.SetMaxReceiveMessageSize(static_cast<int>(options.max_request_bytes) +
-                                   kReceiveOverheadBytes);
-  api->acceptor_->AddTo(&builder);
-  builder.RegisterService(&api->methods_);
-  builder.RegisterService(api->health_.service());
-  builder.RegisterService(api->reflection_.service());
-  grpc::ServerCompletionQueue* const queue =
-      loop->AddServer(&builder, EventLoop::NewCalls::kAtOnce);
-  api->server_ = builder.BuildAndStart();
-  if (api->server_ == nullptr) return Status(Code::kInternal, "can't start the client API");
-  api->methods_.Accept(queue);
-  api->health_.Accept(queue);
-  api->reflection_.Accept(queue);
+                          ConnectionAcceptor::Listen(options.listen_client_urls, connections, tls));
+  api->server_ = std::make_unique<MethodServer>(
+      api->methods_, loop,
+      rpc::ByteStreams(certificates, options.needs_tls_1_3, tls::Protocol::kHttp2),
+      options.max_request_bytes + kReceiveOverheadBytes);
+  api->acceptor_->SetHttp(std::move(take_http));
+  api->acceptor_->SetGrpc(
+      [server = api->server_.get()](int socket, bool is_tls) { server->Take(socket, is_tls); });
   api->acceptor_->Start();
   return api;
 }

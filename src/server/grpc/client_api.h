@@ -2,29 +2,32 @@
 // this version does not have answer UNIMPLEMENTED.
 #pragma once
 
-#include <grpcpp/grpcpp.h>
-
+#include <chrono>
 #include <memory>
 
 #include "common/status.h"
+#include "rpc/event_loop.h"
 #include "server/api/methods.h"
 #include "server/config/options.h"
 #include "server/grpc/health_service.h"
-#include "server/grpc/method_service.h"
+#include "server/grpc/method_server.h"
 #include "server/grpc/reflection_service.h"
 #include "server/net/connection_acceptor.h"
-#include "server/net/event_loop.h"
 
 namespace raftkv::server {
 
 class ClientApi {
  public:
-  // Binds and serves on `loop`, which is not started yet. kUnavailable when an address can't be
-  // bound, naming it. `methods`, `loop`, and `connections`, which limits the connections, must
-  // outlive it.
+  // Binds the addresses and serves on `loop`. Returns kUnavailable if an address can't be bound, and
+  // names it. `certificates` may be null if no URL is https.
+  // `take_http` gets the sockets of clients that speak HTTP/1 (ConnectionAcceptor::SetHttp).
+  // `connections` limits the connections. `methods`, `loop`, `certificates` and `connections` must
+  // outlive the result.
   static StatusOr<std::unique_ptr<ClientApi>> Start(const ServerOptions& options,
-                                                    const Methods* methods, EventLoop* loop,
-                                                    ConnectionLimit* connections);
+                                                    const tls::CertificateFiles* certificates,
+                                                    const Methods& methods, rpc::EventLoop* loop,
+                                                    ConnectionLimit* connections,
+                                                    ConnectionAcceptor::Take take_http);
 
   // Sets what grpc.health.v1 answers. Any thread.
   void SetServing(bool serving) { health_.SetServing(serving); }
@@ -34,13 +37,13 @@ class ClientApi {
   void Shutdown(std::chrono::system_clock::time_point deadline);
 
  private:
-  ClientApi(const Methods* methods, OpenCalls* open);
+  explicit ClientApi(const Methods& methods);
 
-  MethodService methods_;
   HealthService health_;
   ReflectionService reflection_;
-  std::unique_ptr<ConnectionAcceptor> acceptor_;
-  std::unique_ptr<grpc::Server> server_;
+  Methods methods_;
+  std::unique_ptr<MethodServer> server_;
+  std::unique_ptr<ConnectionAcceptor> acceptor_;  // last: it uses the server
 };
 
 }  // namespace raftkv::server

@@ -1,77 +1,49 @@
 #include "server/grpc/health_service.h"
 
-#include <string>
 #include <utility>
-
-#include "server/net/queue_stream.h"
-#include "server/net/unary_call.h"
 
 namespace raftkv::server {
 namespace {
 
-using Request = grpc::health::v1::HealthCheckRequest;
 using Response = grpc::health::v1::HealthCheckResponse;
 
 }  // namespace
 
-// One client that watches. It is told when it begins and whenever the status changes; of changes
-// that come faster than it reads, the last.
-class HealthService::Watcher final : public StreamOperations,
+// One client that watches. It is told the status at the beginning and whenever it changes. If
+// changes come faster than the client reads, it is told the last.
+class HealthService::Watcher final : public StreamCall::Handler,
                                      public std::enable_shared_from_this<Watcher> {
  public:
-  Watcher(HealthService* health, grpc::ServerCompletionQueue* queue)
-      : StreamOperations(health->open_), health_(health), queue_(queue) {}
+  Watcher(HealthService* health, StreamCall* call) : health_(health), call_(call) {}
 
-  void Accept() {
+  void Start() {
     self_ = shared_from_this();
-    context_.AsyncNotifyWhenDone(static_cast<Tag*>(&gone_));
-    health_->service_.RequestWatch(&context_, &request_, &writer_, queue_, queue_, Begin(&accept_));
+    call_->Serve(this);
+    call_->StartRead();
   }
 
-  // The client has gone, or this node stops.
   void End() {
     std::lock_guard lock(mutex_);
-    if (std::exchange(finished_, true)) return;
-    writer_.Finish(grpc::Status::CANCELLED, BeginLast(&finish_));
+    if (!std::exchange(finished_, true)) call_->Finish({Code::kCancelled, "the watch has ended"});
   }
 
-  // Says what the status is now, unless it has been said.
+  // Sends the status, unless the client knows it.
   void Tell() {
-    const Response::ServingStatus status = health_->StatusOf(request_.service());
+    const Response::ServingStatus status = health_->StatusOf(service_);
     std::lock_guard lock(mutex_);
     wanted_ = status;
     WriteIfDue();
   }
 
- protected:
-  void OnReadDone(bool) override {}
-
-  void OnWriteDone(bool ok) override {
-    std::lock_guard lock(mutex_);
-    writing_ = false;
-    if (!ok) wanted_ = told_.status();
-    WriteIfDue();
-  }
-
-  void OnDone() override {
-    const std::shared_ptr<Watcher> self = std::move(self_);
-    std::lock_guard lock(health_->mutex_);
-    health_->watchers_.erase(self);
-  }
-
- private:
-  void OnAccepted(bool ok) {
-    if (!ok) {
-      NothingFollows();  // nor will gone_ come: there was no call
-      return;
-    }
-    health_->AcceptWatch(queue_);
-    Begin(&gone_);
-    bool ended = false;
+  // StreamCall::Handler
+  void OnRead(bool ok) override {
+    grpc::health::v1::HealthCheckRequest request;
+    bool ended = !ok || !call_->Parse(&request);
+    service_ = request.service();
     {
       std::lock_guard lock(health_->mutex_);
-      health_->watchers_.insert(self_);
-      ended = health_->ended_;
+      ended |= health_->ended_;
+      if (!ended) health_->watchers_.insert(self_);
     }
     if (ended) {
       End();
@@ -79,25 +51,31 @@ class HealthService::Watcher final : public StreamOperations,
       Tell();
     }
   }
+  void OnWritten() override {
+    std::lock_guard lock(mutex_);
+    writing_ = false;
+    WriteIfDue();
+  }
+  void OnCancelled() override { End(); }
+  void OnDone() override {
+    const std::shared_ptr<Watcher> self = std::move(self_);
+    std::lock_guard lock(health_->mutex_);
+    health_->watchers_.erase(self);
+  }
 
-  void OnGone(bool) { End(); }
-
+ private:
   // Needs mutex_.
   void WriteIfDue() {
     if (writing_ || finished_ || (said_ && wanted_ == told_.status())) return;
     writing_ = said_ = true;
     told_.set_status(wanted_);
-    writer_.Write(told_, Begin(&write_));
+    call_->StartWrite(Encode(told_));
   }
 
   HealthService* const health_;
-  grpc::ServerCompletionQueue* const queue_;
+  StreamCall* const call_;
   std::shared_ptr<Watcher> self_;  // until OnDone
-  grpc::ServerContext context_;
-  Request request_;
-  grpc::ServerAsyncWriter<Response> writer_{&context_};
-  Operation accept_{this, static_cast<Operation::Handler>(&Watcher::OnAccepted)};
-  Operation gone_{this, static_cast<Operation::Handler>(&Watcher::OnGone)};
+  std::string service_;
 
   std::mutex mutex_;
   bool writing_ = false;
@@ -107,31 +85,25 @@ class HealthService::Watcher final : public StreamOperations,
   Response told_;
 };
 
-void HealthService::Accept(grpc::ServerCompletionQueue* queue) {
-  AcceptCheck(queue);
-  AcceptWatch(queue);
-}
-
-void HealthService::AcceptCheck(grpc::ServerCompletionQueue* queue) {
-  using Call = UnaryCall<Request, Response>;
-  Call::Start(
-      open_,
-      [this, queue](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestCheck(context, request, writer, queue, queue, tag);
-      },
-      [this](Call* call) {
-        Response response;
-        response.set_status(StatusOf(call->request().service()));
-        if (response.status() == Response::SERVICE_UNKNOWN) {
-          call->FinishAs({grpc::StatusCode::NOT_FOUND, "service name unknown"}, {});
-        } else {
-          call->FinishAs(grpc::Status::OK, response);
-        }
-      });
-}
-
-void HealthService::AcceptWatch(grpc::ServerCompletionQueue* queue) {
-  std::make_shared<Watcher>(this, queue)->Accept();
+void HealthService::AddTo(Methods* methods) {
+  methods->push_back(
+      {.path = "/grpc.health.v1.Health/Check", .serve = [this](ServerCall* call) {
+         grpc::health::v1::HealthCheckRequest request;
+         if (!call->Read(&request)) {
+           call->Finish(InvalidArgument("raftkv: not a HealthCheckRequest"), nullptr);
+           return;
+         }
+         Response response;
+         response.set_status(StatusOf(request.service()));
+         const bool is_known = response.status() != Response::SERVICE_UNKNOWN;
+         call->Finish(is_known ? Status::Ok() : Status(Code::kNotFound, "service name unknown"),
+                      &response);
+       }});
+  methods->push_back({.path = "/grpc.health.v1.Health/Watch",
+                      .streams = true,
+                      .serve_stream = [this](StreamCall* call) {
+                        std::make_shared<Watcher>(this, call)->Start();
+                      }});
 }
 
 Response::ServingStatus HealthService::StatusOf(const std::string& service) const {

@@ -5,7 +5,7 @@
 
 #include <set>
 
-#include "server/net/queue_stream.h"
+#include "server/net/rpc_status.h"
 
 namespace raftkv::server {
 namespace {
@@ -25,14 +25,14 @@ void AddFile(const FileDescriptor* file, std::set<const FileDescriptor*>* seen,
   for (int i = 0; i < file->dependency_count(); ++i) AddFile(file->dependency(i), seen, out);
 }
 
-void SetError(grpc::StatusCode code, const std::string& message, ServerReflectionResponse* out) {
-  out->mutable_error_response()->set_error_code(code);
+void SetError(Code code, const std::string& message, ServerReflectionResponse* out) {
+  out->mutable_error_response()->set_error_code(ToGrpcCode(code));
   out->mutable_error_response()->set_error_message(message);
 }
 
 void SetFile(const FileDescriptor* file, const std::string& asked, ServerReflectionResponse* out) {
   if (file == nullptr) {
-    SetError(grpc::StatusCode::NOT_FOUND, "not found: " + asked, out);
+    SetError(Code::kNotFound, "not found: " + asked, out);
     return;
   }
   std::set<const FileDescriptor*> seen;
@@ -42,49 +42,45 @@ void SetFile(const FileDescriptor* file, const std::string& asked, ServerReflect
 }  // namespace
 
 // One client: a request, its answer, and so on until the client ends it.
-class ReflectionService::Stream final
-    : public ServerStream<ServerReflectionRequest, ServerReflectionResponse> {
+class ReflectionService::Stream final : public StreamCall::Handler {
  public:
-  Stream(ReflectionService* service, grpc::ServerCompletionQueue* queue)
-      : ServerStream(service->open_), service_(service), queue_(queue) {}
+  Stream(const ReflectionService* service, StreamCall* call) : service_(service), call_(call) {}
 
- protected:
-  void OnCalled() override {
-    service_->Accept(queue_);
-    StartRead(&request_);
+  void Start() {
+    call_->Serve(this);
+    call_->StartRead();
   }
 
-  void OnReadDone(bool ok) override {
+  void OnRead(bool ok) override {
+    ServerReflectionRequest request;
     if (!ok) {
-      Finish(grpc::Status::OK);
-      return;
-    }
-    response_ = service_->Answer(request_);
-    StartWrite(&response_);
-  }
-
-  void OnWriteDone(bool ok) override {
-    if (ok) {
-      StartRead(&request_);
+      End(Status::Ok());
+    } else if (!call_->Parse(&request)) {
+      End(InvalidArgument("raftkv: not a ServerReflectionRequest"));
     } else {
-      Finish(grpc::Status::CANCELLED);
+      call_->StartWrite(Encode(service_->Answer(request)));
     }
   }
-
+  void OnWritten() override { call_->StartRead(); }
+  void OnCancelled() override { End({Code::kCancelled, "the client has gone"}); }
   void OnDone() override { delete this; }
 
  private:
-  ReflectionService* const service_;
-  grpc::ServerCompletionQueue* const queue_;
-  ServerReflectionRequest request_;
-  ServerReflectionResponse response_;
+  void End(const Status& status) {
+    if (!std::exchange(finished_, true)) call_->Finish(status);
+  }
+
+  const ReflectionService* const service_;
+  StreamCall* const call_;
+  bool finished_ = false;
 };
 
-void ReflectionService::Accept(grpc::ServerCompletionQueue* queue) {
-  auto* stream = new Stream(this, queue);  // owns itself
-  stream->Accept([this, queue](auto* context, auto* call, void* tag) {
-    service_.RequestServerReflectionInfo(context, call, queue, queue, tag);
-  });
+void ReflectionService::AddTo(Methods* methods) {
+  methods->push_back({.path = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+                      .streams = true,
+                      .serve_stream = [this](StreamCall* call) {
+                        (new Stream(this, call))->Start();  // deletes itself
+                      }});
 }
 
 ServerReflectionResponse ReflectionService::Answer(const ServerReflectionRequest& request) const {
@@ -107,7 +103,7 @@ ServerReflectionResponse ReflectionService::Answer(const ServerReflectionRequest
       }
       break;
     default:  // proto3 has no extensions
-      SetError(grpc::StatusCode::UNIMPLEMENTED, "not supported", &response);
+      SetError(Code::kUnimplemented, "not supported", &response);
   }
   return response;
 }

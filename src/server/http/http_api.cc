@@ -5,14 +5,16 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
-#include <future>
 #include <nlohmann/json.hpp>
 
 #include "common/etcd_errors.h"
+#include "server/http/health.h"
+#include "server/http/http_json.h"
 #include "server/http/http_library.h"
 #include "server/http/http_target.h"
-#include "server/http/percent.h"
+#include "server/http/http_watch.h"
+#include "server/http/json_gateway.h"
+#include "common/percent.h"
 #include "server/http/site_guard.h"
 #include "server/net/rpc_status.h"
 
@@ -27,61 +29,13 @@ constexpr size_t kTargetMax = 8000;
 constexpr int64_t kListLimitDefault = 100;
 constexpr int64_t kListLimitMax = 10'000;
 
-void SendError(httplib::Response& response, int http_status, std::string_view code,
-               const std::string& message) {
-  response.status = http_status;
-  // A message may quote what the client sent, which may be any bytes.
-  const json body{{"error", {{"code", code}, {"message", message}}}};
-  response.set_content(body.dump(-1, ' ', false, json::error_handler_t::replace) + "\n",
-                       "application/json");
+void SendError(httplib::Response& response, const HttpRefusal& refusal) {
+  response.status = refusal.status;
+  response.set_content(ErrorJson(refusal) + "\n", "application/json");
 }
 
 void SendError(httplib::Response& response, const Status& status) {
-  SendError(response, ToHttpStatus(status.code()), CodeName(status.code()), status.message());
-}
-
-std::string Base64(const std::string& bytes) {
-  constexpr char kDigits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    uint32_t group = 0;
-    for (size_t j = 0; j < 3; ++j) {
-      group = (group << 8) | (i + j < bytes.size() ? static_cast<unsigned char>(bytes[i + j]) : 0);
-    }
-    for (size_t j = 0; j < 4; ++j) {
-      out.push_back(i + j <= bytes.size() ? kDigits[(group >> (18 - 6 * j)) & 63] : '=');
-    }
-  }
-  return out;
-}
-
-Status RefuseUnknownParameters(const Target& target,
-                               std::initializer_list<std::string_view> known) {
-  for (const auto& [name, value] : target.query) {
-    if (std::find(known.begin(), known.end(), name) == known.end()) {
-      return {Code::kInvalidArgument, "unknown query parameter '" + name + "'"};
-    }
-  }
-  return Status::Ok();
-}
-
-StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback) {
-  const auto it = target.query.find(name);
-  if (it == target.query.end()) return fallback;
-  int64_t value = 0;
-  const char* last = it->second.data() + it->second.size();
-  const auto [end, error] = std::from_chars(it->second.data(), last, value);
-  if (error != std::errc() || end != last || value < 0) {
-    return Status(Code::kInvalidArgument, "query parameter '" + name + "' is not a number");
-  }
-  return value;
-}
-
-StatusOr<bool> BoolParameter(const Target& target, const std::string& name) {
-  const auto it = target.query.find(name);
-  if (it == target.query.end() || it->second == "false") return false;
-  if (it->second == "true") return true;
-  return Status(Code::kInvalidArgument, "query parameter '" + name + "' is not true or false");
+  SendError(response, RefusalOf(status));
 }
 
 StatusOr<bool> SerializableParameter(const Target& target) {
@@ -91,13 +45,20 @@ StatusOr<bool> SerializableParameter(const Target& target) {
   return Status(Code::kInvalidArgument, "consistency is 'linearizable' or 'serializable'");
 }
 
+// For requests without a session.
+RequestContext CallerOf(const httplib::Request& request) {
+  RequestContext context;
+  context.credentials = CredentialsOf(request);
+  return context;
+}
+
 StatusOr<RequestContext> ReadContext(const httplib::Request& request) {
   const auto field = [&request](const char* name) -> std::optional<std::string_view> {
     const auto it = request.headers.find(name);
     if (it == request.headers.end()) return std::nullopt;
     return it->second;
   };
-  RequestContext context;
+  RequestContext context = CallerOf(request);
   RAFTKV_ASSIGN_OR_RETURN(context.session,
                           ReadSession(field("X-Raftkv-Client"), field("X-Raftkv-Sequence")));
   return context;
@@ -107,10 +68,15 @@ void SetRevisionHeader(httplib::Response& response, const etcdserverpb::Response
   response.set_header("X-Raftkv-Revision", std::to_string(header.revision()));
 }
 
+void SetLeaseHeader(httplib::Response& response, int64_t lease) {
+  response.set_header("X-Raftkv-Lease", std::to_string(lease));
+}
+
 void SetKeyHeaders(httplib::Response& response, const mvccpb::KeyValue& kv) {
   response.set_header("X-Raftkv-Create-Revision", std::to_string(kv.create_revision()));
   response.set_header("X-Raftkv-Mod-Revision", std::to_string(kv.mod_revision()));
   response.set_header("X-Raftkv-Version", std::to_string(kv.version()));
+  if (kv.lease() != 0) SetLeaseHeader(response, kv.lease());
 }
 
 // Answers requests for keys. Each call blocks its thread until it has its answer.
@@ -123,14 +89,19 @@ class KeyHandlers {
              const httplib::ContentReader& content) const;
 
  private:
-  Status GetKey(const Target& target, const std::string& key, httplib::Response& response) const;
-  Status List(const Target& target, httplib::Response& response) const;
+  Status GetKey(const Target& target, const std::string& key, const RequestContext& context,
+                httplib::Response& response) const;
+  Status List(const Target& target, const RequestContext& context,
+              httplib::Response& response) const;
   Status WriteKey(const httplib::Request& request, const Target& target, const std::string& key,
                   std::string value, httplib::Response& response) const;
-  Status PutKey(const std::string& key, std::string value, const RequestContext& context,
+  // Grants the lease that gives a key its time to live.
+  StatusOr<etcdserverpb::LeaseGrantResponse> GrantLease(const Target& target,
+                                                        const RequestContext& context) const;
+  Status PutKey(etcdserverpb::PutRequest put, const RequestContext& context,
                 httplib::Response& response) const;
-  Status PutIf(bool exists, const std::string& key, std::string value,
-               const RequestContext& context, httplib::Response& response) const;
+  Status PutIf(bool exists, etcdserverpb::PutRequest put, const RequestContext& context,
+               httplib::Response& response) const;
   Status DeleteKey(const std::string& key, const RequestContext& context,
                    httplib::Response& response) const;
 
@@ -148,18 +119,18 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   if (!target.ok()) return SendError(response, target.status());
   Status status;
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
-    status = List(*target, response);
+    status = List(*target, CallerOf(request), response);
   } else if (target->path.starts_with(kKeyPrefix)) {
     const StatusOr<std::string> key = KeyOf(*target);
-    status = key.ok() ? GetKey(*target, *key, response) : key.status();
+    status = key.ok() ? GetKey(*target, *key, CallerOf(request), response) : key.status();
   } else {
-    return SendError(response, 404, "not_found", "no such path; see /v1/kv/{key}");
+    return SendError(response, {404, "not_found", "no such path; see /v1/kv/{key}"});
   }
   if (!status.ok()) SendError(response, status);
 }
 
 Status KeyHandlers::GetKey(const Target& target, const std::string& key,
-                           httplib::Response& response) const {
+                           const RequestContext& context, httplib::Response& response) const {
   RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(target, {"consistency", "revision"}));
   etcdserverpb::RangeRequest range;
   range.set_key(key);
@@ -167,8 +138,8 @@ Status KeyHandlers::GetKey(const Target& target, const std::string& key,
   range.set_serializable(serializable);
   RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, NumberParameter(target, "revision", 0));
   range.set_revision(revision);
-  auto [status, answer] =
-      Ask<etcdserverpb::RangeResponse>(*methods_, "/etcdserverpb.KV/Range", std::move(range), {});
+  auto [status, answer] = Ask<etcdserverpb::RangeResponse>(*methods_, "/etcdserverpb.KV/Range",
+                                                           std::move(range), context);
   RAFTKV_RETURN_IF_ERROR(status);
   SetRevisionHeader(response, answer.header());
   if (answer.kvs_size() == 0) return {Code::kNotFound, "key not found"};
@@ -177,34 +148,18 @@ Status KeyHandlers::GetKey(const Target& target, const std::string& key,
   return Status::Ok();
 }
 
-// The smallest key that is above every key with this prefix; "\0" stands for no end.
-std::string PrefixEnd(std::string prefix) {
-  while (!prefix.empty()) {
-    if (prefix.back() != '\xff') {
-      ++prefix.back();
-      return prefix;
-    }
-    prefix.pop_back();
-  }
-  return std::string(1, '\0');
-}
-
-Status KeyHandlers::List(const Target& target, httplib::Response& response) const {
+Status KeyHandlers::List(const Target& target, const RequestContext& context,
+                         httplib::Response& response) const {
   RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(
       target, {"prefix", "limit", "after", "revision", "consistency", "keys_only"}));
-  const auto text = [&target](const char* name) {
-    const auto it = target.query.find(name);
-    return it == target.query.end() ? std::string() : it->second;
-  };
-  const std::string prefix = text("prefix");
-  std::string start = std::max(prefix, std::string(1, '\0'));
+  KeyRange keys = KeysWithPrefix(TextParameter(target, "prefix"));
   // A page starts just behind the last one's last key.
-  if (const std::string after = text("after"); !after.empty()) {
-    start = std::max(start, after + '\0');
+  if (const std::string after = TextParameter(target, "after"); !after.empty()) {
+    keys.begin = std::max(keys.begin, after + '\0');
   }
   etcdserverpb::RangeRequest range;
-  range.set_key(start);
-  range.set_range_end(PrefixEnd(prefix));
+  range.set_key(std::move(keys.begin));
+  range.set_range_end(std::move(keys.end));
   RAFTKV_ASSIGN_OR_RETURN(const int64_t limit, NumberParameter(target, "limit", kListLimitDefault));
   if (limit < 1 || limit > kListLimitMax) {
     return {Code::kInvalidArgument, "limit is a number from 1 to " + std::to_string(kListLimitMax)};
@@ -216,18 +171,13 @@ Status KeyHandlers::List(const Target& target, httplib::Response& response) cons
   range.set_serializable(serializable);
   RAFTKV_ASSIGN_OR_RETURN(const bool keys_only, BoolParameter(target, "keys_only"));
   range.set_keys_only(keys_only);
-  auto [status, answer] =
-      Ask<etcdserverpb::RangeResponse>(*methods_, "/etcdserverpb.KV/Range", std::move(range), {});
+  auto [status, answer] = Ask<etcdserverpb::RangeResponse>(*methods_, "/etcdserverpb.KV/Range",
+                                                           std::move(range), context);
   RAFTKV_RETURN_IF_ERROR(status);
   SetRevisionHeader(response, answer.header());
   json kvs = json::array();
   for (const auto& kv : answer.kvs()) {
-    json item{{"key", Base64(kv.key())},
-              {"create_revision", kv.create_revision()},
-              {"mod_revision", kv.mod_revision()},
-              {"version", kv.version()}};
-    if (!keys_only) item["value"] = Base64(kv.value());
-    kvs.push_back(std::move(item));
+    kvs.push_back(KeyJson(kv, /*with_value=*/!keys_only));
   }
   json body{{"revision", answer.header().revision()}, {"kvs", kvs}, {"more", answer.more()}};
   if (answer.more() && answer.kvs_size() > 0) {
@@ -242,7 +192,7 @@ void KeyHandlers::Write(const httplib::Request& request, httplib::Response& resp
   const StatusOr<Target> target = ParseTarget(request.target);
   if (!target.ok()) return SendError(response, target.status());
   if (!target->path.starts_with(kKeyPrefix)) {
-    return SendError(response, 404, "not_found", "no such path; see /v1/kv/{key}");
+    return SendError(response, {404, "not_found", "no such path; see /v1/kv/{key}"});
   }
   const StatusOr<std::string> key = KeyOf(*target);
   if (!key.ok()) return SendError(response, key.status());
@@ -254,7 +204,7 @@ void KeyHandlers::Write(const httplib::Request& request, httplib::Response& resp
   const Status status = WriteKey(request, *target, *key, std::move(value), response);
   if (status.ok()) return;
   if (status == ErrRequestTooLarge()) {
-    return SendError(response, 413, "request_too_large", status.message());
+    return SendError(response, {413, "request_too_large", status.message()});
   }
   SendError(response, status);
 }
@@ -267,21 +217,54 @@ Status KeyHandlers::WriteKey(const httplib::Request& request, const Target& targ
     RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(target, {}));
     return DeleteKey(key, context, response);
   }
-  if (request.method == "POST") {
-    RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(target, {}));
-    return PutIf(/*exists=*/false, key, std::move(value), context, response);
-  }
-  RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(target, {"upsert"}));
+  const bool creates = request.method == "POST";
+  RAFTKV_RETURN_IF_ERROR(creates ? RefuseUnknownParameters(target, {"ttl"})
+                                 : RefuseUnknownParameters(target, {"ttl", "upsert"}));
   RAFTKV_ASSIGN_OR_RETURN(const bool upsert, BoolParameter(target, "upsert"));
-  if (upsert) return PutKey(key, std::move(value), context, response);
-  return PutIf(/*exists=*/true, key, std::move(value), context, response);
-}
-
-Status KeyHandlers::PutKey(const std::string& key, std::string value, const RequestContext& context,
-                           httplib::Response& response) const {
   etcdserverpb::PutRequest put;
   put.set_key(key);
   put.set_value(std::move(value));
+  const auto write = [&] {
+    if (upsert) return PutKey(std::move(put), context, response);
+    return PutIf(/*exists=*/!creates, std::move(put), context, response);
+  };
+  if (!target.query.contains("ttl")) return write();
+
+  if (context.session.present()) {
+    return InvalidArgument(
+        "a write with a ttl can't have a session: each try gives the key its time");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::LeaseGrantResponse lease,
+                          GrantLease(target, context));
+  put.set_lease(lease.id());
+  Status status = write();
+  if (status.ok()) {
+    SetLeaseHeader(response, lease.id());
+    response.set_header("X-Raftkv-Ttl", std::to_string(lease.ttl()));
+  } else if (OutcomeOf(status) == std::string_view("not-applied")) {
+    // Nobody knows the lease. If this fails too, the lease ends by itself.
+    etcdserverpb::LeaseRevokeRequest revoke;
+    revoke.set_id(lease.id());
+    (void)Ask<etcdserverpb::LeaseRevokeResponse>(*methods_, "/etcdserverpb.Lease/LeaseRevoke",
+                                                 std::move(revoke), context);
+  }
+  return status;
+}
+
+StatusOr<etcdserverpb::LeaseGrantResponse> KeyHandlers::GrantLease(
+    const Target& target, const RequestContext& context) const {
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, NumberParameter(target, "ttl", 0));
+  if (ttl == 0) return InvalidArgument("ttl is a number of seconds from 1 up");
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_ttl(ttl);
+  auto [status, answer] = Ask<etcdserverpb::LeaseGrantResponse>(
+      *methods_, "/etcdserverpb.Lease/LeaseGrant", std::move(grant), context);
+  RAFTKV_RETURN_IF_ERROR(status);
+  return std::move(answer);
+}
+
+Status KeyHandlers::PutKey(etcdserverpb::PutRequest put, const RequestContext& context,
+                           httplib::Response& response) const {
   auto [status, answer] =
       Ask<etcdserverpb::PutResponse>(*methods_, "/etcdserverpb.KV/Put", std::move(put), context);
   RAFTKV_RETURN_IF_ERROR(status);
@@ -290,17 +273,15 @@ Status KeyHandlers::PutKey(const std::string& key, std::string value, const Requ
 }
 
 // Creates or updates, each only where that is what it is.
-Status KeyHandlers::PutIf(bool exists, const std::string& key, std::string value,
-                          const RequestContext& context, httplib::Response& response) const {
+Status KeyHandlers::PutIf(bool exists, etcdserverpb::PutRequest put, const RequestContext& context,
+                          httplib::Response& response) const {
   etcdserverpb::TxnRequest txn;
   auto* compare = txn.add_compare();
-  compare->set_key(key);
+  compare->set_key(put.key());
   compare->set_target(etcdserverpb::Compare::VERSION);
   compare->set_result(exists ? etcdserverpb::Compare::GREATER : etcdserverpb::Compare::EQUAL);
   compare->set_version(0);
-  auto* put = txn.add_success()->mutable_request_put();
-  put->set_key(key);
-  put->set_value(std::move(value));
+  *txn.add_success()->mutable_request_put() = std::move(put);
   auto [status, answer] =
       Ask<etcdserverpb::TxnResponse>(*methods_, "/etcdserverpb.KV/Txn", std::move(txn), context);
   RAFTKV_RETURN_IF_ERROR(status);
@@ -326,24 +307,19 @@ Status KeyHandlers::DeleteKey(const std::string& key, const RequestContext& cont
   return Status::Ok();
 }
 
-void AddStatusRoutes(httplib::Server* server, NodeApi* api,
-                     const std::function<std::string()>& metrics) {
+void AddStatusRoutes(httplib::Server* server) {
   server->Get("/healthz", [](const httplib::Request&, httplib::Response& response) {
     response.set_content("ok\n", "text/plain");
   });
-  server->Get("/readyz", [api](const httplib::Request&, httplib::Response& response) {
-    auto promise = std::make_shared<std::promise<Status>>();
-    api->maintenance().Ready([promise](Status status) { promise->set_value(std::move(status)); });
-    const Status status = promise->get_future().get();
-    if (!status.ok()) return SendError(response, 503, "not_ready", status.message());
-    response.set_content("ok\n", "text/plain");
-  });
   server->Get("/version", [](const httplib::Request&, httplib::Response& response) {
-    response.set_content(json{{"raftkv", Version()}, {"etcd_api", kEtcdApiVersion}}.dump() + "\n",
+    // The first two are etcd's, and clients parse them.
+    response.set_content(json{{"etcdserver", kEtcdApiVersion},
+                              {"etcdcluster", kEtcdApiVersion},
+                              {"raftkv", Version()},
+                              {"etcd_api", kEtcdApiVersion}}
+                                 .dump() +
+                             "\n",
                          "application/json");
-  });
-  server->Get("/metrics", [metrics](const httplib::Request&, httplib::Response& response) {
-    response.set_content(metrics(), "text/plain; version=0.0.4");
   });
 }
 
@@ -365,9 +341,9 @@ void AddKeyRoutes(httplib::Server* server, NodeApi* api) {
 // The host names by which clients know this node.
 std::vector<std::string> OwnNames(const ServerOptions& options) {
   std::vector<std::string> names = options.host_whitelist;
-  for (const auto* urls :
-       {&options.listen_http_urls, &options.advertise_http_urls, &options.listen_client_urls,
-        &options.advertise_client_urls, &options.initial_advertise_peer_urls}) {
+  for (const auto* urls : {&options.listen_http_urls, &options.advertise_http_urls,
+                           &options.listen_metrics_urls, &options.listen_client_urls,
+                           &options.advertise_client_urls, &options.initial_advertise_peer_urls}) {
     for (const Url& url : *urls) names.push_back(url.host);
   }
   return names;
@@ -377,8 +353,11 @@ std::vector<std::string> OwnNames(const ServerOptions& options) {
 
 class HttpApi::Handler : public HttpHandler {
  public:
-  Handler(const ServerOptions& options, NodeApi* api, const std::function<std::string()>& metrics)
-      : guard_(OwnNames(options)) {
+  enum class Serves { kAll, kHealthOnly };
+
+  Handler(Serves serves, const ServerOptions& options, NodeApi* api,
+          const std::function<std::string()>& metrics)
+      : serves_(serves), api_(api), gateway_(api), guard_(OwnNames(options), options.cors) {
     library_.set_keep_alive_max_count(1'000'000);
     // Less than it is, so that no client sends its next request while the connection is closed.
     library_.set_keep_alive_timeout(
@@ -389,23 +368,32 @@ class HttpApi::Handler : public HttpHandler {
         {{"X-Content-Type-Options", "nosniff"}, {"Accept-Ranges", "none"}});
     library_.set_error_handler([](const httplib::Request&, httplib::Response& response) {
       if (response.body.empty()) {
-        SendError(response, response.status, "http_" + std::to_string(response.status),
-                  "the request was refused by the HTTP layer");
+        SendError(response, {response.status, "http_" + std::to_string(response.status),
+                             "the request was refused by the HTTP layer"});
       }
     });
-    AddStatusRoutes(&library_, api, metrics);
+    AddHealthRoutes(&library_, api, metrics);
+    if (serves_ == Serves::kHealthOnly) return;
+    library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
+    AddStatusRoutes(&library_);
     AddKeyRoutes(&library_, api);
   }
 
   HttpWait WaitsFor(const HttpRequest& head) const override {
+    if (head.method == "OPTIONS") return HttpWait::kNothing;
     const std::string path = ParseTarget(head.target)->path;  // Check has seen it
-    if (path == "/readyz") return HttpWait::kQuorum;
+    if (IsHealthPath(path)) return HealthWaitsFor(path);
+    if (JsonGateway::Owns(path)) {
+      return gateway_.WaitsFor(head);
+    }
+    if (path == kWatchPath) return HttpWait::kEvents;
     return path.starts_with("/v1/kv") ? HttpWait::kKeys : HttpWait::kNothing;
   }
 
   std::optional<HttpRefusal> Check(const HttpRequest& head) const override {
     // Probes ask by whatever name their network has for the node, and learn nothing of its data.
-    const bool is_probe = head.target == "/healthz" || head.target == "/readyz";
+    const std::string_view path = std::string_view(head.target).substr(0, head.target.find('?'));
+    const bool is_probe = path == "/healthz" || IsProbePath(path);
     const std::string* host = is_probe ? nullptr : head.Header("host");
     const std::string* origin = head.Header("origin");
     switch (guard_.Check({host, origin, head.Header("sec-fetch-site")})) {
@@ -422,6 +410,17 @@ class HttpApi::Handler : public HttpHandler {
       case SiteGuard::Verdict::kAllowed:
         break;
     }
+    // Refuse other paths here: the gateway and watches are answered without the library, so its
+    // missing routes would not stop them.
+    if (serves_ == Serves::kHealthOnly && !IsHealthPath(path)) {
+      return HttpRefusal{404, "not_found",
+                         "only /metrics, /health, /livez and /readyz are served here; for the rest "
+                         "ask at a client URL"};
+    }
+    // This is a CORS preflight request: the browser asks whether a page may send its request.
+    if (head.method == "OPTIONS" && origin != nullptr && guard_.Invites(*origin)) {
+      return std::nullopt;
+    }
     constexpr std::string_view kMethods[] = {"GET", "HEAD", "POST", "PUT", "DELETE"};
     if (std::find(std::begin(kMethods), std::end(kMethods), head.method) == std::end(kMethods)) {
       return HttpRefusal{501, "unimplemented", "the methods are GET, HEAD, POST, PUT and DELETE"};
@@ -436,58 +435,125 @@ class HttpApi::Handler : public HttpHandler {
       return HttpRefusal{415, "unsupported_media_type",
                          "a value is stored as it is sent: send it without Content-Encoding"};
     }
-    if (const StatusOr<Target> target = ParseTarget(head.target); !target.ok()) {
-      return RefusalOf(target.status());
-    }
-    return std::nullopt;
+    const StatusOr<Target> target = ParseTarget(head.target);
+    if (!target.ok()) return RefusalOf(target.status());
+    return target->path == kWatchPath ? CheckHttpWatch(head) : std::nullopt;
+  }
+
+  // Returns the CORS headers, without which a browser does not let the page read the answer.
+  std::string HeadersFor(const HttpRequest& head) const override {
+    const std::string* origin = head.Header("origin");
+    if (origin == nullptr || !guard_.Invites(*origin)) return "";
+    return "Access-Control-Allow-Origin: " + *origin +
+           "\r\nVary: Origin\r\n"
+           "Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE\r\n"
+           "Access-Control-Allow-Headers: accept, content-type, authorization, x-raftkv-client, "
+           "x-raftkv-sequence\r\n"
+           "Access-Control-Expose-Headers: *\r\n";
+  }
+
+  std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const override {
+    if (JsonGateway::Owns(head.target)) return JsonGateway::RefusalBody(refusal);
+    return HttpHandler::RefusalBody(head, refusal);
   }
 
   HttpRefusal TooMany(HttpWait wait) const override {
     if (wait == HttpWait::kQuorum) {
       return {503, "not_ready", "too many requests for /readyz wait for a quorum; try again"};
     }
+    if (wait == HttpWait::kOwnState) {
+      return {503, "not_live", "too many requests for /livez wait for this node's disk"};
+    }
+    if (wait == HttpWait::kLeases) {
+      return {503, "too_many_renewals",
+              "too many leases are being renewed at this node; try again, or ask another"};
+    }
+    if (wait == HttpWait::kEvents) {
+      return {
+          503, "too_many_watches",
+          "this node serves no more watches over HTTP; end others, ask another node, or use the "
+          "gRPC API, where many watches share a connection"};
+    }
     return RefusalOf(ErrTooManyRequests());
   }
 
   std::string Answer(const HttpRequest& request, bool close) const override {
+    if (request.method != "OPTIONS" && JsonGateway::Owns(request.target)) {
+      return gateway_.Answer(request, close);
+    }
     return library_.Answer(request, close);
   }
 
- private:
-  static HttpRefusal RefusalOf(const Status& status) {
-    return {ToHttpStatus(status.code()), std::string(CodeName(status.code())), status.message()};
+  std::unique_ptr<HttpStream> Open(const HttpRequest& request,
+                                   HttpStream::OnPiece on_piece) const override {
+    if (JsonGateway::Owns(request.target)) return gateway_.Open(request, std::move(on_piece));
+    return StartHttpWatch(api_, request, std::move(on_piece));
   }
 
+ private:
+  const Serves serves_;
+  NodeApi* const api_;
+  const JsonGateway gateway_;
   // Its functions for requests are not const, but change nothing.
   mutable HttpLibrary library_;
   const SiteGuard guard_;
 };
 
-HttpApi::HttpApi() = default;
+namespace {
 
-StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options, NodeApi* api,
-                                                  std::function<std::string()> metrics) {
-  std::vector<int> sockets;
-  for (const Url& url : options.listen_http_urls) {
+// Binds all URLs, or none if one fails. `flag` is where they come from, for the error message.
+StatusOr<std::vector<HttpServer::Socket>> ListenAt(const std::vector<Url>& urls,
+                                                   const std::string& flag) {
+  std::vector<HttpServer::Socket> sockets;
+  for (const Url& url : urls) {
     const int socket = HttpLibrary().Listen(url);
     if (socket < 0) {
-      for (const int other : sockets) close(other);
+      for (const HttpServer::Socket& other : sockets) close(other.descriptor);
       return Status(Code::kUnavailable,
                     "can't listen on " + url.HostPort() +
                         " (HTTP): the port is in use or the address is not this machine's; "
-                        "stop what uses it or choose another --listen-http-urls");
+                        "stop what uses it or choose another " +
+                        flag);
     }
-    sockets.push_back(socket);
+    sockets.push_back({socket, url.is_https});
   }
+  return sockets;
+}
+
+}  // namespace
+
+HttpApi::HttpApi() = default;
+
+StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
+                                                  const tls::CertificateFiles* certificates,
+                                                  NodeApi* api,
+                                                  std::function<std::string()> metrics) {
   std::unique_ptr<HttpApi> http(new HttpApi);
-  http->handler_ = std::make_unique<Handler>(options, api, metrics);
-  http->server_ = std::make_unique<HttpServer>(std::move(sockets), options.max_request_bytes,
-                                               http->handler_.get());
+  const auto serve = [&](Handler::Serves what, const std::vector<Url>& urls,
+                         const std::string& flag, size_t connections_max, Port* port) -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(std::vector<HttpServer::Socket> sockets, ListenAt(urls, flag));
+    port->handler = std::make_unique<Handler>(what, options, api, metrics);
+    port->server = std::make_unique<HttpServer>(
+        std::move(sockets), options.max_request_bytes, port->handler.get(),
+        rpc::ByteStreams(certificates, options.needs_tls_1_3), HttpTimes(), connections_max);
+    return Status::Ok();
+  };
+  RAFTKV_RETURN_IF_ERROR(serve(Handler::Serves::kAll, options.listen_http_urls,
+                               "--listen-http-urls", kHttpConnectionsMax, &http->api_));
+  if (!options.listen_metrics_urls.empty()) {
+    RAFTKV_RETURN_IF_ERROR(serve(Handler::Serves::kHealthOnly, options.listen_metrics_urls,
+                                 "--listen-metrics-urls", kMonitorConnectionsMax, &http->health_));
+  }
   return http;
 }
 
 HttpApi::~HttpApi() = default;
 
-void HttpApi::Stop(std::chrono::system_clock::time_point deadline) { server_->Stop(deadline); }
+void HttpApi::Take(int socket, bool is_tls) { api_.server->Take({socket, is_tls}); }
+
+void HttpApi::Stop(std::chrono::system_clock::time_point deadline) {
+  api_.server->Stop(deadline);
+  if (health_.server) health_.server->Stop(deadline);
+}
 
 }  // namespace raftkv::server

@@ -15,11 +15,18 @@ namespace raftkv::server {
 
 class HttpApi {
  public:
-  // Binds and serves. `metrics` gives the text of /metrics. kUnavailable when an address can't be
-  // bound.
-  static StatusOr<std::unique_ptr<HttpApi>> Start(const ServerOptions& options, NodeApi* api,
+  // Binds the addresses and starts to serve. `certificates` must outlive the result; they may be
+  // null if no URL is https. `metrics` returns the text of /metrics. Returns kUnavailable if an
+  // address can't be bound.
+  static StatusOr<std::unique_ptr<HttpApi>> Start(const ServerOptions& options,
+                                                  const tls::CertificateFiles* certificates,
+                                                  NodeApi* api,
                                                   std::function<std::string()> metrics);
   ~HttpApi();  // Stops.
+
+  // Serves a connection that was accepted on another port, and takes ownership of its socket.
+  // `is_tls` says whether the client will begin with a TLS handshake.
+  void Take(int socket, bool is_tls);
 
   // Takes no more requests, finishes those under way; what is not finished by `deadline` is cut
   // off. Idempotent.
@@ -28,9 +35,16 @@ class HttpApi {
  private:
   class Handler;
 
+  struct Port {
+    std::unique_ptr<Handler> handler;
+    std::unique_ptr<HttpServer> server;  // uses the handler
+  };
+
   HttpApi();
-  std::unique_ptr<Handler> handler_;
-  std::unique_ptr<HttpServer> server_;  // uses the handler
+  Port api_;
+  // Serves --listen-metrics-urls, if there are any. It is a separate server, so that monitoring
+  // gets answers even if the other one is overloaded.
+  Port health_;
 };
 
 }  // namespace raftkv::server

@@ -10,6 +10,11 @@
 namespace raftkv::server {
 namespace {
 
+// Headers that only this file sets.
+constexpr char kTokenHeader[] = "X-Raftkv-Own-Token";
+constexpr char kNameHeader[] = "X-Raftkv-Own-Name";
+constexpr char kAddressHeader[] = "X-Raftkv-Own-Address";
+
 // One request in memory, and room for its answer.
 class MemoryStream : public httplib::Stream {
  public:
@@ -66,8 +71,22 @@ std::string Render(const HttpRequest& request) {
 std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
   MemoryStream stream(Render(request));
   bool ignored = false;
-  process_request(stream, close, ignored, nullptr);
+  process_request(stream, close, ignored, [&request](httplib::Request& parsed) {
+    const Credentials credentials = server::CredentialsOf(request);
+    // The client may have sent such headers too.
+    for (const auto& [name, value] : {std::pair(kTokenHeader, credentials.token),
+                                      std::pair(kNameHeader, credentials.certificate_name),
+                                      std::pair(kAddressHeader, credentials.address)}) {
+      parsed.headers.erase(name);
+      parsed.headers.emplace(name, value);
+    }
+  });
   return stream.TakeOutput();
+}
+
+Credentials CredentialsOf(const httplib::Request& request) {
+  return {request.get_header_value(kTokenHeader), request.get_header_value(kNameHeader),
+          request.get_header_value(kAddressHeader)};
 }
 
 int HttpLibrary::Listen(const Url& url) {

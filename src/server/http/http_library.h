@@ -13,6 +13,8 @@ namespace raftkv::server {
 // The library's own connections are not used: it forgets what it has read ahead, leaves bodies that
 // no handler reads to be taken for the next request, and gives each connection a thread for as long
 // as the client likes. Routes and handlers are set as the library documents it.
+//
+// Handlers learn who the client is by CredentialsOf.
 class HttpLibrary : public httplib::Server {
  public:
   // The whole answer to a request. Several threads may call this at once.
@@ -21,5 +23,8 @@ class HttpLibrary : public httplib::Server {
   // A listening socket that does not block, or -1. The caller owns it.
   int Listen(const Url& url);
 };
+
+// As for HttpRequest.
+Credentials CredentialsOf(const httplib::Request& request);
 
 }  // namespace raftkv::server

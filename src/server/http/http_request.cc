@@ -58,6 +58,17 @@ const std::string* HttpRequest::Header(std::string_view name) const {
   return nullptr;
 }
 
+Credentials CredentialsOf(const HttpRequest& request) {
+  Credentials credentials{"", request.certificate_name, request.address};
+  const std::string* token = request.Header("grpc-metadata-token");
+  if (token == nullptr) token = request.Header("authorization");
+  if (token == nullptr) return credentials;
+  constexpr std::string_view kBearer = "bearer ";
+  const bool has_scheme = Lower(token->substr(0, kBearer.size())) == kBearer;
+  credentials.token = token->substr(has_scheme ? kBearer.size() : 0);
+  return credentials;
+}
+
 size_t HttpRequestReader::Read(std::string_view input) {
   const State before = state_;
   size_t used = 0;

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/auth/credentials.h"
+
 namespace raftkv::server {
 
 struct HttpRequest {
@@ -18,10 +20,17 @@ struct HttpRequest {
   std::vector<std::pair<std::string, std::string>> headers;
   std::string body;
   bool keep_alive = false;  // the client may send another request on the connection
+  // Set by the server from the connection, not by what the client sends.
+  std::string address;           // of the client
+  std::string certificate_name;  // the common name in its certificate; empty: none
 
   // The value of the first header with this name (in lower case); nullptr when there is none.
   const std::string* Header(std::string_view name) const;
 };
+
+// Returns what the client has sent to say who it is: the token in the header Authorization or
+// Grpc-Metadata-Token, and the name in its certificate.
+Credentials CredentialsOf(const HttpRequest& request);
 
 // Why a request is refused, as the answer says it.
 struct HttpRefusal {

@@ -12,32 +12,54 @@
 #include <cerrno>
 #include <limits>
 #include <memory>
-#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "rpc/connect.h"
+#include "server/http/http_json.h"
 
 namespace raftkv::server {
 namespace {
 
-// Where there are more, the one that has waited longest for its client is closed.
-constexpr size_t kConnectionsMax = 256;
 // Requests at a time, by what they wait for. The rest of the threads is for those that don't wait.
 constexpr size_t kThreads = 32;
 constexpr int kKeyRequestsMax = 24;
 constexpr int kQuorumRequestsMax = 4;
+constexpr int kOwnStateRequestsMax = 2;
+// They take no threads, but leave room for other connections.
+constexpr int kStreamsMax = 128;
+constexpr int kLeaseRequestsMax = 64;
 
 int LimitOf(HttpWait wait) {
   if (wait == HttpWait::kKeys) return kKeyRequestsMax;
   if (wait == HttpWait::kQuorum) return kQuorumRequestsMax;
+  if (wait == HttpWait::kOwnState) return kOwnStateRequestsMax;
+  if (wait == HttpWait::kLeases) return kLeaseRequestsMax;
+  if (wait == HttpWait::kEvents) return kStreamsMax;
   return std::numeric_limits<int>::max();
 }
 
-std::string Format(const HttpRefusal& refusal, bool head_only) {
-  using nlohmann::json;
-  const json error{{"error", {{"code", refusal.code}, {"message", refusal.message}}}};
-  // A message may quote what the client sent, which may be any bytes.
-  const std::string body = error.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
-  return "HTTP/1.1 " + std::to_string(refusal.status) +
+bool IsStream(HttpWait wait) { return wait == HttpWait::kLeases || wait == HttpWait::kEvents; }
+
+}  // namespace
+
+std::string HttpHandler::RefusalBody(const HttpRequest&, const HttpRefusal& refusal) const {
+  return ErrorJson(refusal) + "\n";
+}
+
+std::string FormatRefusal(int http_status, const std::string& body, bool head_only) {
+  return "HTTP/1.1 " + std::to_string(http_status) +
          " Refused\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: " +
          std::to_string(body.size()) + "\r\n\r\n" + (head_only ? "" : body);
+}
+
+namespace {
+
+// Inserts the header lines after the answer's first line, and clears them, because only the first
+// piece of an answer contains headers.
+void AddHeaders(std::string* answer, std::string* lines) {
+  if (lines->empty()) return;
+  answer->insert(answer->find("\r\n") + 2, *lines);
+  lines->clear();
 }
 
 }  // namespace
@@ -46,12 +68,18 @@ struct HttpServer::Connection {
   enum class State {
     kReading,    // a request, or nothing yet
     kAnswering,  // one of the threads has the request
-    kSending,    // the answer
+    kSending,    // the answer, or a piece of it
+    kListening,  // the next piece of a stream has to come, or its first
     kLeaving,    // the answer is sent; what the client still sends is thrown away
     kFinished,   // to be closed
   };
 
-  Connection(int own_socket, size_t body_max) : socket(own_socket), reader(body_max) {}
+  Connection(int own_socket, std::unique_ptr<rpc::ByteStream> own_bytes, uint64_t own_id,
+             size_t body_max)
+      : socket(own_socket), bytes(std::move(own_bytes)), id(own_id), reader(body_max) {}
+
+  // Does the client wait for us, and not we for it?
+  bool waits() const { return state == State::kAnswering || state == State::kListening; }
 
   void Enter(State next, std::chrono::milliseconds time_max) {
     state = next;
@@ -60,6 +88,8 @@ struct HttpServer::Connection {
   }
 
   const int socket;
+  const std::unique_ptr<rpc::ByteStream> bytes;  // reads and writes the socket
+  const uint64_t id;
   State state = State::kReading;
   Clock::time_point since;     // it is in this state
   Clock::time_point deadline;  // then it is closed
@@ -70,17 +100,25 @@ struct HttpServer::Connection {
   bool has_started = false;  // the request has
   bool admitted = false;     // the request counts for the limit of `wait`
   HttpWait wait = HttpWait::kNothing;
-  bool close = false;  // behind the answer
+  std::string headers;                 // still to be added to the answer
+  bool close = false;                  // behind the answer
+  std::unique_ptr<HttpStream> stream;  // until its last piece has come
+  bool has_piece = false;              // the output holds one of the stream's
+  bool has_head = false;               // the stream's first piece has come
 };
 
-HttpServer::HttpServer(std::vector<int> listeners, size_t body_max, const HttpHandler* handler,
-                       const HttpTimes& times)
+HttpServer::HttpServer(std::vector<Socket> listeners, size_t body_max, const HttpHandler* handler,
+                       const rpc::ByteStreams& streams, const HttpTimes& times,
+                       size_t connections_max)
     : body_max_(body_max),
+      connections_max_(connections_max),
       handler_(handler),
       times_(times),
       listeners_(std::move(listeners)),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       answers_(0),
+      taken_(0),
+      streams_(streams),
       threads_(kThreads),
       thread_([this] { Run(); }) {}
 
@@ -94,8 +132,20 @@ void HttpServer::Stop(std::chrono::system_clock::time_point deadline) {
   thread_.join();
   for (const auto& [socket, connection] : connections_) close(socket);
   connections_.clear();
+  taken_.Close();
+  std::vector<Socket> sockets;
+  taken_.Take(&sockets);
+  for (const Socket& socket : sockets) close(socket.descriptor);
   threads_.Stop();
   close(wake_);
+}
+
+void HttpServer::Take(Socket socket) {
+  if (taken_.Push(socket)) {
+    eventfd_write(wake_, 1);
+  } else {
+    close(socket.descriptor);
+  }
 }
 
 void HttpServer::Run() {
@@ -115,13 +165,15 @@ void HttpServer::Wait() {
   std::vector<pollfd> polled{{wake_, POLLIN, 0}};
   for (const auto& [socket, connection] : connections_) {
     if (connection.state == State::kAnswering) continue;
+    const rpc::ByteStream& bytes = *connection.bytes;
     polled.push_back(
-        {socket, static_cast<short>(connection.state == State::kSending ? POLLOUT : POLLIN), 0});
+        {socket, connection.state == State::kSending ? bytes.EventsToWrite() : bytes.EventsToRead(),
+         0});
     next = std::min(next, connection.deadline);
   }
   const size_t first_listener = polled.size();
   if (now >= accept_again_) {
-    for (const int listener : listeners_) polled.push_back({listener, POLLIN, 0});
+    for (const Socket& listener : listeners_) polled.push_back({listener.descriptor, POLLIN, 0});
   } else {
     next = std::min(next, accept_again_);
   }
@@ -131,7 +183,9 @@ void HttpServer::Wait() {
   if (polled[0].revents != 0) TakeAnswers();
   for (size_t i = 1; i < first_listener; ++i) {
     if (polled[i].revents == 0) continue;
-    Connection* connection = &connections_.at(polled[i].fd);
+    const auto it = connections_.find(polled[i].fd);
+    if (it == connections_.end()) continue;  // closed just now, to make room for a new one
+    Connection* connection = &it->second;
     if (connection->state == State::kSending) {
       Send(connection);
     } else {
@@ -139,25 +193,40 @@ void HttpServer::Wait() {
     }
   }
   for (size_t i = first_listener; i < polled.size(); ++i) {
-    if (polled[i].revents != 0) Accept(polled[i].fd);
+    if (polled[i].revents != 0) Accept(listeners_[i - first_listener]);
   }
 }
 
 void HttpServer::TakeAnswers() {
   eventfd_t ignored;
   eventfd_read(wake_, &ignored);
+  std::vector<Socket> sockets;
+  taken_.Take(&sockets);
+  for (const Socket& socket : sockets) Add(socket);
   std::vector<Answer> answers;
   answers_.Take(&answers);
   for (Answer& answer : answers) {
-    Connection* connection = &connections_.at(answer.socket);
-    connection->output = std::move(answer.bytes);
+    const auto it = connections_.find(answer.socket);
+    // A stream's client may have gone.
+    if (it == connections_.end() || it->second.id != answer.connection) continue;
+    Connection* connection = &it->second;
+    if (connection->state == Connection::State::kFinished) continue;
+    AddHeaders(&answer.piece.bytes, &connection->headers);
+    if (connection->output.empty()) {
+      connection->output = std::move(answer.piece.bytes);
+    } else {
+      connection->output += answer.piece.bytes;  // behind a heartbeat
+    }
+    connection->has_piece = true;
+    connection->has_head = true;
+    if (answer.piece.is_last) connection->stream.reset();
     connection->Enter(Connection::State::kSending, times_.answer);
     Send(connection);
   }
 }
 
-void HttpServer::Accept(int listener) {
-  const int socket = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+void HttpServer::Accept(Socket listener) {
+  const int socket = accept4(listener.descriptor, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (socket < 0) {
     const bool none_left =
         errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
@@ -167,24 +236,38 @@ void HttpServer::Accept(int listener) {
     }
     return;
   }
-  if (connections_.size() >= kConnectionsMax && !CloseLongestWaiting()) {
-    close(socket);
+  Add({socket, listener.is_tls});
+}
+
+void HttpServer::Add(Socket socket) {
+  std::unique_ptr<rpc::ByteStream> bytes;
+  if (!stopping_ && (connections_.size() < connections_max_ || CloseLongestWaiting())) {
+    bytes = streams_.Make(socket.descriptor, socket.is_tls);
+  }
+  if (bytes == nullptr) {
+    close(socket.descriptor);
     return;
   }
   const int yes = 1;
-  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
-  const auto [it, is_new] =
-      connections_.emplace(std::piecewise_construct, std::forward_as_tuple(socket),
-                           std::forward_as_tuple(socket, body_max_));
-  it->second.Enter(Connection::State::kReading, times_.idle);
+  setsockopt(socket.descriptor, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+  const bool is_open = bytes->is_open();
+  const auto [it, is_new] = connections_.emplace(
+      std::piecewise_construct, std::forward_as_tuple(socket.descriptor),
+      std::forward_as_tuple(socket.descriptor, std::move(bytes), next_connection_++, body_max_));
+  it->second.Enter(Connection::State::kReading, is_open ? times_.idle : times_.head);
 }
 
-// Makes room for another connection. False when all wait for us and not for their clients.
+// Closes a connection to make room for another. Returns false if all of them wait for this node
+// and not for their clients. Connections without a complete TLS handshake go first, because their
+// clients have not proved who they are.
 bool HttpServer::CloseLongestWaiting() {
+  const auto rank = [](const Connection& connection) {
+    return std::pair(connection.bytes->is_open(), connection.since);
+  };
   auto longest = connections_.end();
   for (auto it = connections_.begin(); it != connections_.end(); ++it) {
-    if (it->second.state == Connection::State::kAnswering) continue;
-    if (longest == connections_.end() || it->second.since < longest->second.since) longest = it;
+    if (it->second.waits()) continue;
+    if (longest == connections_.end() || rank(it->second) < rank(longest->second)) longest = it;
   }
   if (longest == connections_.end()) return false;
   close(longest->first);
@@ -194,12 +277,18 @@ bool HttpServer::CloseLongestWaiting() {
 
 void HttpServer::Receive(Connection* connection) {
   std::array<char, 64 << 10> buffer;
-  const ssize_t size = recv(connection->socket, buffer.data(), buffer.size(), 0);
-  if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (size <= 0) {
+  static_assert(buffer.size() >= rpc::ByteStream::kReadBytesMin);
+  const bool was_open = connection->bytes->is_open();
+  const std::optional<size_t> size = connection->bytes->Read(buffer.data(), buffer.size());
+  if (!size) {
     connection->state = Connection::State::kFinished;
-  } else if (connection->state == Connection::State::kReading) {
-    connection->input.append(buffer.data(), static_cast<size_t>(size));
+    return;
+  }
+  if (!was_open && connection->bytes->is_open()) {
+    connection->Enter(Connection::State::kReading, times_.idle);
+  }
+  if (*size > 0 && connection->state == Connection::State::kReading) {
+    connection->input.append(buffer.data(), *size);
     ReadRequest(connection);
   }
 }
@@ -228,8 +317,7 @@ void HttpServer::ReadRequest(Connection* connection) {
     if (reader.expects_continue() && connection->input.empty()) {
       constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
       // It fits, unless the client does not take its answers.
-      if (send(connection->socket, kContinue.data(), kContinue.size(), MSG_NOSIGNAL) !=
-          static_cast<ssize_t>(kContinue.size())) {
+      if (connection->bytes->Write(kContinue) != kContinue.size()) {
         connection->state = Connection::State::kFinished;
         return;
       }
@@ -237,9 +325,18 @@ void HttpServer::ReadRequest(Connection* connection) {
   }
 }
 
+// Adds to a whole request what only the connection knows of its client.
+HttpRequest HttpServer::TakeRequest(Connection* connection) {
+  HttpRequest request = connection->reader.TakeRequest();
+  request.certificate_name = connection->bytes->PeerName();
+  request.address = rpc::AddressOf(connection->socket);
+  return request;
+}
+
 // Decides about a request whose head has come; false when it was refused.
 bool HttpServer::Admit(Connection* connection) {
   const HttpRequest& head = connection->reader.request();
+  connection->headers = handler_->HeadersFor(head);
   if (const std::optional<HttpRefusal> refusal = handler_->Check(head)) {
     Refuse(connection, *refusal);
     return false;
@@ -263,7 +360,7 @@ bool HttpServer::HasPlace(HttpWait wait) {
   for (auto& [socket, other] : connections_) {
     if (!other.admitted || other.wait != wait) continue;
     ++count;
-    if (other.state == Connection::State::kAnswering) continue;
+    if (other.waits()) continue;
     if (slowest == nullptr || other.since < slowest->since) slowest = &other;
   }
   if (count < LimitOf(wait)) return true;
@@ -274,20 +371,50 @@ bool HttpServer::HasPlace(HttpWait wait) {
 }
 
 void HttpServer::StartAnswer(Connection* connection) {
+  const HttpRequest& whole = connection->reader.request();
+  if (const HttpWait wait = handler_->WaitsFor(whole); !whole.body.empty() && IsStream(wait)) {
+    // Until now it counted as one with a body.
+    connection->admitted = false;
+    connection->wait = wait;
+    if (!HasPlace(connection->wait)) return Refuse(connection, handler_->TooMany(connection->wait));
+    connection->admitted = true;
+  }
+  if (IsStream(connection->wait)) return StartStream(connection);
   connection->close = !connection->reader.request().keep_alive;
   connection->Enter(Connection::State::kAnswering, {});
   // std::function wants what it holds to be copyable.
-  auto request = std::make_shared<HttpRequest>(connection->reader.TakeRequest());
-  threads_.Post([this, socket = connection->socket, close = connection->close, request] {
-    answers_.Push({socket, handler_->Answer(*request, close)});
-    eventfd_write(wake_, 1);
-  });
+  auto request = std::make_shared<HttpRequest>(TakeRequest(connection));
+  threads_.Post(
+      [this, socket = connection->socket, id = connection->id, close = connection->close, request] {
+        answers_.Push({socket, id, {handler_->Answer(*request, close), /*is_last=*/true}});
+        eventfd_write(wake_, 1);
+      });
+}
+
+void HttpServer::StartStream(Connection* connection) {
+  connection->close = true;
+  connection->input = std::string();  // nothing that follows is answered
+  // The first piece may take long too, such as that of a lock: its client may leave before.
+  connection->Enter(Connection::State::kListening, times_.heartbeat);
+  // Heartbeats to a machine that has vanished would be repeated for a quarter of an hour.
+  const auto patience = static_cast<unsigned>(times_.answer.count());
+  setsockopt(connection->socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience, sizeof(patience));
+  connection->stream = handler_->Open(
+      TakeRequest(connection), [this, socket = connection->socket, id = connection->id](auto make) {
+        threads_.Post([this, socket, id, make = std::move(make)] {
+          answers_.Push({socket, id, make()});
+          eventfd_write(wake_, 1);
+        });
+      });
 }
 
 // Answers without reading the rest of the request. What follows on the connection can't be told
 // from that rest, so the connection ends.
 void HttpServer::Refuse(Connection* connection, const HttpRefusal& refusal) {
-  connection->output = Format(refusal, connection->reader.request().method == "HEAD");
+  const HttpRequest& head = connection->reader.request();
+  connection->output = FormatRefusal(refusal.status, handler_->RefusalBody(head, refusal),
+                                     /*head_only=*/head.method == "HEAD");
+  AddHeaders(&connection->output, &connection->headers);
   connection->reader = HttpRequestReader(body_max_);  // gives the memory of its body back
   connection->close = true;
   connection->Enter(Connection::State::kSending, times_.answer);
@@ -299,21 +426,22 @@ void HttpServer::Refuse(Connection* connection, const HttpRefusal& refusal) {
 void HttpServer::Send(Connection* connection) {
   std::string& output = connection->output;
   while (connection->sent < output.size()) {
-    const ssize_t size = send(connection->socket, output.data() + connection->sent,
-                              output.size() - connection->sent, MSG_NOSIGNAL);
-    if (size < 0 && errno == EINTR) continue;
-    if (size < 0 && errno == EAGAIN) return;
-    if (size < 0) {
-      connection->state = Connection::State::kFinished;
-      return;
-    }
-    connection->sent += static_cast<size_t>(size);
+    const std::optional<size_t> size =
+        connection->bytes->Write(std::string_view(output).substr(connection->sent));
+    if (!size) connection->state = Connection::State::kFinished;
+    if (!size || *size == 0) return;
+    connection->sent += *size;
   }
   output = std::string();  // gives the memory back
   connection->sent = 0;
+  if (connection->stream != nullptr) {
+    connection->Enter(Connection::State::kListening, times_.heartbeat);
+    if (std::exchange(connection->has_piece, false)) connection->stream->Next();
+    return;
+  }
   connection->admitted = false;
   if (connection->close) {
-    shutdown(connection->socket, SHUT_WR);
+    connection->bytes->EndWriting();
     connection->input = std::string();
     connection->Enter(Connection::State::kLeaving, times_.leave);
     return;
@@ -329,7 +457,11 @@ void HttpServer::CloseFinished() {
   const Clock::time_point now = Clock::now();
   for (auto& [socket, connection] : connections_) {
     if (connection.state == Connection::State::kAnswering || now < connection.deadline) continue;
-    if (connection.state == Connection::State::kReading && connection.has_started) {
+    if (connection.state == Connection::State::kListening) {
+      if (connection.has_head) connection.output = connection.stream->Heartbeat();
+      connection.Enter(Connection::State::kSending, times_.answer);
+      Send(&connection);
+    } else if (connection.state == Connection::State::kReading && connection.has_started) {
       Refuse(&connection, {408, "request_timeout",
                            "the request took too long to come; send its headers within " +
                                std::to_string(times_.head.count()) + " ms and its body within " +
@@ -347,7 +479,7 @@ void HttpServer::CloseFinished() {
 
 // Ends all but the requests that came whole.
 void HttpServer::CloseForStop() {
-  for (const int listener : listeners_) close(listener);
+  for (const Socket& listener : listeners_) close(listener.descriptor);
   listeners_.clear();
   for (auto& [socket, connection] : connections_) {
     if (connection.state == Connection::State::kReading ||

@@ -7,7 +7,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -15,13 +18,40 @@
 
 #include "common/mailbox.h"
 #include "common/worker_pool.h"
+#include "rpc/byte_stream.h"
 #include "server/http/http_request.h"
+#include "server/net/descriptors.h"
 
 namespace raftkv::server {
 
 // What an answer may have to wait for. Each has its own limit of requests at a time, so that none
 // holds up the others.
-enum class HttpWait { kNothing, kQuorum, kKeys };
+//
+// Answers that wait for leases or events are streams. Leases have a limit of their own, so that
+// many watches can't keep clients from renewing their leases.
+enum class HttpWait { kNothing, kOwnState, kQuorum, kKeys, kLeases, kEvents };
+
+// An answer that comes in pieces, the first of which begins with its head. The server destroys it
+// when it has ended or its client has gone.
+class HttpStream {
+ public:
+  struct Piece {
+    std::string bytes;
+    bool is_last = false;  // the connection closes behind it
+  };
+  // Takes the next piece, which the server has `make` return on one of its threads. No other may
+  // follow before Next was called, and none once the stream is being destroyed. Any thread; does
+  // not block.
+  using OnPiece = std::function<void(std::function<Piece()> make)>;
+
+  virtual ~HttpStream() = default;
+
+  // Asks for the next piece: the client has taken the one before. Must not wait.
+  virtual void Next() = 0;
+  // Returns what is sent when there was no piece for a while, so that everybody on the way sees
+  // that the connection is in use. Not called before the first piece has come. Must not wait.
+  virtual std::string Heartbeat() = 0;
+};
 
 // Decides what is answered. Called on several threads at once.
 class HttpHandler {
@@ -33,13 +63,27 @@ class HttpHandler {
   // Looks at a request before its body is read; nothing when it may go on. Must not wait.
   virtual std::optional<HttpRefusal> Check(const HttpRequest& head) const = 0;
 
+  // Returns header lines to add to every answer to the request, even a refusal. Each ends with
+  // "\r\n". Must not wait.
+  virtual std::string HeadersFor(const HttpRequest& /*head*/) const { return ""; }
+
   // Why no more requests are taken that wait for the same. Must not wait.
   virtual HttpRefusal TooMany(HttpWait wait) const = 0;
+
+  // The body that tells a request's client why it was refused. Must not wait.
+  virtual std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const;
 
   // The whole answer as it is sent; it tells the client whether the connection closes behind it.
   // May wait.
   virtual std::string Answer(const HttpRequest& request, bool close) const = 0;
+
+  // Begins an answer that is a stream. Must not wait.
+  virtual std::unique_ptr<HttpStream> Open(const HttpRequest& request,
+                                           HttpStream::OnPiece on_piece) const = 0;
 };
+
+// Returns the whole answer for a refused request. It says that the connection closes behind it.
+std::string FormatRefusal(int http_status, const std::string& body, bool head_only);
 
 // How long a client may take. Tests take less time.
 struct HttpTimes {
@@ -53,18 +97,32 @@ struct HttpTimes {
   // A client that takes longer than this for a body or an answer gives way when others are at the
   // limit of requests.
   std::chrono::milliseconds patience{2'000};
+  std::chrono::milliseconds heartbeat{15'000};  // of streams without news
 };
 
 class HttpServer {
  public:
-  // Takes connections from the listening sockets, which it owns from now on. A body of more than
-  // `body_max` bytes is refused. `handler` must outlive this.
-  HttpServer(std::vector<int> listeners, size_t body_max, const HttpHandler* handler,
-             const HttpTimes& times = {});
+  // A connected socket, or one that listens for connections.
+  struct Socket {
+    int descriptor;
+    bool is_tls;  // its clients begin with a TLS handshake
+  };
+
+  // Accepts connections from the listening sockets, and takes ownership of them. Refuses a body of
+  // more than `body_max` bytes. `handler` must outlive this. At `connections_max` connections, a
+  // new one replaces the one that has waited longest for its client.
+  HttpServer(std::vector<Socket> listeners, size_t body_max, const HttpHandler* handler,
+             const rpc::ByteStreams& streams = rpc::ByteStreams(nullptr), const HttpTimes& times = {},
+             size_t connections_max = kHttpConnectionsMax);
   ~HttpServer();  // Stops at once.
 
+  // Serves a connection that was accepted elsewhere, and takes ownership of its socket.
+  // Thread-safe.
+  void Take(Socket socket);
+
   // Takes no more requests, finishes those that came whole, and cuts off what is not finished by
-  // `deadline`. Waits for the handler's calls to return. Idempotent.
+  // `deadline`. Streams have to end by themselves. Waits for the handler's calls to return.
+  // Idempotent.
   void Stop(std::chrono::system_clock::time_point deadline);
 
  private:
@@ -72,35 +130,43 @@ class HttpServer {
   struct Connection;
   struct Answer {
     int socket;
-    std::string bytes;
+    uint64_t connection;      // the socket's number may have been used again
+    HttpStream::Piece piece;  // or the whole answer
   };
 
   void Run();
   void Wait();
   void TakeAnswers();
-  void Accept(int listener);
+  void Accept(Socket listener);
+  void Add(Socket socket);
   bool CloseLongestWaiting();
   void Receive(Connection* connection);
   void ReadRequest(Connection* connection);
   bool Admit(Connection* connection);
   bool HasPlace(HttpWait wait);
+  static HttpRequest TakeRequest(Connection* connection);
   void StartAnswer(Connection* connection);
+  void StartStream(Connection* connection);
   void Refuse(Connection* connection, const HttpRefusal& refusal);
   void Send(Connection* connection);
   void CloseFinished();
   void CloseForStop();
 
   const size_t body_max_;
+  const size_t connections_max_;
   const HttpHandler* const handler_;
   const HttpTimes times_;
-  std::vector<int> listeners_;
-  const int wake_;  // an eventfd: there are answers, or it is time to stop
+  std::vector<Socket> listeners_;
+  const int wake_;  // an eventfd: there are answers or sockets, or it is time to stop
   Mailbox<Answer> answers_;
+  Mailbox<Socket> taken_;
   std::atomic<bool> stopping_ = false;
   std::atomic<Clock::time_point> stop_deadline_;
   // Of the thread that waits for the connections.
+  rpc::ByteStreams streams_;
   std::map<int, Connection> connections_;  // by socket
-  Clock::time_point accept_again_;         // not before, because there were no descriptors left
+  uint64_t next_connection_ = 0;
+  Clock::time_point accept_again_;  // not before, because there were no descriptors left
 
   WorkerPool threads_;
   std::thread thread_;

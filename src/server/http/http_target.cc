@@ -1,9 +1,9 @@
 #include "server/http/http_target.h"
 
 #include <algorithm>
-#include <optional>
+#include <charconv>
 
-#include "server/http/percent.h"
+#include "common/percent.h"
 
 namespace raftkv::server {
 
@@ -27,6 +27,56 @@ StatusOr<Target> ParseTarget(std::string_view raw) {
     target.query[*name] = *value;
   }
   return target;
+}
+
+Status RefuseUnknownParameters(const Target& target,
+                               std::initializer_list<std::string_view> known) {
+  for (const auto& [name, value] : target.query) {
+    if (std::find(known.begin(), known.end(), name) == known.end()) {
+      return {Code::kInvalidArgument, "unknown query parameter '" + name + "'"};
+    }
+  }
+  return Status::Ok();
+}
+
+std::string TextParameter(const Target& target, const std::string& name) {
+  const auto it = target.query.find(name);
+  return it == target.query.end() ? std::string() : it->second;
+}
+
+std::optional<int64_t> ReadNumber(std::string_view text) {
+  int64_t value = 0;
+  const char* last = text.data() + text.size();
+  const auto [end, error] = std::from_chars(text.data(), last, value);
+  if (error != std::errc() || end != last || value < 0) return std::nullopt;
+  return value;
+}
+
+StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback) {
+  const auto it = target.query.find(name);
+  if (it == target.query.end()) return fallback;
+  const std::optional<int64_t> value = ReadNumber(it->second);
+  if (!value) return InvalidArgument("query parameter '" + name + "' is not a number");
+  return *value;
+}
+
+StatusOr<bool> BoolParameter(const Target& target, const std::string& name) {
+  const auto it = target.query.find(name);
+  if (it == target.query.end() || it->second == "false") return false;
+  if (it->second == "true") return true;
+  return Status(Code::kInvalidArgument, "query parameter '" + name + "' is not true or false");
+}
+
+KeyRange KeysWithPrefix(const std::string& prefix) {
+  // The smallest key that is above every key with this prefix.
+  std::string end = prefix;
+  while (end.ends_with('\xff')) end.pop_back();
+  if (end.empty()) {
+    end = std::string(1, '\0');
+  } else {
+    ++end.back();
+  }
+  return {std::max(prefix, std::string(1, '\0')), end};
 }
 
 }  // namespace raftkv::server

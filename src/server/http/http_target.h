@@ -1,7 +1,10 @@
 // What a REST request asks for: the path and query of its URL.
 #pragma once
 
+#include <cstdint>
+#include <initializer_list>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,5 +20,24 @@ struct Target {
 
 // `raw` as it came. kInvalidArgument when its percent-encoding is malformed.
 StatusOr<Target> ParseTarget(std::string_view raw);
+
+// --- Query parameters. kInvalidArgument says which one is wrong. ---
+Status RefuseUnknownParameters(const Target& target, std::initializer_list<std::string_view> known);
+// Empty when it is absent.
+std::string TextParameter(const Target& target, const std::string& name);
+// From 0 up. `fallback` when it is absent.
+StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback);
+// False when it is absent.
+StatusOr<bool> BoolParameter(const Target& target, const std::string& name);
+
+// A whole number from 0 up; nothing for any other text, or for more than an int64_t holds.
+std::optional<int64_t> ReadNumber(std::string_view text);
+
+// From `begin` to before `end`, as etcd's requests name keys: the end "\0" stands for none.
+struct KeyRange {
+  std::string begin;
+  std::string end;
+};
+KeyRange KeysWithPrefix(const std::string& prefix);
 
 }  // namespace raftkv::server

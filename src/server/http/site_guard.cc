@@ -35,7 +35,12 @@ bool IsAddress(const std::string& name) {
 
 }  // namespace
 
-SiteGuard::SiteGuard(const std::vector<std::string>& names) {
+SiteGuard::SiteGuard(const std::vector<std::string>& names,
+                     const std::vector<std::string>& origins) {
+  for (const std::string& origin : origins) {
+    if (origin == "*") any_origin_ = true;
+    origins_.insert(Lower(origin));
+  }
   for (const std::string& name : names) {
     if (name == "*") any_name_ = true;
     if (!IsAddress(name)) names_.insert(NameOf(name));
@@ -45,6 +50,10 @@ SiteGuard::SiteGuard(const std::vector<std::string>& names) {
 SiteGuard::Verdict SiteGuard::Check(const Headers& headers) const {
   // Only programs of HTTP/1.0 send none, and no browser is one.
   if (headers.host != nullptr && !IsOwnHost(*headers.host)) return Verdict::kForeignHost;
+  // With --cors '*' even requests without an origin are allowed.
+  if (any_origin_ || (headers.origin != nullptr && Invites(*headers.origin))) {
+    return Verdict::kAllowed;
+  }
   // "none" is a person who typed the address. "same-site" is not enough: a program on another port
   // of this machine is another site to us.
   if (headers.sec_fetch_site != nullptr && *headers.sec_fetch_site != "same-origin" &&
@@ -61,6 +70,10 @@ SiteGuard::Verdict SiteGuard::Check(const Headers& headers) const {
     }
   }
   return Verdict::kAllowed;
+}
+
+bool SiteGuard::Invites(const std::string& origin) const {
+  return any_origin_ || origins_.contains(Lower(origin));
 }
 
 bool SiteGuard::IsOwnHost(const std::string& host) const {

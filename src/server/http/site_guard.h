@@ -28,18 +28,26 @@ class SiteGuard {
     kForeignSite,  // sent by a page of another site
   };
 
-  // `names` are the host names by which clients may ask, without ports; "*" allows every name. IP
-  // addresses and "localhost" are always allowed: no page's own name can be one of them.
-  explicit SiteGuard(const std::vector<std::string>& names);
+  // `names` are the host names by which clients may address this node, without ports; "*" allows
+  // every name. IP addresses and "localhost" are always allowed, because no web page's own name
+  // can be one of them. `origins` are the other sites whose pages may use this node, such as
+  // https://ui.example:8443; "*" allows every site.
+  explicit SiteGuard(const std::vector<std::string>& names,
+                     const std::vector<std::string>& origins = {});
 
   // Any thread.
   Verdict Check(const Headers& headers) const;
+
+  // Returns whether pages of this other site may use the node. Thread-safe.
+  bool Invites(const std::string& origin) const;
 
  private:
   bool IsOwnHost(const std::string& host) const;
 
   std::set<std::string> names_;  // in lower case
   bool any_name_ = false;
+  std::set<std::string> origins_;  // in lower case
+  bool any_origin_ = false;
 };
 
 }  // namespace raftkv::server

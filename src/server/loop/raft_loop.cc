@@ -51,7 +51,7 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
 
 RaftLoop::~RaftLoop() { Stop(); }
 
-void RaftLoop::Start(EventLoop* event_loop) {
+void RaftLoop::Start(rpc::EventLoop* event_loop) {
   RAFTKV_CHECK(log_writer_ != nullptr, "SetLogWriter comes before Start");
   replica_.Start(Clock::now());
   PublishStatus();
@@ -62,7 +62,7 @@ void RaftLoop::Start(EventLoop* event_loop) {
 void RaftLoop::Stop() {
   if (std::exchange(stopped_, true)) return;  // everybody is answered once
   mailbox_.Close();
-  EventLoop* const event_loop = event_loop_.exchange(nullptr);
+  rpc::EventLoop* const event_loop = event_loop_.exchange(nullptr);
   if (event_loop != nullptr) event_loop->SetTurn(nullptr);
   // What came in before it was closed, even if the loop was never started, wants an answer.
   mailbox_.Take(&mail_);
@@ -75,7 +75,7 @@ void RaftLoop::Stop() {
 
 bool RaftLoop::Post(Mail&& mail) {
   if (!mailbox_.TryPush(std::move(mail))) return false;
-  if (EventLoop* const loop = event_loop_) loop->Wake();
+  if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
   return true;
 }
 
@@ -100,7 +100,7 @@ void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
   done(std::move(result));
 }
 
-void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal) {
+void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal, Term only_in) {
   const size_t bytes = command.size();
   if (!Admit(bytes, internal)) {
     Refuse(done, ErrTooManyRequests());
@@ -114,12 +114,13 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
     done(std::move(result));
   };
   write.deadline = Clock::now() + options_.request_timeout;
+  write.only_in = only_in;
   Mail mail(std::move(write));
   if (!Post(std::move(mail))) Refuse(std::get<ReplicaWrite>(mail).done, ErrStopped());
 }
 
-void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout) {
-  if (!Admit(0, /*internal=*/false)) {
+void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal) {
+  if (!Admit(0, internal)) {
     ready(ErrTooManyRequests());
     return;
   }
@@ -231,6 +232,10 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
                                 FromWire(refused.reason()));
       continue;
     }
+    if (frame.has_lease_questions() || frame.has_lease_answers()) {
+      if (hooks_.lease_frame) hooks_.lease_frame(input.from, std::move(frame));
+      continue;
+    }
     StatusOr<raft::Message> message = DecodeMessage(input.from, replica_.core().id(), &frame);
     if (!message.ok()) {
       LogError("dropped a peer message from={:x} reason=\"{}\"", input.from.value(),
@@ -291,11 +296,11 @@ void RaftLoop::Install(const raft::SnapshotMeta& snapshot) {
 }
 
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
+  has_leader_ = !change.leader.none();
   if (hooks_.role_changed) hooks_.role_changed(change);
 }
 
 void RaftLoop::OnMembershipChange(const Membership& membership) {
-  feature_level_ = 1;  // a new member may be of an older version
   votes_ = membership.IsVoter(replica_.core().id());
   if (hooks_.membership_changed) hooks_.membership_changed(membership);
 }

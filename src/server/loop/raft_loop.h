@@ -19,7 +19,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "raft.pb.h"
-#include "server/net/event_loop.h"
+#include "rpc/event_loop.h"
 #include "server/peer/transport.h"
 #include "server/replica/replica.h"
 #include "store/apply_loop.h"
@@ -58,6 +58,8 @@ struct RaftLoopHooks {
   // This snapshot is about to replace the applied state.
   std::function<void(const raft::SnapshotMeta&)> installing;
   std::function<void()> removed;
+  // A member asks about leases, or answers.
+  std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
 };
 
 // Public methods are thread-safe and never block, except Stop.
@@ -73,7 +75,7 @@ class RaftLoop final : private ReplicaIo {
 
   void SetLogWriter(wal::LogWriter* log_writer) { log_writer_ = log_writer; }
   // Starts to run on the thread of `event_loop`.
-  void Start(EventLoop* event_loop);
+  void Start(rpc::EventLoop* event_loop);
 
   // Replicates one encoded command. `done` is called exactly once: with the command's result when
   // it has been applied on this node, or with the reason why not. After kNotLeader, kUnavailable
@@ -82,17 +84,19 @@ class RaftLoop final : private ReplicaIo {
   //
   // `done` runs on the apply thread or the raft thread, or immediately if the command is refused.
   // `internal` marks a command of the node itself, which is accepted regardless of the limit on
-  // requests.
-  void Write(std::string command, store::ApplyCallback done, bool internal = false);
+  // requests. `only_in` is as in ReplicaWrite.
+  void Write(std::string command, store::ApplyCallback done, bool internal = false,
+             Term only_in = {});
 
   // Sets the feature level that all members have (store/records/command.h). While this node leads
-  // it refuses writes that need a higher one. A change of the membership sets it back to 1, until
-  // the next call.
+  // it refuses writes that need a higher one. It is 1 until the first call.
   void SetFeatureLevel(uint32_t level) { feature_level_ = level; }
 
   // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
   // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
-  void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {});
+  // `internal` is as for Write.
+  void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
+                   bool internal = false);
 
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
@@ -126,6 +130,8 @@ class RaftLoop final : private ReplicaIo {
   // Returns what SetFeatureLevel has set.
   uint32_t feature_level() const override { return feature_level_; }
   Term term() const { return Term(term_.load(std::memory_order_relaxed)); }
+  // Returns whether this node knows a leader, which may be itself.
+  bool has_leader() const { return has_leader_.load(std::memory_order_relaxed); }
   size_t queue_depth() const { return mailbox_.size(); }
   // Returns the size of all entries passed to the apply thread since the start.
   uint64_t bytes_applied() const { return bytes_applied_.load(std::memory_order_relaxed); }
@@ -204,10 +210,11 @@ class RaftLoop final : private ReplicaIo {
   const RaftLoopHooks hooks_;
 
   std::atomic<uint32_t> feature_level_{1};
-  std::atomic<EventLoop*> event_loop_{nullptr};
+  std::atomic<rpc::EventLoop*> event_loop_{nullptr};
   bool stopped_ = false;  // used by the owner's thread only
   Mailbox<Mail> mailbox_;
   std::atomic<uint64_t> term_{0};
+  std::atomic<bool> has_leader_{false};
   std::atomic<uint64_t> bytes_applied_{0};
   std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<size_t> inflight_{0};

@@ -62,8 +62,12 @@ std::pair<double, double> TableBytesWritten(store::Engine* engine,
     constexpr double kGiB = 1024.0 * 1024 * 1024;
     return found == stats.end() ? 0 : std::strtod(found->second.c_str(), nullptr) * kGiB;
   };
-  const double flushed = bytes("compaction.L0.WriteGB");
-  return {flushed, std::max(bytes("compaction.Sum.WriteGB") - flushed, 0.0)};
+  // Of tables, and of blob files.
+  const auto written = [&bytes](const std::string& level) {
+    return bytes("compaction." + level + ".WriteGB") + bytes("compaction." + level + ".WblobGB");
+  };
+  const double flushed = written("L0");
+  return {flushed, std::max(written("Sum") - flushed, 0.0)};
 }
 
 }  // namespace
@@ -191,19 +195,21 @@ void Metrics::CollectStorage(const Sources& sources) {
     };
     size("memtables", "rocksdb.cur-size-all-mem-tables");
     size("sst", "rocksdb.total-sst-files-size");
+    size("blob", "rocksdb.total-blob-file-size");
     size("live", "rocksdb.estimate-live-data-size");
     size("pending_compaction", "rocksdb.estimate-pending-compaction-bytes");
     size("table_readers", "rocksdb.estimate-table-readers-mem");
     const auto [flushed, compacted] = TableBytesWritten(engine, family);
     const std::string written = "raftkv_rocksdb_written_bytes_total";
-    const std::string help = "Bytes of tables written to disk since the start, by cause";
+    const std::string help =
+        "Bytes of tables and blob files written to disk since the start, by cause";
     SetCounter(written, help, flushed, {{"family", family->GetName()}, {"cause", "flush"}});
     SetCounter(written, help, compacted, {{"family", family->GetName()}, {"cause", "compaction"}});
   }
   SetGauge(
       "raftkv_rocksdb_block_cache_bytes", "Block cache in use",
       static_cast<double>(engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage")));
-  SetGauge("raftkv_disk_bytes", "SST and WAL files on disk",
+  SetGauge("raftkv_disk_bytes", "SST, blob and WAL files on disk",
            static_cast<double>(engine->DiskBytes()));
 }
 
@@ -292,11 +298,50 @@ void Metrics::CollectProcess() {
              static_cast<double>(LogLinesLost()));
 }
 
+void Metrics::CollectLeases(const LeaseStats& stats) {
+  SetGauge("raftkv_leases", "Leases whose deadlines this node keeps; 0 unless it leads",
+           static_cast<double>(stats.leases));
+  SetGauge("raftkv_leases_overdue", "Leases past their deadline that have yet to be deleted",
+           static_cast<double>(stats.overdue));
+  SetCounter("raftkv_lease_renewals_total", "Renewals that this node granted as the leader",
+             static_cast<double>(stats.renewals));
+  SetCounter("raftkv_leases_expired_total", "Leases that this node ended as the leader",
+             static_cast<double>(stats.expired));
+}
+
+void Metrics::CollectWatches(const WatchStats& stats) {
+  SetGauge("raftkv_watch_streams", "Streams on which clients watch",
+           static_cast<double>(stats.streams));
+  SetGauge("raftkv_watches", "Watches on these streams", static_cast<double>(stats.watches));
+  SetGauge("raftkv_watches_behind", "Watches that still have to get past events",
+           static_cast<double>(stats.behind));
+  SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
+           static_cast<double>(stats.event_bytes));
+  SetCounter("raftkv_watch_events_total", "Events sent to watches",
+             static_cast<double>(stats.events));
+}
+
+void Metrics::CollectAuth(const Sources& sources) {
+  SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
+           sources.store->auth_stamp() == 0 ? 0 : 1);
+  SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
+           static_cast<double>(sources.store->auth()->revision()));
+  SetCounter("raftkv_password_checks_total", "Passwords checked with bcrypt, which costs CPU time",
+             static_cast<double>(sources.logins->comparisons()));
+  if (sources.audit == nullptr) return;
+  SetCounter("raftkv_audit_lines_dropped_total",
+             "Lines of the audit log that were dropped because the disk was too slow",
+             static_cast<double>(sources.audit->dropped()));
+}
+
 std::string Metrics::Text(const Sources& sources) {
   std::lock_guard lock(mutex_);
   CollectRaft(sources.raft_loop->status());
   SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
            sources.raft_loop->feature_level());
+  CollectLeases(sources.lease_loop->stats());
+  CollectWatches(sources.watches);
+  CollectAuth(sources);
   CollectStorage(sources);
   CollectMaintenance(sources);
   CollectTransfers(sources.snapshot_sender->stats(), sources.snapshot_receiver->stats());

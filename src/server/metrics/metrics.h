@@ -10,12 +10,16 @@
 #include <string>
 
 #include "common/worker_pool.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/logins.h"
+#include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
 #include "server/net/descriptors.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/upkeep.h"
+#include "server/watch/watch_hub.h"
 #include "store/apply_loop.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
@@ -43,6 +47,7 @@ class Metrics {
     store::ApplyLoop* apply_loop = nullptr;
     wal::LogWriter* log_writer = nullptr;
     RaftLoop* raft_loop = nullptr;
+    LeaseLoop* lease_loop = nullptr;
     WorkerPool* readers = nullptr;
     Upkeep* maintenance = nullptr;
     ReplicaCheck* replica_check = nullptr;
@@ -50,6 +55,9 @@ class Metrics {
     SnapshotReceiver* snapshot_receiver = nullptr;
     const ConnectionLimit* client_connections = nullptr;
     const ConnectionLimit* peer_connections = nullptr;
+    const Logins* logins = nullptr;
+    const AuditLog* audit = nullptr;  // null: there is none
+    WatchStats watches;
   };
 
   // Returns the current values in the Prometheus text format.
@@ -57,6 +65,9 @@ class Metrics {
 
  private:
   void CollectRaft(const RaftStatus& status);
+  void CollectLeases(const LeaseStats& stats);
+  void CollectWatches(const WatchStats& stats);
+  void CollectAuth(const Sources& sources);
   void CollectStorage(const Sources& sources);
   void CollectMaintenance(const Sources& sources);
   void CollectTransfers(const TransferStats& sent, const TransferStats& received);

@@ -16,8 +16,6 @@ namespace {
 constexpr int kOtherFiles = 384;
 // From other members: a stream, a snapshot and a question each, and some that are new or going.
 constexpr int kPeerConnections = 64;
-// The HTTP server bounds its connections itself.
-constexpr int kHttpConnections = 256;
 
 }  // namespace
 
@@ -27,7 +25,8 @@ DescriptorShares ShareDescriptors(rlim_t limit) {
   // More open tables than this save little: the blocks that are read often are in the cache.
   shares.tables_max = std::min(all / 8, 1024);
   shares.peers_end = all - shares.tables_max - kOtherFiles;
-  shares.clients_end = shares.peers_end - kPeerConnections - kHttpConnections;
+  shares.clients_end =
+      shares.peers_end - kPeerConnections - kHttpConnectionsMax - kMonitorConnectionsMax;
   return shares;
 }
 

@@ -20,6 +20,10 @@ namespace raftkv::server {
 // A node does not start with fewer descriptors than this.
 inline constexpr rlim_t kDescriptorsMin = 1024;
 
+// The most connections that the HTTP servers accept, for clients and for --listen-metrics-urls.
+inline constexpr int kHttpConnectionsMax = 256;
+inline constexpr int kMonitorConnectionsMax = 32;
+
 // Connections may use descriptors below these limits; the database has all higher ones.
 struct DescriptorShares {
   int clients_end = 0;  // for gRPC clients

@@ -1,6 +1,8 @@
 #include "server/net/header_guard.h"
 
 #include <dlfcn.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -42,6 +44,14 @@ uint64_t SocketOf(int descriptor) {
   return getsockopt(descriptor, SOL_SOCKET, SO_COOKIE, &cookie, &size) == 0 ? cookie : 0;
 }
 
+void LogEnd() {
+  static LogPause log_pause;
+  if (log_pause.Over()) {
+    LogWarning("ended a connection: the metadata of a request is longer than {} bytes",
+               kHeaderBytesMax);
+  }
+}
+
 // False when the connection must end.
 bool Check(int descriptor, const msghdr& message, size_t received) {
   Guarded* const guarded = Find(descriptor);
@@ -57,14 +67,29 @@ bool Check(int descriptor, const msghdr& message, size_t received) {
     const bool is_same = SocketOf(descriptor) == guarded->socket;
     guarded->socket = 0;
     if (!is_same) return true;
-    static LogPause log_pause;
-    if (log_pause.Over()) {
-      LogWarning("ended a connection: the metadata of a request is longer than {} bytes",
-                 kHeaderBytesMax);
-    }
+    LogEnd();
     return false;
   }
   return true;
+}
+
+void FreeMeter(void*, void* meter, CRYPTO_EX_DATA*, int, long, void*) {  // NOLINT: OpenSSL's types
+  delete static_cast<HeaderMeter*>(meter);
+}
+
+// Does the same for bytes that arrived in TLS. Each connection's meter is deleted with its SSL
+// object.
+bool CheckInTls(SSL* ssl, const void* data, size_t size) {
+  static const int index = SSL_get_ex_new_index(0, nullptr, nullptr, nullptr, FreeMeter);
+  auto* meter = static_cast<HeaderMeter*>(SSL_get_ex_data(ssl, index));
+  if (meter == nullptr) {
+    auto made = std::make_unique<HeaderMeter>();
+    if (SSL_set_ex_data(ssl, index, made.get()) != 1) return false;
+    meter = made.release();
+  }
+  if (meter->Read(static_cast<const uint8_t*>(data), size)) return true;
+  LogEnd();
+  return false;
 }
 
 }  // namespace
@@ -113,5 +138,17 @@ extern "C" ssize_t recvmsg(int descriptor, msghdr* message, int flags) {
   if (size <= 0 || flags != 0) return size;
   if (raftkv::server::Check(descriptor, *message, static_cast<size_t>(size))) return size;
   errno = ECONNRESET;
+  return -1;
+}
+
+// Replaces OpenSSL's function, because bytes that arrive in TLS can be checked only after OpenSSL
+// has decrypted them. For servers, only gRPC calls it: HTTP/1 is read with SSL_read_ex.
+extern "C" int SSL_read(SSL* ssl, void* buffer, int room) {
+  using Function = int (*)(SSL*, void*, int);
+  static const auto original = reinterpret_cast<Function>(dlsym(RTLD_NEXT, "SSL_read"));
+  const int size = original(ssl, buffer, room);
+  if (size <= 0 || SSL_is_server(ssl) == 0) return size;
+  if (raftkv::server::CheckInTls(ssl, buffer, static_cast<size_t>(size))) return size;
+  ERR_raise(ERR_LIB_SSL, SSL_R_LENGTH_TOO_LONG);
   return -1;
 }

@@ -32,7 +32,8 @@ class HeaderMeter {
 };
 
 // Makes gRPC see the connection `descriptor` as reset as soon as its client sends longer headers.
-// Call it for a newly accepted connection, before gRPC gets it.
+// Call it for a newly accepted connection without TLS, before gRPC gets it. Connections with TLS
+// are guarded without this call.
 void GuardHeaders(int descriptor);
 
 }  // namespace raftkv::server

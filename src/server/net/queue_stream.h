@@ -2,7 +2,7 @@
 // one write may run at a time. The last callback is OnDone, when nothing is running any more.
 //
 // gRPC's own reactors are not used because they start additional threads that wait for the network
-// (see event_loop.h).
+// (see grpc_loop.h).
 //
 // Operations may be started on any thread; callbacks run on the queue's thread.
 #pragma once
@@ -14,7 +14,7 @@
 #include <memory>
 #include <utility>
 
-#include "server/net/event_loop.h"
+#include "server/net/grpc_loop.h"
 
 namespace raftkv::server {
 
@@ -120,39 +120,6 @@ class ServerStream : public StreamOperations {
   grpc::ServerContext context_;
   grpc::ServerAsyncReaderWriter<Response, Request> stream_{&context_};
   Operation accept_{this, static_cast<Operation::Handler>(&ServerStream::OnAccepted)};
-};
-
-// The client's end.
-template <typename Request, typename Response>
-class ClientStream : public StreamOperations {
- public:
-  using Call = std::unique_ptr<grpc::ClientAsyncReaderWriter<Request, Response>>;
-
-  explicit ClientStream(OpenCalls* open) : StreamOperations(open) {}
-
-  grpc::ClientContext& context() { return context_; }
-
-  // `call` comes from the generated PrepareAsync<Method>. Nothing may be read or written before
-  // OnStarted.
-  void StartCall(Call call) {
-    stream_ = std::move(call);
-    stream_->StartCall(Begin(&start_));
-  }
-  void StartRead(Response* response) { stream_->Read(response, Begin(&read_)); }
-  void StartWrite(const Request* request) { stream_->Write(*request, Begin(&write_)); }
-  // Asks for the final status, which is available in OnDone. Call it once; no operation may be
-  // started afterwards.
-  void Finish() { stream_->Finish(&status_, BeginLast(&finish_)); }
-
- protected:
-  virtual void OnStarted(bool ok) = 0;
-  const grpc::Status& status() const { return status_; }
-
- private:
-  grpc::ClientContext context_;
-  grpc::Status status_;
-  Call stream_;
-  Operation start_{this, static_cast<Operation::Handler>(&ClientStream::OnStarted)};
 };
 
 }  // namespace raftkv::server

@@ -31,6 +31,12 @@ grpc::StatusCode ToGrpcCode(Code code) {
       return grpc::StatusCode::CANCELLED;
     case Code::kUnimplemented:
       return grpc::StatusCode::UNIMPLEMENTED;
+    case Code::kPermissionDenied:
+      return grpc::StatusCode::PERMISSION_DENIED;
+    case Code::kUnauthenticated:
+      return grpc::StatusCode::UNAUTHENTICATED;
+    case Code::kUnknown:
+      return grpc::StatusCode::UNKNOWN;
     case Code::kCorruption:
       return grpc::StatusCode::DATA_LOSS;
     case Code::kIoError:
@@ -44,7 +50,8 @@ Code FromGrpcCode(grpc::StatusCode code) {
   for (const Code ours :
        {Code::kOk, Code::kInvalidArgument, Code::kNotFound, Code::kAlreadyExists,
         Code::kFailedPrecondition, Code::kOutOfRange, Code::kResourceExhausted, Code::kUnavailable,
-        Code::kDeadlineExceeded, Code::kCancelled, Code::kUnimplemented, Code::kCorruption}) {
+        Code::kDeadlineExceeded, Code::kCancelled, Code::kUnimplemented, Code::kPermissionDenied,
+        Code::kUnauthenticated, Code::kUnknown, Code::kCorruption}) {
     if (ToGrpcCode(ours) == code) return ours;
   }
   return Code::kInternal;
@@ -65,6 +72,10 @@ int ToHttpStatus(Code code) {
     case Code::kOutOfRange:
     case Code::kFailedPrecondition:
       return 400;
+    case Code::kUnauthenticated:
+      return 401;
+    case Code::kPermissionDenied:
+      return 403;
     case Code::kNotFound:
       return 404;
     case Code::kAlreadyExists:
@@ -83,6 +94,7 @@ int ToHttpStatus(Code code) {
     case Code::kCorruption:
     case Code::kIoError:
     case Code::kInternal:
+    case Code::kUnknown:
       return 500;
   }
   return 500;

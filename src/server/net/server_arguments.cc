@@ -5,8 +5,8 @@
 namespace raftkv::server {
 namespace {
 
-// A connection on which nobody speaks HTTP/2 by then is closed.
-constexpr int kHandshakeTimeoutMs = 20'000;
+// A connection on which nobody speaks HTTP/2 by then, or agrees on TLS, is closed.
+constexpr int kHandshakeTimeoutMs = 10'000;
 
 }  // namespace
 

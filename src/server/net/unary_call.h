@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "common/status.h"
-#include "server/net/event_loop.h"
+#include "server/net/grpc_loop.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {

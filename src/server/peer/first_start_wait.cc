@@ -7,8 +7,7 @@
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "raft.grpc.pb.h"
-#include "server/net/event_loop.h"
-#include "server/net/peer_channel.h"
+#include "server/net/peer_metadata.h"
 #include "server/peer/peer_service.h"
 #include "wal/first_start.h"
 
@@ -24,19 +23,11 @@ class Answering {
  public:
   Answering(const FirstStartOptions& options, wal::FirstStart* first)
       : service_(options.cluster, options.self, Handlers(first)) {}
-  ~Answering() {
-    service_.Shutdown();
-    loop_.Stop();
-  }
 
-  Status Start(const std::vector<Url>& urls) {
-    // The loop waits for the calls of a server that is called often; here there is none.
-    grpc::ServerBuilder nobody;
-    loop_.AddServer(&nobody, EventLoop::NewCalls::kAtOnce);
-    const Status status = service_.Listen(urls, &loop_, &connections_);
-    if (status.ok()) service_.Accept();
-    loop_.Start();
-    return status;
+  Status Start(const std::vector<Url>& urls, const AcceptorTls& tls) {
+    RAFTKV_RETURN_IF_ERROR(service_.Listen(urls, /*event_loop=*/nullptr, &connections_, tls));
+    service_.Start();
+    return Status::Ok();
   }
 
  private:
@@ -46,7 +37,6 @@ class Answering {
     return handlers;
   }
 
-  EventLoop loop_;
   // The database is not open yet: what is left with the lowest limit is enough.
   ConnectionLimit connections_{"peer", ShareDescriptors(kDescriptorsMin).peers_end};
   PeerService service_;
@@ -57,7 +47,7 @@ class Answering {
 // settle.
 StatusOr<wal::FirstStartAnswer> Ask(const FirstStartOptions& options, const MemberOptions& member,
                                     const std::stop_token& stop) {
-  const auto stub = peer::v1::Peer::NewStub(MakePeerChannel(member.peer_url));
+  const auto stub = peer::v1::Peer::NewStub(options.dialer.ConnectToPeer(member.peer_url));
   grpc::ClientContext context;
   AddPeerMetadata(&context, options.cluster, options.self, member.id, "");
   context.set_deadline(std::chrono::system_clock::now() + options.ask_timeout);
@@ -132,7 +122,7 @@ Status WaitForFirstStart(const FirstStartOptions& options, const std::stop_token
                           wal::FirstStart::Open(options.record_path, others, RandomId()));
   if (first->may_start()) return Status::Ok();
   Answering answering(options, first.get());
-  RAFTKV_RETURN_IF_ERROR(answering.Start(options.listen_peer_urls));
+  RAFTKV_RETURN_IF_ERROR(answering.Start(options.listen_peer_urls, options.tls));
   Round round(options, first.get());
   Clock::time_point log_at = Clock::now() + kLogEvery / 10;
   while (true) {

@@ -10,6 +10,8 @@
 #include "common/types.h"
 #include "common/url.h"
 #include "server/config/options.h"
+#include "server/net/connection_acceptor.h"
+#include "server/net/dialer.h"
 
 namespace raftkv::server {
 
@@ -19,6 +21,8 @@ struct FirstStartOptions {
   NodeId self;
   std::vector<MemberOptions> members;  // all members of the new cluster, including this one
   std::vector<Url> listen_peer_urls;
+  AcceptorTls tls;  // for listen_peer_urls
+  Dialer dialer;
   // How long to wait for one answer, and the pause between two rounds of questions.
   std::chrono::milliseconds ask_timeout{1000};
   std::chrono::milliseconds pause{200};

@@ -4,8 +4,9 @@
 
 #include "common/log.h"
 #include "common/stop.h"
+#include "common/text.h"
 #include "raft.grpc.pb.h"
-#include "server/net/peer_channel.h"
+#include "server/net/peer_metadata.h"
 
 namespace raftkv::server {
 namespace {
@@ -25,15 +26,9 @@ std::vector<std::string> Sorted(std::vector<std::string> urls) {
   return urls;
 }
 
-std::string Joined(const std::vector<std::string>& parts) {
-  std::string out;
-  for (const std::string& part : parts) out += (out.empty() ? "" : ",") + part;
-  return out;
-}
-
 StatusOr<JoinedCluster> AskMembers(const Url& url, Clock::duration patience,
-                                   const std::stop_token& stop) {
-  const auto stub = peer::v1::Peer::NewStub(MakePeerChannel(url));
+                                   const std::stop_token& stop, const Dialer& dialer) {
+  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
   grpc::ClientContext context;
   context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
   context.set_deadline(std::chrono::system_clock::now() +
@@ -95,7 +90,7 @@ class Search {
     if (!votes_.none()) {
       // Members are added as learners, and vote once they have the data.
       return {Code::kFailedPrecondition,
-              "the member with the peer URLs " + Joined(own_) +
+              "the member with the peer URLs " + Join(own_, ",") +
                   " votes in the cluster already, so it has run before, and its data directory is "
                   "gone. " +
                   HowToReplaceLostMember(votes_)};
@@ -103,12 +98,12 @@ class Search {
     if (last_failure_.code() == Code::kFailedPrecondition) return last_failure_;
     if (removed_) {
       return {Code::kFailedPrecondition,
-              "the member with the peer URLs " + Joined(own_) +
+              "the member with the peer URLs " + Join(own_, ",") +
                   " was removed from the cluster; run raftkvctl member add to add it again"};
     }
     if (answered_) {
       return {Code::kNotFound, "the cluster has no member with exactly the peer URLs " +
-                                   Joined(own_) +
+                                   Join(own_, ",") +
                                    "; run raftkvctl member add with them first, or correct "
                                    "--initial-advertise-peer-urls"};
     }
@@ -137,7 +132,8 @@ std::string HowToReplaceLostMember(NodeId id) {
 }
 
 StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::vector<Url>& own,
-                                  std::chrono::milliseconds timeout, const std::stop_token& stop) {
+                                  std::chrono::milliseconds timeout, const std::stop_token& stop,
+                                  const Dialer& dialer) {
   std::vector<Url> others;
   for (const Url& url : ask) {
     if (std::find(own.begin(), own.end(), url) == own.end()) others.push_back(url);
@@ -153,7 +149,7 @@ StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::vector
     for (const Url& url : others) {
       const auto left =
           std::max<Clock::duration>(deadline - Clock::now(), std::chrono::milliseconds(1));
-      auto cluster = AskMembers(url, std::min<Clock::duration>(kAskTimeout, left), stop);
+      auto cluster = AskMembers(url, std::min<Clock::duration>(kAskTimeout, left), stop, dialer);
       if (stop.stop_requested()) return ErrStopRequested();
       if (!cluster.ok()) {
         search.Failed(cluster.status());

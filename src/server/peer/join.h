@@ -9,6 +9,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "server/config/options.h"
+#include "server/net/dialer.h"
 
 namespace raftkv::server {
 
@@ -42,6 +43,6 @@ std::string HowToReplaceLostMember(NodeId id);
 //   kCancelled           a stop was requested
 StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::vector<Url>& own,
                                   std::chrono::milliseconds timeout,
-                                  const std::stop_token& stop = {});
+                                  const std::stop_token& stop = {}, const Dialer& dialer = {});
 
 }  // namespace raftkv::server

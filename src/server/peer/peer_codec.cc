@@ -1,10 +1,16 @@
 #include "server/peer/peer_codec.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <limits>
+#include <string>
+#include <string_view>
 #include <utility>
 
 namespace raftkv::server {
 namespace {
+
+using google::protobuf::io::CodedOutputStream;
 
 void Encode(LogPosition position, peer::v1::LogPosition* out) {
   out->set_index(position.index.value());
@@ -27,19 +33,13 @@ struct BodyEncoder {
     out->set_pre_vote(m.pre_vote);
     out->set_granted(m.granted);
   }
+  // Without the entries: see AppendEntries.
   void operator()(const raft::AppendRequest& m) const {
     auto* out = frame->mutable_append_request();
     Encode(m.previous, out->mutable_previous());
     out->set_commit(m.commit.value());
     Encode(m.counted, out->mutable_counted());
     out->set_heard_run(m.heard_run);
-    out->mutable_entries()->Reserve(static_cast<int>(m.entries.size()));
-    for (const Entry& entry : m.entries) {
-      auto* e = out->add_entries();
-      e->set_term(entry.term.value());
-      e->set_kind(static_cast<uint32_t>(entry.kind));
-      if (entry.payload) e->set_payload(*entry.payload);
-    }
   }
   void operator()(const raft::AppendResponse& m) const {
     auto* out = frame->mutable_append_response();
@@ -72,6 +72,81 @@ struct BodyEncoder {
   }
   // It never crosses the network (src/raft/message.h); an empty frame is refused by the receiver.
   void operator()(const raft::InstallSnapshot&) const {}
+};
+
+// Adds to an encoded message. Large payloads are referred to, not copied.
+class BatchWriter {
+ public:
+  explicit BatchWriter(EncodedMessage* batch) : batch_(batch) {}
+  ~BatchWriter() { EndPiece(); }
+
+  void Add(std::string_view bytes) { (batch_->rest.empty() ? batch_->head : piece_) += bytes; }
+  void AddVarint(uint64_t value) {
+    uint8_t bytes[10];
+    const uint8_t* end = CodedOutputStream::WriteVarint64ToArray(value, bytes);
+    Add({reinterpret_cast<const char*>(bytes), static_cast<size_t>(end - bytes)});
+  }
+  void AddPayload(const Payload& payload) {
+    if (payload->size() < kSharedMin) {
+      Add(*payload);
+      return;
+    }
+    EndPiece();
+    batch_->rest.push_back(payload);
+  }
+
+ private:
+  static constexpr size_t kSharedMin = 8 << 10;
+
+  void EndPiece() {
+    if (piece_.empty()) return;
+    batch_->rest.push_back(std::make_shared<const std::string>(std::move(piece_)));
+    piece_.clear();
+  }
+
+  EncodedMessage* const batch_;
+  std::string piece_;  // of what follows a large payload
+};
+
+// The first byte of a field that has a length.
+constexpr uint8_t Tag(int field) { return static_cast<uint8_t>(field << 3 | 2); }
+
+size_t VarintSize(uint64_t value) { return CodedOutputStream::VarintSize64(value); }
+size_t SizeWithLength(size_t size) { return 1 + VarintSize(size) + size; }
+
+// Encodes a LogEntry, with the fields in their order and without those that are 0.
+class EntryEncoder {
+ public:
+  explicit EntryEncoder(const Entry& entry)
+      : entry_(entry),
+        kind_(static_cast<uint64_t>(entry.kind)),
+        payload_bytes_(entry.payload ? entry.payload->size() : 0) {
+    size_ = 1 + VarintSize(entry.term.value());
+    if (kind_ != 0) size_ += 1 + VarintSize(kind_);
+    if (payload_bytes_ != 0) size_ += SizeWithLength(payload_bytes_);
+  }
+  // Returns the size together with the field's tag and length.
+  size_t size() const { return SizeWithLength(size_); }
+  void AddTo(BatchWriter* out) const {
+    out->AddVarint(Tag(peer::v1::AppendRequest::kEntriesFieldNumber));
+    out->AddVarint(size_);
+    out->AddVarint(peer::v1::LogEntry::kTermFieldNumber << 3);
+    out->AddVarint(entry_.term.value());
+    if (kind_ != 0) {
+      out->AddVarint(peer::v1::LogEntry::kKindFieldNumber << 3);
+      out->AddVarint(kind_);
+    }
+    if (payload_bytes_ == 0) return;
+    out->AddVarint(Tag(peer::v1::LogEntry::kPayloadFieldNumber));
+    out->AddVarint(payload_bytes_);
+    out->AddPayload(entry_.payload);
+  }
+
+ private:
+  const Entry& entry_;
+  const uint64_t kind_;
+  const size_t payload_bytes_;
+  size_t size_;
 };
 
 StatusOr<raft::AppendRequest> DecodeAppend(peer::v1::AppendRequest* in) {
@@ -109,9 +184,34 @@ StatusOr<raft::AppendRequest> DecodeAppend(peer::v1::AppendRequest* in) {
 
 }  // namespace
 
-void EncodeMessage(const raft::Message& message, peer::v1::Frame* frame) {
-  frame->set_term(message.term.value());
-  std::visit(BodyEncoder{frame}, message.body);
+void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch) {
+  BatchWriter out(batch);
+  out.AddVarint(Tag(peer::v1::FrameBatch::kFramesFieldNumber));
+  out.AddVarint(frame.ByteSizeLong());
+  out.Add(frame.SerializeAsString());
+}
+
+// Protobuf would copy each payload, once for each follower. In its encoding the fields of a message
+// may come in any order, and the parts of one that comes twice are put together: so the entries are
+// added as a second append_request.
+void EncodeMessage(const raft::Message& message, EncodedMessage* batch) {
+  peer::v1::Frame frame;
+  frame.set_term(message.term.value());
+  std::visit(BodyEncoder{&frame}, message.body);
+  const auto* append = std::get_if<raft::AppendRequest>(&message.body);
+  if (append == nullptr || append->entries.empty()) {
+    EncodeFrame(frame, batch);
+    return;
+  }
+  size_t entries_bytes = 0;
+  for (const Entry& entry : append->entries) entries_bytes += EntryEncoder(entry).size();
+  BatchWriter out(batch);
+  out.AddVarint(Tag(peer::v1::FrameBatch::kFramesFieldNumber));
+  out.AddVarint(frame.ByteSizeLong() + SizeWithLength(entries_bytes));
+  out.Add(frame.SerializeAsString());
+  out.AddVarint(Tag(peer::v1::Frame::kAppendRequestFieldNumber));
+  out.AddVarint(entries_bytes);
+  for (const Entry& entry : append->entries) EntryEncoder(entry).AddTo(&out);
 }
 
 StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* frame) {
@@ -160,6 +260,8 @@ StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* f
       return message;
     case Frame::kForward:
     case Frame::kForwardRefused:
+    case Frame::kLeaseQuestions:
+    case Frame::kLeaseAnswers:
     case Frame::BODY_NOT_SET:
       break;
   }

@@ -1,14 +1,18 @@
 // Converts the Raft core's messages to frames between peers, and back.
 #pragma once
 
+#include "common/encoded_message.h"
 #include "common/status.h"
 #include "raft.pb.h"
 #include "raft/message.h"
 
 namespace raftkv::server {
 
-// Fills `frame`. Sender and receiver are not in it, because the stream's metadata has them.
-void EncodeMessage(const raft::Message& message, peer::v1::Frame* frame);
+// Adds a message to an encoded FrameBatch. Sender and receiver are not in it, because the stream's
+// metadata has them.
+void EncodeMessage(const raft::Message& message, EncodedMessage* batch);
+// Adds a frame that holds no Raft message.
+void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch);
 
 // Decodes a frame, and moves the payloads out of it. Returns kInvalidArgument if it holds no Raft
 // message or an impossible one. Unknown entry kinds and entries with term 0 are refused here, so

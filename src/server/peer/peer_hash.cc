@@ -1,7 +1,7 @@
 #include "server/peer/peer_hash.h"
 
 #include "raft.grpc.pb.h"
-#include "server/net/peer_channel.h"
+#include "server/net/peer_metadata.h"
 
 namespace raftkv::server {
 namespace {
@@ -18,9 +18,18 @@ HashKvAnswer StandingOf(const store::AppliedRecord& applied) {
   return answer;
 }
 
+HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied) {
+  HashKvAnswer answer = StandingOf(applied);
+  answer.hash = hash.hash;
+  answer.revision = static_cast<uint64_t>(hash.revision);
+  answer.leases_hash = hash.leases_hash;
+  answer.leases_index = hash.leases_index;
+  return answer;
+}
+
 StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
                                  const std::function<bool()>& stop) {
-  const auto stub = peer::v1::Peer::NewStub(MakePeerChannel(question.url));
+  const auto stub = peer::v1::Peer::NewStub(question.dialer.ConnectToPeer(question.url));
   grpc::ClientContext context;
   AddPeerMetadata(&context, question.cluster, question.from, question.to, "");
   context.set_deadline(std::chrono::system_clock::now() + question.timeout);
@@ -39,8 +48,13 @@ StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
     if (stop && stop()) context.TryCancel();
   }
   RAFTKV_RETURN_IF_ERROR(FromPeerStatus(status, "hashing at " + question.url.HostPort()));
-  return HashKvAnswer{response.hash(), response.revision(), Index(response.applied_index()),
-                      response.current_revision(), response.compact_revision()};
+  return HashKvAnswer{response.hash(),
+                      response.revision(),
+                      Index(response.applied_index()),
+                      response.current_revision(),
+                      response.compact_revision(),
+                      response.leases_hash(),
+                      Index(response.leases_index())};
 }
 
 }  // namespace raftkv::server

@@ -8,6 +8,8 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "server/config/options.h"
+#include "server/net/dialer.h"
+#include "store/kv_store.h"
 #include "store/records/applied_record.h"
 
 namespace raftkv::server {
@@ -20,12 +22,19 @@ struct HashKvAnswer {
   Index applied;
   uint64_t current_revision = 0;
   uint64_t compact_revision = 0;
+  // Of the leases and the keys attached to them, as of the applied index `leases_index`; 0: not
+  // known.
+  uint64_t leases_hash = 0;
+  Index leases_index;
 
   bool operator==(const HashKvAnswer&) const = default;
 };
 
 // Returns an answer with a member's position, but without a hash.
 HashKvAnswer StandingOf(const store::AppliedRecord& applied);
+
+// Returns a member's answer: the hash that it made, and where it stands since.
+HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied);
 
 struct HashKvQuestion {
   ClusterId cluster;
@@ -34,6 +43,7 @@ struct HashKvQuestion {
   Url url;                                     // the address of `to`
   uint64_t revision = 0;                       // 0: the current one
   std::chrono::milliseconds timeout{300'000};  // hashing a large state takes its time
+  Dialer dialer = {};
 };
 
 // Asks a member for its hash, and blocks until it answers or `stop`, which is called regularly,

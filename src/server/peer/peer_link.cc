@@ -1,8 +1,15 @@
 #include "server/peer/peer_link.h"
 
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <thread>
+#include <utility>
+
 #include "common/log.h"
-#include "server/net/peer_channel.h"
-#include "server/net/queue_stream.h"
+#include "common/percent.h"
+#include "server/net/peer_metadata.h"
 
 namespace raftkv::server {
 namespace {
@@ -11,206 +18,223 @@ namespace {
 // served by Raft's own retries, and memory stays bounded.
 constexpr size_t kOutboxBytesMax = 64u << 20;
 constexpr auto kReconnectPause = std::chrono::milliseconds(50);
+// After a name that could not be looked up.
+constexpr auto kNamePause = std::chrono::milliseconds(500);
+// Between two pings. The first must have been answered before the second.
+constexpr auto kPingPause = std::chrono::seconds(5);
 // After the peer has said no: only an operator can change that.
 constexpr auto kRefusedPause = std::chrono::seconds(5);
 
 }  // namespace
 
-PeerLink::PeerLink(PeerLinkOptions options) : options_(std::move(options)) {
-  for (const Url& url : options_.urls) {
-    stubs_.push_back(peer::v1::Peer::NewStub(MakePeerChannel(url)));
-  }
-}
-
-// One attempt at a stream. Its callbacks never come during or after OnDone; they use plain
-// pointers, so that neither the stream nor the link is destroyed by them.
-class PeerLink::Stream final : public ClientStream<peer::v1::FrameBatch, peer::v1::Accepted> {
+// The stream to the peer. All of its functions run while the link's mutex is held.
+class PeerLink::Call final : public rpc::Stream {
  public:
-  explicit Stream(PeerLink* link) : ClientStream(link->options_.loop->open()), link_(link) {
-    const PeerLinkOptions& options = link_->options_;
-    AddPeerMetadata(&context(), options.cluster, options.self, options.id, options.advertise_url);
-  }
+  explicit Call(PeerLink* link) : link_(link) {}
 
-  void Start(peer::v1::Peer::Stub* stub, grpc::CompletionQueue* queue) {
-    StartCall(stub->PrepareAsyncStream(&context(), queue));
-  }
-
-  void Cancel() { context().TryCancel(); }
-
-  // No more writes will be started; OnDone follows. Only the first call counts.
-  void Release() {
-    if (!released_.exchange(true)) Finish();
-  }
+  bool is_over() const { return is_over_; }
+  // Returns how the peer has ended the stream; OK if it has not said.
+  grpc::Status status() const { return {static_cast<grpc::StatusCode>(code_), message_}; }
 
  protected:
-  void OnStarted(bool ok) override {
-    if (!ok) {
-      link_->OnWritten(false);
-      return;
-    }
-    StartRead(&accepted_);
-    link_->OnWritten(true);
+  void OnField(std::string_view name, std::string_view value) override {
+    if (name == "grpc-status") code_ = std::atoi(std::string(value).c_str());
+    if (name == "grpc-message") message_ = PercentDecode(value).value_or(std::string(value));
   }
-
-  void OnWriteDone(bool ok) override { link_->OnWritten(ok); }
-
-  // The first read is the peer's consent; the second ends with the stream, which is how a peer's
-  // death shows while nothing is being written.
-  void OnReadDone(bool ok) override {
-    if (!ok) {
-      link_->OnBroken();
-      return;
-    }
-    link_->OnAccepted();
-    StartRead(&accepted_);
+  // The first message is the peer's consent. No other follows, but its end shows that the peer has
+  // died while nothing is being sent.
+  void OnMessage(std::string) override {
+    link_->connected_ = true;
+    if (link_->reported_down_) LogInfo("peer connected peer={}", link_->options_.name);
+    link_->reported_down_ = false;
   }
-
-  void OnDone() override { link_->OnEnded(status()); }
+  void OnMessagesEnd() override { is_over_ = true; }
+  void OnClosed() override { is_over_ = true; }
 
  private:
   PeerLink* const link_;
-  peer::v1::Accepted accepted_;
-  std::atomic<bool> released_{false};
+  int code_ = grpc::StatusCode::OK;
+  std::string message_;
+  bool is_over_ = false;
 };
 
-PeerLink::~PeerLink() {
-  Cancel();
-  WaitUntilEnded();
-}
+PeerLink::PeerLink(PeerLinkOptions options)
+    : options_(std::move(options)), streams_(options_.certificates, {kRaftStreamProtocol, "h2"}) {}
 
-bool PeerLink::Send(peer::v1::FrameBatch* batch, bool need_stream) {
-  const size_t bytes = batch->ByteSizeLong();
-  std::shared_ptr<Stream> stream;
-  {
-    std::lock_guard lock(mutex_);
-    if (stopped_) return false;
-    OpenStreamIfDue();
-    if (need_stream && !connected_) return false;
-    if (!stream_ || waiting_bytes_ + bytes > kOutboxBytesMax) {
-      dropped_.fetch_add(batch->frames_size(), std::memory_order_relaxed);
-      return false;
-    }
-    if (waiting_.frames_size() == 0) {
-      waiting_.Swap(batch);
-    } else {
-      for (auto& frame : *batch->mutable_frames()) waiting_.add_frames()->Swap(&frame);
-    }
-    waiting_bytes_ += bytes;
-    if (StartWriteIfIdle()) stream = stream_;
+PeerLink::~PeerLink() = default;
+
+bool PeerLink::Send(const EncodedMessage& batch, size_t frames, bool need_stream) {
+  std::lock_guard lock(mutex_);
+  if (stopped_) return false;
+  OpenIfDue();
+  if (need_stream && !connected_) return false;
+  if (call_ == nullptr || call_->is_over() || closing_ || call_->unsent_bytes() > kOutboxBytesMax) {
+    dropped_.fetch_add(frames, std::memory_order_relaxed);
+    return false;
   }
-  if (stream) stream->StartWrite(&in_flight_);
+  call_->Send(batch);
+  PingIfDue();
+  Flush();
   return true;
 }
 
-void PeerLink::OpenStreamIfDue() {
+// --- Under mutex_ -------------------------------------------------------------------------------
+
+void PeerLink::OpenIfDue() {
   const auto now = std::chrono::steady_clock::now();
-  if (stream_ || now < next_attempt_) return;
+  if (socket_ >= 0 || looks_up_name_ || now < next_attempt_) return;
   next_attempt_ = now + kReconnectPause;
-  stream_ = std::make_shared<Stream>(this);
-  last_stream_.reset();
-  writing_ = true;  // until it has started, which counts as a first write
-  connected_ = false;
-  broken_ = false;
-  stream_->Start(stubs_[current_].get(), options_.loop->queue());
-}
-
-// If true, the caller writes in_flight_, which is then gRPC's until OnWritten.
-bool PeerLink::StartWriteIfIdle() {
-  if (!stream_ || broken_ || writing_ || waiting_.frames_size() == 0) return false;
-  writing_ = true;
-  in_flight_.Clear();
-  in_flight_.Swap(&waiting_);
-  waiting_bytes_ = 0;
-  return true;
-}
-
-void PeerLink::OnWritten(bool ok) {
-  Stream* stream = nullptr;
-  Stream* ended = nullptr;
-  {
-    std::lock_guard lock(mutex_);
-    writing_ = false;
-    if (!ok) broken_ = true;
-    if (broken_) {
-      connected_ = false;
-      ended = stream_.get();
-    } else if (StartWriteIfIdle()) {
-      stream = stream_.get();
-    }
+  const Url& url = options_.urls[current_];
+  const std::vector<rpc::Address> addresses = rpc::ParseAddress(url.host, url.port);
+  if (!addresses.empty()) {
+    Connect(addresses);
+    return;
   }
-  if (stream != nullptr) stream->StartWrite(&in_flight_);
-  if (ended != nullptr) ended->Release();
+  looks_up_name_ = true;
+  // A name server may take very long to answer, and nothing can interrupt the wait for it. So the
+  // thread is not waited for either: it finds the link, or nothing if that is gone.
+  std::thread([weak = weak_from_this(), url] {
+    const std::vector<rpc::Address> found = rpc::LookUpName(url.host, url.port);
+    const std::shared_ptr<PeerLink> link = weak.lock();
+    if (link == nullptr) return;
+    std::lock_guard lock(link->mutex_);
+    link->looks_up_name_ = false;
+    if (link->stopped_) return;
+    link->Connect(found);
+  }).detach();
 }
 
-void PeerLink::OnAccepted() {
-  std::lock_guard lock(mutex_);
-  connected_ = !broken_;
-  if (reported_down_) LogInfo("peer connected peer={}", options_.name);
-  reported_down_ = false;
-}
-
-void PeerLink::OnBroken() {
-  Stream* ended = nullptr;
-  {
-    std::lock_guard lock(mutex_);
-    broken_ = true;
-    connected_ = false;
-    // A write that is under way, or about to be started by another thread, fails and ends the
-    // stream in OnWritten; ending it here could pull the call from under that write.
-    if (!writing_) ended = stream_.get();
+void PeerLink::Connect(const std::vector<rpc::Address>& addresses) {
+  const Url& url = options_.urls[current_];
+  if (addresses.empty()) {
+    next_attempt_ = std::chrono::steady_clock::now() + kNamePause;
+    GiveUpUrl("no address is known for this name");
+    return;
   }
-  if (ended != nullptr) ended->Release();
+  // A name may stand for several addresses, of which some may not answer.
+  const int socket = rpc::BeginConnect(addresses[attempts_++ % addresses.size()]);
+  if (socket < 0) {
+    GiveUpUrl(std::strerror(errno));
+    return;
+  }
+  std::unique_ptr<rpc::ByteStream> bytes = streams_.Make(socket, url.is_https, url.host);
+  if (bytes == nullptr || !options_.loop->Watch(socket, 0, this)) {
+    close(socket);
+    GiveUpUrl("the connection can't be used");
+    return;
+  }
+  socket_ = socket;
+  events_ = 0;
+  rpc::Connection::Options options;
+  options.side = rpc::Connection::Side::kClient;
+  options.settings = {{kRaftStreamSetting, 1}};
+  connection_ = std::make_unique<rpc::Connection>(std::move(bytes), std::move(options));
+  call_ = std::make_unique<Call>(this);
+  next_ping_ = std::chrono::steady_clock::now() + kPingPause;
+  connection_->Call(
+      call_.get(), kRaftStreamPath, url.HostPort(),
+      PeerMetadata(options_.cluster, options_.self, options_.id, options_.advertise_url));
+  Flush();
 }
 
-void PeerLink::OnEnded(const grpc::Status& status) {
-  bool removed = false;
-  {
-    std::lock_guard lock(mutex_);
-    removed = !stopped_ && IsRemovedStatus(status);
+// A connection may look open although the peer's process has stopped, or was never behind it.
+void PeerLink::PingIfDue() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now < next_ping_) return;
+  next_ping_ = now + kPingPause;
+  if (connection_->waits_for_ping()) {
+    CloseSoon();
+  } else {
+    connection_->Ping();
   }
-  // Before the link counts as ended: then it may be destroyed.
-  if (removed) options_.on_removed(status.error_message());
+}
 
-  std::lock_guard lock(mutex_);
+void PeerLink::Flush() {
+  if (!connection_->Send() || call_->is_over()) {
+    CloseSoon();
+    return;
+  }
+  const uint32_t events = connection_->events();
+  if (events == events_) return;
+  events_ = events;
+  options_.loop->ChangeEvents(socket_, events_, this);
+}
+
+void PeerLink::CloseSoon() {
+  if (std::exchange(closing_, true)) return;
+  options_.loop->Post([self = shared_from_this()] { self->OnReady(0); });
+}
+
+// Goes on to the next address of the peer, which may be reachable.
+void PeerLink::GiveUpUrl(const std::string& reason) {
   if (!stopped_ && !reported_down_) {
     reported_down_ = true;
     LogWarning("peer connection lost peer={} address={} reason=\"{}\"", options_.name,
-               options_.urls[current_].HostPort(), status.error_message());
+               options_.urls[current_].HostPort(), reason);
   }
+  current_ = (current_ + 1) % options_.urls.size();
+}
+
+std::string PeerLink::Close(const std::string& reason) {
+  const grpc::Status status = call_->status();
+  const std::string& why = status.error_message().empty() ? reason : status.error_message();
+  options_.loop->Remove(socket_, this);
+  connection_.reset();
+  call_.reset();
+  close(std::exchange(socket_, -1));
+  connected_ = false;
+  closing_ = false;
   if (status.error_code() == grpc::StatusCode::FAILED_PRECONDITION || IsRemovedStatus(status)) {
     next_attempt_ = std::chrono::steady_clock::now() + kRefusedPause;
   }
-  // Another address of the same peer may be reachable.
-  current_ = (current_ + 1) % options_.urls.size();
-  last_stream_ = std::move(stream_);
-  connected_ = false;
-  writing_ = false;
-  // What waited was meant for a peer that was there; by the next stream it is out of date.
-  waiting_.Clear();
-  waiting_bytes_ = 0;
+  GiveUpUrl(why);
+  return !stopped_ && IsRemovedStatus(status) ? why : "";
+}
+
+// --- The loop's thread --------------------------------------------------------------------------
+
+void PeerLink::OnReady(uint32_t events) {
+  // Others may give up the link as soon as it has ended.
+  const std::shared_ptr<PeerLink> self = shared_from_this();
+  std::string removed;
+  {
+    std::lock_guard lock(mutex_);
+    if (socket_ < 0) return;
+    const std::string error = (events & EPOLLERR) != 0 ? rpc::SocketError(socket_) : "";
+    // Before the connection is closed: the peer may have said why it ends.
+    const bool is_open = connection_->Receive() && error.empty() && !closing_;
+    if (is_open && !call_->is_over()) {
+      Flush();
+      return;
+    }
+    removed = Close(error.empty() ? "the peer has closed it" : error);
+    reports_ = !removed.empty();
+    if (!reports_) {
+      ended_.notify_all();
+      return;
+    }
+  }
+  // Before the link counts as ended: what this calls may be gone then.
+  options_.on_removed(removed);
+  std::lock_guard lock(mutex_);
+  reports_ = false;
   ended_.notify_all();
 }
 
 void PeerLink::Cancel() {
-  std::shared_ptr<Stream> stream;
-  {
-    std::lock_guard lock(mutex_);
-    stopped_ = true;
-    stream = stream_;
-  }
-  if (!stream) return;
-  stream->Cancel();
-  OnBroken();
+  std::lock_guard lock(mutex_);
+  stopped_ = true;
+  if (socket_ >= 0) CloseSoon();
 }
 
 void PeerLink::WaitUntilEnded() {
   std::unique_lock lock(mutex_);
-  ended_.wait(lock, [this] { return stream_ == nullptr; });
+  ended_.wait(lock, [this] { return socket_ < 0 && !reports_; });
 }
 
 bool PeerLink::has_ended() const {
   std::lock_guard lock(mutex_);
-  return stopped_ && stream_ == nullptr;
+  return stopped_ && socket_ < 0 && !reports_;
 }
 
 bool PeerLink::connected() const {

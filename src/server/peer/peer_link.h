@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,12 +12,14 @@
 #include <string>
 #include <vector>
 
-#include <grpcpp/grpcpp.h>
-
+#include "common/encoded_message.h"
 #include "common/types.h"
-#include "raft.grpc.pb.h"
-#include "server/config/options.h"
-#include "server/net/event_loop.h"
+#include "common/url.h"
+#include "rpc/byte_stream.h"
+#include "rpc/connect.h"
+#include "rpc/connection.h"
+#include "rpc/event_loop.h"
+#include "tls/certificate_files.h"
 
 namespace raftkv::server {
 
@@ -27,30 +30,32 @@ struct PeerLinkOptions {
   std::string name;       // of the peer, for the log
   std::vector<Url> urls;  // the addresses of the peer, tried in turn; at least one
   std::string advertise_url;
-  EventLoop* loop = nullptr;  // handles the stream's events
+  rpc::EventLoop* loop = nullptr;  // waits for the connection
   // Called when the peer says that this node was removed; on the loop's thread.
   std::function<void(const std::string& reason)> on_removed;
+  const tls::CertificateFiles* certificates = nullptr;  // for https:// URLs; null: the system's CAs
 };
 
-// A mutex guards the state and is never held during I/O. The stream's callbacks run on the event
-// loop's thread.
-class PeerLink {
+// Thread-safe: the event loop's thread and the log writer's both send, and each does it right away,
+// which saves the time to wake another thread. A mutex guards the connection. Nothing blocks.
+class PeerLink final : public rpc::EventLoop::Socket,
+                       public std::enable_shared_from_this<PeerLink> {
  public:
   explicit PeerLink(PeerLinkOptions options);
-  // Cancels the stream and waits for its end. The loop must still run, so never call this on the
-  // loop's thread.
-  ~PeerLink();
+  // The link must have ended, or never have been used.
+  ~PeerLink() override;
 
   PeerLink(const PeerLink&) = delete;
   PeerLink& operator=(const PeerLink&) = delete;
 
-  // Sends the frames of `batch`, and takes them out of it. Returns false if they were dropped. With
+  // Sends an encoded FrameBatch of `frames` frames. Returns false if they were dropped. With
   // `need_stream`, refuses them unless a stream is open.
-  bool Send(peer::v1::FrameBatch* batch, bool need_stream);
+  bool Send(const EncodedMessage& batch, size_t frames, bool need_stream);
 
-  // Stops sending. The stream ends in the background.
+  // Stops sending, and closes the connection in the background.
   void Cancel();
-  // Waits until the stream has ended. Call it after Cancel.
+  // Waits until the connection is closed. Call it after Cancel, and not on the loop's thread. The
+  // loop must run.
   void WaitUntilEnded();
   bool has_ended() const;
 
@@ -59,36 +64,43 @@ class PeerLink {
   bool connected() const;
   uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
+  // rpc::EventLoop::Socket
+  void OnReady(uint32_t events) override;
+
  private:
-  class Stream;
+  class Call;
 
-  // The caller of these two must hold mutex_.
-  void OpenStreamIfDue();
-  bool StartWriteIfIdle();
-
-  void OnWritten(bool ok);
-  void OnAccepted();
-  void OnBroken();
-  void OnEnded(const grpc::Status& status);
+  // The caller of these must hold mutex_.
+  void OpenIfDue();
+  void Connect(const std::vector<rpc::Address>& addresses);
+  void PingIfDue();
+  void Flush();
+  void GiveUpUrl(const std::string& reason);
+  void CloseSoon();
+  // Closes the connection, on the loop's thread. Returns why the peer says that this node was
+  // removed, or "".
+  std::string Close(const std::string& reason);
 
   const PeerLinkOptions options_;
-  std::vector<std::unique_ptr<peer::v1::Peer::Stub>> stubs_;  // one a URL
   std::atomic<uint64_t> dropped_{0};
 
   mutable std::mutex mutex_;
   std::condition_variable ended_;
+  rpc::ByteStreams streams_;
   size_t current_ = 0;  // index of the URL in use
+  size_t attempts_ = 0;
   bool stopped_ = false;
-  std::shared_ptr<Stream> stream_;
-  std::shared_ptr<Stream> last_stream_;  // ended; destroyed when its last callback has returned
-  bool connected_ = false;               // the peer has accepted this stream
-  bool broken_ = false;                  // the peer ended it; no further write may start
-  bool writing_ = false;
+  bool looks_up_name_ = false;
+  int socket_ = -1;  // -1: there is no connection
+  uint32_t events_ = 0;
+  std::unique_ptr<Call> call_;
+  std::unique_ptr<rpc::Connection> connection_;
+  bool connected_ = false;  // the peer has accepted the stream
+  bool closing_ = false;    // the loop will close the connection
+  bool reports_ = false;    // on_removed is being called
   bool reported_down_ = false;
   std::chrono::steady_clock::time_point next_attempt_;
-  peer::v1::FrameBatch waiting_;
-  size_t waiting_bytes_ = 0;
-  peer::v1::FrameBatch in_flight_;
+  std::chrono::steady_clock::time_point next_ping_;
 };
 
 }  // namespace raftkv::server

@@ -1,11 +1,13 @@
 #include "server/peer/peer_service.h"
 
-#include <charconv>
+#include <algorithm>
+#include <chrono>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "common/log.h"
-#include "server/net/peer_channel.h"
+#include "server/net/peer_metadata.h"
 #include "server/net/queue_stream.h"
 #include "server/net/rpc_status.h"
 #include "server/net/server_arguments.h"
@@ -15,31 +17,8 @@
 namespace raftkv::server {
 namespace {
 
-// The text under `key`, or empty.
-std::string MetadataText(const grpc::ServerContextBase& context, const char* key) {
-  const auto& metadata = context.client_metadata();
-  const auto it = metadata.find(key);
-  return it == metadata.end() ? "" : std::string(it->second.data(), it->second.size());
-}
-
-// The number under `key`, or 0.
-uint64_t MetadataNumber(const grpc::ServerContextBase& context, const char* key) {
-  const std::string text = MetadataText(context, key);
-  uint64_t value = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, value);
-  return error == std::errc() && end == last ? value : 0;
-}
-
-grpc::Status Refusal(const std::string& why) {
-  return {grpc::StatusCode::FAILED_PRECONDITION, why};
-}
-
-grpc::Status CheckVersion(const grpc::ServerContextBase& context) {
-  if (MetadataText(context, kPeerMetaVersion) == kPeerProtocolVersion) return grpc::Status::OK;
-  return Refusal("peer protocol version is not " + std::string(kPeerProtocolVersion) +
-                 "; run the same raftkv version on all members");
-}
+// One message may hold all that a leader sends at once.
+constexpr size_t kBatchBytesMax = 1 << 30;
 
 peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
   peer::v1::MembersResponse response;
@@ -59,19 +38,18 @@ peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
 
 }  // namespace
 
-// Reads one stream to its end. SetMembers may end it from another thread at any time: whoever sets
-// finished_ is the one to call Finish.
+// Reads a stream with gRPC's library. SetMembers may end it from another thread at any time: whoever
+// sets finished_ is the one to call Finish.
 class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer::v1::Accepted>,
+                                  public OpenStream,
                                   public std::enable_shared_from_this<Reader> {
  public:
-  Reader(PeerService* service, OpenCalls* open) : ServerStream(open), service_(service) {}
+  explicit Reader(PeerService* service) : ServerStream(service->loop_.open()), service_(service) {}
 
-  NodeId from() const { return from_; }
-  void set_from(NodeId from) { from_ = from; }
   // Keeps itself until OnDone.
   void Keep() { self_ = shared_from_this(); }
 
-  void End(const grpc::Status& status) {
+  void End(const grpc::Status& status) override {
     {
       std::lock_guard lock(mutex_);
       if (std::exchange(finished_, true)) return;
@@ -82,12 +60,13 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
  protected:
   void OnCalled() override {
     service_->AcceptStream();
-    if (const grpc::Status status = service_->TakeStream(self_); !status.ok()) {
+    if (const grpc::Status status = service_->Admit(ReadPeerCaller(context()), self_);
+        !status.ok()) {
       End(status);
       return;
     }
     std::lock_guard lock(mutex_);
-    if (finished_) return;  // by SetMembers, since it was taken
+    if (finished_) return;  // by SetMembers, since it was admitted
     StartWrite(&accepted_);
     StartRead(&batch_);
   }
@@ -101,7 +80,7 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
       std::lock_guard lock(mutex_);
       if (finished_) return;  // what a removed member says is not heard
     }
-    service_->handlers_.on_batch(from_, std::move(batch_));
+    service_->handlers_.on_batch(from, std::move(batch_));
     batch_.Clear();
     std::lock_guard lock(mutex_);
     if (!finished_) StartRead(&batch_);
@@ -116,7 +95,6 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
 
  private:
   PeerService* const service_;
-  NodeId from_;
   std::shared_ptr<Reader> self_;
   const peer::v1::Accepted accepted_;
   peer::v1::FrameBatch batch_;
@@ -124,28 +102,101 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
   bool finished_ = false;
 };
 
+// Reads a stream on the event loop's thread.
+class PeerService::LoopReader final : public rpc::Stream,
+                                      public OpenStream,
+                                      public std::enable_shared_from_this<LoopReader> {
+ public:
+  LoopReader(PeerService* service, rpc::EventLoop* loop, std::shared_ptr<const rpc::Caller> caller)
+      : service_(service), loop_(loop), caller_(std::move(caller)) {}
+
+  // Keeps itself until OnClosed.
+  rpc::Stream* Keep() {
+    self_ = shared_from_this();
+    return this;
+  }
+
+  void End(const grpc::Status& status) override {
+    loop_->Post([self = shared_from_this(), status] { self->Finish(status); });
+  }
+
+ protected:
+  void OnField(std::string_view name, std::string_view value) override {
+    if (name == ":path" || name.starts_with("raftkv-")) metadata_.emplace_back(name, value);
+  }
+  void OnHeaders() override {
+    const std::pair<std::string, std::string> path{":path", kRaftStreamPath};
+    if (std::ranges::count(metadata_, path) == 0) {
+      Finish({grpc::StatusCode::UNIMPLEMENTED, "this connection is for Raft's stream only"});
+      return;
+    }
+    const grpc::Status status = service_->Admit(ReadPeerCaller(metadata_, *caller_), self_);
+    if (status.ok()) {
+      Send({peer::v1::Accepted().SerializeAsString(), {}});
+    } else {
+      Finish(status);
+    }
+  }
+  void OnMessage(std::string message) override {
+    peer::v1::FrameBatch batch;
+    if (batch.ParseFromString(message)) {
+      service_->handlers_.on_batch(from, std::move(batch));
+    } else {
+      Finish({grpc::StatusCode::INTERNAL, "not a FrameBatch"});
+    }
+  }
+  void OnMessagesEnd() override { Finish(grpc::Status::OK); }
+  void OnClosed() override {
+    const std::shared_ptr<LoopReader> self = std::move(self_);
+    service_->Forget(this);
+  }
+
+ private:
+  void Finish(const grpc::Status& status) {
+    rpc::Stream::Finish(status.error_code(), status.error_message());
+  }
+
+  PeerService* const service_;
+  rpc::EventLoop* const loop_;
+  const std::shared_ptr<const rpc::Caller> caller_;
+  std::shared_ptr<LoopReader> self_;
+  rpc::Fields metadata_;
+};
+
 PeerService::PeerService(ClusterId cluster, NodeId self, PeerHandlers handlers)
-    : cluster_(cluster), self_(self), handlers_(std::move(handlers)) {}
+    : handlers_(std::move(handlers)), check_(cluster, self, handlers_.peer_urls) {}
 
-PeerService::~PeerService() { Shutdown(); }
+PeerService::~PeerService() {
+  Shutdown();
+  loop_.Stop();
+}
 
-Status PeerService::Listen(const std::vector<Url>& urls, EventLoop* loop,
-                           ConnectionLimit* connections) {
-  RAFTKV_ASSIGN_OR_RETURN(acceptor_, ConnectionAcceptor::Listen(urls, connections));
+Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_loop,
+                           ConnectionLimit* connections, const AcceptorTls& tls) {
+  RAFTKV_ASSIGN_OR_RETURN(acceptor_, ConnectionAcceptor::Listen(urls, connections, tls));
   grpc::ServerBuilder builder;
   SetServerArguments(&builder);
   builder.SetMaxReceiveMessageSize(-1);
   acceptor_->AddTo(&builder);
   builder.RegisterService(&service_);
-  calls_ = loop->AddServer(&builder, EventLoop::NewCalls::kEventually);
+  loop_.AddTo(&builder);
   server_ = builder.BuildAndStart();
   if (server_ == nullptr) return {Code::kInternal, "can't start the peer server"};
-  loop_ = loop;
+  if (event_loop != nullptr) {
+    raft_streams_ = std::make_unique<rpc::Server>(
+        event_loop, rpc::ByteStreams(tls.certificates, tls.needs_tls_1_3, tls::Protocol::kHttp2),
+        kBatchBytesMax, [this, event_loop](const std::shared_ptr<const rpc::Caller>& caller) {
+          return std::make_shared<LoopReader>(this, event_loop, caller)->Keep();
+        });
+    acceptor_->SetRaftStreams(
+        [this](int socket, bool is_tls) { raft_streams_->Take(socket, is_tls); });
+  }
   acceptor_->Start();
   return Status::Ok();
 }
 
-void PeerService::Accept() {
+void PeerService::Start() {
+  loop_.Start();
   AcceptStream();
   AcceptSnapshot();
   AcceptMembers();
@@ -156,104 +207,82 @@ void PeerService::Accept() {
 void PeerService::Shutdown() {
   if (server_ == nullptr) return;
   acceptor_->Stop();
-  server_->Shutdown(std::chrono::system_clock::now());
+  const auto now = std::chrono::system_clock::now();
+  if (raft_streams_ != nullptr) raft_streams_->Shutdown(now);
+  server_->Shutdown(now);
 }
 
 void PeerService::SetMembers(const Membership& committed) {
-  std::vector<std::shared_ptr<Reader>> refused;
+  std::vector<std::shared_ptr<OpenStream>> refused;
   if (handlers_.snapshots != nullptr) handlers_.snapshots->SetRemoved(committed.removed);
+  check_.SetRemoved(committed.removed);
   {
     std::lock_guard lock(mutex_);
-    removed_ = committed.removed;
-    for (const auto& reader : readers_) {
-      if (removed_.contains(reader->from())) refused.push_back(reader);
+    for (const auto& stream : streams_) {
+      if (committed.removed.contains(stream->from)) refused.push_back(stream);
     }
   }
-  for (const auto& reader : refused) {
-    LogInfo("ended the stream of a member that was removed from={:x}", reader->from().value());
-    reader->End(RemovedRefusal(reader->from()));
+  for (const auto& stream : refused) {
+    LogInfo("ended the stream of a member that was removed from={:x}", stream->from.value());
+    stream->End(RemovedRefusal(stream->from));
   }
 }
 
-void PeerService::Forget(const Reader* reader) {
+grpc::Status PeerService::Admit(const PeerCaller& caller,
+                                const std::shared_ptr<OpenStream>& stream) {
+  if (grpc::Status fault = check_.Check(caller); !fault.ok()) return fault;
+  if (!handlers_.on_batch) {
+    return {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
+  }
+  if (handlers_.on_contact && !caller.from_url.empty()) {
+    handlers_.on_contact(caller.from, caller.from_url);
+  }
+  stream->from = caller.from;
   std::lock_guard lock(mutex_);
-  std::erase_if(readers_, [reader](const auto& open) { return open.get() == reader; });
-}
-
-grpc::Status PeerService::FindFault(const grpc::ServerContextBase& context, NodeId* from) const {
-  if (const grpc::Status version = CheckVersion(context); !version.ok()) return version;
-  if (MetadataNumber(context, kPeerMetaCluster) != cluster_.value()) {
-    return Refusal("cluster id mismatch; check --initial-cluster and --initial-cluster-token");
-  }
-  // Before the addressee: a removed member's idea of who is where may be old.
-  *from = NodeId(MetadataNumber(context, kPeerMetaFrom));
-  {
-    std::lock_guard lock(mutex_);
-    if (removed_.contains(*from)) return RemovedRefusal(*from);
-  }
-  if (MetadataNumber(context, kPeerMetaTo) != self_.value()) {
-    return Refusal("this is another node; check the peer URLs in --initial-cluster");
-  }
-  if (*from == self_ || from->none()) return Refusal("the sender does not say who it is");
+  // It may have been removed since it was checked, and SetMembers looks only once.
+  if (check_.IsRemoved(caller.from)) return RemovedRefusal(caller.from);
+  streams_.insert(stream);
   return grpc::Status::OK;
 }
 
-grpc::Status PeerService::CheckMetadata(const grpc::ServerContextBase& context,
-                                        NodeId* from) const {
-  grpc::Status fault = FindFault(context, from);
-  if (!fault.ok()) {
-    LogWarning("refused a peer call from={} reason=\"{}\"", context.peer(), fault.error_message());
-  }
-  return fault;
+void PeerService::Forget(const OpenStream* stream) {
+  std::lock_guard lock(mutex_);
+  std::erase_if(streams_, [stream](const auto& open) { return open.get() == stream; });
 }
 
 // --- Calls --------------------------------------------------------------------------------------
 
 void PeerService::AcceptStream() {
-  auto reader = std::make_shared<Reader>(this, loop_->open());
+  auto reader = std::make_shared<Reader>(this);
   reader->Keep();
   reader->Accept([this](auto* context, auto* stream, void* tag) {
-    service_.RequestStream(context, stream, loop_->queue(), calls_, tag);
+    service_.RequestStream(context, stream, loop_.queue(), loop_.queue(), tag);
   });
-}
-
-grpc::Status PeerService::TakeStream(const std::shared_ptr<Reader>& reader) {
-  NodeId from;
-  const grpc::ServerContext& context = reader->context();
-  if (grpc::Status fault = CheckMetadata(context, &from); !fault.ok()) return fault;
-  if (!handlers_.on_batch) {
-    return {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
-  }
-  const std::string url = MetadataText(context, kPeerMetaFromUrl);
-  if (handlers_.on_contact && !url.empty()) handlers_.on_contact(from, url);
-  reader->set_from(from);
-  std::lock_guard lock(mutex_);
-  // It may have been removed since it was checked, and SetMembers looks only once.
-  if (removed_.contains(from)) return RemovedRefusal(from);
-  readers_.insert(reader);
-  return grpc::Status::OK;
 }
 
 void PeerService::AcceptSnapshot() {
   SnapshotReceiver::Admit admit = [this](const grpc::ServerContextBase& context, NodeId* from) {
     AcceptSnapshot();
-    return CheckMetadata(context, from);
+    const PeerCaller caller = ReadPeerCaller(context);
+    *from = caller.from;
+    return check_.Check(caller);
   };
-  SnapshotReceiver::Expect(handlers_.snapshots, loop_->open(), std::move(admit),
+  SnapshotReceiver::Expect(handlers_.snapshots, loop_.open(), std::move(admit),
                            [this](auto* context, auto* stream, void* tag) {
-                             service_.RequestSnapshot(context, stream, loop_->queue(), calls_, tag);
+                             service_.RequestSnapshot(context, stream, loop_.queue(), loop_.queue(),
+                                                      tag);
                            });
 }
 
 void PeerService::AcceptMembers() {
   using Call = UnaryCall<peer::v1::MembersRequest, peer::v1::MembersResponse>;
   Call::Start(
-      loop_->open(),
+      loop_.open(),
       [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestMembers(context, request, writer, loop_->queue(), calls_, tag);
+        service_.RequestMembers(context, request, writer, loop_.queue(), loop_.queue(), tag);
       },
       [this](Call* call) {
-        grpc::Status status = CheckVersion(call->context());
+        grpc::Status status = CallerCheck::CheckVersion(ReadPeerCaller(call->context()));
         if (status.ok() && !handlers_.members) {
           status = {grpc::StatusCode::UNIMPLEMENTED, "this node does not list members"};
         }
@@ -271,19 +300,28 @@ void PeerService::AcceptMembers() {
 void PeerService::AcceptFirstStart() {
   using Call = UnaryCall<peer::v1::FirstStartRequest, peer::v1::FirstStartResponse>;
   Call::Start(
-      loop_->open(),
+      loop_.open(),
       [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestFirstStart(context, request, writer, loop_->queue(), calls_, tag);
+        service_.RequestFirstStart(context, request, writer, loop_.queue(), loop_.queue(), tag);
       },
       [this](Call* call) {
-        NodeId from;
-        grpc::Status fault = CheckMetadata(call->context(), &from);
+        const PeerCaller caller = ReadPeerCaller(call->context());
+        grpc::Status fault = check_.Check(caller);
         if (fault.ok() && !handlers_.first_start) {
           fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not answer first starts"};
         }
+        wal::FirstStartAnswer answer;
+        if (fault.ok()) {
+          answer = handlers_.first_start(caller.from);
+        } else if (handlers_.first_start && check_.CheckSender(caller).ok()) {
+          // The member that is meant may have been replaced by this one. Then the cluster has
+          // started long ago, which nobody else may be left to tell. Any other answer must come
+          // from the member itself.
+          answer = handlers_.first_start(caller.from);
+          if (answer.started && answer.asker_directory == 0) fault = grpc::Status::OK;
+        }
         peer::v1::FirstStartResponse response;
         if (fault.ok()) {
-          const wal::FirstStartAnswer answer = handlers_.first_start(from);
           response.set_directory(answer.directory);
           response.set_started(answer.started);
           response.set_asker_directory(answer.asker_directory);
@@ -295,13 +333,13 @@ void PeerService::AcceptFirstStart() {
 void PeerService::AcceptHashKv() {
   using Call = UnaryCall<peer::v1::HashKvRequest, peer::v1::HashKvResponse>;
   Call::Start(
-      loop_->open(),
+      loop_.open(),
       [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestHashKv(context, request, writer, loop_->queue(), calls_, tag);
+        service_.RequestHashKv(context, request, writer, loop_.queue(), loop_.queue(), tag);
       },
       [this](Call* call) {
-        NodeId from;
-        grpc::Status fault = CheckMetadata(call->context(), &from);
+        const PeerCaller caller = ReadPeerCaller(call->context());
+        grpc::Status fault = check_.Check(caller);
         if (fault.ok() && !handlers_.hash_kv) {
           fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not hash its state"};
         }
@@ -320,6 +358,8 @@ void PeerService::AcceptHashKv() {
               response.set_compact_revision(answer.compact_revision);
               response.set_applied_index(answer.applied.value());
               response.set_current_revision(answer.current_revision);
+              response.set_leases_hash(answer.leases_hash);
+              response.set_leases_index(answer.leases_index.value());
               call->FinishAs(ToGrpc(status), response);
             });
       });

@@ -11,9 +11,12 @@
 #include "common/membership.h"
 #include "common/types.h"
 #include "raft.grpc.pb.h"
+#include "rpc/event_loop.h"
+#include "rpc/server.h"
 #include "server/config/options.h"
 #include "server/net/connection_acceptor.h"
-#include "server/net/event_loop.h"
+#include "server/net/grpc_loop.h"
+#include "server/peer/caller_check.h"
 #include "server/peer/join.h"
 #include "server/peer/peer_hash.h"
 #include "wal/first_start.h"
@@ -22,14 +25,18 @@ namespace raftkv::server {
 
 class SnapshotReceiver;
 
-// Receives the frames from one peer, in order. Called on the event loop's thread; must not block.
+// Receives the frames from one peer, in order. Called on the thread that reads them: the event loop's,
+// or gRPC's for streams of older versions. Must not block.
 using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 
-// The functions through which the service uses the node. They are called on the event loop's thread
-// and must not block. If one is not set, its call is UNIMPLEMENTED; without `on_batch`, streams are
+// The functions through which the service uses the node. They are called on several threads and must
+// not block. If one is not set, its call is UNIMPLEMENTED; without `on_batch`, streams are
 // refused.
 struct PeerHandlers {
   PeerSink on_batch;
+  // Returns a member's peer URLs, or none if the member is not known. If a sender presents a
+  // certificate, it must be valid for the host in one of them.
+  std::function<std::vector<std::string>(NodeId member)> peer_urls;
   // Reports the address of the sender of a new stream, for Transport::AddContact.
   std::function<void(NodeId from, const std::string& url)> on_contact;
   // Asks for the members of the cluster. `done` is called once, on any thread, with the current
@@ -56,18 +63,18 @@ struct PeerHandlers {
 class PeerService {
  public:
   PeerService(ClusterId cluster, NodeId self, PeerHandlers handlers);
-  // The server must have been shut down before, and the loop stopped.
-  ~PeerService();
+  ~PeerService();  // Shuts down, and waits for the answers that the handlers still owe.
 
-  // Binds the addresses. Call it before `loop` is started. If an address can't be bound, returns
-  // kUnavailable and names it. `connections` limits the connections and must outlive the service.
-  Status Listen(const std::vector<Url>& urls, EventLoop* loop, ConnectionLimit* connections);
+  // Binds the addresses. If one can't be bound, returns kUnavailable and names it. Raft streams are
+  // read on `event_loop`; null: gRPC reads them. `connections` limits the connections. Both must
+  // outlive the service.
+  Status Listen(const std::vector<Url>& urls, rpc::EventLoop* event_loop,
+                ConnectionLimit* connections, const AcceptorTls& tls = {});
   // Returns the ports, one for each URL. Call it after Listen.
   const std::vector<int>& ports() const { return acceptor_->ports(); }
-  // Starts to accept calls. Call it after the other server was added to the loop, which then has
-  // its queue.
-  void Accept();
-  // Ends all calls. The loop must still run. Idempotent.
+  // Starts to accept calls.
+  void Start();
+  // Ends all calls. The event loop must still run. Idempotent.
   void Shutdown();
 
   // Ends the streams of members that `committed` lists as removed, and refuses new ones.
@@ -78,7 +85,17 @@ class PeerService {
   void SetMembers(const Membership& committed);
 
  private:
+  // A stream from a member, whatever reads it.
+  class OpenStream {
+   public:
+    virtual ~OpenStream() = default;
+    // Any thread.
+    virtual void End(const grpc::Status& status) = 0;
+
+    NodeId from;
+  };
   class Reader;
+  class LoopReader;
 
   void AcceptStream();
   void AcceptSnapshot();
@@ -86,25 +103,21 @@ class PeerService {
   void AcceptFirstStart();
   void AcceptHashKv();
 
-  grpc::Status TakeStream(const std::shared_ptr<Reader>& reader);
-  // Returns OK and sets `from` to the sender if the call is for this node. Logs a refusal.
-  grpc::Status CheckMetadata(const grpc::ServerContextBase& context, NodeId* from) const;
-  grpc::Status FindFault(const grpc::ServerContextBase& context, NodeId* from) const;
-  void Forget(const Reader* reader);
+  // Decides about a new stream, which must then be forgotten when it has ended.
+  grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);
+  void Forget(const OpenStream* stream);
 
-  const ClusterId cluster_;
-  const NodeId self_;
   const PeerHandlers handlers_;
+  CallerCheck check_;
 
   peer::v1::Peer::AsyncService service_;
-  EventLoop* loop_ = nullptr;
-  grpc::ServerCompletionQueue* calls_ = nullptr;  // where new calls arrive
+  GrpcLoop loop_;
+  std::unique_ptr<rpc::Server> raft_streams_;
   std::unique_ptr<ConnectionAcceptor> acceptor_;
   std::unique_ptr<grpc::Server> server_;
 
-  mutable std::mutex mutex_;
-  std::set<NodeId> removed_;
-  std::set<std::shared_ptr<Reader>> readers_;  // open streams
+  std::mutex mutex_;
+  std::set<std::shared_ptr<OpenStream>> streams_;
 };
 
 }  // namespace raftkv::server

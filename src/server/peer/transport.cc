@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/log.h"
-#include "raft.grpc.pb.h"
 #include "server/peer/peer_codec.h"
 #include "server/peer/peer_link.h"
 
@@ -32,13 +31,15 @@ std::string LinkName(NodeId id, const std::map<NodeId, MemberOptions>& initial_c
 }  // namespace
 
 Transport::Transport(ClusterId cluster, NodeId self,
-                     const std::vector<MemberOptions>& initial_cluster, EventLoop* loop,
-                     std::string advertise_url, OnRemoved on_removed)
+                     const std::vector<MemberOptions>& initial_cluster, rpc::EventLoop* loop,
+                     std::string advertise_url, OnRemoved on_removed,
+                     const tls::CertificateFiles* certificates)
     : cluster_(cluster),
       self_(self),
       loop_(loop),
       advertise_url_(std::move(advertise_url)),
-      on_removed_(std::move(on_removed)) {
+      on_removed_(std::move(on_removed)),
+      certificates_(certificates) {
   for (const MemberOptions& member : initial_cluster) {
     initial_cluster_[member.id] = member;
     if (member.id != self) OpenLink(member.id, {member.peer_url}, /*member=*/true);
@@ -127,7 +128,8 @@ void Transport::OpenLink(NodeId id, std::vector<Url> urls, bool member) {
                           std::move(urls),
                           advertise_url_,
                           loop_,
-                          [this](const std::string& reason) { ReportRemoved(reason); }};
+                          [this](const std::string& reason) { ReportRemoved(reason); },
+                          certificates_};
   links_[id] = {std::make_shared<PeerLink>(std::move(options)), member, ++uses_};
 }
 
@@ -182,40 +184,47 @@ void Transport::Send(std::span<const raft::Message> messages) {
   }
   for (const auto& [id, link] : links) {
     if (!link) continue;
-    peer::v1::FrameBatch batch;
+    EncodedMessage batch;
+    size_t frames = 0;
     for (const raft::Message& message : messages) {
-      if (message.to == id) EncodeMessage(message, batch.add_frames());
+      if (message.to != id) continue;
+      EncodeMessage(message, &batch);
+      ++frames;
     }
-    link->Send(&batch, /*need_stream=*/false);
+    link->Send(batch, frames, /*need_stream=*/false);
   }
 }
 
-bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
-  std::shared_ptr<PeerLink> link;
-  {
-    std::lock_guard lock(mutex_);
-    link = LinkTo(leader);
-  }
-  if (!link) return false;
-  peer::v1::FrameBatch batch;
-  auto* forward = batch.add_frames()->mutable_forward();
-  for (std::string& payload : payloads) forward->add_payloads(std::move(payload));
-  return link->Send(&batch, /*need_stream=*/true);
-}
-
-void Transport::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
-                              peer::v1::ForwardRefused::Reason reason) {
+bool Transport::SendFrame(NodeId to, const peer::v1::Frame& frame, bool need_stream) {
   std::shared_ptr<PeerLink> link;
   {
     std::lock_guard lock(mutex_);
     link = LinkTo(to);
   }
-  if (!link) return;
-  peer::v1::FrameBatch batch;
-  auto* refused = batch.add_frames()->mutable_forward_refused();
+  if (!link) return false;
+  EncodedMessage batch;
+  EncodeFrame(frame, &batch);
+  return link->Send(batch, /*frames=*/1, need_stream);
+}
+
+void Transport::SendFrame(NodeId to, const peer::v1::Frame& frame) {
+  SendFrame(to, frame, /*need_stream=*/false);
+}
+
+bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
+  peer::v1::Frame frame;
+  auto* forward = frame.mutable_forward();
+  for (std::string& payload : payloads) forward->add_payloads(std::move(payload));
+  return SendFrame(leader, frame, /*need_stream=*/true);
+}
+
+void Transport::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+                              peer::v1::ForwardRefused::Reason reason) {
+  peer::v1::Frame frame;
+  auto* refused = frame.mutable_forward_refused();
   for (uint64_t id : request_ids) refused->add_request_ids(id);
   refused->set_reason(reason);
-  link->Send(&batch, /*need_stream=*/false);
+  SendFrame(to, frame);
 }
 
 uint64_t Transport::dropped() const {

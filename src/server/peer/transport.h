@@ -20,9 +20,9 @@
 #include "common/types.h"
 #include "raft.pb.h"
 #include "raft/message.h"
+#include "rpc/event_loop.h"
 #include "server/config/options.h"
-#include "server/net/event_loop.h"
-#include "server/net/peer_channel.h"
+#include "tls/certificate_files.h"
 
 namespace raftkv::server {
 
@@ -47,9 +47,11 @@ class Transport {
   // `initial_cluster` provides the addresses of members for which the membership has none. Each of
   // its members except `self` gets a link, which connects when the first message is sent.
   // `advertise_url` tells peers that don't know this node yet where to send their answers. The
-  // streams' events are handled on `loop`, which must outlive the transport.
+  // connections are watched by `loop`. `certificates` are for https:// URLs; null: the system's CAs.
+  // Both must outlive the transport.
   Transport(ClusterId cluster, NodeId self, const std::vector<MemberOptions>& initial_cluster,
-            EventLoop* loop, std::string advertise_url = "", OnRemoved on_removed = nullptr);
+            rpc::EventLoop* loop, std::string advertise_url = "", OnRemoved on_removed = nullptr,
+            const tls::CertificateFiles* certificates = nullptr);
   // Cancels the streams and waits for them to end. The loop must still run.
   ~Transport();
 
@@ -75,6 +77,8 @@ class Transport {
   bool Forward(NodeId leader, std::vector<std::string> payloads);
   void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
                      peer::v1::ForwardRefused::Reason reason);
+  // Sends a frame that may be lost.
+  void SendFrame(NodeId to, const peer::v1::Frame& frame);
 
   void Stop();
 
@@ -90,6 +94,8 @@ class Transport {
     uint64_t last_use = 0;  // for links to contacts: when it was last used
   };
 
+  bool SendFrame(NodeId to, const peer::v1::Frame& frame, bool need_stream);
+
   // The caller of these must hold mutex_.
   std::shared_ptr<PeerLink> LinkTo(NodeId id);
   void OpenLink(NodeId id, std::vector<Url> urls, bool member);
@@ -100,13 +106,14 @@ class Transport {
 
   const ClusterId cluster_;
   const NodeId self_;
-  EventLoop* const loop_;
+  rpc::EventLoop* const loop_;
   const std::string advertise_url_;
   const OnRemoved on_removed_;
+  const tls::CertificateFiles* const certificates_;
   std::atomic<bool> removed_reported_{false};
   std::map<NodeId, MemberOptions> initial_cluster_;
 
-  mutable std::mutex mutex_;  // never held during I/O
+  mutable std::mutex mutex_;  // held while links are looked at, never while one sends
   bool stopped_ = false;
   std::map<NodeId, LinkEntry> links_;
   std::map<NodeId, Url> contacts_;

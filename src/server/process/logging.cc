@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <mutex>
 #include <nlohmann/json.hpp>
@@ -79,9 +80,20 @@ class StderrSink : public spdlog::sinks::base_sink<std::mutex> {
   uint64_t lost_said_ = 0;
 };
 
+// Returns whether to drop a message of gRPC's TLS code. Only one a second is logged, because
+// anybody who can reach a port can cause them, and could fill the disk.
+bool IsOneTooMany(std::string_view file) {
+  static std::atomic<int64_t> last_second{-1};
+  if (file.find("security") == std::string_view::npos) return false;
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  const int64_t second = std::chrono::floor<std::chrono::seconds>(now).count();
+  return last_second.exchange(second) == second;
+}
+
 // gRPC's own messages, in our form: its errors are about single connections and are warnings to a
 // node.
 void LogFromGrpc(gpr_log_func_args* args) {
+  if (args->severity == GPR_LOG_SEVERITY_ERROR && IsOneTooMany(args->file)) return;
   const auto level =
       args->severity == GPR_LOG_SEVERITY_ERROR ? spdlog::level::warn : spdlog::level::debug;
   spdlog::log(level, "grpc: {}", args->message);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/mutation.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "store/records/command.h"
@@ -100,7 +101,19 @@ std::optional<uint64_t> Replica::Stamp(Time now, uint64_t wall_ms) {
   return cluster_clock_.Stamp(now, wall_ms);
 }
 
+// A write for one term has no place in any other, so it must not wait for a leader.
+void Replica::RefuseOfOtherTerms() {
+  if (Mutated(Mutation::kExpiryAnyTerm)) return;
+  const Term leads_in = core_->role() == raft::Role::kLeader ? core_->term() : Term();
+  std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
+    if (write.only_in.none() || write.only_in == leads_in) return false;
+    FailWrite(write.done, ErrNotLeader());
+    return true;
+  });
+}
+
 void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
+  RefuseOfOtherTerms();
   if (waiting_writes_.empty()) return;
   if (core_->role() == raft::Role::kLeader) {
     const std::optional<uint64_t> time_ms = Stamp(now, wall_ms);
@@ -160,8 +173,9 @@ void Replica::ForwardWrites(NodeId leader) {
     if (!io_->Forward(leader, std::move(commands))) return;  // parked
     forwards_ += taken;
     for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front()) {
-      auto& [id, command, done, deadline] = waiting_writes_.front();
-      forwarded_[id] = {std::move(done), deadline, leader, std::move(command)};
+      ReplicaWrite& write = waiting_writes_.front();
+      forwarded_[write.id] = {std::move(write.done), write.deadline, leader,
+                              std::move(write.command)};
     }
   }
 }

@@ -62,6 +62,9 @@ struct ReplicaWrite {
   std::string command;
   store::ApplyCallback done;
   std::chrono::steady_clock::time_point deadline;
+  // Proposed only by this node as the leader of this term, never forwarded: otherwise `done` gets
+  // ErrNotLeader. None: any leader may propose it.
+  Term only_in = {};
 };
 
 // A client's linearizable read: `ready` is called exactly once, with OK when the applied state may
@@ -157,6 +160,7 @@ class Replica {
   void Unpark();
   std::optional<uint64_t> Stamp(Time now, uint64_t wall_ms);
   void DispatchWrites(Time now, uint64_t wall_ms);
+  void RefuseOfOtherTerms();
   void ProposeWrites(uint64_t time_ms);
   void ForwardWrites(NodeId leader);
   void ExpireRequests(Time now);

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "common/log.h"
-#include "server/net/peer_channel.h"
+#include "server/net/peer_metadata.h"
 
 namespace raftkv::server {
 namespace {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "common/log.h"
-#include "raft.grpc.pb.h"
 #include "common/random_id.h"
-#include "server/net/peer_channel.h"
+#include "raft.grpc.pb.h"
+#include "server/net/peer_metadata.h"
 
 namespace raftkv::server {
 namespace {
@@ -31,7 +31,8 @@ struct SnapshotSender::Transfer {
 class SnapshotSender::Connection {
  public:
   Connection(SnapshotSender* sender, const Url& url, NodeId to)
-      : sender_(sender), stub_(peer::v1::Peer::NewStub(MakePeerChannel(url))) {
+      : sender_(sender),
+        stub_(peer::v1::Peer::NewStub(sender->options_.dialer.ConnectToPeer(url))) {
     const SnapshotSenderOptions& options = sender->options_;
     AddPeerMetadata(&context_, options.cluster, options.self, to, options.advertise_url);
     context_.set_deadline(std::chrono::system_clock::now() + options.connection_max);

@@ -17,6 +17,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "server/config/options.h"
+#include "server/net/dialer.h"
 #include "server/snapshot/snapshot_stream.h"
 #include "server/snapshot/token_bucket.h"
 
@@ -26,6 +27,7 @@ struct SnapshotSenderOptions {
   ClusterId cluster;
   NodeId self;
   std::string advertise_url;
+  Dialer dialer = {};
   uint64_t rate_bytes = 100ull << 20;  // a second; 0: no limit
   uint32_t window = 8;                 // unacknowledged chunks
   // The sender gives up on a receiver after this time without a connection or without progress.

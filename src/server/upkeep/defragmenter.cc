@@ -21,19 +21,32 @@ bool IsReady(const std::shared_future<Status>& future) {
 }  // namespace
 
 Defragmenter::Defragmenter(store::Engine* engine, uint64_t rate_bytes)
-    : engine_(engine), rate_bytes_(rate_bytes) {}
+    : engine_(engine), rate_bytes_(rate_bytes), collector_(engine) {}
 
 Defragmenter::~Defragmenter() { Stop(); }
 
 void Defragmenter::Stop() {
   std::shared_future<Status> run;
+  std::shared_future<Status> collection;
   {
     std::lock_guard lock(mutex_);
     stopped_ = true;
     run = run_;
+    collection = collection_;
   }
   stop_.notify_all();
   if (run.valid()) run.wait();
+  if (collection.valid()) collection.wait();
+}
+
+void Defragmenter::CollectIfDue() {
+  std::lock_guard lock(mutex_);
+  if (stopped_ || (collection_.valid() && !IsReady(collection_)) || !collector_.IsDue()) return;
+  collection_ = std::async(std::launch::async, [this] {
+                  const Status status = collector_.Collect(&stopped_);
+                  if (!status.ok()) LogError("{}", status.message());
+                  return status;
+                }).share();
 }
 
 Status Defragmenter::Run(const std::function<bool()>& give_up) {
@@ -76,6 +89,9 @@ Status Defragmenter::Rewrite() {
     if (rate_bytes_ > 0) Pause(begin + std::chrono::milliseconds(rewritten * 1000 / rate_bytes_));
   }
   RAFTKV_RETURN_IF_ERROR(Compact(kv, from, nullptr));
+  // By now it is known which large values are not in use.
+  RAFTKV_RETURN_IF_ERROR(store::BlobCollector(engine_).MoveAll(&stopped_));
+  if (stopped_) return ErrStopped();
   LogInfo("defragmented pieces={} disk_bytes={}..{} seconds={:.3f}", pieces.size() + 1, before,
           engine_->DiskBytes(), std::chrono::duration<double>(Clock::now() - begin).count());
   return Status::Ok();

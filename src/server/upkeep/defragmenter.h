@@ -1,4 +1,5 @@
-// Frees disk space by rewriting the applied state without deleted and overwritten data.
+// Frees disk space by rewriting the applied state without deleted and overwritten data: all of it
+// when somebody asks, and large values by itself.
 #pragma once
 
 #include <atomic>
@@ -11,14 +12,17 @@
 #include <string>
 
 #include "common/status.h"
+#include "store/engine/blob_collector.h"
 #include "store/engine/engine.h"
 
 namespace raftkv::server {
 
-// Runs on its own thread, one run at a time, while reads and writes go on. Thread-safe.
+// Runs on threads of its own, one run of each kind at a time, while reads and writes go on.
+// Thread-safe.
 class Defragmenter {
  public:
-  // `engine` must outlive this object. It rewrites at most `rate_bytes` a second; 0 means no limit.
+  // `engine` must outlive this object. It rewrites at most `rate_bytes` of tables a second; 0 means
+  // no limit. Large values are moved without one, if it frees enough.
   Defragmenter(store::Engine* engine, uint64_t rate_bytes);
   ~Defragmenter();
 
@@ -26,7 +30,11 @@ class Defragmenter {
   // regularly; if it returns true, Run returns kCancelled, but the run itself continues.
   Status Run(const std::function<bool()>& give_up);
 
-  // Stops the current run, even in the middle of a piece. Idempotent.
+  // Starts a collection of large values that are not in use (blob_collector.h), if one is due and
+  // none runs. Does not wait for it.
+  void CollectIfDue();
+
+  // Stops what runs, even in the middle of a piece. Idempotent.
   void Stop();
 
  private:
@@ -39,8 +47,10 @@ class Defragmenter {
 
   std::mutex mutex_;
   std::condition_variable stop_;
-  std::atomic<bool> stopped_{false};  // RocksDB reads it too
-  std::shared_future<Status> run_;    // the latest run
+  std::atomic<bool> stopped_{false};       // RocksDB reads it too
+  std::shared_future<Status> run_;         // the latest run
+  store::BlobCollector collector_;         // used by the collection alone, while it runs
+  std::shared_future<Status> collection_;  // the latest one
 };
 
 }  // namespace raftkv::server

@@ -9,6 +9,10 @@ namespace raftkv::server {
 
 bool Contradict(const HashKvAnswer& a, const HashKvAnswer& b) {
   if (a.revision != 0 && b.revision != 0 && a.hash != b.hash) return true;
+  if (!a.leases_index.none() && a.leases_index == b.leases_index &&
+      a.leases_hash != b.leases_hash) {
+    return true;
+  }
   // An older version does not say where it stood.
   if (a.current_revision == 0 || b.current_revision == 0) return false;
   const auto went_back = [](const HashKvAnswer& earlier, const HashKvAnswer& later) {

@@ -69,6 +69,8 @@ void Upkeep::Step(Clock::time_point now) {
   bytes_.Sample(applied, bytes);
   apply_us_.Sample(applied, hooks_.apply_us());
   tail_bytes_.Sample(applied, bytes);
+  idle_tail_bytes_.Sample(applied, bytes);
+  wal_bytes_.Sample(applied, bytes);
   FlushIfDue(applied);
   CutIfDue();
   FlushLogIfDue();
@@ -94,12 +96,21 @@ void Upkeep::FlushIfDue(Index applied) {
   stats_.flush_seconds += seconds;
 }
 
-// How many entries to keep behind the durable state: fewer where they are large.
+// How many entries to keep behind the durable state: fewer where they are large, unless a follower
+// still needs them.
 uint64_t Upkeep::TailEntries() {
-  const Index far = tail_bytes_.Back(options_.log_tail_bytes);
+  const uint64_t most = EntriesOf(options_.log_tail_bytes, &tail_bytes_);
+  const uint64_t idle = EntriesOf(options_.log_tail_bytes_idle, &idle_tail_bytes_);
+  const Index needed = hooks_.first_needed();
+  const uint64_t behind = needed.none() || needed > durable_ ? 0 : durable_ - needed + 1;
+  return std::min(most, std::max(idle, behind));
+}
+
+// Before the durable state, the last entries that hold `bytes`.
+uint64_t Upkeep::EntriesOf(uint64_t bytes, ReplayMeter* meter) const {
+  const Index far = meter->Back(bytes);
   if (far.none()) return options_.log_tail_entries;
-  const uint64_t near = durable_ > far ? durable_ - far : 0;
-  return std::min(options_.log_tail_entries, near);
+  return std::min(options_.log_tail_entries, durable_ > far ? durable_ - far : 0);
 }
 
 void Upkeep::CutIfDue() {
@@ -114,15 +125,14 @@ void Upkeep::CutIfDue() {
   if (target.none() || target <= cut_asked_ || hooks_.hold_cut()) return;
   hooks_.cut(target);
   cut_asked_ = target;
-  std::lock_guard lock(mutex_);
-  ++stats_.cuts_asked;
 }
 
 // Once kv is flushed, what keeps the WAL is the memtables of the log and of raft_meta, and a start
-// reads all of the WAL. So they are flushed as well, but a step later: by then the log is cut, and
-// the entries that went are not written out to a table only to be deleted from it.
+// reads all of the WAL. So they are flushed as well, but later: by then the log is cut, and the
+// entries that went are not written out to a table only to be deleted from it.
 void Upkeep::FlushLogIfDue() {
-  if (durable_ == log_flushed_at_ || durable_ != durable_before_) return;
+  if (!LogFlushIsDue()) return;
+  const Index applied = hooks_.applied();
   const auto begin = Clock::now();
   const Status flushed = hooks_.flush_log();
   if (!flushed.ok()) {
@@ -130,9 +140,26 @@ void Upkeep::FlushLogIfDue() {
     return;
   }
   log_flushed_at_ = durable_;
+  log_flushed_up_to_ = applied;
   hooks_.took(UpkeepTask::kFlushLog, Seconds(begin));
   std::lock_guard lock(mutex_);
   ++stats_.log_flushes;
+}
+
+bool Upkeep::LogFlushIsDue() {
+  if (durable_ == log_flushed_at_ || durable_ != durable_before_) return false;
+  const Index applied = hooks_.applied();
+  const uint64_t entries = applied > log_flushed_up_to_ ? applied - log_flushed_up_to_ : 0;
+  if (entries < options_.log_flush_entries &&
+      wal_bytes_.After(log_flushed_up_to_) < options_.log_flush_bytes) {
+    return false;
+  }
+  // A cut that does not come must not keep the WAL for ever.
+  constexpr int kStepsMax = 20;
+  const bool is_deleted = cut_asked_ < hooks_.deleted_to();
+  if (!is_deleted && ++waited_for_cut_ < kStepsMax) return false;
+  waited_for_cut_ = 0;
+  return true;
 }
 
 void Upkeep::WatchSpace(Clock::time_point now) {

@@ -18,8 +18,16 @@ namespace raftkv::server {
 
 struct UpkeepOptions {
   FlushLimits flush;
+  // How much of the log to keep behind the durable state: at most so many entries, of at most so
+  // many bytes. Each flush of the log writes them to the disk once more, so that only
+  // `log_tail_bytes_idle` are kept while no follower needs more.
   uint64_t log_tail_entries = 5000;
   uint64_t log_tail_bytes = UINT64_MAX;
+  uint64_t log_tail_bytes_idle = UINT64_MAX;
+  // The log is flushed, which frees the WAL, once so much was applied since the last time. 0: after
+  // each flush of the applied state.
+  uint64_t log_flush_entries = 0;
+  uint64_t log_flush_bytes = 0;
   uint64_t free_space_reserve_bytes = 0;  // 0: not watched
 };
 
@@ -33,10 +41,13 @@ struct UpkeepHooks {
   std::function<uint64_t()> bytes_applied;  // since the start
   std::function<uint64_t()> apply_us;       // CPU time spent on applying since the start
   std::function<Index()> log_first;
+  // The first entry in the log that a follower may still ask for; none if no follower does.
+  std::function<Index()> first_needed;
   std::function<Status()> flush;      // may take long
   std::function<Status()> flush_log;  // may take long
   std::function<void(Index)> cut;
-  std::function<bool()> hold_cut;  // true while the log's oldest entries are still needed
+  std::function<Index()> deleted_to;  // entries below it are deleted, after a cut
+  std::function<bool()> hold_cut;     // true while the log's oldest entries are still needed
   std::function<StatusOr<uint64_t>()> free_bytes;
   std::function<bool()> space_alarm_raised;      // raised by this node
   std::function<void(bool raise)> change_alarm;  // may be called again until it has taken effect
@@ -48,7 +59,6 @@ struct UpkeepHooks {
 struct UpkeepStats {
   uint64_t flushes = 0;
   uint64_t log_flushes = 0;
-  uint64_t cuts_asked = 0;
   uint64_t free_bytes = 0;   // as last seen
   double flush_seconds = 0;  // time in flushes, during which no other upkeep runs
 };
@@ -75,7 +85,9 @@ class Upkeep {
   void FlushIfDue(Index applied);
   void CutIfDue();
   uint64_t TailEntries();
+  uint64_t EntriesOf(uint64_t bytes, ReplayMeter* meter) const;
   void FlushLogIfDue();
+  bool LogFlushIsDue();
   void WatchSpace(Clock::time_point now);
 
   const UpkeepOptions options_;
@@ -85,12 +97,16 @@ class Upkeep {
   ReplayMeter bytes_;
   ReplayMeter apply_us_;
   ReplayMeter tail_bytes_;
+  ReplayMeter idle_tail_bytes_;
+  ReplayMeter wal_bytes_;
   Index durable_;
   Index cut_asked_;
-  // The durable applied index when the previous step began, and the position at which the log was
-  // last flushed.
+  // The durable applied index when the previous step began.
   Index durable_before_;
+  // The durable applied index, and the applied one, when the log was last flushed.
   Index log_flushed_at_;
+  Index log_flushed_up_to_;
+  int waited_for_cut_ = 0;  // steps
   Clock::time_point next_space_check_{};
 
   mutable std::mutex mutex_;

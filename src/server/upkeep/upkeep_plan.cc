@@ -37,6 +37,17 @@ bool FlushIsDue(const FlushLimits& limits, Index applied, Index durable, const R
          cost.apply_us > limits.apply_us_max;
 }
 
+Index FirstNeeded(std::span<const raft::PeerStatus> followers, Index log_first) {
+  Index needed;
+  for (const raft::PeerStatus& follower : followers) {
+    Index next = follower.match.none() ? log_first : follower.match + 1;
+    // It has just got a snapshot, and has not said so yet.
+    if (next < log_first) next = follower.next;
+    if (next >= log_first && (needed.none() || next < needed)) needed = next;
+  }
+  return needed;
+}
+
 Index CutTarget(const CutState& state) {
   if (state.durable_applied.value() <= state.tail) return Index();
   uint64_t target = state.durable_applied.value() - state.tail;

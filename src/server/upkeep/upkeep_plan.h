@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <span>
 
 #include "common/types.h"
+#include "raft/core.h"
 
 namespace raftkv::server {
 
@@ -46,6 +48,11 @@ struct ReplayCost {
 
 // Returns whether a restart would have to replay too much.
 bool FlushIsDue(const FlushLimits& limits, Index applied, Index durable, const ReplayCost& cost);
+
+// Returns the first entry of a leader's log that one of its followers may still ask for, or none. A
+// follower that needs earlier ones gets a snapshot in any case. One that has said nothing yet may
+// need all of the log, which begins at `log_first`.
+Index FirstNeeded(std::span<const raft::PeerStatus> followers, Index log_first);
 
 struct CutState {
   Index first;  // first index of the log

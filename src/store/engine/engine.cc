@@ -1,6 +1,8 @@
 #include "store/engine/engine.h"
 
 #include <filesystem>
+#include <functional>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -12,7 +14,9 @@
 #include "store/engine/identity_codec.h"
 #include "store/engine/info_log.h"
 #include "store/engine/small_tables.h"
+#include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
+#include "store/files/manifest_file.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -123,6 +127,33 @@ StatusOr<NodeIdentity> ReadIdentity(rocksdb::DB* db, rocksdb::ColumnFamilyHandle
   return identity;
 }
 
+// Opens a read-only instance while a node runs on the database, by `open`, until that succeeds.
+//
+// This is for databases with blob files: the secondary instance of RocksDB 7.8 crashes when it reads
+// a value in one, because what makes the key for its cache refers to strings that are gone (the
+// constructor of ReactiveVersionSet). But what the node flushes while a read-only instance opens may
+// be missing there: the WAL no longer has it, and the MANIFEST that was read does not list its table
+// yet. So the MANIFEST must not have changed meanwhile.
+Status OpenBesideNode(const std::string& path, rocksdb::Env* env,
+                      const std::function<Status()>& open, const std::function<Status()>& close) {
+  constexpr int kTriesMax = 100;
+  Status status;
+  for (int i = 0; i < kTriesMax; ++i) {
+    const std::optional<ManifestFile> before = ReadManifest(path, env);
+    status = open();
+    const std::optional<ManifestFile> after = ReadManifest(path, env);
+    const bool is_same = before && after && before->name == after->name &&
+                         before->bytes.size() == after->bytes.size();
+    if (status.ok() && is_same) return status;
+    if (status.ok()) {
+      status = {Code::kIoError, "the node that runs on " + path +
+                                    " flushes too often to be read beside it; try again later"};
+    }
+    RAFTKV_RETURN_IF_ERROR(close());
+  }
+  return status;
+}
+
 }  // namespace
 
 void StopCountingOnThisThread() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
@@ -207,6 +238,17 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
     // and deleted: a gap, unless the MANIFEST is read again.
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(engine->db_->TryCatchUpWithPrimary(),
                                        "catching up with the node that runs on " + options.path));
+    if (engine->IntProperty(engine->kv().get(), "rocksdb.num-blob-files") > 0) {
+      RAFTKV_RETURN_IF_ERROR(engine->Close());
+      const auto open = [&] {
+        rocksdb::DBOptions read_only = db_options;
+        // The last write may be under way.
+        read_only.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
+        return engine->OpenDatabase(read_only, options, kv_families, Access::kRead);
+      };
+      RAFTKV_RETURN_IF_ERROR(
+          OpenBesideNode(options.path, db_options.env, open, [&] { return engine->Close(); }));
+    }
   }
   RAFTKV_ASSIGN_OR_RETURN(engine->identity_,
                           ReadIdentity(engine->db(), engine->raft_meta(), options.path));
@@ -252,7 +294,9 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
     kv_options_ = families[kFirstKv + i].options;
     kv.emplace(*ParseKvFamilyName(kv_families[i]), Own(handles[kFirstKv + i]));
   }
-  return ChooseKv(kv);
+  RAFTKV_RETURN_IF_ERROR(ChooseKv(kv));
+  // A running node may remove one meanwhile.
+  return access == Access::kReadWhileRunning ? Status::Ok() : CheckBlobFiles();
 }
 
 // The scanner takes a cut-off write for honest only at the very end of what was logged. So no file
@@ -328,7 +372,7 @@ uint64_t Engine::DiskBytes() const {
   std::vector<std::string> names;
   if (!db_->GetEnv()->GetChildren(path_, &names).ok()) return 0;
   for (const std::string& name : names) {
-    if (!name.ends_with(".sst") && WalNumber(name) == 0) continue;
+    if (!name.ends_with(".sst") && WalNumber(name) == 0 && BlobFileNumber(name) == 0) continue;
     // Files come and go meanwhile; one that went counts nothing.
     uint64_t size = 0;
     if (db_->GetEnv()->GetFileSize(path_ + "/" + name, &size).ok()) bytes += size;

@@ -47,12 +47,15 @@ struct EngineOptions {
   // the newest versions of keys (newest_versions.h).
   uint64_t block_cache_bytes = 256 << 20;
   uint64_t kv_memtable_bytes = 64 << 20;
-  uint64_t log_memtable_bytes = 64 << 20;
+  // Has room for the log between two of its planned flushes (server/upkeep/upkeep.h), and for what
+  // comes during a flush of kv: only then are most entries deleted before they would be written to
+  // a table.
+  uint64_t log_memtable_bytes = 128 << 20;
   // Once the live WAL files exceed this size, the column families that still need them are flushed,
   // so that they can be deleted. They do grow to this size: the few records of raft_meta need them
   // until something else causes a flush of raft_meta. A start reads all of them, so this allows no
   // more than the memtables of the log and of kv would need anyway.
-  uint64_t wal_bytes_max = 128 << 20;
+  uint64_t wal_bytes_max = 256 << 20;
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
@@ -85,10 +88,9 @@ class Engine {
   static StatusOr<std::unique_ptr<Engine>> Open(const EngineOptions& options);
 
   // Opens a database for inspection: takes no lock, changes no byte, and replays the WAL in memory.
-  // While a node runs on the database, this needs `secondary_path` and opens RocksDB's secondary
-  // instance. That shows the state at some moment of the opening, without changes that were applied
-  // and not yet flushed, since kv has no WAL. The running node can make the opening fail; then try
-  // again.
+  // While a node runs on the database, this needs `secondary_path`. It then shows the state at some
+  // moment of the opening, without changes that were applied and not yet flushed, since kv has no
+  // WAL. The running node can make the opening fail; then try again.
   static StatusOr<std::unique_ptr<Engine>> OpenReadOnly(const EngineOptions& options);
 
   // Everything that uses the engine must have stopped. Does not flush: see FlushKv.
@@ -153,7 +155,7 @@ class Engine {
 
   // A RocksDB integer property of one column family, or 0.
   uint64_t IntProperty(rocksdb::ColumnFamilyHandle* family, const std::string& name) const;
-  // Bytes of all SST and WAL files.
+  // Bytes of all SST, blob and WAL files.
   uint64_t DiskBytes() const;
 
  private:
@@ -167,6 +169,8 @@ class Engine {
   Status Close();
 
   // engine_kv.cc
+  Status CheckBlobFiles() const;
+  Status FindBlobFiles() const;
   Status ChooseKv(const std::map<uint64_t, FamilyHandle>& families);
   Status DropUnusedKv();
   StatusOr<uint64_t> KvFamilyOnRecord() const;

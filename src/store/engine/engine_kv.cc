@@ -1,5 +1,6 @@
 // The applied state's column family: which one it is, and putting another in its place.
 #include <charconv>
+#include <filesystem>
 #include <set>
 #include <utility>
 
@@ -13,6 +14,8 @@
 
 namespace raftkv::store {
 namespace {
+
+namespace fs = std::filesystem;
 
 constexpr std::string_view kStagedPrefix = "kv.";
 
@@ -104,6 +107,37 @@ Status Engine::ChooseKv(const std::map<uint64_t, FamilyHandle>& families) {
   kv_ = chosen->second;
   staged_.erase(chosen);
   last_kv_id_ = id;
+  return Status::Ok();
+}
+
+// RocksDB looks for every table when it opens a database, but for a blob file only when a value in
+// it is read.
+Status Engine::CheckBlobFiles() const {
+  // A compaction may already run, and leave a file without any use that is listed here.
+  (void)db_->DisableFileDeletions();
+  const Status status = FindBlobFiles();
+  (void)db_->EnableFileDeletions(/*force=*/false);
+  return status;
+}
+
+Status Engine::FindBlobFiles() const {
+  rocksdb::ColumnFamilyMetaData metadata;
+  db_->GetColumnFamilyMetaData(kv().get(), &metadata);
+  for (const rocksdb::BlobMetaData& file : metadata.blob_files) {
+    const std::string name = fs::path(file.blob_file_name).filename();
+    uint64_t bytes = 0;
+    const rocksdb::Status status = db_->GetEnv()->GetFileSize(path_ + "/" + name, &bytes);
+    if (!status.ok() && !status.IsNotFound() && !status.IsPathNotFound()) {
+      return FromRocksDb(status, "looking for " + path_ + "/" + name);
+    }
+    if (status.ok() && bytes == file.blob_file_size) continue;
+    return {Code::kCorruption, "the database " + path_ + " needs " + name + " with " +
+                                   std::to_string(file.blob_file_size) + " bytes, but " +
+                                   (status.ok() ? "it has " + std::to_string(bytes)
+                                                : std::string("there is no such file")) +
+                                   "; restore it from a backup, or remove the node's data "
+                                   "directory and let the node join anew"};
+  }
   return Status::Ok();
 }
 

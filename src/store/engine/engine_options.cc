@@ -12,6 +12,10 @@
 namespace raftkv::store {
 namespace {
 
+// Tables of the log's two families wait in level 0 while the only thread for compactions merges kv.
+// Writes of the log must not wait with them, as they would from 20 tables on.
+constexpr int kLogLevel0Max = 1000;
+
 rocksdb::WALRecoveryMode RecoveryMode(WalRecovery recovery) {
   switch (recovery) {
     case WalRecovery::kClean:
@@ -58,8 +62,10 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // An unflushed kv memtable pins every WAL file since its first write though none of its data is
   // in them; past this size RocksDB flushes what pins the oldest.
   db->max_total_wal_size = options.wal_bytes_max;
+  // Three at least: one for flushes, and two for compactions. A long one, such as BlobCollector's,
+  // would else keep level 0 from being merged, until writes stop.
   db->max_background_jobs =
-      static_cast<int>(std::clamp(std::thread::hardware_concurrency(), 2u, 8u));
+      static_cast<int>(std::clamp(std::thread::hardware_concurrency(), 3u, 8u));
   // -1 would keep a descriptor and a table reader for every table there is. RocksDB takes ten off
   // for other files.
   db->max_open_files = options.open_tables_max + 10;
@@ -97,6 +103,25 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   return table;
 }
 
+// Large values are written once, and compactions move references to them. Versions of raftkv that
+// do not write blob files read them all the same.
+void SetBlobFiles(const std::shared_ptr<rocksdb::Cache>& cache,
+                  rocksdb::ColumnFamilyOptions* family) {
+  family->enable_blob_files = true;
+  family->min_blob_size = kLargeValueBytes;
+  // A file is removed once nothing in it is in use: small ones go sooner.
+  family->blob_file_size = 64 << 20;
+  // Skips over what does not compress.
+  family->blob_compression_type = rocksdb::kLZ4Compression;
+  // RocksDB would keep a buffer of this size for each file that a compaction reads values from.
+  family->blob_compaction_readahead_size = 0;
+  // Would move the oldest values in each compaction, whether that frees anything or not.
+  // BlobCollector moves them where it does.
+  family->enable_blob_garbage_collection = false;
+  // So one number bounds the memory of all that is cached.
+  family->blob_cache = cache;
+}
+
 }  // namespace
 
 rocksdb::DBOptions DatabaseOptions(const EngineOptions& options) {
@@ -118,6 +143,8 @@ rocksdb::ColumnFamilyOptions RaftMetaFamilyOptions(const EngineOptions&,
   // hint.
   rocksdb::ColumnFamilyOptions family;
   family.write_buffer_size = 4 << 20;
+  family.level0_slowdown_writes_trigger = kLogLevel0Max;
+  family.level0_stop_writes_trigger = kLogLevel0Max;
   family.num_levels = 2;
   family.compression = rocksdb::kNoCompression;
   rocksdb::BlockBasedTableOptions table = TableOptions(cache);
@@ -131,12 +158,18 @@ rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
   // Written in ascending order, cut from the front, read in stretches: tables do not overlap, so
   // that moving one down a level is a manifest entry, and few levels are enough. No filter: nobody
   // asks for an index that is not there.
+  //
+  // Never set memtable_insert_with_hint_prefix_extractor here: before RocksDB 9.2.0 it can corrupt
+  // the memtable together with DeleteRange, with which the log is cut.
   rocksdb::ColumnFamilyOptions family;
   family.write_buffer_size = options.log_memtable_bytes;
-  family.max_write_buffer_number = 3;
+  family.max_write_buffer_number = 2;
   family.num_levels = 4;
-  family.compression = rocksdb::kLZ4Compression;
+  // Most entries are deleted before they reach a table, and the rest soon after.
+  family.compression = rocksdb::kNoCompression;
   family.level0_file_num_compaction_trigger = 8;
+  family.level0_slowdown_writes_trigger = kLogLevel0Max;
+  family.level0_stop_writes_trigger = kLogLevel0Max;
   family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(TableOptions(cache)));
   return family;
 }
@@ -150,14 +183,17 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   family.level_compaction_dynamic_level_bytes = true;
   family.max_bytes_for_level_base = 4 * options.kv_memtable_bytes;
   // Flushes that bound the replay make small tables: the level below is rewritten once for several
-  // of them. A read asks their filters, which are pinned.
-  family.level0_file_num_compaction_trigger = 10;
-  family.level0_slowdown_writes_trigger = 30;
-  family.level0_stop_writes_trigger = 48;
+  // of them. With 20 instead of 10 half as much is written (docs/growth.md). A read asks the
+  // filters of all of them, which are pinned.
+  family.level0_file_num_compaction_trigger = 20;
+  family.level0_slowdown_writes_trigger = 40;
+  family.level0_stop_writes_trigger = 60;
   family.target_file_size_base = 64 << 20;
-  // Cheap on the way down, tight at the bottom where nine tenths of the data rest.
-  family.compression = rocksdb::kLZ4Compression;
+  // None where tables live for seconds, cheap on the way down, tight at the bottom where most of
+  // the data rests. With dynamic levels the second one is that of every level below 0.
+  family.compression_per_level = {rocksdb::kNoCompression, rocksdb::kLZ4Compression};
   family.bottommost_compression = rocksdb::kZSTD;
+  SetBlobFiles(cache, &family);
   rocksdb::BlockBasedTableOptions table = TableOptions(cache);
   // A put reads one block for one key where the cache does not have it: in a smaller one less is
   // read, checked and kept that nobody asked for. 4 KiB was no better than 8.
@@ -168,6 +204,8 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   // version would make this replica differ from the others.
   family.prefix_extractor.reset(NewKvPrefixTransform());
   family.memtable_prefix_bloom_size_ratio = 0.05;
+  // Never call DeleteRange on this family: before RocksDB 9.2.0 it can corrupt the memtable
+  // together with the next option.
   family.memtable_insert_with_hint_prefix_extractor.reset(NewKvInsertHintTransform());
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.whole_key_filtering = false;

@@ -27,6 +27,9 @@ std::string KvFamilyName(uint64_t id);
 // Returns the id in such a name; nothing when `name` is not one.
 std::optional<uint64_t> ParseKvFamilyName(std::string_view name);
 
+// Values of kv from this size on lie in blob files, outside the tables.
+inline constexpr uint64_t kLargeValueBytes = 4 << 10;
+
 // The options for the whole database. They never create one; only Bootstrap turns that on.
 rocksdb::DBOptions DatabaseOptions(const EngineOptions& options);
 

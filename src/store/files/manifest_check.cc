@@ -26,9 +26,6 @@ std::optional<uint64_t> FindBehind(std::string_view file, uint64_t offset, uint6
   return std::nullopt;
 }
 
-// CRC-32C as it is stored: rotated and offset (RocksDB's util/crc32c.h).
-uint32_t Masked(uint32_t crc) { return ((crc >> 15) | (crc << 17)) + 0xa282ead8u; }
-
 // Whether the checksum in the header of the chunk that `bytes` starts with is right for some other
 // length or type: then its payload was written to the end, and its header is what is damaged.
 bool IsCompleteUnderAnotherHeader(std::string_view bytes) {
@@ -38,10 +35,10 @@ bool IsCompleteUnderAnotherHeader(std::string_view bytes) {
   const std::string_view payload = bytes.substr(kWalChunkHeaderBytes);
   for (const char type : {1, 2, 3, 4}) {  // full, first, middle, last
     uint32_t crc = Crc32c(std::string_view(&type, 1));
-    if (Masked(crc) == stored) return true;
+    if (MaskCrc(crc) == stored) return true;
     for (size_t i = 0; i < payload.size(); ++i) {
       crc = ExtendCrc32c(crc, payload.substr(i, 1));
-      if (Masked(crc) == stored) return true;
+      if (MaskCrc(crc) == stored) return true;
     }
   }
   return false;

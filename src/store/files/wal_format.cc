@@ -8,7 +8,7 @@
 namespace raftkv::store {
 namespace {
 
-// The CRC is stored rotated and offset, because a CRC over data that holds its own CRC is weak.
+// The inverse of MaskCrc.
 uint32_t Unmask(uint32_t masked) {
   const uint32_t rotated = masked - 0xa282ead8u;
   return (rotated >> 17) | (rotated << 15);
@@ -100,6 +100,8 @@ class StretchCrc {
 };
 
 }  // namespace
+
+uint32_t MaskCrc(uint32_t crc) { return ((crc >> 15) | (crc << 17)) + 0xa282ead8u; }
 
 WalChunk ReadWalChunk(std::string_view block, size_t offset, uint64_t file_number) {
   WalChunk chunk;

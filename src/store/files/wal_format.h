@@ -41,6 +41,10 @@ enum class WalChunkType : uint8_t {
 };
 inline constexpr uint8_t kWalChunkTypeMax = 9;  // of RocksDB 7.8
 
+// Returns a CRC-32C as RocksDB stores it: rotated and offset, because a CRC over data that holds its
+// own CRC is weak (util/crc32c.h).
+uint32_t MaskCrc(uint32_t crc);
+
 inline bool IsRecyclable(WalChunkType type) {
   return type >= WalChunkType::kRecyclableFull && type <= WalChunkType::kRecyclableLast;
 }

@@ -6,12 +6,15 @@
 
 namespace raftkv::store {
 
-BatchWriter::BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest, int64_t revision,
-                         rocksdb::WriteBatch* batch)
+BatchWriter::BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest,
+                         LeaseTable* leases, int64_t revision, rocksdb::WriteBatch* batch,
+                         std::vector<Change>* changes)
     : kv_(kv),
       newest_(newest),
+      leases_(leases),
       revision_(revision),
       batch_(batch),
+      changes_(changes),
       view_(MvccView::ForApply(db, std::move(kv), &overlay_, newest)) {}
 
 void BatchWriter::Begin() { sub_ = 0; }
@@ -43,10 +46,13 @@ void BatchWriter::Put(std::string_view key, std::string_view value, int64_t leas
                      .version = previous ? previous->version + 1 : 1,
                      .lease = lease,
                      .value = value};
+  const int64_t lease_before = previous ? previous->lease : 0;
+  if (lease != lease_before) leases_->Move(key, lease_before, lease);
   Write(version, previous ? previous->mod : Revision{});
 }
 
-void BatchWriter::Delete(std::string_view key, Revision mod) {
+void BatchWriter::Delete(std::string_view key, Revision mod, int64_t lease) {
+  if (lease != 0) leases_->Move(key, lease, 0);
   KeyVersion version;
   version.key = key;
   version.mod = {revision_ + 1, sub_};
@@ -62,6 +68,7 @@ void BatchWriter::Write(const KeyVersion& version, Revision previous) {
   const rocksdb::Status status = batch_->Put(kv_.get(), revision_key, record_);
   RAFTKV_CHECK(status.ok(), status.ToString());
   overlay_.Add(version);
+  if (changes_ != nullptr) changes_->push_back({version, previous});
   ++sub_;
 }
 

@@ -6,14 +6,17 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
 
 #include "store/engine/engine.h"
+#include "store/mvcc/changes.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/newest_versions.h"
 #include "store/mvcc/overlay.h"
+#include "store/tables/lease_table.h"
 
 namespace raftkv::store {
 
@@ -21,9 +24,10 @@ namespace raftkv::store {
 class BatchWriter {
  public:
   // `revision` and `newest` are the store's as of before the batch; Finish updates `newest`.
-  // Changes are written to `batch`.
-  BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest, int64_t revision,
-              rocksdb::WriteBatch* batch);
+  // `leases` learns which keys change their lease. Changes are written to `batch`, and listed in
+  // `changes` unless that is null; the list's views live as long as the batch's.
+  BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest, LeaseTable* leases,
+              int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
 
   BatchWriter(const BatchWriter&) = delete;
   BatchWriter& operator=(const BatchWriter&) = delete;
@@ -38,8 +42,8 @@ class BatchWriter {
   // Writes a key. `previous` is what view()->Get found at revision(), null if there is no such key.
   // It may still point into the view.
   void Put(std::string_view key, std::string_view value, int64_t lease, const KeyVersion* previous);
-  // Deletes a key; `mod` is the revision of its live version.
-  void Delete(std::string_view key, Revision mod);
+  // Deletes a key; `mod` and `lease` are those of its live version.
+  void Delete(std::string_view key, Revision mod, int64_t lease);
   void End();
 
   // Adds the versions to the batch. Call this once, last, before the batch is written.
@@ -47,6 +51,7 @@ class BatchWriter {
 
   MvccView* view() { return &view_; }
   Overlay* overlay() { return &overlay_; }
+  const LeaseTable& leases() const { return *leases_; }
   // About how much memory the changes take until they are written.
   size_t overlay_bytes() const { return overlay_.bytes(); }
   rocksdb::ColumnFamilyHandle* kv() { return kv_.get(); }
@@ -58,9 +63,11 @@ class BatchWriter {
 
   FamilyHandle kv_;
   NewestVersions* newest_;
+  LeaseTable* leases_;
   int64_t revision_;
   uint32_t sub_ = 0;  // Revision::sub of the next change
   rocksdb::WriteBatch* batch_;
+  std::vector<Change>* const changes_;
   Overlay overlay_;
   MvccView view_;
   std::string data_key_;  // scratch

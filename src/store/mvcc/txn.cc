@@ -78,9 +78,8 @@ ReadBounds Transaction::bounds() const {
 
 Status Transaction::Put(const etcdserverpb::PutRequest& request,
                         etcdserverpb::PutResponse* response) {
-  // There are no leases yet, so none can be found. etcd looks for the lease before the key here,
-  // and the other way round within a transaction.
-  if (request.lease() != 0) return ErrLeaseNotFound();
+  // As in etcd, the lease is looked for before the key here, and after it within a transaction.
+  RAFTKV_RETURN_IF_ERROR(CheckLease(request));
   if (KeepsSomething(request)) {
     std::optional<KeyVersion> previous;
     RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
@@ -121,20 +120,25 @@ Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request,
 Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                                 etcdserverpb::DeleteRangeResponse* response) {
   // Found first, then deleted: a scan must not see the writes it causes.
-  std::vector<std::pair<std::string_view, Revision>> found;
-  RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()),
-                                     bounds().revision, [&](const KeyVersion& version) {
-                                       found.emplace_back(writer_->overlay()->Keep(version.key),
-                                                          version.mod);
-                                       if (!request.prev_kv() || !room_.open()) return true;
-                                       if (room_.Take(AnswerBytes(version))) {
-                                         ToKeyValue(version, response->add_prev_kvs());
-                                       } else {
-                                         *response = {};  // unlike Clear, frees what it held
-                                       }
-                                       return true;
-                                     }));
-  for (const auto& [key, mod] : found) writer_->Delete(key, mod);
+  struct Found {
+    std::string_view key;
+    Revision mod;
+    int64_t lease;
+  };
+  std::vector<Found> found;
+  RAFTKV_RETURN_IF_ERROR(view_->Scan(
+      KeyRange::Of(request.key(), request.range_end()), bounds().revision,
+      [&](const KeyVersion& version) {
+        found.push_back({writer_->overlay()->Keep(version.key), version.mod, version.lease});
+        if (!request.prev_kv() || !room_.open()) return true;
+        if (room_.Take(AnswerBytes(version))) {
+          ToKeyValue(version, response->add_prev_kvs());
+        } else {
+          *response = {};  // unlike Clear, frees what it held
+        }
+        return true;
+      }));
+  for (const Found& one : found) writer_->Delete(one.key, one.mod, one.lease);
   response->set_deleted(static_cast<int64_t>(found.size()));
   response->mutable_header()->set_revision(bounds().revision);
   return Status::Ok();
@@ -213,7 +217,12 @@ Status Transaction::CheckPut(const RequestOp& op) {
     RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
     if (!previous) return ErrKeyNotFound();
   }
-  return request.lease() != 0 ? ErrLeaseNotFound() : Status::Ok();
+  return CheckLease(request);
+}
+
+Status Transaction::CheckLease(const etcdserverpb::PutRequest& request) const {
+  if (request.lease() == 0 || writer_->leases().Takes(request.lease())) return Status::Ok();
+  return ErrLeaseNotFound();
 }
 
 Status Transaction::CheckRange(const RequestOp& op) {

@@ -52,6 +52,7 @@ class Transaction {
   Status CheckBranch(const etcdserverpb::TxnRequest& request, OpCheck check);
   Status CheckPut(const etcdserverpb::RequestOp& op);
   Status CheckRange(const etcdserverpb::RequestOp& op);
+  Status CheckLease(const etcdserverpb::PutRequest& request) const;
   Status Execute(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
   Status ExecuteOp(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp* response);
   Status ExecutePut(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response);

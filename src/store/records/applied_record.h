@@ -22,6 +22,9 @@ struct AppliedRecord {
   // restore ever did.
   int64_t bumped_to = 0;
   SessionLimits session_limits;  // in force from the next command on
+  uint64_t leases = 0;           // how many leases exist
+  uint64_t leases_granted = 0;   // how many ever did
+  uint64_t auth_revision = 1;    // of the users and roles; 1: there never were any
 
   bool operator==(const AppliedRecord&) const = default;
 };

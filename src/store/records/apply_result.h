@@ -15,7 +15,8 @@ struct ApplyResult {
   Status status;
   std::variant<std::monostate, etcdserverpb::PutResponse, etcdserverpb::DeleteRangeResponse,
                etcdserverpb::TxnResponse, etcdserverpb::CompactionResponse,
-               etcdserverpb::AlarmResponse>
+               etcdserverpb::AlarmResponse, etcdserverpb::LeaseGrantResponse,
+               etcdserverpb::LeaseRevokeResponse, etcdserverpb::AuthStatusResponse>
       response;
   bool from_session = false;  // the write had been applied before; this is its first answer
   // If not 0, the write was applied, but its answer was given up as too large (answer_room.h). The

@@ -12,9 +12,16 @@ constexpr uint8_t kCommandVersion = 1;
 constexpr size_t kRequestIdOffset = 2;
 constexpr size_t kTimeOffset = 10;
 constexpr size_t kCommandHeaderBytes = 19;
+constexpr size_t kFlagsOffset = 18;
 constexpr uint8_t kSessionFlag = 1;
+constexpr uint8_t kCallerFlag = 2;
 
 Status BadCommand(const std::string& what) { return {Code::kCorruption, "command: " + what}; }
+
+bool IsKnownType(uint8_t type) {
+  return type >= static_cast<uint8_t>(CommandType::kPut) &&
+         type <= static_cast<uint8_t>(CommandType::kAuth);
+}
 
 }  // namespace
 
@@ -34,6 +41,16 @@ std::string_view CommandTypeName(CommandType type) {
       return "alarm";
     case CommandType::kSessionLimits:
       return "session_limits";
+    case CommandType::kLeaseGrant:
+      return "lease_grant";
+    case CommandType::kLeaseRevoke:
+      return "lease_revoke";
+    case CommandType::kLeaseExpire:
+      return "lease_expire";
+    case CommandType::kLeaseCheckpoint:
+      return "lease_checkpoint";
+    case CommandType::kAuth:
+      return "auth";
   }
   return "unknown";
 }
@@ -51,7 +68,7 @@ Status ValidateSession(const SessionRef& session) {
 }
 
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
-                          std::string_view body) {
+                          std::string_view body, const std::optional<Caller>& caller) {
   RAFTKV_CHECK(ValidateSession(session).ok(), "the edge must refuse a bad session");
   std::string out;
   out.reserve(kCommandHeaderBytes + session.client.size() + 12 + body.size());
@@ -59,10 +76,15 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
   out.push_back(static_cast<char>(type));
   AppendLittleEndian64(&out, request_id);
   AppendLittleEndian64(&out, 0);  // the leader stamps the time
-  out.push_back(static_cast<char>(session.present() ? kSessionFlag : 0));
+  out.push_back(
+      static_cast<char>((session.present() ? kSessionFlag : 0) | (caller ? kCallerFlag : 0)));
   if (session.present()) {
     AppendLengthPrefixed(&out, session.client);
     AppendVarint(&out, session.sequence);
+  }
+  if (caller) {
+    AppendLengthPrefixed(&out, caller->user);
+    AppendVarint(&out, caller->credential);
   }
   out.append(body);
   return out;
@@ -71,9 +93,11 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
 uint32_t FeatureLevelOf(std::string_view payload) {
   if (payload.size() < 2) return kFeatureLevel + 1;
   const auto type = static_cast<uint8_t>(payload[1]);
-  const bool known = type >= static_cast<uint8_t>(CommandType::kPut) &&
-                     type <= static_cast<uint8_t>(CommandType::kSessionLimits);
-  return known ? 1 : kFeatureLevel + 1;
+  if (!IsKnownType(type)) return kFeatureLevel + 1;
+  const bool has_caller =
+      payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
+  if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return 4;
+  return type <= static_cast<uint8_t>(CommandType::kSessionLimits) ? 1 : 3;
 }
 
 StatusOr<Command> DecodeCommand(std::string_view payload) {
@@ -90,19 +114,26 @@ StatusOr<Command> DecodeCommand(std::string_view payload) {
       !ConsumeLittleEndian64(&in, &command.time_ms) || !ConsumeByte(&in, &flags)) {
     return BadCommand("the header is cut off");
   }
-  if (type < static_cast<uint8_t>(CommandType::kPut) ||
-      type > static_cast<uint8_t>(CommandType::kSessionLimits)) {
-    return BadCommand("type " + std::to_string(type) + " is not known");
-  }
+  if (!IsKnownType(type)) return BadCommand("type " + std::to_string(type) + " is not known");
   command.type = static_cast<CommandType>(type);
-  if (flags > kSessionFlag) return BadCommand("flags " + std::to_string(flags) + " are not known");
-  if (flags == kSessionFlag) {
+  if (flags > (kSessionFlag | kCallerFlag)) {
+    return BadCommand("flags " + std::to_string(flags) + " are not known");
+  }
+  if ((flags & kSessionFlag) != 0) {
     std::string_view client;
     if (!ConsumeLengthPrefixed(&in, &client) || !ConsumeVarint(&in, &command.session.sequence) ||
         client.empty() || client.size() > kSessionClientBytesMax || command.session.sequence == 0) {
       return BadCommand("the session is malformed");
     }
     command.session.client = client;
+  }
+  if ((flags & kCallerFlag) != 0) {
+    std::string_view user;
+    command.caller.emplace();
+    if (!ConsumeLengthPrefixed(&in, &user) || !ConsumeVarint(&in, &command.caller->credential)) {
+      return BadCommand("its user is malformed");
+    }
+    command.caller->user = user;
   }
   command.body = in;
   return command;

@@ -5,15 +5,18 @@
 //   1   u8   CommandType
 //   2   u64  request id: the node that took the request finds its waiting client by it
 //   10  u64  time in ms, stamped by the leader that proposed it (cluster_clock.h)
-//   18  u8   flags: bit 0, a session follows
+//   18  u8   flags: bit 0, a session follows; bit 1, then a user follows
 //   [varint length, client id bytes, varint sequence]
+//   [varint length, user name bytes, varint credential]
 //   ...      the request: protobuf (etcdserverpb.*), for kMemberAttributes etcdserverpb.Member,
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
-//            (session_limits.h)
+//            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
+//            kAuth raftkv.rights.Change
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -30,6 +33,11 @@ enum class CommandType : uint8_t {
   kMemberAttributes = 5,  // a member publishes its name and client addresses
   kAlarm = 6,             // raises or lowers an alarm
   kSessionLimits = 7,     // how many sessions are remembered, and for how long
+  kLeaseGrant = 8,        // with the final id, never 0, and the final TTL
+  kLeaseRevoke = 9,
+  kLeaseExpire = 10,      // the leader ends leases that nobody renewed
+  kLeaseCheckpoint = 11,  // the leader notes how long leases still have
+  kAuth = 12,             // changes users or roles, or turns authentication on or off
 };
 
 std::string_view CommandTypeName(CommandType type);
@@ -39,7 +47,9 @@ std::string_view CommandTypeName(CommandType type);
 // member could not apply, which would end that member.
 //   1  all types up to kSessionLimits. Members that publish no level have this one.
 //   2  the same; members publish their level.
-inline constexpr uint32_t kFeatureLevel = 2;
+//   3  leases: all types up to kLeaseCheckpoint.
+//   4  kAuth, and commands that name their user.
+inline constexpr uint32_t kFeatureLevel = 4;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.
@@ -56,11 +66,24 @@ struct SessionRef {
   bool operator==(const SessionRef&) const = default;
 };
 
+// The user who makes a command. It is part of the command while authentication is on, so that every
+// replica can check the user's rights when it applies the command.
+struct Caller {
+  std::string user;  // empty: a member itself, which may do everything. Clients can't set this
+  // User::credential (auth_state.h) of the password with which the user logged in. 0: a client
+  // certificate names the user.
+  uint64_t credential = 0;
+
+  bool is_member() const { return user.empty(); }
+  bool operator==(const Caller&) const = default;
+};
+
 struct Command {
   CommandType type = CommandType::kPut;
   uint64_t request_id = 0;
   uint64_t time_ms = 0;
   SessionRef session;
+  std::optional<Caller> caller;
   std::string_view body;  // points into the payload
 };
 
@@ -70,7 +93,7 @@ Status ValidateSession(const SessionRef& session);
 
 // `session` must be valid.
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
-                          std::string_view body);
+                          std::string_view body, const std::optional<Caller>& caller = {});
 
 // kCorruption when the payload is not a command that this version knows.
 StatusOr<Command> DecodeCommand(std::string_view payload);

@@ -4,13 +4,12 @@
 
 #include "common/check.h"
 #include "common/coding.h"
-#include "common/crc32c.h"
 #include "common/membership_codec.h"
+#include "store/records/record_frame.h"
 
 namespace raftkv::store {
 namespace {
 
-constexpr size_t kRecordHeaderBytes = 5;  // version and CRC
 constexpr char kEscape = '\0';
 constexpr char kEscapedZero = '\xff';
 constexpr char kTerminator = '\x01';
@@ -51,65 +50,17 @@ bool Unescape(std::string_view escaped, std::string* user_key) {
   }
 }
 
-Status BadKey(std::string_view key, const char* what) {
-  return {Code::kCorruption, "kv: key \"" + Printable(key) + "\" is not a " + what + " key"};
-}
-
-Status BadRecord(std::string_view key, const std::string& what) {
-  return {Code::kCorruption, "kv: the record under key \"" + Printable(key) + "\" " + what};
-}
-
-// Starts a record; the CRC's place is filled in by Seal.
-void Begin(std::string* out) {
-  out->clear();
-  out->push_back(static_cast<char>(kRecordVersion));
-  out->append(4, '\0');
-}
-
-uint32_t Checksum(std::string_view key, std::string_view bytes) {
-  uint32_t crc = Crc32c(key);
-  crc = ExtendCrc32c(crc, bytes.substr(0, 1));
-  return ExtendCrc32c(crc, bytes.substr(kRecordHeaderBytes));
-}
-
-void Seal(std::string_view key, std::string* out) {
-  StoreLittleEndian(out->data() + 1, Checksum(key, *out));
-}
-
-uint8_t NewestVersionOf(std::string_view key) {
-  return key == AppliedKey() ? kAppliedVersionWithLimits : kRecordVersion;
-}
-
-// Checks version and checksum and returns the body. The version comes first: a record of a newer
-// format may have another checksum.
-Status Open(std::string_view key, std::string_view bytes, std::string_view* body) {
-  if (bytes.size() < kRecordHeaderBytes) {
-    return BadRecord(key, "is cut off: " + std::to_string(bytes.size()) + " bytes");
-  }
-  const auto version = static_cast<uint8_t>(bytes[0]);
-  const uint8_t newest = NewestVersionOf(key);
-  if (version < kRecordVersion || version > newest) {
-    return BadRecord(key, "has format version " + std::to_string(version) +
-                              ", which this program does not know (it knows " +
-                              std::to_string(newest) + "); it is damaged or newer");
-  }
-  std::string_view header = bytes.substr(1, 4);
-  uint32_t stored = 0;
-  ConsumeLittleEndian32(&header, &stored);
-  if (stored != Checksum(key, bytes)) return BadRecord(key, "is damaged: its checksum is wrong");
-  *body = bytes.substr(kRecordHeaderBytes);
-  return Status::Ok();
-}
-
 // Status codes on disk are gRPC's canonical numbers, not those of our enum, which may change.
 constexpr std::pair<Code, uint64_t> kStatusNumbers[] = {
     {Code::kOk, 0},
     {Code::kInvalidArgument, 3},
     {Code::kNotFound, 5},
     {Code::kAlreadyExists, 6},
+    {Code::kPermissionDenied, 7},
     {Code::kResourceExhausted, 8},
     {Code::kFailedPrecondition, 9},
     {Code::kOutOfRange, 11},
+    {Code::kUnauthenticated, 16},
 };
 
 uint64_t StatusNumber(Code code) {
@@ -301,7 +252,7 @@ Status DecodeAlarmKey(std::string_view key, NodeId* member, uint8_t* type) {
 
 void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const DataRecord& record,
                       std::string* out) {
-  Begin(out);
+  BeginRecord(out);
   if (record.tombstone) {
     out->push_back(static_cast<char>(kTombstoneFlag));
   } else {
@@ -312,12 +263,12 @@ void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const Dat
     AppendVarint(out, static_cast<uint64_t>(record.lease));
     out->append(record.value);
   }
-  Seal(data_key, out);
+  SealRecord(data_key, out);
 }
 
 Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record) {
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(data_key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(data_key, bytes, &body));
   *record = {};
   uint8_t flags = 0;
   if (!ConsumeByte(&body, &flags) || flags > kTombstoneFlag) {
@@ -345,7 +296,7 @@ Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataR
 
 void EncodeRevisionRecord(std::string_view revision_key, Revision revision,
                           const RevisionRecord& record, std::string* out) {
-  Begin(out);
+  BeginRecord(out);
   const bool has_previous = !record.previous.none();
   out->push_back(static_cast<char>((record.tombstone ? kTombstoneFlag : 0) |
                                    (has_previous ? kPreviousFlag : 0)));
@@ -354,7 +305,7 @@ void EncodeRevisionRecord(std::string_view revision_key, Revision revision,
     AppendVarint(out, record.previous.sub);
   }
   out->append(record.user_key);
-  Seal(revision_key, out);
+  SealRecord(revision_key, out);
 }
 
 Status DecodeRevisionRecord(std::string_view revision_key, std::string_view bytes,
@@ -362,7 +313,7 @@ Status DecodeRevisionRecord(std::string_view revision_key, std::string_view byte
   Revision revision;
   RAFTKV_RETURN_IF_ERROR(DecodeRevisionKey(revision_key, &revision));
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(revision_key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(revision_key, bytes, &body));
   *record = {};
   uint8_t flags = 0;
   if (!ConsumeByte(&body, &flags) || (flags & ~(kTombstoneFlag | kPreviousFlag)) != 0) {
@@ -384,7 +335,7 @@ Status DecodeRevisionRecord(std::string_view revision_key, std::string_view byte
 
 std::string EncodeAppliedRecord(const AppliedRecord& record) {
   std::string out;
-  Begin(&out);
+  BeginRecord(&out);
   AppendLittleEndian64(&out, record.position.index.value());
   AppendLittleEndian64(&out, record.position.term.value());
   AppendLittleEndian64(&out, static_cast<uint64_t>(record.revision));
@@ -393,27 +344,44 @@ std::string EncodeAppliedRecord(const AppliedRecord& record) {
   AppendLittleEndian64(&out, record.time_ms);
   AppendLittleEndian64(&out, record.sessions);
   AppendLittleEndian64(&out, static_cast<uint64_t>(record.bumped_to));
-  if (record.session_limits != SessionLimits()) {
-    out[0] = static_cast<char>(kAppliedVersionWithLimits);
+  const bool with_auth = record.auth_revision > 1;
+  const bool with_leases = with_auth || record.leases_granted > 0;
+  if (with_leases || record.session_limits != SessionLimits()) {
+    out[0] = static_cast<char>(with_auth     ? kAppliedVersionWithAuth
+                               : with_leases ? kAppliedVersionWithLeases
+                                             : kAppliedVersionWithLimits);
     AppendLittleEndian64(&out, record.session_limits.sessions_max);
     AppendLittleEndian64(&out, record.session_limits.ttl_ms);
   }
-  Seal(AppliedKey(), &out);
+  if (with_leases) {
+    AppendLittleEndian64(&out, record.leases);
+    AppendLittleEndian64(&out, record.leases_granted);
+  }
+  if (with_auth) AppendLittleEndian64(&out, record.auth_revision);
+  SealRecord(AppliedKey(), &out);
   return out;
 }
 
 StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   const std::string key = AppliedKey();
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
   uint64_t fields[8];
   for (uint64_t& field : fields) {
     if (!ConsumeLittleEndian64(&body, &field)) return BadRecord(key, "is cut off");
   }
   AppliedRecord record;
-  if (bytes[0] == kAppliedVersionWithLimits &&
+  if (bytes[0] >= kAppliedVersionWithLimits &&
       (!ConsumeLittleEndian64(&body, &record.session_limits.sessions_max) ||
        !ConsumeLittleEndian64(&body, &record.session_limits.ttl_ms))) {
+    return BadRecord(key, "is cut off");
+  }
+  if (bytes[0] >= kAppliedVersionWithLeases &&
+      (!ConsumeLittleEndian64(&body, &record.leases) ||
+       !ConsumeLittleEndian64(&body, &record.leases_granted))) {
+    return BadRecord(key, "is cut off");
+  }
+  if (bytes[0] >= kAppliedVersionWithAuth && !ConsumeLittleEndian64(&body, &record.auth_revision)) {
     return BadRecord(key, "is cut off");
   }
   if (!body.empty()) return BadRecord(key, "is malformed");
@@ -426,7 +394,8 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   record.bumped_to = static_cast<int64_t>(fields[7]);
   if (record.revision < 1 || record.compact_revision < 0 || record.compacted_to < 0 ||
       record.compact_revision > record.revision || record.compacted_to > record.compact_revision ||
-      record.bumped_to < 0 || record.bumped_to > record.revision) {
+      record.bumped_to < 0 || record.bumped_to > record.revision ||
+      record.leases > record.leases_granted || record.auth_revision < 1) {
     return BadRecord(key, "contradicts itself");
   }
   return record;
@@ -434,31 +403,39 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
 
 std::string EncodeSessionRecord(std::string_view session_key, const SessionRecord& record) {
   std::string out;
-  Begin(&out);
+  BeginRecord(&out);
+  if (!record.user.empty()) {
+    out[0] = static_cast<char>(kSessionVersionWithUser);
+    AppendLengthPrefixed(&out, record.user);
+  }
   AppendVarint(&out, record.sequence);
   AppendVarint(&out, record.last_used_ms);
   out.push_back(static_cast<char>(record.kind));
   AppendVarint(&out, StatusNumber(record.status.code()));
   AppendLengthPrefixed(&out, record.status.message());
   out.append(record.answer);
-  Seal(session_key, &out);
+  SealRecord(session_key, &out);
   return out;
 }
 
 StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::string_view bytes) {
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(session_key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(session_key, bytes, &body));
   SessionRecord record;
   uint8_t kind = 0;
   uint64_t number = 0;
+  std::string_view user;
   std::string_view message;
   Code code = Code::kOk;
-  if (!ConsumeVarint(&body, &record.sequence) || !ConsumeVarint(&body, &record.last_used_ms) ||
-      !ConsumeByte(&body, &kind) || kind > static_cast<uint8_t>(AnswerKind::kAlarm) ||
+  const bool has_user = bytes[0] == static_cast<char>(kSessionVersionWithUser);
+  if ((has_user && !ConsumeLengthPrefixed(&body, &user)) ||
+      !ConsumeVarint(&body, &record.sequence) || !ConsumeVarint(&body, &record.last_used_ms) ||
+      !ConsumeByte(&body, &kind) || kind > static_cast<uint8_t>(AnswerKind::kAuth) ||
       !ConsumeVarint(&body, &number) || !ConsumeLengthPrefixed(&body, &message) ||
       !StatusCode(number, &code)) {
     return BadRecord(session_key, "is malformed");
   }
+  record.user = user;
   record.kind = static_cast<AnswerKind>(kind);
   if (code != Code::kOk) record.status = Status(code, std::string(message));
   record.answer = std::string(body);
@@ -467,42 +444,42 @@ StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::s
 
 std::string EncodeSessionTimeRecord(std::string_view key) {
   std::string out;
-  Begin(&out);
-  Seal(key, &out);
+  BeginRecord(&out);
+  SealRecord(key, &out);
   return out;
 }
 
 Status DecodeSessionTimeRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
   return body.empty() ? Status::Ok() : BadRecord(key, "is malformed");
 }
 
 std::string EncodeMemberRecord(std::string_view key, std::string_view member) {
   std::string out;
-  Begin(&out);
+  BeginRecord(&out);
   out.append(member);
-  Seal(key, &out);
+  SealRecord(key, &out);
   return out;
 }
 
 StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(key, bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
   return body;
 }
 
 std::string EncodeConfigRecord(const Membership& membership) {
   std::string out;
-  Begin(&out);
+  BeginRecord(&out);
   out.append(EncodeMembership(membership));
-  Seal(ConfigKey(), &out);
+  SealRecord(ConfigKey(), &out);
   return out;
 }
 
 StatusOr<Membership> DecodeConfigRecord(std::string_view bytes) {
   std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(Open(ConfigKey(), bytes, &body));
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(ConfigKey(), bytes, &body));
   StatusOr<Membership> membership = DecodeMembership(body);
   if (!membership.ok()) {
     return BadRecord(ConfigKey(), "holds no configuration: " + membership.status().message());
@@ -518,7 +495,7 @@ Status DecodeAlarmRecord(std::string_view key, std::string_view bytes) {
 
 Status CheckRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;
-  return Open(key, bytes, &body);
+  return OpenRecord(key, bytes, &body);
 }
 
 }  // namespace raftkv::store

@@ -6,9 +6,14 @@
 //   "a"                                                 the applied record, one
 //   "c"                                                 the configuration, one
 //   "d" escaped-key 00 01  ^revision(8) ^sub(4)         one version of a key, newest first
+//   "h"                                                 authentication, on or off, one (auth.h)
+//   "k" lease id(8) key                                 a key attached to a lease (lease.h)
+//   "l" lease id(8)                                     a lease (lease.h)
 //   "m" node id(8)                                      a member's published attributes
+//   "o" name                                            a role (auth.h)
 //   "r" revision(8) sub(4)                              which key changed in that revision
 //   "s" client id                                       a client session
+//   "u" name                                            a user (auth.h)
 //   "w" member id(8) type(1)                            an alarm that is raised
 //   "x" second(8) client id                             sessions by when they were last used
 //
@@ -33,8 +38,9 @@
 //   m   etcdserverpb.Member, as protobuf: ID, name, clientURLs
 //   r   u8 flags (bit 0: tombstone; bit 1: there is a previous version). With bit 1: varint
 //       (revision in the key - its revision), varint its sub. Then the key's bytes, not escaped
-//   s   varint sequence, varint last used in ms, u8 answer kind (AnswerKind), varint status code
-//       (canonical gRPC number), varint length and bytes of the status message, answer bytes
+//   s   in version 2 first varint length and bytes of the user's name. Then varint sequence,
+//       varint last used in ms, u8 answer kind (AnswerKind), varint status code (canonical gRPC
+//       number), varint length and bytes of the status message, answer bytes
 //   w   nothing
 //   x   nothing
 //
@@ -57,9 +63,17 @@
 namespace raftkv::store {
 
 inline constexpr uint8_t kRecordVersion = 1;
+// The version of a session's record that names its user.
+inline constexpr uint8_t kSessionVersionWithUser = 2;
 // The version of the applied record when the session limits are not the defaults. An older program,
 // which would use other limits, then refuses the state instead of diverging.
 inline constexpr uint8_t kAppliedVersionWithLimits = 2;
+// The version of the applied record once a lease was ever granted. An older program, which would
+// leave keys attached to leases it does not know, then refuses the state.
+inline constexpr uint8_t kAppliedVersionWithLeases = 3;
+// The version of the applied record once there was a user or a role. An older program, which would
+// let everybody do everything, then refuses the state.
+inline constexpr uint8_t kAppliedVersionWithAuth = 4;
 
 // When a version was written: the store's revision, and the place within the transaction.
 struct Revision {
@@ -159,9 +173,13 @@ enum class AnswerKind : uint8_t {
   kCompact = 4,      // etcdserverpb.CompactionResponse
   kTooLarge = 5,     // not kept; holds only the revision it reported, as a varint
   kAlarm = 6,        // etcdserverpb.AlarmResponse
+  kLeaseGrant = 7,   // etcdserverpb.LeaseGrantResponse
+  kLeaseRevoke = 8,  // etcdserverpb.LeaseRevokeResponse
+  kAuth = 9,         // etcdserverpb.AuthStatusResponse
 };
 
 struct SessionRecord {
+  std::string user = {};  // whose session it is; empty: authentication was off
   uint64_t sequence = 0;
   uint64_t last_used_ms = 0;
   Status status = {};  // of the first answer

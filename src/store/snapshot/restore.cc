@@ -5,7 +5,10 @@
 #include <optional>
 
 #include "store/files/engine_files.h"
+#include "store/records/auth.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_sink.h"
 
 namespace raftkv::store {
@@ -16,6 +19,27 @@ namespace fs = std::filesystem;
 // The kinds of record that are about the cluster and not about its data.
 bool IsOfTheCluster(std::string_view key) {
   return key.front() == kConfigKind || key.front() == kMemberKind || key.front() == kAlarmKind;
+}
+
+// The grant's index is one of the former log. In the new one it stands for the entry whose place the
+// restored state takes. A record that can't be decoded stays as it is: what reads it says so.
+std::string RestoredLease(std::string_view key, std::string_view record) {
+  StatusOr<Lease> lease = DecodeLeaseRecord(key, record);
+  if (!lease.ok()) return std::string(record);
+  lease->granted = kRestoredPosition.index;
+  return EncodeLeaseRecord(key, *lease);
+}
+
+// Replaces the key that signs tokens, so that tokens of the old cluster are invalid in the new one.
+// All members need the same key, so it is derived from the old one and the new cluster's id.
+std::string RestoredAuth(std::string_view key, std::string_view record, ClusterId cluster) {
+  rights::Head head;
+  if (!DecodeAuthRecord(key, record, &head).ok() || !head.enabled()) return std::string(record);
+  Sha256 digest;
+  digest.Update("raftkv restored " + std::to_string(cluster.value()) + ' ');
+  digest.Update(head.token_key());
+  head.set_token_key(digest.Digest());
+  return EncodeAuthRecord(key, head);
 }
 
 // Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.
@@ -29,12 +53,17 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
   if (!fs::create_directories(directory, error) || error) {
     return Status(Code::kIoError, "making " + directory + ": " + error.message());
   }
-  SnapshotSink sink(
-      directory, std::nullopt,
-      [&applied](std::string_view key, std::string_view, std::optional<std::string>* replacement) {
-        if (key == AppliedKey()) *replacement = applied;
-        return !IsOfTheCluster(key);
-      });
+  SnapshotSink sink(directory, std::nullopt,
+                    [&applied, &options](std::string_view key, std::string_view record,
+                                         std::optional<std::string>* replacement) {
+                      if (key == AppliedKey()) *replacement = applied;
+                      if (key.front() == kLeaseKind) *replacement = RestoredLease(key, record);
+                      if (key == AuthKey()) {
+                        *replacement = RestoredAuth(key, record, options.identity.cluster);
+                      }
+                      return !IsOfTheCluster(key) &&
+                             !(options.drop_auth && IsRightsKind(key.front()));
+                    });
   Status status = fill(&sink);
   if (status.ok()) {
     const StatusOr<std::vector<std::string>> tables = sink.Finish();
@@ -62,6 +91,7 @@ StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const Restor
                                               std::to_string(before.revision));
   }
   AppliedRecord after = before;
+  if (options.drop_auth) after.auth_revision = AppliedRecord().auth_revision;
   after.position = kRestoredPosition;
   after.revision += options.revision_bump;
   if (options.revision_bump > 0) after.bumped_to = after.revision;

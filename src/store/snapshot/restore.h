@@ -33,6 +33,9 @@ struct RestoreOptions {
   // revision of the former cluster is then told that it was compacted, and does not mistake one
   // history for the other.
   bool mark_compacted = true;
+  // Leaves out users and roles, so that authentication is off. For clusters whose root password is
+  // lost.
+  bool drop_auth = false;
 };
 
 // Restores the backup `file`. Reads and checks all of it first, so that a damaged file leaves

@@ -1,7 +1,9 @@
 #include "store/snapshot/snapshot_check.h"
 
 #include "common/coding.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/rights/auth_state.h"
 
 namespace raftkv::store {
 namespace {
@@ -23,7 +25,7 @@ Status SnapshotCheck::Add(std::string_view bytes, const Visitor& visit) {
   RAFTKV_ASSIGN_OR_RETURN(const Chunk chunk, DecodeChunk(*id, bytes));
   if (chunk.number != next_chunk_) {
     return BadSnapshot("chunk " + std::to_string(chunk.number) + " came where chunk " +
-               std::to_string(next_chunk_) + " was due");
+                       std::to_string(next_chunk_) + " was due");
   }
   if ((chunk.kind == ChunkKind::kHeader) != (chunk.number == 0)) {
     return BadSnapshot("chunk " + std::to_string(chunk.number) + " is of the wrong kind");
@@ -67,15 +69,18 @@ Status SnapshotCheck::CheckRecords(std::string_view body) {
 }
 
 Status SnapshotCheck::CheckOne(std::string_view key, std::string_view record) {
-  if (const Status status = CheckRecord(key, record); !status.ok()) return BadSnapshot(status.message());
+  if (const Status status = CheckRecord(key, record); !status.ok())
+    return BadSnapshot(status.message());
   if (key == AppliedKey()) {
     const StatusOr<AppliedRecord> applied = DecodeAppliedRecord(record);
     if (!applied.ok()) return BadSnapshot(applied.status().message());
-    if (*applied != header_.applied) return BadSnapshot("its applied record is not that of its header");
+    if (*applied != header_.applied)
+      return BadSnapshot("its applied record is not that of its header");
   } else if (key == ConfigKey()) {
     const StatusOr<Membership> membership = DecodeConfigRecord(record);
     if (!membership.ok()) return BadSnapshot(membership.status().message());
-    if (*membership != header_.membership) return BadSnapshot("its membership is not that of its header");
+    if (*membership != header_.membership)
+      return BadSnapshot("its membership is not that of its header");
   } else if (key.front() == kDataKind) {
     std::string user_key;
     Revision revision;
@@ -86,6 +91,20 @@ Status SnapshotCheck::CheckOne(std::string_view key, std::string_view record) {
     if (revision.main > header_.applied.revision) {
       return BadSnapshot("key \"" + Printable(key) + "\" is of a revision after the snapshot's");
     }
+  } else if (key.front() == kLeaseKind) {
+    const StatusOr<Lease> lease = DecodeLeaseRecord(key, record);
+    if (!lease.ok()) return BadSnapshot(lease.status().message());
+  } else if (IsRightsKind(key.front())) {
+    // Whether they fit together is seen when all have come.
+    if (const Status status = AuthState().Load(key, record); !status.ok()) {
+      return BadSnapshot(status.message());
+    }
+  } else if (key.front() == kLeaseKeyKind) {
+    int64_t lease = 0;
+    std::string_view user_key;
+    Status status = DecodeLeaseAttachmentKey(key, &lease, &user_key);
+    if (status.ok()) status = DecodeLeaseAttachmentRecord(key, record);
+    if (!status.ok()) return BadSnapshot(status.message());
   }
   return Status::Ok();
 }

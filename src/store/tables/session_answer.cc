@@ -12,8 +12,10 @@ namespace raftkv::store {
 namespace {
 
 // In the order of ApplyResult's alternatives.
-constexpr AnswerKind kKinds[] = {AnswerKind::kNone, AnswerKind::kPut,     AnswerKind::kDeleteRange,
-                                 AnswerKind::kTxn,  AnswerKind::kCompact, AnswerKind::kAlarm};
+constexpr AnswerKind kKinds[] = {
+    AnswerKind::kNone,       AnswerKind::kPut,         AnswerKind::kDeleteRange,
+    AnswerKind::kTxn,        AnswerKind::kCompact,     AnswerKind::kAlarm,
+    AnswerKind::kLeaseGrant, AnswerKind::kLeaseRevoke, AnswerKind::kAuth};
 
 template <typename Response>
 void ParseInto(const SessionRecord& record, ApplyResult* result) {
@@ -70,6 +72,15 @@ ApplyResult FromSessionRecord(const SessionRecord& record) {
       break;
     case AnswerKind::kAlarm:
       ParseInto<etcdserverpb::AlarmResponse>(record, &result);
+      break;
+    case AnswerKind::kLeaseGrant:
+      ParseInto<etcdserverpb::LeaseGrantResponse>(record, &result);
+      break;
+    case AnswerKind::kLeaseRevoke:
+      ParseInto<etcdserverpb::LeaseRevokeResponse>(record, &result);
+      break;
+    case AnswerKind::kAuth:
+      ParseInto<etcdserverpb::AuthStatusResponse>(record, &result);
       break;
     case AnswerKind::kTooLarge: {
       std::string_view in = record.answer;

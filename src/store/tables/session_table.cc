@@ -27,8 +27,9 @@ bool Expired(uint64_t second_ms, uint64_t ttl_ms, uint64_t now_ms) {
 
 }  // namespace
 
-SessionTable::Verdict SessionTable::Admit(const SessionRef& session, const SessionLimits& limits,
-                                          uint64_t now_ms, uint64_t* sessions) {
+SessionTable::Verdict SessionTable::Admit(const SessionRef& session, const std::string& user,
+                                          const SessionLimits& limits, uint64_t now_ms,
+                                          uint64_t* sessions) {
   Expire(limits.ttl_ms, now_ms, sessions);
   std::optional<SessionRecord> record = Find(session.client);
   if (!record) {
@@ -38,6 +39,9 @@ SessionTable::Verdict SessionTable::Admit(const SessionRef& session, const Sessi
     if (*sessions >= limits.sessions_max) return {ErrTooManySessions(), std::nullopt};
     return {};
   }
+  if (!user.empty() && !record->user.empty() && user != record->user) {
+    return {ErrPermissionDenied(), std::nullopt};
+  }
   if (session.sequence < record->sequence) return {ErrSessionSequenceStale(), std::nullopt};
   if (session.sequence > record->sequence) return {};
   SessionRecord answer = *record;
@@ -46,9 +50,11 @@ SessionTable::Verdict SessionTable::Admit(const SessionRef& session, const Sessi
   return {Status::Ok(), std::move(answer)};
 }
 
-void SessionTable::Store(const SessionRef& session, uint64_t now_ms, SessionRecord answer,
-                         uint64_t* sessions) {
+void SessionTable::Store(const SessionRef& session, const std::string& user, uint64_t now_ms,
+                         SessionRecord answer, uint64_t* sessions) {
+  answer.user = user;
   if (std::optional<SessionRecord> before = Find(session.client)) {
+    if (user.empty()) answer.user = before->user;
     answer.last_used_ms = before->last_used_ms;
   } else {
     ++*sessions;

@@ -41,16 +41,19 @@ class SessionTable {
     std::optional<SessionRecord> answer;  // if set, the stored answer to this write
   };
 
-  // Expires sessions, then looks up `session` at the state machine's clock `now_ms`. `sessions` is
-  // the number of sessions and is kept up to date. `limits` may differ from one command to the
-  // next. After they were lowered, existing sessions stay until they expire, which each command
-  // does for at most kSessionsExpiredMax of them, and no new session is accepted until enough are
-  // gone. Aborts on a RocksDB error or a damaged record.
-  Verdict Admit(const SessionRef& session, const SessionLimits& limits, uint64_t now_ms,
-                uint64_t* sessions);
+  // Expires sessions, then looks up `session` of `user` (empty: authentication is off) at the state
+  // machine's clock `now_ms`. `sessions` is the number of sessions and is kept up to date. `limits`
+  // may differ from one command to the next. After they were lowered, existing sessions stay until
+  // they expire, which each command does for at most kSessionsExpiredMax of them, and no new
+  // session is accepted until enough are gone. A user can't use another user's session. Aborts on a
+  // RocksDB error or a damaged record.
+  Verdict Admit(const SessionRef& session, const std::string& user, const SessionLimits& limits,
+                uint64_t now_ms, uint64_t* sessions);
 
-  // Stores the answer to a command that Admit let through, and fills in its sequence and time.
-  void Store(const SessionRef& session, uint64_t now_ms, SessionRecord answer, uint64_t* sessions);
+  // Stores the answer to a command that Admit let through, and fills in its user, sequence and
+  // time.
+  void Store(const SessionRef& session, const std::string& user, uint64_t now_ms,
+             SessionRecord answer, uint64_t* sessions);
 
   // Adds the changes to `batch`, and forgets them.
   void Flush(rocksdb::WriteBatch* batch);

@@ -1,9 +1,10 @@
 # Everything but main, so that tests can reach it.
 raftkv_library(raftkv_ctl
-  SOURCES admin_cli.cc call.cc client.cc commands.cc maintenance_commands.cc member_commands.cc
-          printer_json.cc printer_simple.cc printer_table.cc requests.cc retry_policy.cc
-          snapshot_commands.cc txn_parser.cc
-  DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
+  SOURCES admin_cli.cc advice.cc auth_cli.cc auth_commands.cc call.cc certificate_directory.cc certs_cli.cc child_process.cc client.cc commands.cc
+          connection_problem.cc contender.cc coordination_cli.cc lease_commands.cc lock_commands.cc login.cc
+          maintenance_commands.cc member_commands.cc password.cc printer_json.cc printer_simple.cc printer_table.cc requests.cc
+          retry_policy.cc session.cc snapshot_commands.cc tls_flags.cc txn_parser.cc watch_client.cc watch_command.cc
+  DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 
 raftkv_binary(raftkvctl
   SOURCES main.cc

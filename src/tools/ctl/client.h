@@ -11,8 +11,11 @@
 
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
+#include <grpcpp/security/credentials.h>
 
 #include "common/status.h"
+#include "tls/certificate_files.h"
+#include "tools/ctl/login.h"
 #include "tools/ctl/retry_policy.h"
 
 namespace raftkv::tools::ctl {
@@ -27,14 +30,27 @@ class Clock {
 };
 
 struct ClientOptions {
-  std::vector<std::string> endpoints;  // host:port; at least one (ParseEndpoints)
+  // host:port, or https://host:port where TLS is spoken; at least one (ParseEndpoints).
+  std::vector<std::string> endpoints;
+  // The certificates for TLS. They must stay valid a moment longer than the client, because gRPC's
+  // threads may still use them. If null, the client presents no certificate and trusts the
+  // system's CAs.
+  std::shared_ptr<const tls::CertificateFiles> certificates;
+  // The user who makes the calls; null: the client does not log in. Clients may share it.
+  std::shared_ptr<Login> login;
+  // If no connection can be made, find out why and add it to the error. That may take a few
+  // seconds.
+  bool explain_problems = false;
   std::chrono::milliseconds dial_timeout{2000};
   std::chrono::milliseconds command_timeout{5000};  // for the whole call, with its retries
   std::string client_id;                            // the session's name; empty: NewClientId()
 };
 
-// "a:1,http://b:2" as host:port; kInvalidArgument for anything else, and for https.
-StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list);
+// Parses a list such as "a:1,http://b:2,https://c:3" into ClientOptions::endpoints. Returns
+// kInvalidArgument if one is wrong. `tls_by_default` says whether endpoints without http:// or
+// https:// use TLS.
+StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list,
+                                                  bool tls_by_default = false);
 
 // 128 random bits as 32 hex digits.
 std::string NewClientId();
@@ -43,6 +59,9 @@ struct CallResult {
   Verdict verdict = Verdict::kFailed;  // never kRetry
   std::string error;                   // unless kDone: for people
   std::string endpoint;                // the last one asked
+  // The status code of the last server that answered; UNAVAILABLE if none did, UNAUTHENTICATED if
+  // no password was given.
+  grpc::StatusCode code = grpc::StatusCode::UNAVAILABLE;
 };
 
 // Not thread-safe; blocks.
@@ -72,6 +91,7 @@ class Client {
   }
 
   // One attempt at one endpoint, which may take as long as it takes: a stream of a whole snapshot.
+  // If the login is over, there is a second attempt with a new one.
   // A peer that is gone is found out by keepalive pings.
   CallResult Stream(const std::string& endpoint, const Rpc& rpc);
 
@@ -80,13 +100,26 @@ class Client {
 
  private:
   CallResult Call(CallKind kind, const std::vector<std::string>& endpoints, const Rpc& rpc);
+  // Gets the password if the client logs in. If there is none, returns false and puts the reason
+  // into `result`.
+  bool PrepareLogin(CallResult* result) const;
+  // Logs in if necessary, and adds the token to the context.
+  grpc::Status Identify(const std::shared_ptr<grpc::Channel>& channel,
+                        std::chrono::system_clock::time_point deadline,
+                        grpc::ClientContext* context);
+  // Returns whether an attempt failed only because the login has expired.
+  bool NeedsNewLogin(const grpc::Status& status) const;
   // An open connection, or null with the reason.
   std::shared_ptr<grpc::Channel> Dial(const std::string& endpoint,
                                       std::chrono::system_clock::time_point deadline,
                                       std::string* error);
+  std::shared_ptr<grpc::Channel> NewChannel(const std::string& endpoint);
+  // Returns the reason why there was no connection to an endpoint, to be added to the error.
+  std::string Explain(const std::string& endpoint) const;
 
   const ClientOptions options_;
   Clock* const clock_;
+  std::shared_ptr<grpc::ChannelCredentials> tls_;  // created for the first endpoint that needs them
   uint64_t sequence_ = 0;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
 };

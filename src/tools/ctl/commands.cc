@@ -125,9 +125,12 @@ int RunHealth(Client* client, const Output& output, bool cluster) {
         client->Probe(endpoint, Bind<KV>(&KV::Stub::Range, request, &response));
     const auto took = std::chrono::duration_cast<std::chrono::microseconds>(
         std::chrono::steady_clock::now() - start);
-    const bool healthy = result.verdict == Verdict::kDone;
+    // A node that refuses the key works too: it did a linearizable read to check the rights.
+    const bool healthy =
+        result.verdict == Verdict::kDone || result.code == grpc::StatusCode::PERMISSION_DENIED;
     if (!healthy) code = kExitFailed;
-    answers.push_back({endpoint, healthy, static_cast<uint64_t>(took.count()), result.error});
+    answers.push_back(
+        {endpoint, healthy, static_cast<uint64_t>(took.count()), healthy ? "" : result.error});
   }
   if (!answers.empty()) *output.out << output.printer->Health(answers);
   return code;

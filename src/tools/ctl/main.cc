@@ -1,16 +1,26 @@
 // raftkvctl: client and operator's tool. Also works against etcd, except for what is raftkv's own.
+#include <grpc/support/log.h>
+
+#include <algorithm>
+#include <cstdlib>
 #include <iostream>
 #include <iterator>
 #include <string>
+#include <string_view>
 
 #include <CLI/CLI.hpp>
 
 #include "common/standard_streams.h"
 #include "tools/ctl/admin_cli.h"
+#include "tools/ctl/auth_cli.h"
+#include "tools/ctl/certs_cli.h"
 #include "tools/ctl/client.h"
 #include "tools/ctl/commands.h"
+#include "tools/ctl/coordination_cli.h"
+#include "tools/ctl/password.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
+#include "tools/ctl/tls_flags.h"
 #include "tools/ctl/txn_parser.h"
 #include "tools/support/text.h"
 
@@ -19,6 +29,8 @@ namespace {
 
 struct Flags {
   std::string endpoints = "127.0.0.1:2379";
+  TlsFlags tls;
+  LoginFlags login;
   std::string write_out = "simple";
   std::string command_timeout = "5s";
   std::string dial_timeout = "2s";
@@ -47,9 +59,12 @@ struct Commands {
 };
 
 void AddGlobalOptions(CLI::App* app, Flags* flags) {
-  app->add_option("--endpoints", flags->endpoints, "Nodes to ask, host:port, separated by commas")
+  app->add_option("--endpoints", flags->endpoints,
+                  "Nodes to ask, host:port or https://host:port, separated by commas")
       ->envname("RAFTKVCTL_ENDPOINTS")
       ->capture_default_str();
+  AddTlsOptions(app, &flags->tls);
+  AddLoginOptions(app, &flags->login);
   app->add_option("-w,--write-out", flags->write_out, "simple, json or table")
       ->capture_default_str();
   app->add_option("--command-timeout", flags->command_timeout,
@@ -118,7 +133,9 @@ std::string ReadStandardInput() {
 
 StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {
   ClientOptions options;
-  RAFTKV_ASSIGN_OR_RETURN(options.endpoints, ParseEndpoints(flags.endpoints));
+  RAFTKV_RETURN_IF_ERROR(SetEndpoints(flags.endpoints, flags.tls, &options));
+  RAFTKV_ASSIGN_OR_RETURN(options.login, MakeLogin(flags.login));
+  options.explain_problems = true;
   const auto read = [](const std::string& name, const std::string& text,
                        std::chrono::milliseconds* out) {
     const std::optional<uint64_t> ms = ParseDurationMs(text);
@@ -176,13 +193,31 @@ int Dispatch(const Commands& c, const Flags& flags, Client* client, const Output
   return RunMoveLeaderTo(client, output, flags.move_leader_to);
 }
 
+// How many words stand behind the first --.
+size_t WordsAfterDashes(int argc, char** argv) {
+  char** const end = argv + argc;
+  char** const dashes =
+      std::find_if(argv, end, [](const char* word) { return std::string_view(word) == "--"; });
+  return dashes == end ? 0 : static_cast<size_t>(end - dashes - 1);
+}
+
+// Hides gRPC's log messages about failed handshakes, because the command itself says what is
+// wrong. Setting GRPC_VERBOSITY shows them again.
+void SilenceGrpc() {
+  if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
+}
+
 int Main(int argc, char** argv) {
+  SilenceGrpc();
   Flags flags;
   CLI::App app("raftkvctl: read, change and inspect a raftkv cluster", "raftkvctl");
   app.fallthrough();  // the options below may also stand behind the command
   AddGlobalOptions(&app, &flags);
   const Commands commands = AddCommands(&app, &flags);
+  const CoordinationCli coordination(&app);
   const AdminCli admin(&app);
+  const CertsCli certs(&app);
+  const AuthCli auth(&app);
   app.require_subcommand(1);
   try {
     app.parse(argc, argv);
@@ -190,16 +225,23 @@ int Main(int argc, char** argv) {
     // CLI11 has a number for every kind of mistake; scripts need only one.
     return app.exit(error) == 0 ? kExitOk : kExitUsage;
   }
-  const StatusOr<ClientOptions> options = ToClientOptions(flags);
+  const size_t after_dashes = WordsAfterDashes(argc, argv);
+  if (flags.login.has_password() || auth.has_password()) HideArguments(argc, argv);
   const Output no_printer{nullptr, &std::cout, &std::cerr};
+  // Run this before this client's certificates are read, because it may be what creates them.
+  if (const std::optional<int> ran = certs.Run(no_printer)) return *ran;
+  const StatusOr<ClientOptions> options = ToClientOptions(flags);
   if (!options.ok()) return UsageError(no_printer, options.status().message());
   const StatusOr<std::unique_ptr<Printer>> printer =
       NewPrinter(flags.write_out, {flags.hex, flags.get.print_value_only});
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
   const Output output{printer->get(), &std::cout, &std::cerr};
-  const std::optional<int> admin_code = admin.Run(&client, output);
-  const int code = admin_code ? *admin_code : Dispatch(commands, flags, &client, output);
+  const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
+  std::optional<int> ran = admin.Run(&client, output);
+  if (!ran) ran = coordination.Run(&client, output, words, after_dashes);
+  if (!ran) ran = auth.Run(&client, output, words);
+  const int code = ran ? *ran : Dispatch(commands, flags, &client, output);
   // A full disk or a closed pipe must not look like a result.
   std::cout.flush();
   if (!std::cout && code == kExitOk) {

@@ -32,6 +32,12 @@ struct EndpointHash {
   etcdserverpb::HashKVResponse response;
 };
 
+// A role, and what it allows.
+struct RoleDetail {
+  std::string name;
+  etcdserverpb::AuthRoleGetResponse response;
+};
+
 // What a snapshot file was found to hold.
 struct SnapshotSummary {
   uint64_t cluster_id = 0;
@@ -53,6 +59,16 @@ class Printer {
   virtual std::string Txn(const etcdserverpb::TxnResponse& response) = 0;
   virtual std::string Compact(const etcdserverpb::CompactionResponse& response,
                               int64_t revision) = 0;
+  // Events, or, without any, a notice of progress.
+  virtual std::string Watch(const etcdserverpb::WatchResponse& response) = 0;
+  virtual std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) = 0;
+  virtual std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse& response,
+                                  int64_t id) = 0;
+  // `keys`: whether they were asked for.
+  virtual std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
+                                      bool keys) = 0;
+  virtual std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) = 0;
+  virtual std::string LeaseList(const etcdserverpb::LeaseLeasesResponse& response) = 0;
   virtual std::string MemberList(const etcdserverpb::MemberListResponse& response) = 0;
   virtual std::string Status(const std::vector<EndpointStatus>& endpoints) = 0;
   virtual std::string Health(const std::vector<EndpointHealth>& endpoints) = 0;
@@ -73,6 +89,18 @@ class Printer {
   virtual std::string HashKv(const std::vector<EndpointHash>& endpoints) = 0;
   virtual std::string SnapshotSaved(const SnapshotSummary& snapshot, const std::string& path) = 0;
   virtual std::string SnapshotStatus(const SnapshotSummary& snapshot) = 0;
+  // Prints a change of users, roles or authentication; `done` describes it.
+  virtual std::string AuthChange(const etcdserverpb::ResponseHeader& header,
+                                 const std::string& done) = 0;
+  virtual std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) = 0;
+  virtual std::string UserGet(const std::string& name,
+                              const etcdserverpb::AuthUserGetResponse& response) = 0;
+  virtual std::string UserDetail(const std::string& name,
+                                 const etcdserverpb::AuthUserGetResponse& response,
+                                 const std::vector<RoleDetail>& roles) = 0;
+  virtual std::string UserList(const etcdserverpb::AuthUserListResponse& response) = 0;
+  virtual std::string RoleGet(const RoleDetail& role) = 0;
+  virtual std::string RoleList(const etcdserverpb::AuthRoleListResponse& response) = 0;
 };
 
 struct PrinterOptions {
@@ -93,6 +121,10 @@ std::unique_ptr<Printer> NewTablePrinter(const PrinterOptions& options);
 std::vector<std::string> MemberCells(const etcdserverpb::Member& member);
 std::vector<std::string> StatusCells(const EndpointStatus& status);
 std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot);
+// A lease id as etcdctl prints it: 16 characters, a negative one with its sign.
+std::string LeaseIdText(int64_t id);
+// A range of keys as etcdctl prints it: [a, b).
+std::string RangeText(const std::string& key, const std::string& range_end);
 // A duration as Go prints it: 1.388ms.
 std::string DurationText(uint64_t microseconds);
 

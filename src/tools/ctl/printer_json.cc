@@ -94,6 +94,14 @@ Json ToJson(const etcdserverpb::TxnResponse& response) {
   return json;
 }
 
+Json ToJson(const mvccpb::Event& event) {
+  Json json = Json::object();
+  Set(&json, "type", static_cast<int>(event.type()));
+  json["kv"] = KeyValue(event.kv());
+  if (event.has_prev_kv()) json["prev_kv"] = KeyValue(event.prev_kv());
+  return json;
+}
+
 Json ToJson(const etcdserverpb::Member& member) {
   Json json = Json::object();
   Set(&json, "ID", member.id());
@@ -146,6 +154,18 @@ Json ToJson(const etcdserverpb::StatusResponse& response) {
   SetStrings(&json, "errors", response.errors());
   Set(&json, "dbSizeInUse", response.dbsizeinuse());
   Set(&json, "isLearner", response.islearner());
+  return json;
+}
+
+Json ToJson(const google::protobuf::RepeatedPtrField<authpb::Permission>& permissions) {
+  Json json = Json::array();
+  for (const authpb::Permission& permission : permissions) {
+    Json item = Json::object();
+    Set(&item, "permType", static_cast<int>(permission.permtype()));
+    SetBytes(&item, "key", permission.key());
+    SetBytes(&item, "range_end", permission.range_end());
+    json.push_back(std::move(item));
+  }
   return json;
 }
 
@@ -206,6 +226,50 @@ class JsonPrinter : public Printer {
     return Line(WithHeader(response));
   }
 
+  // etcdctl has names of its own for these, and the header's fields of leases beside the others.
+  std::string Watch(const etcdserverpb::WatchResponse& response) override {
+    Json json = Json::object();
+    json["Header"] = Header(response.header());
+    json["Events"] = Json::array();
+    for (const auto& event : response.events()) json["Events"].push_back(ToJson(event));
+    json["CompactRevision"] = response.compact_revision();
+    json["Canceled"] = response.canceled();
+    json["Created"] = response.created();
+    return Line(json);
+  }
+  std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) override {
+    Json json = Header(response.header());
+    json["ID"] = response.id();
+    json["TTL"] = response.ttl();
+    json["Error"] = response.error();
+    return Line(json);
+  }
+  std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse& response, int64_t) override {
+    return Line(WithHeader(response));
+  }
+  std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
+                              bool) override {
+    Json json = Header(response.header());
+    json["id"] = response.id();
+    json["ttl"] = response.ttl();
+    json["granted-ttl"] = response.grantedttl();
+    json["keys"] = nullptr;
+    for (const std::string& key : response.keys()) json["keys"].push_back(Base64(key));
+    return Line(json);
+  }
+  std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) override {
+    Json json = Header(response.header());
+    json["ID"] = response.id();
+    json["TTL"] = response.ttl();
+    return Line(json);
+  }
+  std::string LeaseList(const etcdserverpb::LeaseLeasesResponse& response) override {
+    Json json = Header(response.header());
+    json["leases"] = Json::array();
+    for (const auto& lease : response.leases()) json["leases"].push_back({{"id", lease.id()}});
+    return Line(json);
+  }
+
   std::string MemberAdd(const etcdserverpb::MemberAddResponse& response,
                         const std::vector<std::string>& flags) override {
     Json json = WithHeader(response);
@@ -260,6 +324,47 @@ class JsonPrinter : public Printer {
   }
   std::string SnapshotStatus(const SnapshotSummary& snapshot) override {
     return Line(ToJson(snapshot));
+  }
+
+  std::string AuthChange(const etcdserverpb::ResponseHeader& header, const std::string&) override {
+    Json json = Json::object();
+    json["header"] = Header(header);
+    return Line(json);
+  }
+  std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) override {
+    Json json = WithHeader(response);
+    Set(&json, "enabled", response.enabled());
+    Set(&json, "authRevision", response.authrevision());
+    return Line(json);
+  }
+  std::string UserGet(const std::string&,
+                      const etcdserverpb::AuthUserGetResponse& response) override {
+    Json json = WithHeader(response);
+    SetStrings(&json, "roles", response.roles());
+    return Line(json);
+  }
+  // etcdctl prints several documents with text in between, which nothing could read.
+  std::string UserDetail(const std::string&, const etcdserverpb::AuthUserGetResponse& response,
+                         const std::vector<RoleDetail>& roles) override {
+    Json json = WithHeader(response);
+    SetStrings(&json, "roles", response.roles());
+    for (const RoleDetail& role : roles) json["perm"][role.name] = ToJson(role.response.perm());
+    return Line(json);
+  }
+  std::string UserList(const etcdserverpb::AuthUserListResponse& response) override {
+    Json json = WithHeader(response);
+    SetStrings(&json, "users", response.users());
+    return Line(json);
+  }
+  std::string RoleGet(const RoleDetail& role) override {
+    Json json = WithHeader(role.response);
+    if (!role.response.perm().empty()) json["perm"] = ToJson(role.response.perm());
+    return Line(json);
+  }
+  std::string RoleList(const etcdserverpb::AuthRoleListResponse& response) override {
+    Json json = WithHeader(response);
+    SetStrings(&json, "roles", response.roles());
+    return Line(json);
   }
 };
 

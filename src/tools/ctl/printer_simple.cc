@@ -1,16 +1,13 @@
+#include <cinttypes>
 #include <cstdio>
 
+#include "common/text.h"
 #include "tools/ctl/printer.h"
+#include "tools/ctl/requests.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
-
-std::string Join(const std::vector<std::string>& parts, const char* separator) {
-  std::string out;
-  for (size_t i = 0; i < parts.size(); ++i) out += (i == 0 ? "" : separator) + parts[i];
-  return out;
-}
 
 template <typename Repeated>
 std::string JoinRepeated(const Repeated& parts) {
@@ -49,6 +46,49 @@ class SimplePrinter : public Printer {
 
   std::string Compact(const etcdserverpb::CompactionResponse&, int64_t revision) override {
     return "compacted revision " + std::to_string(revision) + "\n";
+  }
+
+  std::string Watch(const etcdserverpb::WatchResponse& response) override {
+    if (response.events().empty()) {
+      return "progress notify: " + std::to_string(response.header().revision()) + "\n";
+    }
+    std::string out;
+    for (const auto& event : response.events()) {
+      out += mvccpb::Event::EventType_Name(event.type()) + "\n";
+      if (event.has_prev_kv()) out += KeyValue(event.prev_kv());
+      out += KeyValue(event.kv());
+    }
+    return out;
+  }
+
+  std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) override {
+    return "lease " + LeaseIdText(response.id()) + " granted with TTL(" +
+           std::to_string(response.ttl()) + "s)\n";
+  }
+  std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse&, int64_t id) override {
+    return "lease " + LeaseIdText(id) + " revoked\n";
+  }
+  std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
+                              bool keys) override {
+    const std::string lease = "lease " + LeaseIdText(response.id());
+    if (response.grantedttl() == 0) return lease + " already expired\n";
+    std::string out = lease + " granted with TTL(" + std::to_string(response.grantedttl()) +
+                      "s), remaining(" + std::to_string(response.ttl()) + "s)";
+    if (keys) {
+      std::vector<std::string> shown;
+      for (const std::string& key : response.keys()) shown.push_back(Bytes(key));
+      out += ", attached keys([" + Join(shown, " ") + "])";
+    }
+    return out + "\n";
+  }
+  std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) override {
+    return "lease " + LeaseIdText(response.id()) + " keepalived with TTL(" +
+           std::to_string(response.ttl()) + ")\n";
+  }
+  std::string LeaseList(const etcdserverpb::LeaseLeasesResponse& response) override {
+    std::string out = "found " + std::to_string(response.leases_size()) + " leases\n";
+    for (const auto& lease : response.leases()) out += LeaseIdText(lease.id()) + "\n";
+    return out;
   }
 
   std::string MemberList(const etcdserverpb::MemberListResponse& response) override {
@@ -129,7 +169,66 @@ class SimplePrinter : public Printer {
     return Join(SnapshotCells(snapshot), ", ") + "\n";
   }
 
+  std::string AuthChange(const etcdserverpb::ResponseHeader&, const std::string& done) override {
+    return done + "\n";
+  }
+  std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) override {
+    return std::string("Authentication Status: ") + (response.enabled() ? "true" : "false") +
+           "\nAuthRevision: " + std::to_string(response.authrevision()) + "\n";
+  }
+  std::string UserGet(const std::string& name,
+                      const etcdserverpb::AuthUserGetResponse& response) override {
+    std::string out = "User: " + name + "\nRoles:";
+    for (const std::string& role : response.roles()) out += " " + role;
+    return out + "\n";
+  }
+  std::string UserDetail(const std::string& name, const etcdserverpb::AuthUserGetResponse&,
+                         const std::vector<RoleDetail>& roles) override {
+    std::string out = "User: " + name + "\n";
+    for (const RoleDetail& role : roles) out += "\n" + RoleGet(role);
+    return out;
+  }
+  std::string UserList(const etcdserverpb::AuthUserListResponse& response) override {
+    return Lines(response.users());
+  }
+  std::string RoleGet(const RoleDetail& role) override {
+    return "Role " + role.name + "\nKV Read:\n" +
+           Allowed(role.response.perm(), authpb::Permission::WRITE) + "KV Write:\n" +
+           Allowed(role.response.perm(), authpb::Permission::READ);
+  }
+  std::string RoleList(const etcdserverpb::AuthRoleListResponse& response) override {
+    return Lines(response.roles());
+  }
+
  private:
+  template <typename Repeated>
+  static std::string Lines(const Repeated& names) {
+    std::string out;
+    for (const std::string& name : names) out += name + "\n";
+    return out;
+  }
+
+  // Returns the keys of all permissions except those of type `but`.
+  template <typename Repeated>
+  std::string Allowed(const Repeated& permissions, authpb::Permission::Type but) const {
+    std::string out;
+    for (const authpb::Permission& permission : permissions) {
+      if (permission.permtype() == but) continue;
+      const std::string& key = permission.key();
+      const std::string& range_end = permission.range_end();
+      if (range_end.empty()) {
+        out += "\t" + Bytes(key) + "\n";
+        continue;
+      }
+      out += "\t" + RangeText(Bytes(key), range_end.size() == 1 && range_end[0] == '\0'
+                                              ? range_end
+                                              : Bytes(range_end));
+      if (!key.empty() && range_end == PrefixEnd(key)) out += " (prefix " + Bytes(key) + ")";
+      out += "\n";
+    }
+    return out;
+  }
+
   template <typename Response>
   static std::string MemberLine(const Response& response, uint64_t id, const char* what) {
     return "Member " + IdText(id) + " " + what + " cluster " +
@@ -170,9 +269,11 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
 }
 
 std::vector<std::string> MemberCells(const etcdserverpb::Member& member) {
-  // A member that was added and has not come up yet has not said its name.
+  // A member that was added and has not come up yet has published nothing. Who has not logged in is
+  // told the client addresses only.
+  const bool is_started = !member.name().empty() || !member.clienturls().empty();
   return {IdText(member.id()),
-          member.name().empty() ? "unstarted" : "started",
+          is_started ? "started" : "unstarted",
           member.name(),
           JoinRepeated(member.peerurls()),
           JoinRepeated(member.clienturls()),
@@ -197,6 +298,19 @@ std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot) {
   return {Hex(snapshot.digest.substr(0, 4)), std::to_string(snapshot.revision),
           std::to_string(snapshot.keys),     HumanBytes(snapshot.bytes),
           std::to_string(snapshot.records),  IdText(snapshot.cluster_id)};
+}
+
+std::string LeaseIdText(int64_t id) {
+  // Go's %016x counts the sign.
+  const uint64_t magnitude = id < 0 ? -static_cast<uint64_t>(id) : static_cast<uint64_t>(id);
+  char text[24];
+  std::snprintf(text, sizeof(text), id < 0 ? "-%015" PRIx64 : "%016" PRIx64, magnitude);
+  return text;
+}
+
+std::string RangeText(const std::string& key, const std::string& range_end) {
+  const bool is_open = range_end.size() == 1 && range_end[0] == '\0';
+  return "[" + key + ", " + (is_open ? "<open ended>" : range_end + ")");
 }
 
 std::string DurationText(uint64_t microseconds) {

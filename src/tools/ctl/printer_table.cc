@@ -87,6 +87,25 @@ class TablePrinter : public Printer {
   std::string Compact(const etcdserverpb::CompactionResponse& response, int64_t revision) override {
     return simple_->Compact(response, revision);
   }
+  std::string Watch(const etcdserverpb::WatchResponse& response) override {
+    return simple_->Watch(response);
+  }
+  std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) override {
+    return simple_->LeaseGrant(response);
+  }
+  std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse& response, int64_t id) override {
+    return simple_->LeaseRevoke(response, id);
+  }
+  std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
+                              bool keys) override {
+    return simple_->LeaseTimeToLive(response, keys);
+  }
+  std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) override {
+    return simple_->LeaseKeepAlive(response);
+  }
+  std::string LeaseList(const etcdserverpb::LeaseLeasesResponse& response) override {
+    return simple_->LeaseList(response);
+  }
   std::string MoveLeader(const etcdserverpb::MoveLeaderResponse& response, uint64_t from,
                          uint64_t to) override {
     return simple_->MoveLeader(response, from, to);
@@ -116,6 +135,29 @@ class TablePrinter : public Printer {
   }
   std::string SnapshotSaved(const SnapshotSummary& snapshot, const std::string& path) override {
     return simple_->SnapshotSaved(snapshot, path);
+  }
+
+  std::string AuthChange(const etcdserverpb::ResponseHeader& header,
+                         const std::string& done) override {
+    return simple_->AuthChange(header, done);
+  }
+  std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) override {
+    return simple_->AuthStatus(response);
+  }
+  std::string UserGet(const std::string& name,
+                      const etcdserverpb::AuthUserGetResponse& response) override {
+    return simple_->UserGet(name, response);
+  }
+  std::string UserDetail(const std::string& name, const etcdserverpb::AuthUserGetResponse& response,
+                         const std::vector<RoleDetail>& roles) override {
+    return simple_->UserDetail(name, response, roles);
+  }
+  std::string UserList(const etcdserverpb::AuthUserListResponse& response) override {
+    return simple_->UserList(response);
+  }
+  std::string RoleGet(const RoleDetail& role) override { return simple_->RoleGet(role); }
+  std::string RoleList(const etcdserverpb::AuthRoleListResponse& response) override {
+    return simple_->RoleList(response);
   }
 
   std::string HashKv(const std::vector<EndpointHash>& endpoints) override {

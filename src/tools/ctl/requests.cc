@@ -27,11 +27,15 @@ std::string Upper(std::string word) {
   return word;
 }
 
+void AddRangeFlags(CLI::App* app, KeyFlags* flags, const std::string& verb) {
+  app->add_flag("--prefix", flags->prefix, verb + " every key that starts with KEY");
+  app->add_flag("--from-key", flags->from_key, verb + " every key from KEY on, in byte order");
+}
+
 void AddKeyArguments(CLI::App* app, KeyFlags* flags, const std::string& verb) {
   app->add_option("key", flags->key, "The key, or where the range starts")->required();
   app->add_option("range_end", flags->range_end, "Where the range ends (not included)");
-  app->add_flag("--prefix", flags->prefix, verb + " every key that starts with KEY");
-  app->add_flag("--from-key", flags->from_key, verb + " every key from KEY on, in byte order");
+  AddRangeFlags(app, flags, verb);
 }
 
 struct KeyRange {
@@ -79,7 +83,7 @@ Status SetSort(const GetFlags& flags, RangeRequest* request) {
                                     [&](const auto& t) { return Upper(flags.sort_by) == t.first; });
   if (target == std::end(kTargets)) {
     return InvalidArgument("unknown sort target '" + flags.sort_by +
-                   "' (CREATE, KEY, MODIFY, VALUE or VERSION)");
+                           "' (CREATE, KEY, MODIFY, VALUE or VERSION)");
   }
   request->set_sort_target(target->second);
   // Without an order the target would have no effect.
@@ -117,6 +121,15 @@ void AddDelArguments(CLI::App* app, DelFlags* flags) {
   app->add_flag("--prev-kv", flags->prev_kv, "Also print what was deleted");
 }
 
+void AddWatchOptions(CLI::App* app, WatchFlags* flags) {
+  AddRangeFlags(app, &flags->keys, "Watch");
+  app->add_option("--rev", flags->revision,
+                  "Start with the changes of this revision (0: from now)");
+  app->add_flag("--prev-kv", flags->prev_kv, "Also print the key and value before each change");
+  app->add_flag("--progress-notify", flags->progress_notify,
+                "Print the revision now and then when nothing has changed");
+}
+
 StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding encoding,
                                          const std::function<std::string()>& read_value) {
   etcdserverpb::PutRequest request;
@@ -130,12 +143,7 @@ StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding enc
   } else {
     return InvalidArgument("put needs a value");
   }
-  int64_t lease = 0;
-  const char* last = flags.lease.data() + flags.lease.size();
-  if (const auto [end, error] = std::from_chars(flags.lease.data(), last, lease, 16);
-      error != std::errc() || end != last) {
-    return InvalidArgument("bad lease id '" + flags.lease + "' (a hexadecimal number)");
-  }
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t lease, ParseLeaseId(flags.lease));
   request.set_lease(lease);
   request.set_prev_kv(flags.prev_kv);
   request.set_ignore_value(flags.ignore_value);
@@ -174,6 +182,55 @@ StatusOr<etcdserverpb::DeleteRangeRequest> ToDelete(const DelFlags& flags, WordE
   request.set_range_end(std::move(range.range_end));
   request.set_prev_kv(flags.prev_kv);
   return request;
+}
+
+StatusOr<etcdserverpb::WatchCreateRequest> ToWatch(const WatchFlags& flags, WordEncoding encoding) {
+  etcdserverpb::WatchCreateRequest request;
+  RAFTKV_ASSIGN_OR_RETURN(KeyRange range, ToKeyRange(flags.keys, encoding));
+  if (range.key.empty()) return InvalidArgument("the key is empty (--prefix '' is every key)");
+  if (flags.revision < 0) return InvalidArgument("--rev can't be negative");
+  request.set_key(std::move(range.key));
+  request.set_range_end(std::move(range.range_end));
+  request.set_start_revision(flags.revision);
+  request.set_prev_kv(flags.prev_kv);
+  request.set_progress_notify(flags.progress_notify);
+  return request;
+}
+
+void AddPermissionKeys(CLI::App* app, KeyFlags* flags) { AddKeyArguments(app, flags, "Mean"); }
+
+StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
+                                          WordEncoding encoding) {
+  static const std::pair<const char*, authpb::Permission::Type> kTypes[] = {
+      {"", authpb::Permission::READ},
+      {"READ", authpb::Permission::READ},
+      {"WRITE", authpb::Permission::WRITE},
+      {"READWRITE", authpb::Permission::READWRITE},
+  };
+  const auto* found = std::find_if(std::begin(kTypes), std::end(kTypes),
+                                   [&](const auto& t) { return Upper(type) == t.first; });
+  if (found == std::end(kTypes)) {
+    return InvalidArgument("unknown permission '" + type + "' (read, write or readwrite)");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(KeyRange range, ToKeyRange(keys, encoding));
+  if (range.key.empty()) {
+    return InvalidArgument("the key is empty; --prefix with an empty key means all keys");
+  }
+  authpb::Permission permission;
+  permission.set_permtype(found->second);
+  permission.set_key(std::move(range.key));
+  permission.set_range_end(std::move(range.range_end));
+  return permission;
+}
+
+StatusOr<int64_t> ParseLeaseId(const std::string& text) {
+  int64_t id = 0;
+  const char* last = text.data() + text.size();
+  if (const auto [end, error] = std::from_chars(text.data(), last, id, 16);
+      error != std::errc() || end != last) {
+    return InvalidArgument("bad lease id '" + text + "' (a hexadecimal number)");
+  }
+  return id;
 }
 
 std::string PrefixEnd(std::string prefix) {

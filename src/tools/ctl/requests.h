@@ -50,9 +50,21 @@ struct DelFlags {
   bool prev_kv = false;
 };
 
+struct WatchFlags {
+  KeyFlags keys;
+  int64_t revision = 0;
+  bool prev_kv = false;
+  bool progress_notify = false;
+};
+
 void AddPutArguments(CLI::App* app, PutFlags* flags);
 void AddGetArguments(CLI::App* app, GetFlags* flags);
 void AddDelArguments(CLI::App* app, DelFlags* flags);
+// Options alone: what words a watch takes depends on where its -- is.
+void AddWatchOptions(CLI::App* app, WatchFlags* flags);
+
+// Adds arguments for the keys of a permission.
+void AddPermissionKeys(CLI::App* app, KeyFlags* flags);
 
 // How words on the command line become bytes.
 enum class WordEncoding {
@@ -66,6 +78,14 @@ StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding enc
                                          const std::function<std::string()>& read_value);
 StatusOr<etcdserverpb::RangeRequest> ToRange(const GetFlags& flags, WordEncoding encoding);
 StatusOr<etcdserverpb::DeleteRangeRequest> ToDelete(const DelFlags& flags, WordEncoding encoding);
+StatusOr<etcdserverpb::WatchCreateRequest> ToWatch(const WatchFlags& flags, WordEncoding encoding);
+
+// `type` is read, write, readwrite, or empty where it does not matter.
+StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
+                                          WordEncoding encoding);
+
+// A lease id as etcdctl prints it, in hexadecimal; kInvalidArgument for anything else.
+StatusOr<int64_t> ParseLeaseId(const std::string& text);
 
 // One past the last key that starts with `prefix`: "\0", to the end, when there is none.
 std::string PrefixEnd(std::string prefix);

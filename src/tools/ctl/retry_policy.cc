@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tools/ctl/login.h"
+
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -38,10 +40,11 @@ bool DidNothing(grpc::StatusCode code, std::string_view message) {
 }
 
 // Errors that say nothing of an earlier try of the write: its session is not known any more, or was
-// not asked, because what the write would do by now was looked at first.
-bool SaysNothingOfEarlierTries(std::string_view message) {
-  return message.starts_with(kNoSession) || message.starts_with(kStaleSequence) ||
-         message.starts_with(kTooManyDeletes);
+// not asked, because who asks, or what the write would do by now, was looked at first.
+bool SaysNothingOfEarlierTries(grpc::StatusCode code, std::string_view message) {
+  return code == grpc::StatusCode::PERMISSION_DENIED || code == grpc::StatusCode::UNAUTHENTICATED ||
+         WantsLogin(message) || message.starts_with(kNoSession) ||
+         message.starts_with(kStaleSequence) || message.starts_with(kTooManyDeletes);
 }
 
 }  // namespace
@@ -50,6 +53,11 @@ Verdict RetryPolicy::OnNotSent() {
   ++attempts_;
   const bool once = kind_ == CallKind::kOnce || kind_ == CallKind::kProbe;
   return once ? Verdict::kFailed : Verdict::kRetry;
+}
+
+Verdict RetryPolicy::OnLoginFailed(grpc::StatusCode code) {
+  const Verdict verdict = OnNotSent();
+  return IsFinal(code) ? OnDeadline() : verdict;
 }
 
 Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
@@ -62,7 +70,7 @@ Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
     without_session_ = true;
     return Verdict::kRetry;
   }
-  if (may_have_taken_effect_ && SaysNothingOfEarlierTries(message)) return Verdict::kUnknown;
+  if (may_have_taken_effect_ && SaysNothingOfEarlierTries(code, message)) return Verdict::kUnknown;
   if (IsFinal(code) || kind_ == CallKind::kProbe) return Verdict::kFailed;
   const bool worth_retrying =
       code == grpc::StatusCode::UNAVAILABLE || code == grpc::StatusCode::DEADLINE_EXCEEDED;

@@ -34,6 +34,9 @@ class RetryPolicy {
   // No connection came about: the request never left.
   Verdict OnNotSent();
 
+  // The client could not log in: the request never left. `code` is the server's answer.
+  Verdict OnLoginFailed(grpc::StatusCode code);
+
   // The answer to a request that was sent. `message` is looked at for the errors that sessions
   // add (src/common/etcd_errors.h): "too many sessions", "applied once, answer not kept", and those of
   // a session that has expired or gone on. The latter say that this try did nothing, and that it

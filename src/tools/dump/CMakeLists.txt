@@ -1,6 +1,8 @@
 # Everything but main, so that tests can reach it.
 raftkv_library(raftkv_dump
   SOURCES
+    auth_check.cc
+    blob_references.cc
     child.cc
     command.cc
     commands.cc
@@ -21,6 +23,8 @@ raftkv_library(raftkv_dump
     key_changes.cc
     keys_command.cc
     kv_records.cc
+    lease_check.cc
+    leases_command.cc
     log_command.cc
     log_reader.cc
     manifest.cc
@@ -35,6 +39,7 @@ raftkv_library(raftkv_dump
     salvage_command.cc
     salvage_database.cc
     salvage_log.cc
+    salvage_rights.cc
     salvage_state.cc
     salvage_tables.cc
     scratch.cc
@@ -45,6 +50,7 @@ raftkv_library(raftkv_dump
     state_reader.cc
     steps.cc
     summary_command.cc
+    users_command.cc
     verify.cc
     verify_command.cc
     verify_files.cc

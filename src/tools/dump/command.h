@@ -26,6 +26,9 @@ class Command {
   // Whether it is the one on the command line.
   bool chosen() const { return app_->parsed(); }
 
+  // Whether there is a password on its command line.
+  virtual bool has_password() const { return false; }
+
   // Does it, and returns the exit code. The process must have no other threads.
   int Execute();
 

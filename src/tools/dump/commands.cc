@@ -17,6 +17,8 @@ std::vector<std::unique_ptr<Command>> MakeCommands(CLI::App* app) {
            MakeVerifyCommand,
            MakeDiffCommand,
            MakeSessionsCommand,
+           MakeLeasesCommand,
+           MakeUsersCommand,
            MakeMembersCommand,
            MakeWalCommand,
            MakeFilesCommand,

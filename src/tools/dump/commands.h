@@ -23,6 +23,8 @@ std::unique_ptr<Command> MakeSalvageCommand(CLI::App* app);
 std::unique_ptr<Command> MakeVerifyCommand(CLI::App* app);
 std::unique_ptr<Command> MakeDiffCommand(CLI::App* app);
 std::unique_ptr<Command> MakeSessionsCommand(CLI::App* app);
+std::unique_ptr<Command> MakeLeasesCommand(CLI::App* app);
+std::unique_ptr<Command> MakeUsersCommand(CLI::App* app);
 std::unique_ptr<Command> MakeMembersCommand(CLI::App* app);
 std::unique_ptr<Command> MakeWalCommand(CLI::App* app);
 std::unique_ptr<Command> MakeFilesCommand(CLI::App* app);

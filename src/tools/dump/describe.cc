@@ -4,9 +4,12 @@
 #include <set>
 
 #include "common/membership_codec.h"
+#include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 #include "store/records/session_limits.h"
+#include "tools/ctl/printer.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -83,6 +86,67 @@ Json Describe(const etcdserverpb::AlarmRequest& alarm, const DescribeOptions&) {
           {"member", IdText(alarm.memberid())}};
 }
 
+Json Describe(const etcdserverpb::LeaseGrantRequest& grant, const DescribeOptions&) {
+  return {{"op", "lease-grant"}, {"lease", grant.id()}, {"ttl", grant.ttl()}};
+}
+
+Json Describe(const etcdserverpb::LeaseRevokeRequest& revoke, const DescribeOptions&) {
+  return {{"op", "lease-revoke"}, {"lease", revoke.id()}};
+}
+
+// Describes a change of users or roles, without hashes of passwords and the key for tokens.
+Json Describe(const rights::Change& change, const DescribeOptions&) {
+  using rights::Change;
+  const auto about = [](const char* what, const std::string& user, const std::string& role) {
+    Json json{{"op", "auth"}, {"change", what}};
+    if (!user.empty()) json["user"] = user;
+    if (!role.empty()) json["role"] = role;
+    return json;
+  };
+  const auto with_range = [](Json json, const std::string& key, const std::string& range_end) {
+    json["key"] = Bytes(key);
+    if (!range_end.empty()) json["range_end"] = Bytes(range_end);
+    return json;
+  };
+  switch (change.change_case()) {
+    case Change::kEnable:
+      return about("enable", "", "");
+    case Change::kDisable:
+      return about("disable", "", "");
+    case Change::kUserAdd:
+      return about("user-add", change.user_add().name(), "");
+    case Change::kUserDelete:
+      return about("user-delete", change.user_delete().name(), "");
+    case Change::kUserChangePassword:
+      return about("user-password", change.user_change_password().name(), "");
+    case Change::kUserGrantRole:
+      return about("user-grant-role", change.user_grant_role().user(),
+                   change.user_grant_role().role());
+    case Change::kUserRevokeRole:
+      return about("user-revoke-role", change.user_revoke_role().name(),
+                   change.user_revoke_role().role());
+    case Change::kRoleAdd:
+      return about("role-add", "", change.role_add().name());
+    case Change::kRoleDelete:
+      return about("role-delete", "", change.role_delete().role());
+    case Change::kRoleGrantPermission: {
+      const auto& grant = change.role_grant_permission();
+      Json json = with_range(about("role-grant-permission", "", grant.name()), grant.perm().key(),
+                             grant.perm().range_end());
+      json["permission"] = authpb::Permission::Type_Name(grant.perm().permtype());
+      return json;
+    }
+    case Change::kRoleRevokePermission: {
+      const auto& revoke = change.role_revoke_permission();
+      return with_range(about("role-revoke-permission", "", revoke.role()), revoke.key(),
+                        revoke.range_end());
+    }
+    case Change::CHANGE_NOT_SET:
+      break;
+  }
+  return about("nothing", "", "");
+}
+
 Json IdsJson(const std::set<NodeId>& ids) {
   Json json = Json::array();
   for (const NodeId id : ids) json.push_back(IdText(id.value()));
@@ -116,6 +180,29 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
                   {"sessions_max", limits.sessions_max},
                   {"session_ttl_ms", limits.ttl_ms}};
     }
+    case store::CommandType::kLeaseGrant:
+      return ParseAndDescribe<etcdserverpb::LeaseGrantRequest>(command.body, options);
+    case store::CommandType::kLeaseRevoke:
+      return ParseAndDescribe<etcdserverpb::LeaseRevokeRequest>(command.body, options);
+    case store::CommandType::kLeaseExpire: {
+      RAFTKV_ASSIGN_OR_RETURN(const store::LeaseExpiry expiry,
+                              store::DecodeLeaseExpiry(command.body));
+      Json json{{"op", "lease-expire"}, {"term", expiry.term.value()}, {"leases", Json::array()}};
+      for (const auto& one : expiry.leases) json["leases"].push_back(one.id);
+      return json;
+    }
+    case store::CommandType::kLeaseCheckpoint: {
+      RAFTKV_ASSIGN_OR_RETURN(const store::LeaseCheckpoint checkpoint,
+                              store::DecodeLeaseCheckpoint(command.body));
+      Json json{
+          {"op", "lease-checkpoint"}, {"term", checkpoint.term.value()}, {"leases", Json::array()}};
+      for (const auto& one : checkpoint.leases) {
+        json["leases"].push_back({{"lease", one.id}, {"remaining", one.remaining_s}});
+      }
+      return json;
+    }
+    case store::CommandType::kAuth:
+      return ParseAndDescribe<rights::Change>(command.body, options);
   }
   return Status(Code::kCorruption, "a command of an unknown type");
 }
@@ -133,9 +220,38 @@ std::string OpsText(const Json& ops) {
   return "[" + out + "]";
 }
 
+// The leases of a command that is about leases.
+std::string LeasesText(const Json& op) {
+  if (op.contains("lease")) {
+    const std::string ttl = op.contains("ttl") ? " for " + op["ttl"].dump() + " s" : "";
+    return " " + ctl::LeaseIdText(op["lease"].get<int64_t>()) + ttl;
+  }
+  std::string out;
+  for (const Json& one : op["leases"]) {
+    out += out.empty() ? " " : ", ";
+    out += one.is_object() ? ctl::LeaseIdText(one["lease"].get<int64_t>()) + " with " +
+                                 one["remaining"].dump() + " s left"
+                           : ctl::LeaseIdText(one.get<int64_t>());
+  }
+  return out + " (proposed in term " + op["term"].dump() + ")";
+}
+
+std::string AuthText(const Json& op) {
+  std::string out = "auth " + op["change"].get<std::string>();
+  for (const char* whose : {"user", "role"}) {
+    if (!op.contains(whose)) continue;
+    out += std::string(", ") + whose + " \"" + EscapeText(op[whose].get<std::string>()) + "\"";
+  }
+  if (op.contains("permission")) out += ", " + op["permission"].get<std::string>();
+  if (op.contains("key")) out += " \"" + EscapeText(Decoded(op["key"])) + "\"";
+  if (op.contains("range_end")) out += " to \"" + EscapeText(Decoded(op["range_end"])) + "\"";
+  return out;
+}
+
 std::string OpText(const Json& op) {
   const auto& name = op["op"].get_ref<const std::string&>();
   std::string out = name;
+  if (name == "auth") return AuthText(op);
   if (name == "txn") {
     return out + " if " + op["compares"].dump() + " compares hold " + OpsText(op["success"]) +
            " else " + OpsText(op["failure"]);
@@ -149,6 +265,7 @@ std::string OpText(const Json& op) {
     return out + ": " + op["sessions_max"].dump() + " sessions, " + op["session_ttl_ms"].dump() +
            " ms each";
   }
+  if (name.starts_with("lease-")) return out + LeasesText(op);
   if (name == "member-attributes") {
     out += " of " + op["member"].get<std::string>() + ": name " +
            EscapeText(op["name"].get_ref<const std::string&>()) + ", clients";
@@ -164,7 +281,7 @@ std::string OpText(const Json& op) {
   } else if (op.contains("value_bytes")) {
     out += " (" + op["value_bytes"].dump() + " bytes)";
   }
-  if (op.contains("lease")) out += " lease " + op["lease"].dump();
+  if (op.contains("lease")) out += " lease " + ctl::LeaseIdText(op["lease"].get<int64_t>());
   if (op.contains("ignore_value")) out += " keeping the value";
   if (op.contains("ignore_lease")) out += " keeping the lease";
   return out;
@@ -193,10 +310,12 @@ StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& 
     json["session"] = EscapeText(command.session.client);
     json["sequence"] = command.session.sequence;
   }
+  if (command.caller) json["caller"] = EscapeText(command.caller->user);
   return json;
 }
 
 bool Touches(const Json& command, std::string_view key) {
+  if (!command.contains("op") || command["op"] == "auth") return false;
   for (const char* branch : {"success", "failure"}) {
     if (!command.contains(branch)) continue;
     for (const Json& op : command[branch]) {
@@ -254,6 +373,10 @@ std::string CommandText(const Json& command) {
   if (command.contains("session")) {
     out += ", session " + command["session"].get<std::string>() + " sequence " +
            command["sequence"].dump();
+  }
+  if (command.contains("caller")) {
+    const auto& caller = command["caller"].get_ref<const std::string&>();
+    out += caller.empty() ? ", by a member itself" : ", by user " + caller;
   }
   return out;
 }

@@ -268,15 +268,18 @@ class Differ {
     const bool same_index = a_.applied.position.index == b_.applied.position.index;
     if (same_index) {
       if (a_.applied.session_limits != b_.applied.session_limits) LimitsDiffer();
-      for (const char kind :
-           {store::kConfigKind, store::kMemberKind, store::kSessionKind, store::kAlarmKind}) {
+      for (const char kind : {store::kConfigKind, store::kAuthKind, store::kLeaseKeyKind,
+                              store::kLeaseKind, store::kMemberKind, store::kRoleKind,
+                              store::kSessionKind, store::kUserKind, store::kAlarmKind}) {
         RAFTKV_RETURN_IF_ERROR(
             CompareRecords(a_.state_engine(), b_.state_engine(), kind, report).status());
       }
     } else {
-      Note(kState, "sessions, members and alarms were not compared: A was applied up to index " +
-                       Number(a_.applied.position.index) + ", B up to " +
-                       Number(b_.applied.position.index));
+      Note(kState,
+           "sessions, leases, users, members and alarms were not compared: A was applied up to "
+           "index " +
+               Number(a_.applied.position.index) + ", B up to " +
+               Number(b_.applied.position.index));
     }
     std::string looked_at = Number(*compared) + " versions of keys, as read at any revision from " +
                             std::to_string(floor) + " to " + std::to_string(revision);

@@ -28,8 +28,18 @@ Json AppliedJson(const StatusOr<store::AppliedRecord>& applied) {
           {"time_ms", applied->time_ms},
           {"sessions", applied->sessions},
           {"bumped_to", applied->bumped_to},
+          {"leases", applied->leases},
+          {"leases_granted", applied->leases_granted},
           {"sessions_max", applied->session_limits.sessions_max},
-          {"session_ttl_ms", applied->session_limits.ttl_ms}};
+          {"session_ttl_ms", applied->session_limits.ttl_ms},
+          {"auth_revision", applied->auth_revision}};
+}
+
+Json AuthJson(const StatusOr<store::AuthState>& auth) {
+  if (!auth.ok()) return nullptr;
+  return {{"enabled", auth->enabled()},
+          {"users", auth->users().size()},
+          {"roles", auth->roles().size()}};
 }
 
 Json AlarmsJson(const StatusOr<store::ClusterState>& cluster) {

@@ -7,6 +7,7 @@
 #include "common/types.h"
 #include "store/files/wal_scanner.h"
 #include "store/records/applied_record.h"
+#include "store/rights/auth_state.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/report.h"
 
@@ -17,6 +18,8 @@ Json PositionJson(const LogPosition& position);
 // null for what could not be read.
 Json HardStateJson(const StatusOr<HardState>& state);
 Json AppliedJson(const StatusOr<store::AppliedRecord>& applied);
+// Whether authentication is on, and how many users and roles there are.
+Json AuthJson(const StatusOr<store::AuthState>& auth);
 Json AlarmsJson(const StatusOr<store::ClusterState>& cluster);
 
 // The WAL files, and how they end.

@@ -20,10 +20,10 @@ bool IsUnfinished(const SstListing& listing, const SstFile& file) {
   return listing.manifest.ok() && !file.level && file.status.code() == Code::kCorruption;
 }
 
-std::string StateText(const SstFile& file, bool verified, bool unfinished) {
+std::string StateText(const Status& status, bool verified, bool unfinished) {
   if (unfinished) return "unfinished";
-  if (file.status.code() == Code::kNotFound) return "missing";
-  if (!file.status.ok()) return "damaged";
+  if (status.code() == Code::kNotFound) return "missing";
+  if (!status.ok()) return "damaged";
   return verified ? "verified" : "readable";
 }
 
@@ -62,12 +62,34 @@ std::string FileText(const SstFile& file, const std::string& state) {
   return text + " \"" + EscapeText(file.smallest) + "\" to \"" + EscapeText(file.largest) + "\"";
 }
 
+std::string BlobFileText(const BlobFile& file, const std::string& state) {
+  char columns[160];
+  std::snprintf(columns, sizeof(columns), "%-12s %-10s %5s %12llu %10llu %10s  %-10s ",
+                file.name.c_str(), file.listed ? file.family.c_str() : "?", "-",
+                static_cast<unsigned long long>(file.bytes),
+                static_cast<unsigned long long>(file.values), "-", state.c_str());
+  if (!file.listed) return columns + std::string(" large values");
+  return columns + (" large values, of which " + std::to_string(file.garbage_bytes)) +
+         " bytes are not in use";
+}
+
+Json BlobFileJson(const BlobFile& file, const std::string& state) {
+  return {{"type", "blob_file"},
+          {"name", file.name},
+          {"family", file.listed ? Json(file.family) : Json(nullptr)},
+          {"bytes", file.bytes},
+          {"values", file.values},
+          {"garbage_bytes", file.garbage_bytes},
+          {"state", state}};
+}
+
 class FilesCommand : public Command {
  public:
   explicit FilesCommand(CLI::App* app)
       : Command(app, {.name = "files",
                       .description =
-                          "The tables (SST files): where they belong, what range of keys, log "
+                          "The tables (SST files), and the blob files with large values: where "
+                          "they belong, what range of keys, log "
                           "indexes and revisions they hold, and whether they can be read. Works "
                           "where the directory can't be opened as a whole; levels are then unknown",
                       .example = "raftkv-dump files data/n1 --verify"}) {
@@ -78,13 +100,15 @@ class FilesCommand : public Command {
  private:
   Status Run(Report* report) override;
   void Show(const SstFile& file, bool unfinished, Report* report) const;
+  // Returns their size.
+  uint64_t ShowBlobFiles(SstListing* listing, Report* report) const;
 
   std::string path_;
   SstFileOptions options_;
 };
 
 void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) const {
-  const std::string state = StateText(file, options_.verify, unfinished);
+  const std::string state = StateText(file.status, options_.verify, unfinished);
   report->Record([&] { return FileText(file, state); }, [&] { return FileJson(file, state); });
   if (file.status.ok() || unfinished) return;
   if (file.family.empty()) {
@@ -93,6 +117,21 @@ void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) co
   }
   report->Problem(file.name + " of " + file.family + ": " + file.status.message(),
                   {{"file", file.name}});
+}
+
+uint64_t FilesCommand::ShowBlobFiles(SstListing* listing, Report* report) const {
+  uint64_t bytes = 0;
+  for (BlobFile& file : listing->blob_files) {
+    ExamineBlobFile(options_, &file);
+    bytes += file.bytes;
+    const bool unfinished = listing->manifest.ok() && !file.listed;
+    const std::string state = StateText(file.status, options_.verify, unfinished);
+    report->Record([&] { return BlobFileText(file, state); },
+                   [&] { return BlobFileJson(file, state); });
+    if (file.status.ok() || unfinished) continue;
+    report->Problem(file.name + ": " + file.status.message(), {{"file", file.name}});
+  }
+  return bytes;
 }
 
 Status FilesCommand::Run(Report* report) {
@@ -119,10 +158,15 @@ Status FilesCommand::Run(Report* report) {
       progress.Add();
     }
   }
+  const uint64_t blob_bytes = ShowBlobFiles(&listing, report);
   report->Record(
       [&] {
         std::string text =
             std::to_string(listing.files.size()) + " tables, " + std::to_string(bytes) + " bytes";
+        if (!listing.blob_files.empty()) {
+          text += "; " + std::to_string(listing.blob_files.size()) + " blob files, " +
+                  std::to_string(blob_bytes) + " bytes";
+        }
         if (unlisted > 0) {
           text += "; " + std::to_string(unlisted) +
                   " of them are no part of the database (a crash left them; a start removes them)";
@@ -133,6 +177,8 @@ Status FilesCommand::Run(Report* report) {
         return Json{{"type", "end"},
                     {"tables", listing.files.size()},
                     {"bytes", bytes},
+                    {"blob_files", listing.blob_files.size()},
+                    {"blob_bytes", blob_bytes},
                     {"unlisted", unlisted},
                     {"problems", report->problems()}};
       });

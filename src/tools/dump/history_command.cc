@@ -10,6 +10,7 @@
 #include "common/crc32c.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
+#include "tools/ctl/printer.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/directory_command.h"
@@ -42,6 +43,7 @@ struct Version {
   int64_t version = 0;
   uint64_t value_bytes = 0;
   uint32_t value_crc = 0;
+  int64_t lease = 0;  // of a tombstone: the one whose end deleted the key
   std::string value;  // with --values
   const Candidate* by = nullptr;
   bool certain = false;  // by replay, not by what the entry says alone
@@ -72,6 +74,7 @@ class HistoryCommand : public DirectoryCommand {
   Status Replay(const NodeDirectory& directory, Report* report);
   void Match(const std::map<Index, Candidate*>& by_index);
   void MatchTheOlder();
+  void FindEndedLeases();
   void ReportLog(Report* report) const;
   void ReportVersion(store::Revision revision, const Version& version, Report* report) const;
   void ReportIdle(const Candidate& candidate, Report* report) const;
@@ -85,6 +88,7 @@ class HistoryCommand : public DirectoryCommand {
   LogBounds bounds_;
   std::vector<Candidate> candidates_;  // in order of the log
   Versions versions_;
+  std::set<int64_t> leases_;  // that the key has or had
   store::AppliedRecord state_;  // what versions_ are of
   LogPosition replayed_from_;   // entries after it were replayed
   int64_t replayed_from_revision_ = 1;
@@ -101,14 +105,15 @@ Status HistoryCommand::Prepare() {
 }
 
 Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
-  RAFTKV_RETURN_IF_ERROR(ReadLog(directory, report));
   RAFTKV_RETURN_IF_ERROR(ReadVersions(directory.engine(), report));
+  RAFTKV_RETURN_IF_ERROR(ReadLog(directory, report));
   if (const Status status = Replay(directory, report); status.code() == Code::kCorruption) {
     report->Problem("what the log adds to the stored state can't be had: " + status.message());
   } else if (!status.ok()) {
     return status;
   }
   MatchTheOlder();
+  FindEndedLeases();
   ReportLog(report);
   auto idle = candidates_.begin();
   const auto report_idle_before = [&](Index index) {
@@ -148,8 +153,11 @@ Status HistoryCommand::ReadLog(const NodeDirectory& directory, Report* report) {
           return;
         }
         const wal::EntryView& entry = *record.entry;
-        std::vector<KeyEffect> effects = EffectsOn(entry.kind, entry.payload, key_);
+        std::vector<KeyEffect> effects = EffectsOn(entry.kind, entry.payload, key_, leases_);
         if (effects.empty()) return;
+        for (const KeyEffect& effect : effects) {
+          if (effect.lease != 0) leases_.insert(effect.lease);
+        }
         const store::Command command = store::DecodeCommand(entry.payload).value();
         Candidate candidate{.index = record.index,
                             .term = entry.term,
@@ -195,6 +203,8 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     version.tombstone = record.tombstone;
     version.create_revision = record.create_revision;
     version.version = record.version;
+    version.lease = record.lease;
+    if (record.lease != 0) leases_.insert(record.lease);
     version.value_bytes = record.value.size();
     version.value_crc = Crc32c(record.value);
     if (values_) version.value = record.value;
@@ -208,17 +218,17 @@ Status HistoryCommand::Replay(const NodeDirectory& directory, Report* report) {
   std::map<Index, Candidate*> by_index;
   for (Candidate& candidate : candidates_) by_index.emplace(candidate.index, &candidate);
   const std::string prefix = store::DataPrefix(key_);
-  std::map<Index, std::pair<int64_t, store::Revision>> newest;  // by entry: revision, version
+  std::map<Index, store::Revision> newest;  // the key's newest version after each entry
   RebuildOptions& options = flags_.options();
   options.report = report;
   options.prefer_empty = true;
   options.alone = [&](const Entry& entry) { return by_index.contains(entry.index); };
-  options.applied = [&](const Entry& entry, store::Engine* engine, int64_t revision) {
+  options.applied = [&](const Entry& entry, store::Engine* engine, int64_t) {
     const std::unique_ptr<rocksdb::Iterator> it(
         engine->db()->NewIterator(rocksdb::ReadOptions(), engine->kv().get()));
     it->Seek(prefix);
     if (!it->Valid() || !it->key().starts_with(prefix)) return;
-    newest[entry.index] = {revision, store::DataKeyRevision({it->key().data(), it->key().size()})};
+    newest[entry.index] = store::DataKeyRevision({it->key().data(), it->key().size()});
   };
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), options));
@@ -226,10 +236,11 @@ Status HistoryCommand::Replay(const NodeDirectory& directory, Report* report) {
   replayed_from_ = state->base_position();
   replayed_from_revision_ = state->base_revision();
   std::set<store::Revision> made;
-  for (const auto& [index, at] : newest) {
-    // A version that was there before is not this entry's.
-    if (at.second.main != at.first || at.first <= replayed_from_revision_) continue;
-    if (made.insert(at.second).second) by_index.at(index)->made = at.second;
+  for (const auto& [index, version] : newest) {
+    // The first entry after which a version is there has made it, as every entry that may change the
+    // key is among them.
+    if (version.main <= replayed_from_revision_) continue;
+    if (made.insert(version).second) by_index.at(index)->made = version;
   }
   RAFTKV_RETURN_IF_ERROR(ReadVersions(state->engine(), nullptr));
   for (const auto& [index, candidate] : by_index) {
@@ -264,6 +275,20 @@ void HistoryCommand::MatchTheOlder() {
     version.by = &*found;
     found->made = it->first;
     candidate = std::next(found);
+  }
+}
+
+// An expiry may end several leases that the key had at some time: it had that of the version before.
+void HistoryCommand::FindEndedLeases() {
+  const Version* before = nullptr;
+  for (auto& [revision, version] : versions_) {
+    if (version.tombstone && version.by != nullptr) {
+      for (const KeyEffect& effect : version.by->effects) {
+        if (!effect.tombstone || effect.lease == 0) continue;
+        if (before == nullptr || before->lease == effect.lease) version.lease = effect.lease;
+      }
+    }
+    before = &version;
   }
 }
 
@@ -338,10 +363,12 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
         if (revision.sub > 0) text += "." + std::to_string(revision.sub);
         if (version.tombstone) {
           text += "  deleted";
+          if (version.lease != 0) text += " with lease " + ctl::LeaseIdText(version.lease);
         } else {
           text += "  create " + std::to_string(version.create_revision) + " version " +
                   std::to_string(version.version) + "  put " + std::to_string(version.value_bytes) +
                   " bytes";
+          if (version.lease != 0) text += " lease " + ctl::LeaseIdText(version.lease);
           if (values_) text += " \"" + EscapeText(version.value) + "\"";
         }
         return text + "  " + ByText(version);
@@ -351,6 +378,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
                   {"revision", revision.main},
                   {"sub", revision.sub},
                   {"deleted", version.tombstone}};
+        if (version.lease != 0) json["lease"] = version.lease;
         if (!version.tombstone) {
           json["create_revision"] = version.create_revision;
           json["version"] = version.version;

@@ -3,6 +3,8 @@
 #include <memory>
 
 #include "tools/ctl/client.h"
+#include "tools/ctl/password.h"
+#include "tools/ctl/tls_flags.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/export_format.h"
 #include "tools/dump/importer.h"
@@ -27,15 +29,21 @@ class ImportCommand : public Command {
     options->add_option("file", file_, "What export wrote")->required();
     options->add_option("--endpoints", endpoints_, "Nodes to ask, host:port, separated by commas")
         ->capture_default_str();
+    ctl::AddTlsOptions(options, &tls_);
+    ctl::AddLoginOptions(options, &login_);
     options->add_flag("--overwrite", overwrite_, "Replace keys that have another value");
     options->add_flag("--partial", partial_, "Take an export in which keys are missing, too");
     options->add_option("--command-timeout", timeout_, "For each transaction, with its retries")
         ->capture_default_str();
   }
 
+  bool has_password() const override { return login_.has_password(); }
+
  private:
   Status Prepare() override {
-    RAFTKV_ASSIGN_OR_RETURN(client_.endpoints, ctl::ParseEndpoints(endpoints_));
+    RAFTKV_RETURN_IF_ERROR(ctl::SetEndpoints(endpoints_, tls_, &client_));
+    RAFTKV_ASSIGN_OR_RETURN(client_.login, ctl::MakeLogin(login_));
+    if (client_.login != nullptr) RAFTKV_RETURN_IF_ERROR(client_.login->Prepare());
     const std::optional<uint64_t> ms = ParseDurationMs(timeout_);
     if (!ms) {
       return Status(Code::kInvalidArgument,
@@ -53,6 +61,8 @@ class ImportCommand : public Command {
   std::string timeout_ = "30s";
   bool overwrite_ = false;
   bool partial_ = false;
+  ctl::TlsFlags tls_;
+  ctl::LoginFlags login_;
   ctl::ClientOptions client_;
 };
 

@@ -4,6 +4,7 @@
 #include "rpc.pb.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -12,7 +13,8 @@ void Add(const etcdserverpb::PutRequest& put, std::string_view key, std::vector<
   if (put.key() != key) return;
   out->push_back({.value_bytes = put.value().size(),
                   .value_crc = Crc32c(put.value()),
-                  .keeps_value = put.ignore_value()});
+                  .keeps_value = put.ignore_value(),
+                  .lease = put.lease()});
 }
 
 void Add(const etcdserverpb::DeleteRangeRequest& del, std::string_view key,
@@ -41,11 +43,15 @@ void ParseAndAdd(std::string_view body, std::string_view key, std::vector<KeyEff
 
 }  // namespace
 
-std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key) {
+std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key,
+                                 const std::set<int64_t>& leases) {
   std::vector<KeyEffect> effects;
   if (kind != EntryKind::kCommand) return effects;
   const StatusOr<store::Command> command = store::DecodeCommand(payload);
   if (!command.ok()) return effects;
+  const auto end_lease = [&](int64_t id) {
+    if (leases.contains(id)) effects.push_back({.tombstone = true, .lease = id});
+  };
   switch (command->type) {
     case store::CommandType::kPut:
       ParseAndAdd<etcdserverpb::PutRequest>(command->body, key, &effects);
@@ -56,6 +62,19 @@ std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::
     case store::CommandType::kTxn:
       ParseAndAdd<etcdserverpb::TxnRequest>(command->body, key, &effects);
       break;
+    case store::CommandType::kLeaseRevoke: {
+      etcdserverpb::LeaseRevokeRequest revoke;
+      if (revoke.ParseFromArray(command->body.data(), static_cast<int>(command->body.size()))) {
+        end_lease(revoke.id());
+      }
+      break;
+    }
+    case store::CommandType::kLeaseExpire: {
+      const StatusOr<store::LeaseExpiry> expiry = store::DecodeLeaseExpiry(command->body);
+      if (!expiry.ok()) break;
+      for (const store::LeaseExpiry::One& one : expiry->leases) end_lease(one.id);
+      break;
+    }
     default:
       break;
   }

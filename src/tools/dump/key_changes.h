@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -14,10 +15,13 @@ struct KeyEffect {
   uint64_t value_bytes = 0;
   uint32_t value_crc = 0;    // CRC-32C
   bool keeps_value = false;  // a put with ignore_value: the value is that before
+  int64_t lease = 0;         // a put's, or the one whose end deletes the key
 };
 
 // All that an entry may do to `key`, in either branch of a transaction: empty when it can't change
-// it. An entry that does not decode changes nothing here.
-std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key);
+// it. An entry that does not decode changes nothing here. `leases` are those that the key may have:
+// their end deletes it.
+std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key,
+                                 const std::set<int64_t>& leases);
 
 }  // namespace raftkv::tools::dump

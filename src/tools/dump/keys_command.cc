@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "tools/ctl/printer.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
 #include "tools/dump/progress.h"
@@ -67,7 +68,7 @@ void PrintVersion(const KeyState& state, const char* type, bool values, Report* 
         if (!record.tombstone) line += "  create " + std::to_string(record.create_revision);
         line += (record.tombstone ? "  mod " : " mod ") + std::to_string(state.mod.main);
         if (!record.tombstone) line += " version " + std::to_string(record.version);
-        if (record.lease != 0) line += " lease " + std::to_string(record.lease);
+        if (record.lease != 0) line += " lease " + ctl::LeaseIdText(record.lease);
         return line;
       },
       [&] {

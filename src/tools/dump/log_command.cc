@@ -95,8 +95,11 @@ class LogDumper {
 
   void Print(const LogRecord& record, const Json& command) {
     const wal::EntryView& entry = *record.entry;
+    // Changes of users contain hashes of passwords, and the key that signs tokens.
+    const bool has_secrets = command.is_object() && command.value("op", "") == "auth";
+    const bool shows_bytes = options_.raw && !has_secrets;
     report_->Record(
-        [&] { return Text(record, command) + (options_.raw ? "\n  " + Hex(record.raw) : ""); },
+        [&] { return Text(record, command) + (shows_bytes ? "\n  " + Hex(record.raw) : ""); },
         [&] {
           Json json{{"type", "entry"},
                     {"index", record.index.value()},
@@ -108,7 +111,7 @@ class LogDumper {
           if (!command.is_null()) {
             json[entry.kind == EntryKind::kConfig ? "config" : "command"] = command;
           }
-          if (options_.raw) json["raw"] = Base64(record.raw);
+          if (shows_bytes) json["raw"] = Base64(record.raw);
           return json;
         });
   }
@@ -140,7 +143,8 @@ class LogCommand : public DirectoryCommand {
     flags->add_option("--limit", options_.limit, "At most so many");
     flags->add_flag("--values", options_.values, "Show the bytes of values");
     flags->add_flag("--raw", options_.raw,
-                    "Show the bytes of each record, header and CRC included");
+                    "Show the bytes of each record, with header and CRC; not for changes of users, "
+                    "which contain secrets");
   }
 
  private:

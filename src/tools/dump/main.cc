@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 
 #include "common/standard_streams.h"
+#include "tools/ctl/password.h"
 #include "tools/dump/command.h"
 #include "tools/dump/commands.h"
 
@@ -34,7 +35,9 @@ int Main(int argc, char** argv) {
   }
   LogToStandardError();
   for (const auto& command : commands) {
-    if (command->chosen()) return command->Execute();
+    if (!command->chosen()) continue;
+    if (command->has_password()) ctl::HideArguments(argc, argv);
+    return command->Execute();
   }
   return kExitCouldNotRun;
 }

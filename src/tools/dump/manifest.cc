@@ -50,6 +50,19 @@ ListedTable FromJson(const Json& json) {
           .largest_sequence = json[7].get<uint64_t>()};
 }
 
+Json BlobFileJson(const std::string& family, const rocksdb::BlobMetaData& file) {
+  return Json::array({std::filesystem::path(file.blob_file_name).filename().string(), family,
+                      file.blob_file_size, file.total_blob_count, file.garbage_blob_bytes});
+}
+
+ListedBlobFile BlobFileFromJson(const Json& json) {
+  return {.name = json[0].get<std::string>(),
+          .family = json[1].get<std::string>(),
+          .bytes = json[2].get<uint64_t>(),
+          .values = json[3].get<uint64_t>(),
+          .garbage_bytes = json[4].get<uint64_t>()};
+}
+
 // Opens without the WAL, by having RocksDB look for it in a directory where there is none.
 StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& no_wal_dir) {
   RAFTKV_RETURN_IF_ERROR(store::CheckManifest(db_path));
@@ -74,7 +87,13 @@ StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& 
   if (!status.ok()) return failed(status);
   const std::unique_ptr<rocksdb::DB> db(opened);
   Json ids = Json::array();
+  Json blob_files = Json::array();
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
+    rocksdb::ColumnFamilyMetaData family;
+    db->GetColumnFamilyMetaData(handle, &family);
+    for (const rocksdb::BlobMetaData& file : family.blob_files) {
+      blob_files.push_back(BlobFileJson(handle->GetName(), file));
+    }
     ids.push_back(Json::array({handle->GetID(), handle->GetName()}));
     db->DestroyColumnFamilyHandle(handle);
   }
@@ -82,7 +101,7 @@ StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& 
   db->GetLiveFilesMetaData(&files);
   Json tables = Json::array();
   for (const rocksdb::LiveFileMetaData& file : files) tables.push_back(TableJson(file));
-  return Pack(Json::array({ids, tables}));
+  return Pack(Json::array({ids, tables, blob_files}));
 }
 
 }  // namespace
@@ -102,6 +121,7 @@ StatusOr<Manifest> ReadManifest(const std::string& db_path) {
     manifest.families[family[0].get<uint32_t>()] = family[1].get<std::string>();
   }
   for (const Json& table : json[1]) manifest.tables.push_back(FromJson(table));
+  for (const Json& file : json[2]) manifest.blob_files.push_back(BlobFileFromJson(file));
   std::sort(manifest.tables.begin(), manifest.tables.end(),
             [](const ListedTable& a, const ListedTable& b) {
               return std::tie(a.family, a.level, a.smallest, a.name) <

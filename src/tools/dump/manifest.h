@@ -23,9 +23,19 @@ struct ListedTable {
   uint64_t largest_sequence = 0;
 };
 
+// A blob file, which holds large values, as the MANIFEST lists it.
+struct ListedBlobFile {
+  std::string name;  // 000012.blob
+  std::string family;
+  uint64_t bytes = 0;
+  uint64_t values = 0;
+  uint64_t garbage_bytes = 0;  // of values that are known not to be in use
+};
+
 struct Manifest {
   std::map<uint32_t, std::string> families;  // by the id that the WAL knows them by
   std::vector<ListedTable> tables;           // by family, level and smallest key
+  std::vector<ListedBlobFile> blob_files;    // by family, then from the oldest to the newest
 };
 
 // Reads it in a child process (CallInChild), without looking at any WAL file or, but for opening

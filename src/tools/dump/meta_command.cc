@@ -1,6 +1,7 @@
 #include <optional>
 
 #include "store/records/mvcc.h"
+#include "store/tables/auth_reader.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/describe.h"
@@ -23,6 +24,7 @@ struct Meta {
   StatusOr<store::AppliedRecord> applied = Status(Code::kNotFound, "nothing was flushed");
   // What the applied state knows of the cluster, as of the applied record.
   StatusOr<store::ClusterState> cluster = Status(Code::kNotFound, "not read");
+  StatusOr<store::AuthState> auth = Status(Code::kNotFound, "not read");
 };
 
 Json FamiliesJson(store::Engine* engine) {
@@ -63,6 +65,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
           {"configuration", meta.cluster.ok() && meta.cluster->configuration
                                 ? MembershipJson(*meta.cluster->configuration)
                                 : Json(nullptr)},
+          {"authentication", AuthJson(meta.auth)},
           {"alarms", AlarmsJson(meta.cluster)},
           {"column_families", FamiliesJson(directory.engine())},
           {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())}};
@@ -165,6 +168,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   }
   meta.applied = ReadApplied(engine);
   meta.cluster = store::ReadClusterState(engine->db(), engine->kv());
+  meta.auth = store::ReadAuthState(engine->db(), engine->kv());
   const Json json = ToJson(directory, meta);
   report->Record([&] { return ToText(json); }, [&] { return json; });
 
@@ -172,6 +176,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   ReportUnlessOk(meta.log.membership.status(), "the membership", report);
   ReportUnlessOk(meta.log.before_first.status(), "the record of where the log starts", report);
   ReportUnlessOk(meta.cluster.status(), "the applied configuration and alarms", report);
+  ReportUnlessOk(meta.auth.status(), "the users and roles", report);
   CheckTogether(meta, report);
   RAFTKV_RETURN_IF_ERROR(CheckAppliedTerm(engine, meta, report));
   if (!quick_) {

@@ -41,6 +41,7 @@ class SalvageCommand : public Command {
   // Of the listed tables; of all, where the unlisted ones tell more.
   Status MakeState(const std::string& db_path, const TableList& tables);
   void ReportTables(const TableList& tables, Report* report) const;
+  void ReportBlobFiles(const TableList& tables, Report* report) const;
   void ReportResult(const SalvagedState& state, Report* report) const;
 
   std::string path_;
@@ -58,6 +59,7 @@ Status SalvageCommand::Run(Report* report) {
   const std::string db_path = path_ + "/db";
   RAFTKV_ASSIGN_OR_RETURN(const TableList tables, ReadTableList(db_path, *scratch_));
   ReportTables(tables, report);
+  ReportBlobFiles(tables, report);
   RAFTKV_RETURN_IF_ERROR(MakeState(db_path, tables));
   if (state_->identity()) {
     RAFTKV_RETURN_IF_ERROR(
@@ -110,6 +112,18 @@ void SalvageCommand::ReportTables(const TableList& tables, Report* report) const
           return Json{
               {"type", "table"}, {"file", table.name}, {"family", table.family}, {"state", what}};
         });
+  }
+}
+
+void SalvageCommand::ReportBlobFiles(const TableList& tables, Report* report) const {
+  for (const BlobFile& file : tables.blob_files) {
+    if (file.status.ok() || (!file.listed && tables.unreliable.empty())) continue;
+    const std::string what =
+        file.bytes > 0 ? "damaged: " + file.status.message() : std::string("missing");
+    report->Record([&] { return file.name + ": " + what; },
+                   [&] {
+                     return Json{{"type", "blob_file"}, {"file", file.name}, {"state", what}};
+                   });
   }
 }
 

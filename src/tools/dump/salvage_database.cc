@@ -13,6 +13,7 @@
 #include "store/files/engine_files.h"
 #include "store/files/wal_file_system.h"
 #include "store/files/wal_format.h"
+#include "tools/dump/blob_references.h"
 #include "tools/dump/child.h"
 #include "tools/dump/rebuild.h"
 #include "tools/dump/wal_records.h"
@@ -175,10 +176,17 @@ StatusOr<std::unique_ptr<SalvagedDatabase>> SalvagedDatabase::Make(
     if (!table.status.ok() || !tables.Counts(table)) continue;
     RAFTKV_RETURN_IF_ERROR(CopyFile(table.path, path + "/" + table.name));
   }
+  for (const BlobFile& file : tables.blob_files) {
+    if (file.bytes > 0) RAFTKV_RETURN_IF_ERROR(CopyFile(file.path, path + "/" + file.name));
+  }
   RAFTKV_RETURN_IF_ERROR(CallInChild([&path] { return Repair(path); }).status());
+  RAFTKV_RETURN_IF_ERROR(ListBlobFilesAgain(path));
   std::unique_ptr<SalvagedDatabase> database(new SalvagedDatabase());
   RAFTKV_RETURN_IF_ERROR(database->Open(path));
   RAFTKV_RETURN_IF_ERROR(database->ReadWal(db_path));
+  if (rocksdb::ColumnFamilyHandle* const kv = database->family(database->KvFamily())) {
+    RAFTKV_ASSIGN_OR_RETURN(database->lost_values_, DropUnreadableValues(database->db(), path, kv));
+  }
   return database;
 }
 
@@ -194,12 +202,15 @@ Status SalvagedDatabase::Open(const std::string& path) {
   for (const std::string& name : names) {
     if (store::ParseKvFamilyName(name)) kv_families.push_back(name);
   }
+  std::vector<rocksdb::ColumnFamilyDescriptor> families =
+      store::ColumnFamilies(ScratchEngineOptions(path), kv_families);
+  // Tables may be there that compaction had replaced. What they share with others in blob files
+  // would be counted as garbage twice, and the files be removed too early.
+  for (auto& family : families) family.options.disable_auto_compactions = true;
   rocksdb::DB* opened = nullptr;
-  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
-      rocksdb::DB::Open(RepairOptions(), path,
-                        store::ColumnFamilies(ScratchEngineOptions(path), kv_families), &handles_,
-                        &opened),
-      "opening what was repaired"));
+  RAFTKV_RETURN_IF_ERROR(
+      store::FromRocksDb(rocksdb::DB::Open(RepairOptions(), path, families, &handles_, &opened),
+                         "opening what was repaired"));
   db_.reset(opened);
   return Status::Ok();
 }

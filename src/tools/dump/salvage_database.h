@@ -44,6 +44,8 @@ class SalvagedDatabase {
 
   rocksdb::DB* db() const { return db_.get(); }
   const WalTail& wal_tail() const { return tail_; }
+  // The keys, of the applied state, whose large values are lost, and which are left out.
+  const std::vector<std::string>& lost_values() const { return lost_values_; }
 
   // Null where the family has nothing.
   rocksdb::ColumnFamilyHandle* family(const std::string& name) const;
@@ -58,6 +60,7 @@ class SalvagedDatabase {
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> handles_;
   WalTail tail_;
+  std::vector<std::string> lost_values_;
 };
 
 }  // namespace raftkv::tools::dump

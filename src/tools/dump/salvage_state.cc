@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 
 #include <rocksdb/iterator.h>
 #include <rocksdb/write_batch.h>
@@ -11,10 +12,12 @@
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
 #include "store/files/engine_files.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/rebuild.h"
 #include "tools/dump/salvage_log.h"
+#include "tools/dump/salvage_rights.h"
 #include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
@@ -22,6 +25,8 @@ namespace raftkv::tools::dump {
 namespace {
 
 constexpr size_t kBatchBytes = 1 << 20;
+// For a lease whose record is lost. Long enough for its holder to notice the new cluster.
+constexpr int64_t kLostLeaseTtlS = 3600;
 
 // Writes records to the scratch database's kv, in batches.
 class KvWriter {
@@ -179,7 +184,7 @@ class SalvagedState::Builder {
   // flush. Level 0 holds what was flushed last, each file newer than the one before, and what is
   // below is older still; so what is left without the newest files is the state before them.
   std::optional<Base> StoredBase() const {
-    if (!tables_.unreliable.empty()) return std::nullopt;
+    if (!tables_.unreliable.empty() || !database_.lost_values().empty()) return std::nullopt;
     Base base = Base::kStored;
     uint64_t lost_from = UINT64_MAX;
     uint64_t left_to = 0;
@@ -213,15 +218,21 @@ class SalvagedState::Builder {
     return store::FromRocksDb(it->status(), "reading the stored state");
   }
 
-  // Copies all of it. False, with nothing left in the scratch database, where it is not whole.
-  StatusOr<bool> TakeStored() {
+  // Copies all of it. kCorruption where it is not whole.
+  Status CopyStored() {
     KvWriter writer(state_->engine_.get());
-    Status status = ForEachStored([&](std::string_view key, std::string_view record) {
+    const Status copied = ForEachStored([&](std::string_view key, std::string_view record) {
       RAFTKV_RETURN_IF_ERROR(store::CheckRecord(key, record));
       return writer.Put(key, record);
     });
-    if (status.ok()) status = writer.Flush();
-    if (status.ok()) status = store::KvStore::Open(state_->engine_.get()).status();
+    RAFTKV_RETURN_IF_ERROR(copied);
+    RAFTKV_RETURN_IF_ERROR(writer.Flush());
+    return store::KvStore::Open(state_->engine_.get()).status();
+  }
+
+  // The same, but where it is not whole this is false, and nothing is left in the scratch database.
+  StatusOr<bool> TakeStored() {
+    const Status status = CopyStored();
     if (status.ok()) return true;
     if (status.code() != Code::kCorruption) return status;
     state_->losses_.push_back({status.message()});
@@ -229,19 +240,31 @@ class SalvagedState::Builder {
     return false;
   }
 
-  // Every version that is left, with the revision index made anew from them: what is left of the
-  // old one may name versions that are lost. Sessions, members, alarms are not taken: a client that
-  // retries an old write is then told that its session is gone.
+  // Every version that is left, with the revision index and the lists of leases' keys made anew
+  // from them: what is left of the old ones may name versions that are lost. Users and roles are
+  // taken if all are there. Sessions, members, alarms are not taken: a client that retries an old
+  // write is then told that its session is gone.
   Status TakeParts() {
     KvWriter writer(state_->engine_.get());
     store::AppliedRecord applied;
     int64_t newest = 0;
     uint64_t damaged = 0;
     Version newer;  // the next newer one of the same key, whose index entry is not written yet
+    std::set<int64_t> without_record;  // leases of keys, as far as their records were not met
+    uint64_t leases = 0;
+    SalvagedRights rights;
     const Status read = ForEachStored([&](std::string_view key, std::string_view record) {
       if (key == store::AppliedKey()) {
         const StatusOr<store::AppliedRecord> decoded = store::DecodeAppliedRecord(record);
         if (decoded.ok()) applied = *decoded;
+      }
+      rights.Add(key, record);
+      if (key.front() == store::kLeaseKind) {
+        const StatusOr<store::Lease> lease = store::DecodeLeaseRecord(key, record);
+        if (!lease.ok()) return Status::Ok();
+        without_record.erase(lease->id);
+        ++leases;
+        return writer.Put(key, record);
       }
       if (key.front() != store::kDataKind) return Status::Ok();
       Version version;
@@ -257,6 +280,12 @@ class SalvagedState::Builder {
       const bool same_key = newer.user_key == version.user_key && !newer.revision.none();
       RAFTKV_RETURN_IF_ERROR(
           PutIndex(newer, same_key ? version.revision : store::Revision(), &writer));
+      if (!same_key && data.lease != 0) {
+        const std::string attachment = store::LeaseAttachmentKey(data.lease, version.user_key);
+        RAFTKV_RETURN_IF_ERROR(
+            writer.Put(attachment, store::EncodeLeaseAttachmentRecord(attachment)));
+        without_record.insert(data.lease);
+      }
       newer = std::move(version);
       return writer.Put(key, record);
     });
@@ -267,21 +296,66 @@ class SalvagedState::Builder {
     applied.bumped_to = applied.revision;
     applied.compacted_to = 0;
     applied.sessions = 0;
-    RAFTKV_RETURN_IF_ERROR(writer.Put(store::AppliedKey(), store::EncodeAppliedRecord(applied)));
-    RAFTKV_RETURN_IF_ERROR(writer.Flush());
+    for (const int64_t id : without_record) {
+      const std::string key = store::LeaseKey(id);
+      RAFTKV_RETURN_IF_ERROR(
+          writer.Put(key, store::EncodeLeaseRecord(key, {.id = id, .ttl_s = kLostLeaseTtlS})));
+    }
+    applied.leases = leases + without_record.size();
+    applied.leases_granted = std::max(applied.leases_granted, applied.leases);
     for (const SstFile& table : tables_.files) {
       if (table.status.ok() || !tables_.Counts(table)) continue;
       if (table.family.empty() || table.family == kv_name_) {
         state_->losses_.push_back(LostKeys(table));
+        rights.AddLost(table);
       }
     }
+    if (!tables_.unreliable.empty()) rights.Doubt(tables_.unreliable);
+    AddLostValues(&rights);
+    RAFTKV_ASSIGN_OR_RETURN(applied.auth_revision, TakeRights(&rights, &writer));
+    RAFTKV_RETURN_IF_ERROR(writer.Put(store::AppliedKey(), store::EncodeAppliedRecord(applied)));
+    RAFTKV_RETURN_IF_ERROR(writer.Flush());
     if (damaged > 0) {
       state_->losses_.push_back(
           {std::to_string(damaged) +
            " versions of keys are damaged: those keys may show an older one"});
     }
+    if (!without_record.empty()) {
+      state_->losses_.push_back({std::to_string(without_record.size()) +
+                                 " leases are lost, but not their keys: they get a TTL of " +
+                                 std::to_string(kLostLeaseTtlS) + " s"});
+    }
     state_->losses_.push_back({"client sessions are left out"});
     return Status::Ok();
+  }
+
+  void AddLostValues(SalvagedRights* rights) {
+    const std::vector<std::string>& lost = database_.lost_values();
+    if (lost.empty()) return;
+    state_->losses_.push_back({std::to_string(lost.size()) +
+                               " large values are damaged or missing: their keys may show an older "
+                               "one, or none"});
+    if (std::any_of(lost.begin(), lost.end(),
+                    [](const std::string& key) { return store::IsRightsKind(key.front()); })) {
+      rights->Doubt("one of their records is damaged");
+    }
+  }
+
+  // Returns the auth revision of what was taken.
+  StatusOr<uint64_t> TakeRights(SalvagedRights* rights, KvWriter* writer) {
+    const StatusOr<uint64_t> revision = rights->Finish();
+    if (!revision.ok()) {
+      state_->losses_.push_back({"users and roles, if there were any, are left out (" +
+                                     revision.status().message() +
+                                     "): authentication is off in the new directory, so that "
+                                     "everybody can read and change everything",
+                                 {{"authentication", "off"}}});
+      return store::AppliedRecord().auth_revision;
+    }
+    for (const auto& [key, record] : rights->records()) {
+      RAFTKV_RETURN_IF_ERROR(writer->Put(key, record));
+    }
+    return *revision;
   }
 
   struct Version {

@@ -5,6 +5,7 @@
 #include <fstream>
 #include <utility>
 
+#include "store/files/blob_file.h"
 #include "tools/dump/manifest.h"
 
 namespace raftkv::tools::dump {
@@ -14,13 +15,15 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view kManifestPrefix = "MANIFEST-";
 
-// Tables and MANIFEST files, without CURRENT and the WAL.
+// Tables, blob files and MANIFEST files, without CURRENT and the WAL.
 Status CopyTables(const std::string& db_path, const std::string& copy) {
   RAFTKV_RETURN_IF_ERROR(MakeDirectory(copy));
   std::error_code error;
   for (fs::directory_iterator it(db_path, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename();
-    if (!name.ends_with(".sst") && !name.starts_with(kManifestPrefix)) continue;
+    const bool is_wanted = name.ends_with(".sst") || store::BlobFileNumber(name) != 0 ||
+                           name.starts_with(kManifestPrefix);
+    if (!is_wanted) continue;
     RAFTKV_RETURN_IF_ERROR(CopyFile(it->path(), copy + "/" + name));
   }
   if (error) return Status(Code::kIoError, "listing " + db_path + ": " + error.message());
@@ -60,6 +63,8 @@ StatusOr<TableList> ReadTableList(const std::string& db_path, const ScratchDirec
     list.unreliable = manifest.empty() ? "there is no MANIFEST" : listing.manifest.message();
   }
   list.files = std::move(listing.files);
+  list.blob_files = std::move(listing.blob_files);
+  for (BlobFile& file : list.blob_files) ExamineBlobFile({.verify = true}, &file);
   if (const StatusOr<Manifest> listed = ReadManifest(copy); listed.ok()) {
     for (const ListedTable& table : listed->tables) {
       list.sequences[table.name] = {table.smallest_sequence, table.largest_sequence};

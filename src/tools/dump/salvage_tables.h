@@ -1,4 +1,5 @@
-// Which tables (SST files) a damaged database has, which it should have, and which are intact.
+// Which tables (SST files) and blob files a damaged database has, which it should have, and which
+// are intact.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,8 @@ struct TableList {
   std::string unlisted;
   // That CURRENT was made anew, which loses nothing.
   std::string note;
-  std::vector<SstFile> files;  // every block of each was read
+  std::vector<SstFile> files;        // every block of each was read
+  std::vector<BlobFile> blob_files;  // and every value
   // RocksDB's sequence numbers in each listed file: first and last.
   std::map<std::string, std::pair<uint64_t, uint64_t>> sequences;
 

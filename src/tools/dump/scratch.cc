@@ -47,7 +47,8 @@ Status MakeDirectory(const std::string& path) {
 
 Status CopyFile(const std::string& from, const std::string& to) {
   std::error_code error;
-  if (from.ends_with(".sst")) {
+  // Neither kind is ever changed.
+  if (from.ends_with(".sst") || from.ends_with(".blob")) {
     fs::create_hard_link(from, to, error);
     if (!error) return Status::Ok();
     // Another file system, or a file that is not ours to link: copy.

@@ -30,6 +30,12 @@ std::string AnswerName(store::AnswerKind kind) {
       return "too-large";
     case store::AnswerKind::kAlarm:
       return "alarm";
+    case store::AnswerKind::kLeaseGrant:
+      return "lease-grant";
+    case store::AnswerKind::kLeaseRevoke:
+      return "lease-revoke";
+    case store::AnswerKind::kAuth:
+      return "auth";
   }
   return "unknown";
 }
@@ -37,10 +43,11 @@ std::string AnswerName(store::AnswerKind kind) {
 void Show(std::string_view client, const store::SessionRecord& session, Report* report) {
   report->Record(
       [&] {
-        std::string text = EscapeText(client) + "  sequence " + std::to_string(session.sequence) +
-                           ", last used " + TimeText(session.last_used_ms) + ", answer " +
-                           AnswerName(session.kind) + " (" + std::to_string(session.answer.size()) +
-                           " bytes)";
+        std::string text = EscapeText(client) +
+                           (session.user.empty() ? "" : " of user " + EscapeText(session.user)) +
+                           "  sequence " + std::to_string(session.sequence) + ", last used " +
+                           TimeText(session.last_used_ms) + ", answer " + AnswerName(session.kind) +
+                           " (" + std::to_string(session.answer.size()) + " bytes)";
         if (!session.status.ok()) text += ", refused: " + session.status.ToString();
         return text;
       },
@@ -52,6 +59,7 @@ void Show(std::string_view client, const store::SessionRecord& session, Report* 
                   {"answer", AnswerName(session.kind)},
                   {"answer_bytes", session.answer.size()},
                   {"status", CodeName(session.status.code())}};
+        if (!session.user.empty()) json["user"] = session.user;
         if (!session.status.ok()) json["message"] = session.status.message();
         return json;
       });
@@ -83,15 +91,15 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(ForEachKvRecord(
       directory.engine(), store::kSessionKind, [&](std::string_view key, std::string_view bytes) {
         if (limit_ && shown >= *limit_) return false;
-        std::string_view client;
-        Status status = store::DecodeSessionKey(key, &client);
-        if (status.ok() && client_ && client != *client_) return true;
+        std::string_view id;
+        Status status = store::DecodeSessionKey(key, &id);
+        if (status.ok() && client_ && id != *client_) return true;
         if (status.ok()) {
           const StatusOr<store::SessionRecord> session = store::DecodeSessionRecord(key, bytes);
           status = session.status();
           if (session.ok()) {
             ++shown;
-            Show(client, *session, report);
+            Show(id, *session, report);
           }
         }
         if (!status.ok()) report->Problem(status.message());

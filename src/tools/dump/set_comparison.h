@@ -10,6 +10,9 @@
 
 namespace raftkv::tools::dump {
 
+// What a second pass keeps is bounded by this many buckets that differ.
+inline constexpr size_t kSuspectBucketsMax = 64;
+
 // Sums of hashes, in buckets: equal sets have equal sums whatever their order, and where sums
 // differ a second pass has to keep only the elements of those buckets. An element has an id, by
 // which the two sides are matched, and details, which must be equal too. An accident that keeps a

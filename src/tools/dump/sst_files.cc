@@ -13,6 +13,7 @@
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/kv_kinds.h"
+#include "store/files/blob_file.h"
 #include "store/files/wal_file_system.h"
 #include "store/records/mvcc.h"
 #include "tools/dump/child.h"
@@ -23,7 +24,6 @@ namespace raftkv::tools::dump {
 namespace {
 
 namespace fs = std::filesystem;
-
 
 Json::binary_t Binary(std::string_view bytes) {
   return Json::binary_t(std::vector<uint8_t>(bytes.begin(), bytes.end()));
@@ -120,19 +120,24 @@ void Unpack(const Json& json, SstFile* file) {
   }
 }
 
-// The tables in the directory, by name.
-StatusOr<std::vector<fs::path>> FindTables(const std::string& db_path) {
+// The files in the directory whose names end so, by name.
+StatusOr<std::vector<fs::path>> FindFiles(const std::string& db_path, std::string_view extension) {
   std::error_code error;
   if (!fs::is_directory(db_path, error)) {
     return Status(Code::kNotFound, "there is no database directory " + db_path);
   }
   std::vector<fs::path> found;
   for (fs::directory_iterator it(db_path, error), end; !error && it != end; it.increment(error)) {
-    if (it->path().extension() == ".sst") found.push_back(it->path());
+    if (it->path().extension() == extension) found.push_back(it->path());
   }
   if (error) return Status(Code::kIoError, "cannot list " + db_path + ": " + error.message());
   std::sort(found.begin(), found.end());
   return found;
+}
+
+Status WrongSize(uint64_t bytes, uint64_t listed_bytes) {
+  return {Code::kCorruption, "the file has " + std::to_string(bytes) +
+                                 " bytes, the MANIFEST says " + std::to_string(listed_bytes)};
 }
 
 SstFile ListedFile(const std::string& db_path, const ListedTable& table) {
@@ -147,11 +152,32 @@ SstFile ListedFile(const std::string& db_path, const ListedTable& table) {
   return file;
 }
 
+Status ListBlobFiles(const std::string& db_path, const std::vector<ListedBlobFile>& listed,
+                     std::vector<BlobFile>* files) {
+  std::set<std::string> names;
+  for (const ListedBlobFile& file : listed) {
+    files->push_back({.name = file.name,
+                      .path = db_path + "/" + file.name,
+                      .listed = true,
+                      .family = file.family,
+                      .listed_bytes = file.bytes,
+                      .values = file.values,
+                      .garbage_bytes = file.garbage_bytes});
+    names.insert(file.name);
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<fs::path> found, FindFiles(db_path, ".blob"));
+  for (const fs::path& path : found) {
+    if (names.contains(path.filename())) continue;
+    files->push_back({.name = path.filename(), .path = path});
+  }
+  return Status::Ok();
+}
+
 }  // namespace
 
 StatusOr<SstListing> ListSstFiles(const std::string& db_path) {
   SstListing listing;
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<fs::path> found, FindTables(db_path));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<fs::path> found, FindFiles(db_path, ".sst"));
   std::set<std::string> listed;
   const StatusOr<Manifest> manifest = ReadManifest(db_path);
   listing.manifest = manifest.status();
@@ -169,7 +195,34 @@ StatusOr<SstListing> ListSstFiles(const std::string& db_path) {
     file.path = path;
     listing.files.push_back(std::move(file));
   }
+  RAFTKV_RETURN_IF_ERROR(
+      ListBlobFiles(db_path, manifest.ok() ? manifest->blob_files : std::vector<ListedBlobFile>(),
+                    &listing.blob_files));
   return listing;
+}
+
+void ExamineBlobFile(const SstFileOptions& options, BlobFile* file) {
+  std::error_code error;
+  file->bytes = fs::file_size(file->path, error);
+  if (error) {
+    file->bytes = 0;
+    file->status = Status(Code::kNotFound, "the file can't be found: " + error.message());
+    return;
+  }
+  if (file->listed && file->bytes != file->listed_bytes) {
+    file->status = WrongSize(file->bytes, file->listed_bytes);
+    return;
+  }
+  if (!options.verify) return;
+  const store::BlobFileScan scan = store::ScanBlobFile(file->path);
+  file->status = scan.status;
+  if (scan.damaged == 0) return;
+  file->status =
+      Status(Code::kCorruption, std::to_string(scan.damaged) + " of " +
+                                    std::to_string(scan.values + scan.damaged) +
+                                    " values are damaged, the first that of the key \"" +
+                                    store::Printable(scan.first_damaged_key) + "\"" +
+                                    (scan.status.ok() ? "" : ", and " + scan.status.message()));
 }
 
 void ExamineSstFile(const SstFileOptions& options, SstFile* file) {
@@ -187,9 +240,7 @@ void ExamineSstFile(const SstFileOptions& options, SstFile* file) {
   if (packed.ok()) Unpack(Json::from_cbor(*packed), file);
   SetIndexes(file);
   if (file->level && file->bytes != file->listed_bytes) {
-    file->status = Status(Code::kCorruption, "the file has " + std::to_string(file->bytes) +
-                                                 " bytes, the MANIFEST says " +
-                                                 std::to_string(file->listed_bytes));
+    file->status = WrongSize(file->bytes, file->listed_bytes);
   }
 }
 

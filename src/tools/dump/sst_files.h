@@ -1,4 +1,5 @@
-// The tables (SST files) in a node's database, as far as they can be read.
+// The tables (SST files) in a node's database, as far as they can be read, and the blob files, in
+// which large values lie.
 #pragma once
 
 #include <cstdint>
@@ -38,8 +39,21 @@ struct SstFile {
   Status status;
 };
 
+struct BlobFile {
+  std::string name;  // 000012.blob
+  std::string path;
+  uint64_t bytes = 0;  // of the file; 0 when it is missing
+  // From the MANIFEST, if it lists the file.
+  bool listed = false;
+  std::string family;
+  uint64_t listed_bytes = 0;
+  uint64_t values = 0;
+  uint64_t garbage_bytes = 0;
+  Status status;  // as that of a table
+};
+
 struct SstFileOptions {
-  bool verify = false;  // also read every block and check its checksum
+  bool verify = false;  // also read every block, or value, and check its checksum
 };
 
 // What there is to list, before the files are read.
@@ -47,6 +61,7 @@ struct SstListing {
   Status manifest;             // not OK: why it can't be read; `listed` is then false
   bool listed = false;         // family and level are the MANIFEST's
   std::vector<SstFile> files;  // by family, level and smallest key; unlisted ones last, by name
+  std::vector<BlobFile> blob_files;  // by family and age; unlisted ones last
 };
 
 // The files that the MANIFEST lists, and those that are there without being listed. kIoError when
@@ -56,5 +71,8 @@ StatusOr<SstListing> ListSstFiles(const std::string& db_path);
 // Reads one file into `file`, in a child process: what it does to RocksDB is in `status`. A table
 // in which there is damage may still have everything else filled in.
 void ExamineSstFile(const SstFileOptions& options, SstFile* file);
+
+// Fills in the size and the status of a blob file.
+void ExamineBlobFile(const SstFileOptions& options, BlobFile* file);
 
 }  // namespace raftkv::tools::dump

@@ -9,6 +9,7 @@
 
 #include <rocksdb/metadata.h>
 
+#include "store/tables/auth_reader.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/configurations.h"
 #include "tools/dump/describe.h"
@@ -151,6 +152,13 @@ std::string ToText(const Json& json) {
     line("live keys", json["live_keys"].is_null() ? "not counted" : json["live_keys"].dump());
     line("sessions", applied["sessions"].dump() + " of at most " + applied["sessions_max"].dump() +
                          ", each for " + applied["session_ttl_ms"].dump() + " ms");
+    line("leases",
+         applied["leases"].dump() + " of " + applied["leases_granted"].dump() + " ever granted");
+    const Json& auth = json["authentication"];
+    line("authentication",
+         auth.is_null() ? "unknown"
+                        : std::string(auth["enabled"].get<bool>() ? "on" : "off") + ", " +
+                              auth["users"].dump() + " users, " + auth["roles"].dump() + " roles");
   }
   line("alarms", Words(json["alarms"]));
   for (const Json& family : json["column_families"]) {
@@ -268,6 +276,8 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
   if (!cluster.ok()) {
     problems_.push_back("the applied configuration and alarms: " + cluster.status().message());
   }
+  const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), engine->kv());
+  if (!auth.ok()) problems_.push_back("the users and roles: " + auth.status().message());
   Json live_keys;
   if (!quick_ && applied.ok()) {
     RAFTKV_ASSIGN_OR_RETURN(
@@ -293,6 +303,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
               {"log", LogJson(meta, bounds, last_term)},
               {"applied", AppliedJson(applied)},
               {"live_keys", live_keys},
+              {"authentication", AuthJson(auth)},
               {"alarms", AlarmsJson(cluster)},
               {"column_families", families},
               {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())},

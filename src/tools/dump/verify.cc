@@ -9,7 +9,6 @@
 
 #include "tools/dump/directory.h"
 #include "tools/dump/findings.h"
-#include "tools/dump/sst_files.h"
 #include "tools/dump/start_outlook.h"
 #include "tools/dump/steps.h"
 #include "tools/dump/verify_files.h"

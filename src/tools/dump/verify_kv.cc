@@ -15,6 +15,8 @@
 #include "rpc.pb.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
+#include "tools/dump/auth_check.h"
+#include "tools/dump/lease_check.h"
 #include "tools/dump/set_comparison.h"
 #include "tools/dump/state_reader.h"
 #include "tools/dump/version_check.h"
@@ -26,14 +28,14 @@ namespace {
 constexpr char kCheck[] = "kv";
 constexpr char kSessions[] = "sessions";
 constexpr char kCluster[] = "cluster";
-constexpr size_t kSuspectBucketsMax = 64;
 constexpr uint64_t kSecondMs = 1000;
 
 // In the order of their records.
-constexpr char kKinds[] = {store::kAppliedKind, store::kConfigKind,     store::kDataKind,
-                           store::kMemberKind,  store::kRevisionKind,   store::kSessionKind,
-                           store::kAlarmKind,   store::kSessionTimeKind};
-
+constexpr char kKinds[] = {store::kAppliedKind,    store::kConfigKind,   store::kDataKind,
+                           store::kAuthKind,       store::kLeaseKeyKind, store::kLeaseKind,
+                           store::kMemberKind,     store::kRoleKind,     store::kRevisionKind,
+                           store::kSessionKind,    store::kUserKind,     store::kAlarmKind,
+                           store::kSessionTimeKind};
 
 // Each session has one entry in the index by time, under the second it was last used in.
 class SessionCheck {
@@ -150,12 +152,16 @@ class KvVerifier {
         kv_(engine->kv()),
         findings_(findings),
         versions_(applied, kv_->GetName(), findings),
-        sessions_(applied, kv_->GetName(), findings) {}
+        sessions_(applied, kv_->GetName(), findings),
+        leases_(applied, kv_->GetName(), findings),
+        rights_(applied, kv_->GetName(), findings) {}
 
   void Run() {
     ReadAll();
     versions_.EndPass();
     sessions_.EndPass();
+    leases_.EndPass();
+    rights_.Finish();
     if (versions_.NeedsSecondPass()) {
       ReadKind(store::kDataKind, [&](auto key, auto record) { versions_.AddData(key, record); });
       ReadKind(store::kRevisionKind,
@@ -169,12 +175,22 @@ class KvVerifier {
                [&](auto key, auto record) { sessions_.AddTime(key, record); });
       sessions_.EndSecondPass();
     }
+    if (leases_.NeedsSecondPass()) {
+      ReadKind(store::kDataKind, [&](auto key, auto record) { leases_.AddData(key, record); });
+      ReadKind(store::kLeaseKeyKind,
+               [&](auto key, auto record) { leases_.AddAttachment(key, record); });
+      leases_.EndSecondPass();
+    }
     CheckMembers();
     findings_->Done("kv", std::to_string(records_) + " records");
     findings_->Done("versions", std::to_string(versions_.versions()) + " versions of keys, " +
                                     std::to_string(versions_.live_keys()) + " keys alive");
     findings_->Done("revisions", "the index of revisions, against the versions both ways");
     findings_->Done(kSessions, std::to_string(sessions_.sessions()) + " sessions");
+    findings_->Done("leases", std::to_string(leases_.leases()) + " leases with " +
+                                  std::to_string(leases_.keys()) + " keys");
+    findings_->Done("users", std::to_string(rights_.users()) + " users, " +
+                                 std::to_string(rights_.roles()) + " roles");
     findings_->Done(kCluster, std::to_string(members_.size()) + " members' attributes, " +
                                   std::to_string(alarms_.size()) + " alarms");
   }
@@ -206,6 +222,22 @@ class KvVerifier {
         break;
       case store::kDataKind:
         versions_.AddData(key, record);
+        leases_.AddData(key, record);
+        break;
+      case store::kAuthKind:
+        rights_.AddHead(key, record);
+        break;
+      case store::kRoleKind:
+        rights_.AddRole(key, record);
+        break;
+      case store::kUserKind:
+        rights_.AddUser(key, record);
+        break;
+      case store::kLeaseKeyKind:
+        leases_.AddAttachment(key, record);
+        break;
+      case store::kLeaseKind:
+        leases_.AddLease(key, record);
         break;
       case store::kMemberKind:
         Member(key, record);
@@ -249,6 +281,8 @@ class KvVerifier {
     }
     if (it->status().ok()) return true;
     versions_.Incomplete();
+    leases_.Incomplete();
+    rights_.Incomplete();
     const std::string kind = last_.empty() ? from : last_;
     findings_->Problem(
         {kCheck,
@@ -325,6 +359,8 @@ class KvVerifier {
   Findings* const findings_;
   VersionCheck versions_;
   SessionCheck sessions_;
+  LeaseCheck leases_;
+  AuthCheck rights_;
   std::set<NodeId> removed_;
   std::set<NodeId> members_;
   std::set<NodeId> alarms_;

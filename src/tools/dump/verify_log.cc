@@ -8,9 +8,11 @@
 #include <rocksdb/iterator.h>
 
 #include "common/membership_codec.h"
+#include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/engine/identity_codec.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 #include "store/records/session_limits.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/log_reader.h"
@@ -61,6 +63,21 @@ Status CheckCommand(std::string_view payload) {
       break;
     case store::CommandType::kSessionLimits:
       parses = store::DecodeSessionLimits(command.body).ok();
+      break;
+    case store::CommandType::kLeaseGrant:
+      parses = Parses<etcdserverpb::LeaseGrantRequest>(command.body);
+      break;
+    case store::CommandType::kLeaseRevoke:
+      parses = Parses<etcdserverpb::LeaseRevokeRequest>(command.body);
+      break;
+    case store::CommandType::kLeaseExpire:
+      parses = store::DecodeLeaseExpiry(command.body).ok();
+      break;
+    case store::CommandType::kLeaseCheckpoint:
+      parses = store::DecodeLeaseCheckpoint(command.body).ok();
+      break;
+    case store::CommandType::kAuth:
+      parses = Parses<rights::Change>(command.body);
       break;
   }
   if (parses) return Status::Ok();

@@ -51,8 +51,7 @@ class StateComparison {
     const StatusOr<uint64_t> versions = CompareVersions(
         stored_, rebuilt_.engine.get(), applied.compact_revision, applied.revision, report);
     Unreadable(versions.status());
-    for (const char kind : {store::kConfigKind, store::kMemberKind, store::kSessionKind,
-                            store::kAlarmKind, store::kSessionTimeKind}) {
+    for (const char kind : store::kReplicatedKinds) {
       Unreadable(CompareRecords(stored_, rebuilt_.engine.get(), kind, report).status());
     }
     findings_->Done(
@@ -73,7 +72,9 @@ class StateComparison {
       return "revision " + std::to_string(record.revision) + ", compacted up to " +
              std::to_string(record.compact_revision) + ", " + std::to_string(record.sessions) +
              " sessions of at most " + std::to_string(record.session_limits.sessions_max) +
-             " for " + std::to_string(record.session_limits.ttl_ms) + " ms, clock " +
+             " for " + std::to_string(record.session_limits.ttl_ms) + " ms, " +
+             std::to_string(record.leases) + " leases of " + std::to_string(record.leases_granted) +
+             " ever granted, clock " +
              std::to_string(record.time_ms) + " ms";
     };
     Problem({.key = store::AppliedKey()},

@@ -24,7 +24,6 @@ namespace fs = std::filesystem;
 
 constexpr char kTables[] = "tables";
 
-
 // What a table that is not in use knows and the database does not; empty if nothing.
 class Witness {
  public:
@@ -76,7 +75,8 @@ class Witness {
   std::string OfState(rocksdb::Iterator* it) const {
     it->Seek(store::AppliedKey());
     if (!it->Valid() || it->key().ToStringView() != store::AppliedKey()) return "";
-    const StatusOr<store::AppliedRecord> applied = store::DecodeAppliedRecord(it->value().ToStringView());
+    const StatusOr<store::AppliedRecord> applied =
+        store::DecodeAppliedRecord(it->value().ToStringView());
     if (!applied.ok() || applied->position.index <= last_) return "";
     return "it holds state that was applied up to index " +
            std::to_string(applied->position.index.value()) + ", but the log ends at " +
@@ -110,7 +110,22 @@ Status VerifyTables(const std::string& db_path, Report* report, Findings* findin
                                          "\" to \"" + store::Printable(file.largest) + "\""),
          kReplaceAdvice});
   }
-  findings->Done(kTables, std::to_string(tables) + " tables, every block");
+  uint64_t blob_files = 0;
+  for (BlobFile& file : listing.blob_files) {
+    if (listing.listed && !file.listed) continue;
+    ++blob_files;
+    ExamineBlobFile({.verify = true}, &file);
+    if (file.status.ok()) continue;
+    findings->Problem({kTables,
+                       {.file = "db/" + file.name, .family = file.family},
+                       file.status.message(),
+                       "some of the large values in this file can't be read",
+                       kReplaceAdvice});
+  }
+  findings->Done(
+      kTables,
+      std::to_string(tables) + " tables, every block" +
+          (blob_files == 0 ? "" : "; " + std::to_string(blob_files) + " blob files, every value"));
   return Status::Ok();
 }
 

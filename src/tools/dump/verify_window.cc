@@ -9,10 +9,13 @@
 
 #include <rocksdb/iterator.h>
 
+#include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/tables/auth_reader.h"
 #include "tools/dump/progress.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
@@ -23,7 +26,6 @@ namespace {
 // More possibilities than this, and nothing can be told any more.
 constexpr size_t kCandidatesMax = 64;
 
-
 // What an entry did to the revision, as far as it alone can say.
 enum class Effect { kNone, kMaybe, kOne };
 
@@ -32,9 +34,13 @@ struct Change {
   store::CommandType type = store::CommandType::kPut;
   etcdserverpb::PutRequest put;
   etcdserverpb::DeleteRangeRequest del;
+  bool ends_auth = false;    // turned authentication off, if it was on
+  size_t revisions_max = 1;  // at most so many, when there may be any
 };
 
-StatusOr<Change> ChangeOf(const wal::EntryView& entry) {
+// `may_refuse`: authentication may have been on when it was applied, so that it may have been
+// refused.
+StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
   Change change;
   if (entry.kind != EntryKind::kCommand) return change;
   RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(entry.payload));
@@ -48,7 +54,8 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry) {
       parsed = parse(&change.put);
       const bool plain =
           !change.put.ignore_value() && !change.put.ignore_lease() && change.put.lease() == 0;
-      change.effect = plain && !command.session.present() ? Effect::kOne : Effect::kMaybe;
+      change.effect =
+          plain && !command.session.present() && !may_refuse ? Effect::kOne : Effect::kMaybe;
       break;
     }
     case store::CommandType::kDeleteRange:
@@ -62,7 +69,25 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry) {
     case store::CommandType::kMemberAttributes:
     case store::CommandType::kAlarm:
     case store::CommandType::kSessionLimits:
+    case store::CommandType::kLeaseGrant:
+    case store::CommandType::kLeaseCheckpoint:
       break;
+    case store::CommandType::kAuth: {
+      rights::Change rights;
+      parsed = parse(&rights);
+      change.ends_auth = rights.has_disable();
+      break;
+    }
+    case store::CommandType::kLeaseRevoke:
+      change.effect = Effect::kMaybe;
+      break;
+    case store::CommandType::kLeaseExpire: {
+      RAFTKV_ASSIGN_OR_RETURN(const store::LeaseExpiry expiry,
+                              store::DecodeLeaseExpiry(command.body));
+      change.effect = Effect::kMaybe;
+      change.revisions_max = expiry.leases.size();  // each lease has its own
+      break;
+    }
   }
   if (!parsed) return Status(Code::kCorruption, "the request in the command does not parse");
   return change;
@@ -86,6 +111,8 @@ class WindowVerifier {
     options.total_order_seek = true;
     index_.reset(engine->db()->NewIterator(options, kv_.get()));
     log_.reset(engine->db()->NewIterator(options, engine->raft_log()));
+    const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), kv_);
+    had_auth_ = !auth.ok() || auth->enabled();
   }
 
   void Run(const LogBounds& bounds, Report* report) {
@@ -98,10 +125,12 @@ class WindowVerifier {
       progress.Add();
       // What is wrong with the log itself has been said.
       if (wal::ParseLogKey(log_->key().ToStringView()) != index) return Stopped(index);
-      const StatusOr<wal::EntryView> entry = wal::DecodeEntryView(index, log_->value().ToStringView());
+      const StatusOr<wal::EntryView> entry =
+          wal::DecodeEntryView(index, log_->value().ToStringView());
       if (!entry.ok()) return Stopped(index);
-      const StatusOr<Change> change = ChangeOf(*entry);
+      const StatusOr<Change> change = ChangeOf(*entry, had_auth_);
       if (!change.ok()) return Stopped(index);
+      had_auth_ = had_auth_ || change->ends_auth;
       if (!GoBackOver(index, *change)) return;
       if (candidates_.size() > kCandidatesMax) return Stopped(index);
     }
@@ -117,8 +146,12 @@ class WindowVerifier {
     if (change.effect == Effect::kNone) return true;
     std::set<int64_t> before;
     for (const int64_t revision : candidates_) {
-      if (Explains(change, revision)) before.insert(revision - 1);
       if (change.effect == Effect::kMaybe) before.insert(revision);
+      for (size_t back = 0; back < change.revisions_max; ++back) {
+        const int64_t explained = revision - static_cast<int64_t>(back);
+        if (!Explains(change, explained)) break;
+        before.insert(explained - 1);
+      }
     }
     if (!before.empty()) {
       candidates_ = std::move(before);
@@ -148,7 +181,9 @@ class WindowVerifier {
       store::RevisionRecord record;
       // What can't be read contradicts nothing, and has been reported.
       if (!store::DecodeRevisionKey(index_->key().ToStringView(), &at).ok() ||
-          !store::DecodeRevisionRecord(index_->key().ToStringView(), index_->value().ToStringView(), &record).ok()) {
+          !store::DecodeRevisionRecord(index_->key().ToStringView(), index_->value().ToStringView(),
+                                       &record)
+               .ok()) {
         return true;
       }
       any = true;
@@ -164,6 +199,9 @@ class WindowVerifier {
                HasValue(record.user_key, at, change.put.value());
       case store::CommandType::kDeleteRange:
         return record.tombstone && InRange(record.user_key, change.del);
+      case store::CommandType::kLeaseRevoke:
+      case store::CommandType::kLeaseExpire:
+        return record.tombstone;
       default:
         return true;  // a transaction may do anything
     }
@@ -174,7 +212,8 @@ class WindowVerifier {
     rocksdb::PinnableSlice bytes;
     const rocksdb::Status status = engine_->db()->Get({}, kv_.get(), key, &bytes);
     store::DataRecord record;
-    if (!status.ok() || !store::DecodeDataRecord(key, bytes.ToStringView(), &record).ok()) return true;
+    if (!status.ok() || !store::DecodeDataRecord(key, bytes.ToStringView(), &record).ok())
+      return true;
     return record.value == value;
   }
 
@@ -191,6 +230,7 @@ class WindowVerifier {
   const store::AppliedRecord applied_;
   Findings* const findings_;
   std::set<int64_t> candidates_;
+  bool had_auth_ = false;  // authentication may have been on so far
   std::unique_ptr<rocksdb::Iterator> index_;
   std::unique_ptr<rocksdb::Iterator> log_;
 };

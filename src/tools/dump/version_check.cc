@@ -6,9 +6,6 @@
 namespace raftkv::tools::dump {
 namespace {
 
-// What the second pass keeps is bounded by this many of the comparison's buckets.
-constexpr size_t kSuspectBucketsMax = 64;
-
 constexpr char kData[] = "versions";
 constexpr char kIndex[] = "revisions";
 

@@ -3,7 +3,6 @@
 #include <optional>
 
 #include "common/coding.h"
-#include "store/engine/engine.h"
 #include "store/files/wal_format.h"
 
 namespace raftkv::tools::dump {

@@ -11,7 +11,6 @@
 #include "common/url.h"
 #include "common/utf8.h"
 #include "store/files/engine_files.h"
-#include "tools/support/text.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools {
@@ -91,6 +90,9 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags) {
         flags->mark_compacted = false;
       },
       "Leave revision and history as they were: only if no client saw the former cluster");
+  command->add_flag("--drop-auth", flags->drop_auth,
+                    "Leave out users and roles, and turn authentication off: for when the password "
+                    "of root is lost");
 }
 
 StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
@@ -119,6 +121,7 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
   options.identity.node_name = flags.name;
   options.revision_bump = flags.bump_revision;
   options.mark_compacted = flags.mark_compacted;
+  options.drop_auth = flags.drop_auth;
   const LogPosition start = store::kRestoredPosition;
   options.raft_meta =
       wal::LogStore::BootstrapRecords(membership, start, {start.term, NodeId(), start.index});
@@ -162,9 +165,15 @@ Status MakeNewDirectory(const std::string& data_dir, const std::function<Status(
 }
 
 std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir) {
-  std::string out = "start it with raftkvd --name=" + flags.name + " --data-dir=" + data_dir +
-                    " --initial-cluster-token=" + flags.initial_cluster_token +
-                    " --initial-advertise-peer-urls=" + flags.initial_advertise_peer_urls;
+  std::string out;
+  if (flags.drop_auth) {
+    out =
+        "users and roles are left out: everybody can read and change everything until you add "
+        "users and run 'raftkvctl auth enable'; ";
+  }
+  out += "start it with raftkvd --name=" + flags.name + " --data-dir=" + data_dir +
+         " --initial-cluster-token=" + flags.initial_cluster_token +
+         " --initial-advertise-peer-urls=" + flags.initial_advertise_peer_urls;
   if (!flags.initial_cluster.empty()) out += " --initial-cluster=" + flags.initial_cluster;
   return out;
 }

@@ -23,9 +23,10 @@ struct NewClusterFlags {
   std::string initial_advertise_peer_urls = "http://127.0.0.1:2380";
   int64_t bump_revision = store::kRevisionBump;
   bool mark_compacted = true;
+  bool drop_auth = false;  // leave out users and roles
 };
 
-// Adds --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls.
+// Adds a flag for each of them.
 void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags);
 
 // Everything of the new node in `data_dir` but its data. kInvalidArgument when the flags

@@ -117,6 +117,8 @@ std::string EscapeText(std::string_view bytes) {
   return out;
 }
 
+std::string QuoteText(std::string_view bytes) { return '"' + EscapeText(bytes) + '"'; }
+
 std::string IdText(uint64_t id) {
   char text[24];
   std::snprintf(text, sizeof(text), "%llx", static_cast<unsigned long long>(id));

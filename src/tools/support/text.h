@@ -24,6 +24,8 @@ std::string HexEscape(std::string_view bytes);
 // Printable ASCII as it is; a backslash doubled; \n, \r and \t; every other byte as \xNN. One line,
 // and no two byte strings look the same.
 std::string EscapeText(std::string_view bytes);
+// The same, in quotes.
+std::string QuoteText(std::string_view bytes);
 
 // An id of a member or a cluster: hexadecimal without leading zeros, as etcd's tools print it.
 std::string IdText(uint64_t id);

@@ -3,6 +3,10 @@
 cluster   starts, stops, kills and watches nodes (raftkvd, or etcd to check the tests themselves)
 links     TCP proxies in the place of peer links, which a test can cut
 client    a small gRPC client on python3-etcd3's generated stubs, for many threads
+watch     a stream of watches
+lease     the Lease service
+auth      users, roles and rights, and a cluster that has some
+messages  protobuf classes made from proto/, for what those stubs lack
 http      REST through http.client, and through the curl program
 history   records what clients did and decides whether it was linearizable
 workload  threads that write and read while a test breaks things

@@ -4,6 +4,7 @@ python3-etcd3's own client hides error texts and revisions, which are what the t
 One Client talks to one node and may be used from many threads.
 """
 
+import copy
 import os
 import threading
 
@@ -13,17 +14,17 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import grpc  # noqa: E402
 from etcd3 import etcdrpc as rpc  # noqa: E402
 
-_OPTIONS = [
-    ("grpc.max_receive_message_length", -1),
-    ("grpc.max_send_message_length", -1),
+_OPTIONS = {
+    "grpc.max_receive_message_length": -1,
+    "grpc.max_send_message_length": -1,
     # A restarted node must be found again at once.
-    ("grpc.initial_reconnect_backoff_ms", 20),
-    ("grpc.min_reconnect_backoff_ms", 2000),  # in fact: how long one attempt may take
-    ("grpc.max_reconnect_backoff_ms", 100),
+    "grpc.initial_reconnect_backoff_ms": 20,
+    "grpc.min_reconnect_backoff_ms": 2000,  # in fact: how long one attempt may take
+    "grpc.max_reconnect_backoff_ms": 100,
     # A call is sent once: what a retry does is for the tests to decide.
-    ("grpc.enable_retries", 0),
-    ("grpc.use_local_subchannel_pool", 1),
-]
+    "grpc.enable_retries": 0,
+    "grpc.use_local_subchannel_pool": 1,
+}
 
 REFUSED = (
     grpc.StatusCode.INVALID_ARGUMENT,
@@ -91,10 +92,14 @@ def parse_varints(data):
 class Client:
     """Calls one node. Every call raises RpcFailed on an error."""
 
-    def __init__(self, address, timeout_s=5.0, options=()):
+    def __init__(self, address, timeout_s=5.0, options=(), credentials=None):
         self.address = address
         self.timeout_s = timeout_s
-        self.channel = grpc.insecure_channel(address, options=_OPTIONS + list(options))
+        self.metadata = ()  # goes with every call
+        options = {**_OPTIONS, **dict(options)}
+        options = list(options.items())
+        self.channel = (grpc.secure_channel(address, credentials, options=options) if credentials
+                        else grpc.insecure_channel(address, options=options))
         # Without a watcher nothing drives reconnecting between calls (grpc core makes progress only
         # while somebody polls), and every call would fail at once, long after the node is back.
         self.channel.subscribe(self._ignore_state, try_to_connect=True)
@@ -105,6 +110,13 @@ class Client:
     @staticmethod
     def _ignore_state(state):
         del state
+
+    def with_metadata(self, *metadata):
+        """The same connection, with other metadata in each call: ("token", "...") for a user.
+        Close the first one only."""
+        other = copy.copy(self)
+        other.metadata = metadata
+        return other
 
     def close(self):
         """Returns at once: the watcher's thread holds the channel for up to 0.2 s more."""
@@ -119,10 +131,10 @@ class Client:
 
     def call(self, method, request, timeout_s=None, session=None):
         """Calls a stub's method. `session` is (client id, sequence number)."""
-        metadata = None
+        metadata = self.metadata
         if session is not None:
             client_id, sequence = session
-            metadata = (("raftkv-client", client_id), ("raftkv-sequence", str(sequence)))
+            metadata += (("raftkv-client", client_id), ("raftkv-sequence", str(sequence)))
         try:
             return method(request, timeout=timeout_s or self.timeout_s, metadata=metadata)
         except grpc.RpcError as error:
@@ -171,6 +183,10 @@ class Client:
 
     def member_remove(self, member_id):
         return self.call(self._cluster.MemberRemove, rpc.MemberRemoveRequest(ID=member_id))
+
+    def member_update(self, member_id, peer_url):
+        return self.call(self._cluster.MemberUpdate,
+                         rpc.MemberUpdateRequest(ID=member_id, peerURLs=[peer_url]))
 
     def hash_kv(self, revision=0, timeout_s=30):
         """(hash, compact revision) of this node's own state at `revision`."""

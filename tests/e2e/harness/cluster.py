@@ -76,7 +76,8 @@ class Node:
     def client(self):
         """A shared client; made anew after each start so that no backoff of the last life stays."""
         if self._client is None:
-            self._client = Client(self.address)
+            self._client = Client(self.address, credentials=self.cluster.credentials)
+        self._client.metadata = self.cluster.metadata
         return self._client
 
     def drop_client(self):
@@ -136,6 +137,14 @@ class Node:
                 flags[key] = value
         return [self.binary or self.cluster.binary, *(f"--{k}={v}" for k, v in flags.items())]
 
+    def serve_https(self, certificate, **flags):
+        """Has clients use TLS from the next start on; the port in --listen-http-urls stays plain."""
+        url = f"https://127.0.0.1:{self.client_port}"
+        self.own_flags.update({
+            "listen-client-urls": url, "advertise-client-urls": url,
+            "cert-file": certificate.cert, "key-file": certificate.key,
+            **{name.replace("_", "-"): value for name, value in flags.items()}})
+
     def start(self, **override):
         assert not self.running, f"{self.name} runs already"
         self.drop_client()
@@ -194,7 +203,7 @@ class Node:
         if not self.running:
             raise Exited(f"{self.name} ended with code {self.process and self.process.poll()}"
                          f" while starting:\n{self.log_tail(2000)}")
-        return self.http_get("/health" if ETCD else "/readyz")[0] == 200
+        return self.http_get("/health" if ETCD else "/readyz?exclude=non_learner")[0] == 200
 
     def wait_ready(self, timeout_s=20.0):
         wait_until(self.ready, lambda: f"{self.name} is ready; /readyz says "
@@ -232,6 +241,9 @@ class Cluster:
         self.nodes = [Node(self, f"n{i + 1}") for i in range(size)]
         self.network = Network() if proxied else None
         self.leader_of_term = {}
+        # What the nodes' own clients need: to trust a certificate, and to be root (harness.auth).
+        self.credentials = None
+        self.metadata = ()
         for node in self.nodes:
             for peer in self.nodes:
                 if proxied and peer is not node:

@@ -1,0 +1,49 @@
+// Bytes that wait to be sent.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace raftkv::rpc {
+
+// Copies short pieces together, so that one system call sends many, and refers to long ones.
+class ByteQueue {
+ public:
+  void Add(std::string_view bytes);
+  void Add(std::shared_ptr<const std::string> bytes);
+
+  size_t size() const { return size_; }
+  bool empty() const { return size_ == 0; }
+  // Returns the first bytes: at least one if the queue is not empty.
+  std::string_view Front() const;
+  // Removes the first `size` bytes.
+  void Pop(size_t size);
+  // Moves the first `size` bytes to the end of `other`.
+  void MoveTo(size_t size, ByteQueue* other);
+
+ private:
+  // Longer pieces are not copied.
+  static constexpr size_t kCopiedMax = 8 << 10;
+  // No more is added to a copied piece of this size.
+  static constexpr size_t kPieceMax = 64 << 10;
+
+  struct Piece {
+    std::string copied;                         // used if `shared` is null
+    std::shared_ptr<const std::string> shared;  // may be used by other queues at the same time
+    std::string_view rest() const {
+      return std::string_view(shared != nullptr ? *shared : copied).substr(begin, end - begin);
+    }
+    size_t begin = 0;
+    size_t end = 0;
+  };
+  void AddShared(std::shared_ptr<const std::string> bytes, size_t begin, size_t end);
+
+  std::deque<Piece> pieces_;
+  size_t size_ = 0;
+  std::string spare_;  // memory for the next piece
+};
+
+}  // namespace raftkv::rpc

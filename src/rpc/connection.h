@@ -1,0 +1,186 @@
+// gRPC calls on one HTTP/2 connection, for the client's side and the server's.
+//
+// gRPC's own library needs four times as many instructions for a small call (docs/performance.md),
+// and it copies and checks headers in ways that a hostile client can use. So the calls and streams
+// that are frequent do without it. nghttp2 implements HTTP/2; this adds what gRPC puts on top of it
+// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+//
+// Nothing here is thread-safe. All functions return at once.
+#pragma once
+
+#include <nghttp2/nghttp2.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/encoded_message.h"
+#include "rpc/byte_queue.h"
+#include "rpc/byte_stream.h"
+
+namespace raftkv::rpc {
+
+class Connection;
+
+// Metadata, or other header fields.
+using Fields = std::vector<std::pair<std::string, std::string>>;
+
+// gRPC's status codes, as far as this library needs them.
+inline constexpr int kOkCode = 0;
+inline constexpr int kCancelledCode = 1;
+inline constexpr int kResourceExhaustedCode = 8;
+inline constexpr int kUnimplementedCode = 12;
+inline constexpr int kInternalCode = 13;
+inline constexpr int kUnavailableCode = 14;
+
+// One call. A connection uses a stream until OnClosed, and does not own it.
+class Stream {
+ public:
+  virtual ~Stream() = default;
+
+  // Sends a message behind those before. Ignored after the end of the stream.
+  void Send(const EncodedMessage& message);
+  // On a server: ends the call behind the messages that wait. `message` explains an error; `trailers`
+  // are sent with it. No more messages are reported.
+  void Finish(int code, std::string_view message = {}, const Fields& trailers = {});
+  // On a client: says that no more messages follow.
+  void EndMessages();
+  // Ends the call at once. OnClosed follows.
+  void Cancel();
+
+  // Keeps the other side from sending much more, or lets it go on.
+  void HoldMessages(bool hold);
+  // Returns how many bytes of messages wait to be sent.
+  size_t unsent_bytes() const { return unsent_.size(); }
+  // Returns null after OnClosed.
+  Connection* connection() const { return connection_; }
+
+ protected:
+  // These report events. They run within Connection::Receive or Connection::Send.
+
+  // Reports a header field, or one of the trailers.
+  virtual void OnField(std::string_view name, std::string_view value) = 0;
+  // All header fields have come; on a server, the call has begun.
+  virtual void OnHeaders() {}
+  virtual void OnMessage(std::string message) = 0;
+  // The other side sends no more messages. On a client, all trailers have come.
+  virtual void OnMessagesEnd() = 0;
+  // All messages have left for the socket.
+  virtual void OnSent() {}
+  // The last event. The stream may be destroyed in it.
+  virtual void OnClosed() = 0;
+
+ private:
+  friend class Connection;
+
+  // Splits `data` into messages.
+  void Read(std::string_view data);
+  void Refuse(int code, const std::string& message);
+  // Returns whether a server has ended the call. It takes no more messages then.
+  bool is_finished() const;
+  // Has the connection send what was added.
+  void Resume();
+
+  Connection* connection_ = nullptr;
+  int32_t id_ = 0;
+  Stream* previous_ = nullptr;  // in the connection's list
+  Stream* next_ = nullptr;
+
+  // The message that is arriving: its prefix, then its bytes.
+  std::string arriving_;
+  size_t prefix_bytes_ = 0;
+  uint32_t message_bytes_ = 0;
+  unsigned char prefix_[5] = {};
+
+  ByteQueue unsent_;
+  int code_ = kOkCode;
+  std::string code_message_;
+  Fields trailers_;
+  bool has_headers_ = false;     // a server has sent its headers
+  bool is_ended_ = false;        // nothing may be added to unsent_
+  bool is_deferred_ = false;     // nghttp2 waits for more
+  bool is_half_closed_ = false;  // the other side sends no more
+  bool is_held_ = false;
+  size_t held_bytes_ = 0;  // that the other side is not told to have been read
+};
+
+class Connection {
+ public:
+  enum class Side { kClient, kServer };
+  struct Options {
+    Side side = Side::kServer;
+    uint32_t calls_max = 20'000;          // that a client may have open at a time
+    size_t message_bytes_max = 4 << 20;   // that arrive
+    size_t header_bytes_max = 256 << 10;  // of one call
+    // While the messages of all calls take more than this, because the other side is slow to send or
+    // to read them, new calls are refused, and those that send more are ended.
+    size_t buffered_bytes_max = 256 << 20;
+    // HTTP/2 settings that are sent besides the usual ones. Unknown ones are ignored by others.
+    std::vector<nghttp2_settings_entry> settings;
+    // Makes the stream for a call that arrives; servers only. Null refuses the call.
+    std::function<Stream*()> accept;
+    // Called when there is something to be sent, outside Receive: call Send soon. May be null.
+    std::function<void()> wants_to_send;
+  };
+
+  Connection(std::unique_ptr<ByteStream> bytes, Options options);
+  // Closes all streams.
+  ~Connection();
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  // Takes what has arrived. Returns false when the connection is over.
+  bool Receive();
+  // Sends as much as the socket takes. Returns false when the connection is over.
+  bool Send();
+  // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
+  uint32_t events() const;
+
+  // Begins a call; clients only. `host` is the server's address, as in the URL. Returns false if the
+  // connection takes no more calls. OnClosed follows if the connection ends before the call.
+  bool Call(Stream* stream, std::string_view path, std::string_view host, const Fields& metadata);
+
+  // Asks the other side for a sign of life.
+  void Ping();
+  // Returns whether no answer to the last Ping has come.
+  bool waits_for_ping() const { return waits_for_ping_; }
+
+  // Refuses new calls. The connection is over once all calls have ended; servers only.
+  void RefuseCalls();
+
+  // Returns whether the other side has begun to speak HTTP/2.
+  bool has_begun() const { return has_begun_; }
+  const ByteStream& bytes() const { return *bytes_; }
+  size_t streams() const { return streams_; }
+
+ private:
+  friend class Stream;
+  // The functions that nghttp2 calls; in connection.cc.
+  struct Callbacks;
+
+  void Add(Stream* stream, int32_t id);
+  void Close(Stream* stream);
+  void WantToSend();
+  void Respond(Stream* stream);
+  void SubmitTrailers(const Stream& stream, bool has_headers);
+
+  const Options options_;
+  const std::unique_ptr<ByteStream> bytes_;
+  nghttp2_session* session_ = nullptr;
+  Stream* first_ = nullptr;
+  size_t streams_ = 0;
+  size_t header_bytes_ = 0;    // of the headers that are arriving
+  size_t buffered_bytes_ = 0;  // of all calls' messages that have not arrived whole or are unsent
+  bool has_begun_ = false;
+  bool waits_for_ping_ = false;
+  ByteQueue output_;
+  bool is_blocked_ = false;
+  bool is_busy_ = false;  // within Receive or Send
+};
+
+}  // namespace raftkv::rpc

@@ -1,0 +1,120 @@
+// The thread of a node that waits for its clients and peers, and on which Raft runs.
+//
+// It repeats four steps: handle the sockets that have news, run what other threads have posted, let
+// Raft take its turn, and send what all of this has left to be sent. So one system call sends the
+// answers to many requests.
+#pragma once
+
+#include <sys/epoll.h>
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+namespace raftkv::rpc {
+
+class EventLoop {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Task = std::function<void()>;
+  // Names a task that SetTimer was given.
+  using Timer = std::pair<Clock::time_point, uint64_t>;
+  // Runs once a round, on the loop's thread. Returns the time by which it must run again.
+  using Turn = std::function<Clock::time_point()>;
+
+  // The loop's view of a socket. Its functions run on the loop's thread and must not block.
+  class Socket {
+   public:
+    virtual ~Socket() = default;
+    // `events` are epoll's, such as EPOLLIN.
+    virtual void OnReady(uint32_t events) = 0;
+    // Sends what waits; see FlushSoon.
+    virtual void Flush() {}
+  };
+
+  EventLoop();
+  ~EventLoop();  // Stops.
+  EventLoop(const EventLoop&) = delete;
+  EventLoop& operator=(const EventLoop&) = delete;
+
+  void Start();
+  // Runs what was posted until now, and ends the thread. All sockets must have been removed.
+  // Idempotent.
+  void Stop();
+
+  // Begins to report `events` of a socket, which the caller goes on to own. Returns false if the system
+  // can't watch any more sockets. Thread-safe.
+  bool Watch(int descriptor, uint32_t events, Socket* socket);
+  // Reports these events instead of those before. Thread-safe.
+  bool ChangeEvents(int descriptor, uint32_t events, Socket* socket);
+  // No function of `socket` is called after this. Call it on the loop's thread, or before Start.
+  void Remove(int descriptor, Socket* socket);
+  // Has socket->Flush called once at the end of this round. On the loop's thread.
+  void FlushSoon(Socket* socket) { to_flush_.push_back(socket); }
+
+  // Runs `task` on the loop's thread, after those posted before. Thread-safe.
+  void Post(Task task);
+  // Runs `task` at `when`, unless it is cancelled before. On the loop's thread.
+  Timer SetTimer(Clock::time_point when, Task task);
+  // Does nothing if the timer was never set or has run. On the loop's thread.
+  void CancelTimer(const Timer& timer) { timers_.erase(timer); }
+
+  // Sets the function to run in each round, and runs it soon. Null removes it, after a running call
+  // has returned. Thread-safe.
+  void SetTurn(Turn turn);
+  // Makes the turn function run soon. Thread-safe.
+  void Wake();
+
+  bool IsThisThread() const {
+    return running_on_.load(std::memory_order_relaxed) == std::this_thread::get_id();
+  }
+  // Returns whether the caller may do a few microseconds of non-blocking work right here instead of
+  // waking another thread. This is so on the loop's thread, until it has spent kAtOnceMax on the
+  // current events or turn: Raft must run in time.
+  bool HasTime() const { return IsThisThread() && Clock::now() - busy_since_ < kAtOnceMax; }
+
+ private:
+  static constexpr auto kAtOnceMax = std::chrono::milliseconds(5);
+  static constexpr size_t kEventsMax = 256;
+
+  void Run();
+  void HandleEvents(Clock::time_point deadline);
+  void RunTasks();
+  void RunTimers();
+  Clock::time_point TakeTurn();
+  void FlushAll();
+
+  const int epoll_;
+  const int wake_;  // an eventfd
+
+  std::atomic<bool> woken_{false};   // there is something to do: the loop must not wait
+  std::atomic<bool> asleep_{false};  // the loop may be waiting: Wake must write to wake_
+  std::atomic<std::thread::id> running_on_{};
+
+  std::mutex tasks_mutex_;
+  std::vector<Task> tasks_;
+  std::mutex turn_mutex_;  // held during a turn
+  Turn turn_;
+
+  // Used by the loop's thread only.
+  std::array<epoll_event, kEventsMax> events_;
+  int events_count_ = 0;
+  std::vector<Task> running_tasks_;
+  std::vector<Socket*> to_flush_;
+  std::map<Timer, Task> timers_;
+  uint64_t last_timer_ = 0;
+  bool turn_taken_ = false;  // in this round
+  Clock::time_point busy_since_;
+
+  std::atomic<bool> stopping_{false};
+  std::thread thread_;
+};
+
+}  // namespace raftkv::rpc

@@ -1,0 +1,262 @@
+#include "server/api/auth_api.h"
+
+#include <openssl/rand.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "common/etcd_errors.h"
+
+namespace raftkv::server {
+
+template <typename Response>
+void AuthApi::Change(const rights::Change& change, const RequestContext& context,
+                     Done<Response> done) {
+  path_->Submit<etcdserverpb::AuthStatusResponse>(
+      store::CommandType::kAuth, change, context,
+      [done = std::move(done)](raftkv::Status status, etcdserverpb::AuthStatusResponse&& answer) {
+        Response response;
+        *response.mutable_header() = std::move(*answer.mutable_header());
+        done(std::move(status), std::move(response));
+      });
+}
+
+template <typename Response>
+void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
+                                 const std::string& password, std::string* hash,
+                                 const RequestContext& context, Done<Response> done) {
+  logins_->Hash(password, [this, change, hash, context,
+                           done = std::move(done)](StatusOr<std::string> result) {
+    if (!result.ok()) {
+      done(result.status(), {});
+      return;
+    }
+    *hash = *std::move(result);
+    Change(*change, context, done);
+  });
+}
+
+template <typename Response>
+void AuthApi::Read(std::function<raftkv::Status(const store::AuthState&, Response*)> read,
+                   Done<Response> done) {
+  RequestPath::Reading<Response> reading;
+  reading.read = [this, read = std::move(read)]() -> StatusOr<Response> {
+    Response response;
+    response.mutable_header()->set_revision(store_->revision());
+    RAFTKV_RETURN_IF_ERROR(read(*store_->auth(), &response));
+    return response;
+  };
+  reading.done = std::move(done);
+  path_->Read(/*serializable=*/false, std::move(reading));
+}
+
+// --- Authentication ---------------------------------------------------------------------------
+
+void AuthApi::Enable(etcdserverpb::AuthEnableRequest /*request*/, const RequestContext& context,
+                     Done<etcdserverpb::AuthEnableResponse> done) {
+  constexpr int kKeyBytes = 32;
+  rights::Change change;
+  change.mutable_enable()->resize(kKeyBytes);
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(change.mutable_enable()->data()), kKeyBytes) !=
+      1) {
+    done({Code::kInternal, "raftkv: can't make a random key for tokens"}, {});
+    return;
+  }
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::Disable(etcdserverpb::AuthDisableRequest /*request*/, const RequestContext& context,
+                      Done<etcdserverpb::AuthDisableResponse> done) {
+  rights::Change change;
+  change.set_disable(true);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::Status(etcdserverpb::AuthStatusRequest /*request*/, const RequestContext& /*context*/,
+                     Done<etcdserverpb::AuthStatusResponse> done) {
+  Read<etcdserverpb::AuthStatusResponse>(
+      [](const store::AuthState& state, etcdserverpb::AuthStatusResponse* response) {
+        response->set_enabled(state.enabled());
+        response->set_authrevision(state.revision());
+        return raftkv::Status::Ok();
+      },
+      std::move(done));
+}
+
+// Catches up with the cluster first, so that a new password works on every member as soon as the
+// change was confirmed.
+void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request,
+                           const RequestContext& /*context*/,
+                           Done<etcdserverpb::AuthenticateResponse> done) {
+  if (raftkv::Status status = path_->CheckVoting(); !status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
+  path_->Barrier(
+      [this, request = std::move(request), done = std::move(done)](raftkv::Status confirmed) {
+        if (!confirmed.ok()) {
+          done(std::move(confirmed), {});
+          return;
+        }
+        readers_->Post([this, request, done] { LogIn(request, done); });
+      });
+}
+
+void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,
+                    const Done<etcdserverpb::AuthenticateResponse>& done) {
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  if (!state->enabled()) {
+    done(ErrAuthNotEnabled(), {});
+    return;
+  }
+  logins_->LogIn(state, request.name(), request.password(),
+                 [this, done](StatusOr<std::string> token) {
+                   if (!token.ok()) {
+                     done(token.status(), {});
+                     return;
+                   }
+                   etcdserverpb::AuthenticateResponse response;
+                   path_->FillHeader(response.mutable_header());
+                   response.mutable_header()->set_revision(store_->revision());
+                   response.set_token(*std::move(token));
+                   done(raftkv::Status::Ok(), std::move(response));
+                 });
+}
+
+// --- Users ------------------------------------------------------------------------------------
+
+void AuthApi::UserAdd(etcdserverpb::AuthUserAddRequest request, const RequestContext& context,
+                      Done<etcdserverpb::AuthUserAddResponse> done) {
+  const std::string password =
+      request.options().no_password() ? "" : std::exchange(*request.mutable_password(), {});
+  request.clear_password();
+  auto change = std::make_shared<rights::Change>();
+  change->mutable_user_add()->Swap(&request);
+  std::string* const hash = change->mutable_user_add()->mutable_hashedpassword();
+  ChangeWithPassword(change, password, hash, context, std::move(done));
+}
+
+void AuthApi::UserChangePassword(etcdserverpb::AuthUserChangePasswordRequest request,
+                                 const RequestContext& context,
+                                 Done<etcdserverpb::AuthUserChangePasswordResponse> done) {
+  const std::string password = std::exchange(*request.mutable_password(), {});
+  auto change = std::make_shared<rights::Change>();
+  change->mutable_user_change_password()->Swap(&request);
+  std::string* const hash = change->mutable_user_change_password()->mutable_hashedpassword();
+  ChangeWithPassword(change, password, hash, context, std::move(done));
+}
+
+void AuthApi::UserGet(etcdserverpb::AuthUserGetRequest request, const RequestContext& /*context*/,
+                      Done<etcdserverpb::AuthUserGetResponse> done) {
+  Read<etcdserverpb::AuthUserGetResponse>(
+      [name = request.name()](const store::AuthState& state, auto* response) {
+        const store::User* user = state.FindUser(name);
+        if (user == nullptr) return ErrUserNotFound();
+        response->mutable_roles()->Assign(user->roles.begin(), user->roles.end());
+        return raftkv::Status::Ok();
+      },
+      std::move(done));
+}
+
+void AuthApi::UserList(etcdserverpb::AuthUserListRequest /*request*/,
+                       const RequestContext& /*context*/,
+                       Done<etcdserverpb::AuthUserListResponse> done) {
+  Read<etcdserverpb::AuthUserListResponse>(
+      [](const store::AuthState& state, auto* response) {
+        for (const auto& [name, user] : state.users()) response->add_users(name);
+        return raftkv::Status::Ok();
+      },
+      std::move(done));
+}
+
+void AuthApi::UserDelete(etcdserverpb::AuthUserDeleteRequest request, const RequestContext& context,
+                         Done<etcdserverpb::AuthUserDeleteResponse> done) {
+  rights::Change change;
+  change.mutable_user_delete()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::UserGrantRole(etcdserverpb::AuthUserGrantRoleRequest request,
+                            const RequestContext& context,
+                            Done<etcdserverpb::AuthUserGrantRoleResponse> done) {
+  rights::Change change;
+  change.mutable_user_grant_role()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::UserRevokeRole(etcdserverpb::AuthUserRevokeRoleRequest request,
+                             const RequestContext& context,
+                             Done<etcdserverpb::AuthUserRevokeRoleResponse> done) {
+  rights::Change change;
+  change.mutable_user_revoke_role()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+// --- Roles ------------------------------------------------------------------------------------
+
+void AuthApi::RoleAdd(etcdserverpb::AuthRoleAddRequest request, const RequestContext& context,
+                      Done<etcdserverpb::AuthRoleAddResponse> done) {
+  rights::Change change;
+  change.mutable_role_add()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::RoleGet(etcdserverpb::AuthRoleGetRequest request, const RequestContext& /*context*/,
+                      Done<etcdserverpb::AuthRoleGetResponse> done) {
+  Read<etcdserverpb::AuthRoleGetResponse>(
+      [name = request.role()](const store::AuthState& state, auto* response) {
+        const auto role = state.roles().find(name);
+        if (role == state.roles().end() && name != store::kRootRole) return ErrRoleNotFound();
+        if (name == store::kRootRole) {
+          authpb::Permission* everything = response->add_perm();
+          everything->set_permtype(authpb::Permission::READWRITE);
+          everything->set_range_end(std::string(1, '\0'));
+          return raftkv::Status::Ok();
+        }
+        for (const auto& [range, type] : *role->second) {
+          authpb::Permission* permission = response->add_perm();
+          permission->set_permtype(type);
+          permission->set_key(range.first);
+          permission->set_range_end(range.second);
+        }
+        return raftkv::Status::Ok();
+      },
+      std::move(done));
+}
+
+void AuthApi::RoleList(etcdserverpb::AuthRoleListRequest /*request*/,
+                       const RequestContext& /*context*/,
+                       Done<etcdserverpb::AuthRoleListResponse> done) {
+  Read<etcdserverpb::AuthRoleListResponse>(
+      [](const store::AuthState& state, auto* response) {
+        for (const auto& [name, role] : state.roles()) response->add_roles(name);
+        return raftkv::Status::Ok();
+      },
+      std::move(done));
+}
+
+void AuthApi::RoleDelete(etcdserverpb::AuthRoleDeleteRequest request, const RequestContext& context,
+                         Done<etcdserverpb::AuthRoleDeleteResponse> done) {
+  rights::Change change;
+  change.mutable_role_delete()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::RoleGrantPermission(etcdserverpb::AuthRoleGrantPermissionRequest request,
+                                  const RequestContext& context,
+                                  Done<etcdserverpb::AuthRoleGrantPermissionResponse> done) {
+  rights::Change change;
+  change.mutable_role_grant_permission()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+void AuthApi::RoleRevokePermission(etcdserverpb::AuthRoleRevokePermissionRequest request,
+                                   const RequestContext& context,
+                                   Done<etcdserverpb::AuthRoleRevokePermissionResponse> done) {
+  rights::Change change;
+  change.mutable_role_revoke_permission()->Swap(&request);
+  Change(change, context, std::move(done));
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,182 @@
+// Says who may call which method while authentication is on. The rules are etcd's.
+//
+// Every method needs an entry for its request here, or gate.h does not compile.
+#pragma once
+
+#include <string_view>
+
+#include "common/etcd_errors.h"
+#include "common/status.h"
+#include "election.pb.h"
+#include "lock.pb.h"
+#include "rpc.pb.h"
+#include "store/rights/auth_state.h"
+#include "store/rights/authorize.h"
+
+namespace raftkv::server {
+
+// A user who is logged in and does not have the role root.
+struct Asker {
+  std::string_view name;
+  const store::User& user;
+};
+
+// --- The kinds of right -----------------------------------------------------------------------
+
+// Anyone may make the call, without logging in.
+struct Anybody {
+  static constexpr bool kNeedsUser = false;
+  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+    return Status::Ok();
+  }
+  static Status NoSuchUser() { return Status::Ok(); }
+};
+
+// Every user may make the call. If it concerns keys, the rights to them are checked elsewhere: by
+// the calls that it makes for the user, when its command is applied, or by LimitAnswer.
+struct AnyUser {
+  static constexpr bool kNeedsUser = true;
+  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+    return Status::Ok();
+  }
+  static Status NoSuchUser() { return ErrPermissionDenied(); }
+};
+
+// Only users with the role root may make the call.
+struct RootOnly {
+  static constexpr bool kNeedsUser = true;
+  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+    return ErrPermissionDenied();
+  }
+  static Status NoSuchUser() { return ErrUserNotFound(); }
+};
+
+// The user needs rights to the keys in the request.
+struct ByKeys {
+  static constexpr bool kNeedsUser = true;
+  template <typename Request>
+  static Status Check(const Asker& asker, const Request& request) {
+    return store::Authorize(*asker.user.rights, request);
+  }
+  static Status NoSuchUser() { return ErrPermissionDenied(); }
+};
+
+// --- The table --------------------------------------------------------------------------------
+
+template <typename Request>
+struct Right;
+
+template <>
+struct Right<etcdserverpb::RangeRequest> : ByKeys {};
+template <>
+struct Right<etcdserverpb::PutRequest> : ByKeys {};
+template <>
+struct Right<etcdserverpb::DeleteRangeRequest> : ByKeys {};
+template <>
+struct Right<etcdserverpb::TxnRequest> : ByKeys {};
+template <>
+struct Right<etcdserverpb::WatchCreateRequest> : ByKeys {};
+template <>
+struct Right<etcdserverpb::CompactionRequest> : RootOnly {};
+
+template <>
+struct Right<etcdserverpb::LeaseGrantRequest> : AnyUser {};
+template <>
+struct Right<etcdserverpb::LeaseRevokeRequest> : AnyUser {};
+template <>
+struct Right<etcdserverpb::LeaseKeepAliveRequest> : AnyUser {};
+template <>
+struct Right<etcdserverpb::LeaseTimeToLiveRequest> : AnyUser {};
+template <>
+struct Right<etcdserverpb::LeaseLeasesRequest> : AnyUser {};
+
+template <>
+struct Right<v3lockpb::LockRequest> : AnyUser {};
+template <>
+struct Right<v3lockpb::UnlockRequest> : AnyUser {};
+template <>
+struct Right<v3electionpb::CampaignRequest> : AnyUser {};
+template <>
+struct Right<v3electionpb::ProclaimRequest> : AnyUser {};
+template <>
+struct Right<v3electionpb::LeaderRequest> : AnyUser {};
+template <>
+struct Right<v3electionpb::ResignRequest> : AnyUser {};
+
+// Old versions of Patroni ask for the members before they log in. LimitAnswer then leaves out most
+// of the answer.
+template <>
+struct Right<etcdserverpb::MemberListRequest> : Anybody {};
+template <>
+struct Right<etcdserverpb::MemberAddRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::MemberRemoveRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::MemberUpdateRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::MemberPromoteRequest> : RootOnly {};
+
+template <>
+struct Right<etcdserverpb::StatusRequest> : AnyUser {};
+template <>
+struct Right<etcdserverpb::AlarmRequest> : RootOnly {
+  static Status Check(const Asker& /*asker*/, const etcdserverpb::AlarmRequest& request) {
+    const bool only_asks = request.action() == etcdserverpb::AlarmRequest::GET;
+    return only_asks ? Status::Ok() : ErrPermissionDenied();
+  }
+};
+template <>
+struct Right<etcdserverpb::MoveLeaderRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::DefragmentRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::HashRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::HashKVRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::SnapshotRequest> : RootOnly {};
+
+template <>
+struct Right<etcdserverpb::AuthStatusRequest> : Anybody {};
+template <>
+struct Right<etcdserverpb::AuthenticateRequest> : Anybody {};
+template <>
+struct Right<etcdserverpb::AuthEnableRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthDisableRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserAddRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserGetRequest> : RootOnly {
+  static Status Check(const Asker& asker, const etcdserverpb::AuthUserGetRequest& request) {
+    return request.name() == asker.name ? Status::Ok() : ErrPermissionDenied();
+  }
+};
+template <>
+struct Right<etcdserverpb::AuthUserListRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserDeleteRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserChangePasswordRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserGrantRoleRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthUserRevokeRoleRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthRoleAddRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthRoleGetRequest> : RootOnly {
+  static Status Check(const Asker& asker, const etcdserverpb::AuthRoleGetRequest& request) {
+    return asker.user.roles.contains(request.role()) ? Status::Ok() : ErrPermissionDenied();
+  }
+};
+template <>
+struct Right<etcdserverpb::AuthRoleListRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthRoleDeleteRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthRoleGrantPermissionRequest> : RootOnly {};
+template <>
+struct Right<etcdserverpb::AuthRoleRevokePermissionRequest> : RootOnly {};
+
+}  // namespace raftkv::server

@@ -1,0 +1,70 @@
+// A call that waits until its client is the first in a queue: for a lock, or to be elected.
+//
+// Who queues up for NAME has a key NAME/LEASE, with the id of its lease in hexadecimal, as all of
+// etcd's clients do it, so that they may queue up with each other. The client with the oldest key
+// owns the lock or leads, until its key is deleted or its lease ends. Each waits for the next older
+// key alone: when that goes, only one client has to look.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "server/api/waiting_call.h"
+
+namespace raftkv::server {
+
+class ContendCall : public WaitingCall {
+ public:
+  using WaitingCall::WaitingCall;
+
+ protected:
+  // What the client asks for.
+  struct Claim {
+    std::string name;
+    std::string value;
+    int64_t lease = 0;  // 0: one that nobody renews is granted
+  };
+  // Where its key is.
+  struct Place {
+    std::string key;
+    int64_t created = 0;  // revision
+    int64_t lease = 0;
+    etcdserverpb::ResponseHeader entered;  // of the change that took the place
+    etcdserverpb::ResponseHeader owned;    // of the moment when it was found to be the first
+  };
+
+  // Returns false if the request is not valid.
+  virtual bool Parse(Claim* claim) = 0;
+  virtual EncodedMessage Answer(const Place& place) = 0;
+  // Returns the error for a client whose lease ended while it waited.
+  virtual Status Expired() const = 0;
+
+ private:
+  void OnRequest() final;
+  void OnChanged() final { Look(); }
+  void OnLeft() final;
+
+  void Enter();
+  void OnEntered(const Status& status, const etcdserverpb::TxnResponse& response);
+  // Looks who is before this client.
+  void Look();
+  void OnLooked(const Status& status, const etcdserverpb::TxnResponse& response);
+  void Own(const etcdserverpb::ResponseHeader& header);
+
+  Claim claim_;
+  Place place_;
+  int64_t written_ = 0;  // the revision of this call's own change of the key
+  bool joined_ = false;  // the key was there before this call
+  bool waited_ = false;
+};
+
+// Returns the read of the oldest key in the queue for `name`: its owner.
+etcdserverpb::RangeRequest OldestIn(const std::string& name);
+
+// Returns `status` as the services Lock and Election give it: with kUnknown, except for errors
+// that say that trying again may help.
+Status AsQueueError(const Status& status);
+
+}  // namespace raftkv::server

@@ -1,0 +1,31 @@
+// etcd's Election service.
+#pragma once
+
+#include "election.pb.h"
+#include "server/api/request_context.h"
+#include "server/api/waiting_call.h"
+
+namespace raftkv::server {
+
+// Thread-safe; nothing here blocks.
+class ElectionApi {
+ public:
+  // `parts` must outlive it and its calls.
+  explicit ElectionApi(const QueueParts* parts) : parts_(parts) {}
+
+  void Campaign(StreamCall* call);
+  void Proclaim(v3electionpb::ProclaimRequest request, const RequestContext& context,
+                Done<v3electionpb::ProclaimResponse> done);
+  void Leader(v3electionpb::LeaderRequest request, const RequestContext& context,
+              Done<v3electionpb::LeaderResponse> done);
+  // Sends the leader's key and value when the call comes and whenever they have changed. Of several
+  // changes in quick succession it may send the last alone.
+  void Observe(StreamCall* call);
+  void Resign(v3electionpb::ResignRequest request, const RequestContext& context,
+              Done<v3electionpb::ResignResponse> done);
+
+ private:
+  const QueueParts* const parts_;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,261 @@
+// Checks whether a client may make a call.
+//
+// All calls pass the gate, whichever protocol they came by, and so do the calls that one service
+// makes to another for a client. While authentication is off, this costs one atomic read.
+//
+// The rights that a member knows may be old: it lags behind, or they change during the call. So a
+// member catches up with the cluster and checks again before it refuses a call. If rights have
+// changed during a read, it checks again before it answers. And a write is checked again when it is
+// applied (store/rights_applier.h).
+#pragma once
+
+#include <concepts>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "common/etcd_errors.h"
+#include "server/api/call_rights.h"
+#include "server/api/limit_answer.h"
+#include "server/api/methods.h"
+#include "server/api/request_path.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/logins.h"
+#include "store/kv_store.h"
+#include "store/validate.h"
+
+namespace raftkv::server {
+
+// What the gate needs to know about a method.
+struct CallKind {
+  std::string_view path;  // as in the table of methods; a literal
+  bool changes = false;
+};
+
+// Thread-safe; nothing here blocks.
+class Gate {
+ public:
+  struct Parts {
+    RequestPath* path = nullptr;
+    const store::KvStore* store = nullptr;
+    Logins* logins = nullptr;
+    AuditLog* audit = nullptr;      // null: there is none
+    WorkerPool* readers = nullptr;  // does what would take too long for the event loop
+    int txn_ops_max = 0;
+  };
+  // All parts must outlive it.
+  explicit Gate(const Parts& parts) : parts_(parts) {}
+
+  // Returns whether calls need no check: authentication is off, and there is no audit log.
+  bool is_open() const { return parts_.store->auth_stamp() == 0 && parts_.audit == nullptr; }
+
+  // Checks and serves a call that has one request. Either finishes it with an error, or gives
+  // `serve` the request, its context and a Done<Response> for the answer.
+  template <typename Response, typename Request, typename Serve>
+  void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
+
+  // Checks a call, and gives `then` OK or the error, at once or later on another thread. Sets the
+  // caller in `context`, which must live until then.
+  template <typename Request>
+  void Admit(RequestContext* context, std::shared_ptr<const Request> request,
+             std::function<void(const Status&)> then) const;
+
+  // Checks a call by the rights that this member knows now, without catching up first.
+  template <typename Request>
+  Status Decide(RequestContext* context, const Request& request) const;
+
+  // Returns the caller's present rights; null if it may do everything. For streams, which stay open
+  // when rights change.
+  StatusOr<std::shared_ptr<const store::Rights>> RightsOf(RequestContext* context) const;
+
+  // Calls `then` on another thread when this member has applied everything that was committed
+  // before this call. Learners can't find that out, and call `then` at once.
+  void CatchUp(std::function<void(const Status&)> then) const;
+
+  // Identifies the caller when a stream opens. The stream then stays logged in even if its token
+  // expires, until the user's password changes. Does nothing if the caller is known, or can't be
+  // identified yet.
+  void Recognize(RequestContext* context) const;
+
+  // Returns a token with which this member can call another one for the same user. Empty if nobody
+  // is logged in.
+  std::string TokenFor(const RequestContext& context) const;
+
+  // Adds a call to the audit log if the log's level includes it. `keys` says what the call was
+  // about.
+  void Audit(const CallKind& kind, const RequestContext& context, std::string keys,
+             const Status& result) const;
+
+ private:
+  template <typename Response, typename Request, typename Serve>
+  void PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
+                    const Serve& serve) const;
+  // Identifies the caller. Returns its user, or null if it may do everything.
+  StatusOr<const store::User*> FindAsker(const store::AuthState& state,
+                                         RequestContext* context) const;
+  template <typename Request>
+  Status DecideBy(const store::AuthState& state, RequestContext* context,
+                  const Request& request) const;
+  template <typename Request>
+  Status Validate(const Request& request) const;
+  template <typename Response>
+  Status Limit(RequestContext* context, Response* response) const;
+
+  const Parts parts_;
+};
+
+// Returns the keys, the user or the role that a request is about, for the audit log.
+template <typename Request>
+std::string KeysOf(const Request& request) {
+  if constexpr (requires { request.range_end(); }) {
+    if (!request.range_end().empty()) return request.key() + " to " + request.range_end();
+  }
+  if constexpr (requires {
+                  { request.key() } -> std::convertible_to<std::string>;
+                }) {
+    return request.key();
+  } else if constexpr (requires {
+                         { request.user() } -> std::convertible_to<std::string>;
+                       }) {
+    return request.user();
+  } else if constexpr (requires {
+                         { request.name() } -> std::convertible_to<std::string>;
+                       }) {
+    return request.name();
+  } else if constexpr (requires {
+                         { request.role() } -> std::convertible_to<std::string>;
+                       }) {
+    return request.role();
+  } else {
+    return "";
+  }
+}
+std::string KeysOf(const etcdserverpb::TxnRequest& request);
+
+// Returns whether the call only reads, so that no command is proposed for it.
+template <typename Request>
+bool IsRead(const Request& /*request*/, const CallKind& kind, const RequestContext& /*context*/) {
+  return !kind.changes;
+}
+inline bool IsRead(const etcdserverpb::TxnRequest& request, const CallKind& /*kind*/,
+                   const RequestContext& context) {
+  return store::IsReadOnly(request) && !context.session.present();
+}
+
+// --- Implementation ---------------------------------------------------------------------------
+
+// An invalid request is refused as such, whoever sends it.
+template <typename Request>
+Status Gate::Validate(const Request& request) const {
+  if constexpr (std::same_as<Request, etcdserverpb::TxnRequest>) {
+    return store::Validate(request, parts_.txn_ops_max);
+  } else if constexpr (requires { store::Validate(request); }) {
+    return store::Validate(request);
+  } else {
+    return Status::Ok();
+  }
+}
+
+template <typename Request>
+Status Gate::DecideBy(const store::AuthState& state, RequestContext* context,
+                      const Request& request) const {
+  const StatusOr<const store::User*> user = FindAsker(state, context);
+  if (!Right<Request>::kNeedsUser) return Status::Ok();
+  if (!user.ok()) {
+    return user.status() == ErrUserNotFound() ? Right<Request>::NoSuchUser() : user.status();
+  }
+  if (*user == nullptr) return Status::Ok();
+  return Right<Request>::Check(Asker{context->caller->user, **user}, request);
+}
+
+template <typename Request>
+Status Gate::Decide(RequestContext* context, const Request& request) const {
+  if (parts_.store->auth_stamp() == 0) return Status::Ok();
+  const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
+  if (!state->enabled()) return Status::Ok();
+  Status refusal = DecideBy(*state, context, request);
+  if (refusal.ok()) return refusal;
+  Status invalid = Validate(request);
+  return invalid.ok() ? refusal : invalid;
+}
+
+template <typename Request>
+void Gate::Admit(RequestContext* context, std::shared_ptr<const Request> request,
+                 std::function<void(const Status&)> then) const {
+  if (const Status status = Decide(context, *request); status.ok()) {
+    then(status);
+    return;
+  }
+  CatchUp([this, context, request = std::move(request), then = std::move(then)](
+              const Status& status) { then(status.ok() ? Decide(context, *request) : status); });
+}
+
+template <typename Response>
+Status Gate::Limit(RequestContext* context, Response* response) const {
+  if constexpr (requires(const Asker* asker) { LimitAnswer(asker, *parts_.store, response); }) {
+    const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
+    if (!state->enabled()) return Status::Ok();
+    const StatusOr<const store::User*> user = FindAsker(*state, context);
+    if (!user.ok()) return LimitAnswer(nullptr, *parts_.store, response);
+    if (*user == nullptr) return Status::Ok();
+    const Asker asker{context->caller->user, **user};
+    return LimitAnswer(&asker, *parts_.store, response);
+  } else {
+    return Status::Ok();
+  }
+}
+
+template <typename Response, typename Request, typename Serve>
+void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
+                        const Serve& serve) const {
+  if (!IsRead(request, kind, call->context)) {
+    serve(std::move(request), call->context,
+          [call](Status status, Response&& response) { call->Finish(status, &response); });
+    return;
+  }
+  serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
+    // Authentication was turned on during the read, or this member did not know of it yet.
+    const bool is_late = Right<Request>::kNeedsUser && parts_.store->auth_stamp() != 0;
+    if (status.ok() && is_late) status = ErrAskAgain();
+    call->Finish(status, &response);
+  });
+}
+
+template <typename Response, typename Request, typename Serve>
+void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const {
+  if (is_open()) {
+    PassUnjudged<Response>(call, kind, std::move(request), serve);
+    return;
+  }
+  call->ReadCredentials();
+  const auto shared = std::make_shared<Request>(std::move(request));
+  const std::string keys = parts_.audit == nullptr ? "" : KeysOf(*shared);
+  // Read before the check, so that no later change of rights is missed.
+  const uint64_t stamp = parts_.store->auth_stamp();
+  Admit<Request>(
+      &call->context, shared,
+      [this, call, kind, shared, stamp, keys, serve](const Status& admitted) {
+        if (!admitted.ok()) {
+          Audit(kind, call->context, keys, admitted);
+          call->Finish(admitted, nullptr);
+          return;
+        }
+        const bool is_read = IsRead(*shared, kind, call->context);
+        // A read keeps its request, since it is checked again if rights change meanwhile.
+        serve(is_read ? *shared : std::move(*shared), call->context,
+              [this, call, kind, shared, stamp, keys, is_read](Status status, Response&& response) {
+                if (status.ok() && is_read) {
+                  if (parts_.store->auth_stamp() != stamp) {
+                    status = Decide(&call->context, *shared);
+                  }
+                  if (status.ok()) status = Limit(&call->context, &response);
+                }
+                Audit(kind, call->context, keys, status);
+                call->Finish(status, &response);
+              });
+      });
+}
+
+}  // namespace raftkv::server

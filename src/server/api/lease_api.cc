@@ -1,0 +1,241 @@
+#include "server/api/lease_api.h"
+
+#include <algorithm>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/etcd_errors.h"
+
+namespace raftkv::server {
+namespace {
+
+// How often an id that the node made up, and that turned out to be taken, is replaced by another.
+constexpr int kIdTries = 3;
+constexpr size_t kPageSize = 10'000;
+
+uint64_t NowMs() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
+  return static_cast<uint64_t>(std::max<int64_t>(ms, 0));
+}
+
+}  // namespace
+
+int64_t LeaseIds::Next(uint64_t wall_ms) {
+  uint64_t last = last_.load();
+  uint64_t next = 0;
+  do {
+    next = std::max(last + 1, wall_ms << 8);
+  } while (!last_.compare_exchange_weak(last, next));
+  // 41 bits of time last until 2039; the sign stays free.
+  const uint64_t time = (next >> 8) & ((uint64_t{1} << 41) - 1);
+  return static_cast<int64_t>(time << 22 | node_ << 8 | (next & 0xff));
+}
+
+LeaseApi::LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, const Parts& parts)
+    : ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000), parts_(parts), ids_(self) {}
+
+// --- Grant and revoke -------------------------------------------------------------------------
+
+void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
+                     Done<etcdserverpb::LeaseGrantResponse> done) {
+  Status status;
+  if (request.ttl() > store::kLeaseTtlMaxS) status = ErrLeaseTtlTooLarge();
+  if (status.ok()) status = parts_.alarms->CheckWrite();
+  if (status.ok()) status = parts_.alarms->CheckPut();
+  if (!status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
+  request.set_ttl(std::max(request.ttl(), ttl_min_s_));
+  if (request.id() == 0) {
+    GrantWithId(std::move(request), context, kIdTries, std::move(done));
+  } else {
+    parts_.path->Submit(store::CommandType::kLeaseGrant, request, context, std::move(done));
+  }
+}
+
+void LeaseApi::GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
+                           int tries, Done<etcdserverpb::LeaseGrantResponse> done) {
+  request.set_id(ids_.Next(NowMs()));
+  // A session keeps the first answer to a request, so that another try would only repeat it.
+  if (context.session.present()) tries = 1;
+  Done<etcdserverpb::LeaseGrantResponse> when_granted =
+      [this, request, context, tries, done = std::move(done)](
+          Status status, etcdserverpb::LeaseGrantResponse&& response) {
+        if (status == ErrLeaseExists() && tries > 1) {
+          GrantWithId(request, context, tries - 1, done);
+        } else {
+          done(std::move(status), std::move(response));
+        }
+      };
+  parts_.path->Submit(store::CommandType::kLeaseGrant, request, context, std::move(when_granted));
+}
+
+void LeaseApi::Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestContext& context,
+                      Done<etcdserverpb::LeaseRevokeResponse> done) {
+  if (Status status = parts_.alarms->CheckWrite(); !status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
+  parts_.path->Submit(store::CommandType::kLeaseRevoke, request, context, std::move(done));
+}
+
+// --- Questions --------------------------------------------------------------------------------
+
+void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
+                          const RequestContext& /*context*/,
+                          Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
+  Status status = parts_.alarms->CheckRead();
+  if (status.ok()) status = parts_.path->CheckVoting();
+  if (!status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
+  parts_.leases->Find(request.id(), [this, request, done = std::move(done)](
+                                        const StatusOr<LeaseStanding>& standing) {
+    if (!standing.ok()) {
+      done(standing.status(), {});
+      return;
+    }
+    etcdserverpb::LeaseTimeToLiveResponse response;
+    response.set_id(request.id());
+    response.set_grantedttl(standing->ttl_s);
+    response.set_ttl(standing->ttl_s == 0 ? -1 : standing->rest_s);
+    if (request.keys() && standing->ttl_s != 0) {
+      ReadKeys(request.id(), std::move(response), done);
+      return;
+    }
+    parts_.path->FillHeader(response.mutable_header());
+    response.mutable_header()->set_revision(parts_.store->revision());
+    done(Status::Ok(), std::move(response));
+  });
+}
+
+// The leader may be ahead of this node, so the keys are read after a barrier.
+void LeaseApi::ReadKeys(int64_t id, etcdserverpb::LeaseTimeToLiveResponse response,
+                        Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
+  RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
+  reading.read = [this, id,
+                  response =
+                      std::move(response)]() -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
+    etcdserverpb::LeaseTimeToLiveResponse with_keys = response;
+    with_keys.mutable_header()->set_revision(parts_.store->revision());
+    RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys, parts_.store->LeaseKeys(id));
+    for (std::string& key : keys) with_keys.add_keys(std::move(key));
+    return with_keys;
+  };
+  reading.done = std::move(done);
+  parts_.path->Read(/*serializable=*/false, std::move(reading));
+}
+
+void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/,
+                      const RequestContext& /*context*/,
+                      Done<etcdserverpb::LeaseLeasesResponse> done) {
+  RequestPath::Reading<etcdserverpb::LeaseLeasesResponse> reading;
+  reading.read = [this]() -> StatusOr<etcdserverpb::LeaseLeasesResponse> {
+    etcdserverpb::LeaseLeasesResponse response;
+    response.mutable_header()->set_revision(parts_.store->revision());
+    std::optional<int64_t> after;
+    for (;;) {
+      RAFTKV_ASSIGN_OR_RETURN(const std::vector<store::Lease> page,
+                              parts_.store->Leases(after, kPageSize));
+      for (const store::Lease& lease : page) response.add_leases()->set_id(lease.id);
+      if (page.size() < kPageSize) return response;
+      after = page.back().id;
+    }
+  };
+  reading.done = std::move(done);
+  parts_.path->Read(/*serializable=*/false, std::move(reading));
+}
+
+// --- Renewals ---------------------------------------------------------------------------------
+
+void LeaseApi::KeepAlive(StreamCall* call) {
+  RenewalStream::Hooks hooks;
+  hooks.renew = [this, context = call->context](int64_t id, LeaseLoop::Done done) {
+    Renew(context, id, std::move(done));
+  };
+  hooks.header = [this] {
+    etcdserverpb::ResponseHeader header;
+    parts_.path->FillHeader(&header);
+    header.set_revision(parts_.store->revision());
+    return header;
+  };
+  hooks.gone = [this](const std::shared_ptr<RenewalStream>& stream) {
+    std::lock_guard lock(mutex_);
+    streams_.erase(stream);
+  };
+  const auto stream = std::make_shared<RenewalStream>(call, std::move(hooks));
+  Status status = parts_.path->CheckLeader(call->context);
+  if (status.ok()) status = parts_.path->CheckVoting();
+  {
+    std::lock_guard lock(mutex_);
+    if (stopped_) status = ErrStopped();
+    streams_.insert(stream);
+  }
+  stream->Start();
+  if (!status.ok()) stream->End(status);
+}
+
+void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
+  if (parts_.store->auth_stamp() == 0) {
+    parts_.leases->Renew(id, std::move(done));
+    return;
+  }
+  const auto own = std::make_shared<RequestContext>(context);
+  const auto refuse = [this, own, id, done](const Status& status) {
+    parts_.gate->Audit({"/etcdserverpb.Lease/LeaseKeepAlive"}, *own, std::to_string(id), status);
+    done(status);
+  };
+  const auto request = std::make_shared<const etcdserverpb::LeaseKeepAliveRequest>();
+  parts_.gate->Admit(own.get(), request, [=, this](const Status& admitted) {
+    if (!admitted.ok()) {
+      refuse(admitted);
+      return;
+    }
+    const auto rights = parts_.gate->RightsOf(own.get());
+    if (rights.ok() && *rights == nullptr) {
+      parts_.leases->Renew(id, done);
+      return;
+    }
+    // The keys of the lease may have to be read from disk.
+    parts_.readers->Post([=, this] {
+      StatusOr<bool> has_others =
+          rights.ok() ? parts_.store->LeaseHasKeyOutside(id, (*rights)->writes) : rights.status();
+      if (!has_others.ok() || *has_others) {
+        refuse(has_others.ok() ? ErrPermissionDenied() : has_others.status());
+      } else {
+        parts_.leases->Renew(id, done);
+      }
+    });
+  });
+}
+
+template <typename Which>
+void LeaseApi::EndStreams(Which which, const Status& status) {
+  std::vector<std::shared_ptr<RenewalStream>> ended;
+  {
+    std::lock_guard lock(mutex_);
+    std::ranges::copy_if(streams_, std::back_inserter(ended), which);
+  }
+  for (const auto& stream : ended) stream->End(status);
+}
+
+void LeaseApi::LookForLeader() {
+  if (!leader_loss_.Tick(parts_.raft_loop->has_leader())) return;
+  EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
+}
+
+void LeaseApi::StopStreams() {
+  {
+    std::lock_guard lock(mutex_);
+    stopped_ = true;
+  }
+  EndStreams([](const auto&) { return true; }, ErrStopped());
+}
+
+}  // namespace raftkv::server

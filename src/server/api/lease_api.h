@@ -1,0 +1,92 @@
+// etcd's Lease service.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <set>
+
+#include "rpc.pb.h"
+#include "server/api/alarms.h"
+#include "server/api/gate.h"
+#include "server/api/leader_loss.h"
+#include "server/api/methods.h"
+#include "server/api/renewal_stream.h"
+#include "server/api/request_context.h"
+#include "server/api/request_path.h"
+#include "server/loop/lease_loop.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+// Makes ids for leases: positive, and growing with time over all members, so that a list by id is
+// one by age. Two members, or one with its clock set back, can make the same id, though rarely.
+// Thread-safe.
+class LeaseIds {
+ public:
+  explicit LeaseIds(NodeId self) : node_(self.value() & 0x3fff) {}
+
+  // `wall_ms` is the wall clock in milliseconds since 1970.
+  int64_t Next(uint64_t wall_ms);
+
+ private:
+  const uint64_t node_;            // 14 bits
+  std::atomic<uint64_t> last_{0};  // time in ms and a count of 8 bits, which may run into the time
+};
+
+// Thread-safe; nothing here blocks.
+class LeaseApi {
+ public:
+  struct Parts {
+    RequestPath* path = nullptr;
+    const Gate* gate = nullptr;
+    const Alarms* alarms = nullptr;
+    store::KvStore* store = nullptr;
+    RaftLoop* raft_loop = nullptr;
+    LeaseLoop* leases = nullptr;
+    WorkerPool* readers = nullptr;
+  };
+  // All parts must outlive it. The TTL that can be granted is at least one and a half election
+  // timeouts, so that an election does not end leases that are renewed in time.
+  LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, const Parts& parts);
+
+  void Grant(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
+             Done<etcdserverpb::LeaseGrantResponse> done);
+  void Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestContext& context,
+              Done<etcdserverpb::LeaseRevokeResponse> done);
+  void TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request, const RequestContext& context,
+                  Done<etcdserverpb::LeaseTimeToLiveResponse> done);
+  void Leases(etcdserverpb::LeaseLeasesRequest request, const RequestContext& context,
+              Done<etcdserverpb::LeaseLeasesResponse> done);
+  void KeepAlive(StreamCall* call);
+
+  // Ends the renewal streams that want a leader when there has been none for long. Call it once in
+  // each election timeout.
+  void LookForLeader();
+  // Ends all renewal streams, and refuses new ones. Idempotent.
+  void StopStreams();
+
+ private:
+  void GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
+                   int tries, Done<etcdserverpb::LeaseGrantResponse> done);
+  void ReadKeys(int64_t id, etcdserverpb::LeaseTimeToLiveResponse response,
+                Done<etcdserverpb::LeaseTimeToLiveResponse> done);
+  // Renews a lease for the caller in `context`, who must be allowed to write all of its keys.
+  void Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done);
+  // Ends the streams for which `which` is true.
+  template <typename Which>
+  void EndStreams(Which which, const Status& status);
+
+  const int64_t ttl_min_s_;
+  const Parts parts_;
+  LeaseIds ids_;
+
+  LeaderLoss leader_loss_;  // used by LookForLeader only
+  std::mutex mutex_;
+  std::set<std::shared_ptr<RenewalStream>> streams_;
+  bool stopped_ = false;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,49 @@
+// Checks answers to calls whose request does not say which keys the answer contains. Removes what
+// the caller may not see, or refuses the whole answer.
+#pragma once
+
+#include "server/api/call_rights.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+// Answers of other types are not limited. `asker` is null if the caller is not logged in. Not called
+// for users with the role root. May read the disk if serving the call did.
+
+// To see the keys of a lease, a user must be allowed to read them.
+inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
+                          etcdserverpb::LeaseTimeToLiveResponse* response) {
+  for (const std::string& key : response->keys()) {
+    if (asker == nullptr || !asker->user.rights->reads.Covers(key, "")) {
+      return ErrPermissionDenied();
+    }
+  }
+  return Status::Ok();
+}
+
+// To list all leases, a user must be allowed to read all keys that are attached to them.
+inline Status LimitAnswer(const Asker* asker, const store::KvStore& store,
+                          etcdserverpb::LeaseLeasesResponse* response) {
+  if (asker == nullptr) return ErrPermissionDenied();
+  for (const etcdserverpb::LeaseStatus& lease : response->leases()) {
+    RAFTKV_ASSIGN_OR_RETURN(const bool has_others,
+                            store.LeaseHasKeyOutside(lease.id(), asker->user.rights->reads));
+    if (has_others) return ErrPermissionDenied();
+  }
+  return Status::Ok();
+}
+
+// Clients that are not logged in see only the members' ids and client URLs, to know where to log
+// in.
+inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
+                          etcdserverpb::MemberListResponse* response) {
+  if (asker != nullptr) return Status::Ok();
+  for (etcdserverpb::Member& member : *response->mutable_members()) {
+    member.clear_name();
+    member.clear_peerurls();
+    member.clear_islearner();
+  }
+  return Status::Ok();
+}
+
+}  // namespace raftkv::server

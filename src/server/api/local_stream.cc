@@ -1,0 +1,112 @@
+#include "server/api/local_stream.h"
+
+#include <utility>
+
+namespace raftkv::server {
+
+std::shared_ptr<LocalStream> LocalStream::Start(WorkerPool* events, const Method& method,
+                                                RequestContext context, OnAnswer on_answer,
+                                                OnEnd on_end) {
+  std::shared_ptr<LocalStream> stream(
+      new LocalStream(events, std::move(on_answer), std::move(on_end)));
+  stream->context = std::move(context);
+  stream->self_ = stream;
+  method.serve_stream(stream.get());
+  return stream;
+}
+
+void LocalStream::Post(Event event) {
+  {
+    std::lock_guard lock(mutex_);
+    events_.push_back(event);
+    if (std::exchange(telling_, true)) return;
+  }
+  // The last event releases the call.
+  pool_->Post([self = shared_from_this()] { self->TellAll(); });
+}
+
+void LocalStream::TellAll() {
+  std::unique_lock lock(mutex_);
+  while (!events_.empty()) {
+    const Event next = events_.front();
+    events_.pop_front();
+    lock.unlock();
+    Tell(next);
+    lock.lock();
+  }
+  telling_ = false;
+}
+
+void LocalStream::Tell(Event event) {
+  Handler* const handler = handler_;
+  if (event == Event::kDone) {
+    handler_ = nullptr;
+    if (handler != nullptr) handler->OnDone();
+    self_.reset();
+  } else if (handler == nullptr) {
+    return;  // the call has ended
+  } else if (event == Event::kRead) {
+    handler->OnRead(/*ok=*/true);
+  } else if (event == Event::kReadAll) {
+    handler->OnRead(/*ok=*/false);
+  } else if (event == Event::kWritten) {
+    handler->OnWritten();
+  } else {
+    handler->OnCancelled();
+  }
+}
+
+void LocalStream::Send(const google::protobuf::Message& request) {
+  {
+    std::lock_guard lock(mutex_);
+    requests_.push_back(request.SerializeAsString());
+    if (!std::exchange(reading_, false)) return;
+    request_ = std::move(requests_.front());
+    requests_.pop_front();
+  }
+  Post(Event::kRead);
+}
+
+void LocalStream::Cancel() {
+  Post(Event::kCancelled);
+  EndRequests();  // as with gRPC, a read under way ends too
+}
+
+void LocalStream::EndRequests() {
+  {
+    std::lock_guard lock(mutex_);
+    sent_all_ = true;
+    if (!std::exchange(reading_, false)) return;
+  }
+  Post(Event::kReadAll);
+}
+
+void LocalStream::StartRead() {
+  bool is_end = false;
+  {
+    std::lock_guard lock(mutex_);
+    is_end = requests_.empty() && sent_all_;
+    reading_ = requests_.empty() && !sent_all_;
+    if (reading_) return;
+    if (!is_end) {
+      request_ = std::move(requests_.front());
+      requests_.pop_front();
+    }
+  }
+  Post(is_end ? Event::kReadAll : Event::kRead);
+}
+
+bool LocalStream::Parse(google::protobuf::Message* request) {
+  return request->ParseFromString(request_);
+}
+
+void LocalStream::StartWrite(EncodedMessage message) {
+  on_answer_(Join(std::move(message)));
+}
+
+void LocalStream::Finish(const Status& status) {
+  on_end_(status);
+  Post(Event::kDone);
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,74 @@
+// Calls a streaming method (api/methods.h) from within this process: for REST, and for services
+// that are built on others.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include <google/protobuf/message.h>
+
+#include "common/status.h"
+#include "common/worker_pool.h"
+#include "server/api/methods.h"
+
+namespace raftkv::server {
+
+// Thread-safe. A call lives until it has ended, whoever holds it.
+class LocalStream final : public StreamCall, public std::enable_shared_from_this<LocalStream> {
+ public:
+  // Gets one encoded answer. No other comes before Next was called, which may be done right here.
+  using OnAnswer = std::function<void(std::string message)>;
+  // Gets the final status, once.
+  using OnEnd = std::function<void(const Status&)>;
+
+  // Begins a call. Both functions run on the method's threads and must not block. The method gets
+  // its events on a thread of `events`, which must outlive the call.
+  static std::shared_ptr<LocalStream> Start(WorkerPool* events, const Method& method,
+                                            RequestContext context, OnAnswer on_answer,
+                                            OnEnd on_end);
+
+  void Send(const google::protobuf::Message& request);
+  // Says that no more requests follow.
+  void EndRequests();
+  // Lets the next answer come.
+  void Next() { Post(Event::kWritten); }
+  // Ends the call as if the client had gone away. `OnEnd` follows.
+  void Cancel();
+
+  // StreamCall, for the method.
+  void Serve(Handler* handler) override { handler_ = handler; }
+  void StartRead() override;
+  bool Parse(google::protobuf::Message* request) override;
+  void StartWrite(EncodedMessage message) override;
+  void Finish(const Status& status) override;
+
+ private:
+  enum class Event { kRead, kReadAll, kWritten, kCancelled, kDone };
+
+  LocalStream(WorkerPool* events, OnAnswer on_answer, OnEnd on_end)
+      : pool_(events), on_answer_(std::move(on_answer)), on_end_(std::move(on_end)) {}
+
+  // Has the method's handler told, one event at a time, and never within a call of the method's.
+  void Post(Event event);
+  void TellAll();
+  void Tell(Event event);
+
+  WorkerPool* const pool_;
+  const OnAnswer on_answer_;
+  const OnEnd on_end_;
+  Handler* handler_ = nullptr;
+
+  std::mutex mutex_;
+  std::deque<Event> events_;
+  bool telling_ = false;
+  std::deque<std::string> requests_;   // that the method has not read
+  bool reading_ = false;               // the method waits for one
+  bool sent_all_ = false;              // no more will come
+  std::string request_;                // that the method reads now
+  std::shared_ptr<LocalStream> self_;  // until the call has ended
+};
+
+}  // namespace raftkv::server

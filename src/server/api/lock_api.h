@@ -1,0 +1,24 @@
+// etcd's Lock service.
+#pragma once
+
+#include "lock.pb.h"
+#include "server/api/request_context.h"
+#include "server/api/waiting_call.h"
+
+namespace raftkv::server {
+
+// Thread-safe; nothing here blocks.
+class LockApi {
+ public:
+  // `parts` must outlive it and its calls.
+  explicit LockApi(const QueueParts* parts) : parts_(parts) {}
+
+  void Lock(StreamCall* call);
+  void Unlock(v3lockpb::UnlockRequest request, const RequestContext& context,
+              Done<v3lockpb::UnlockResponse> done);
+
+ private:
+  const QueueParts* const parts_;
+};
+
+}  // namespace raftkv::server

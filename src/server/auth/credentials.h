@@ -1,0 +1,15 @@
+// What a client sends with a request to say who it is.
+#pragma once
+
+#include <string>
+
+namespace raftkv::server {
+
+// Only the certificate has been checked, by TLS.
+struct Credentials {
+  std::string token;
+  std::string certificate_name;  // the common name in the client's certificate; empty: none
+  std::string address;           // where the client is, for the audit log
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,90 @@
+// Logs users in, and finds out which user makes a request: by its token or client certificate.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "common/status.h"
+#include "common/worker_pool.h"
+#include "server/auth/auth_options.h"
+#include "server/auth/credentials.h"
+#include "server/auth/jwt.h"
+#include "server/auth/password.h"
+#include "server/auth/tokens.h"
+#include "store/records/command.h"
+#include "store/rights/auth_state.h"
+
+namespace raftkv::server {
+
+// Thread-safe.
+class Logins {
+ public:
+  using Clock = std::chrono::system_clock;
+  template <typename T>
+  using Done = std::function<void(StatusOr<T>)>;
+
+  // `jwt` makes and checks JSON web tokens; null: clients get simple tokens (tokens.h).
+  explicit Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt = nullptr);
+  ~Logins();  // Stops.
+
+  // Returns the user who makes a request, without checking that the user exists. A token counts
+  // more than a certificate, and an invalid token is an error. ErrUserEmpty if there is neither.
+  StatusOr<store::Caller> Identify(const store::AuthState& state, const Credentials& credentials);
+
+  // Checks a password and gives `done` a token, at once or later on another thread. ErrAuthFailed
+  // if the password is wrong. That takes as long if the user does not exist or has no password, so
+  // that nobody can find out which users exist.
+  void LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
+             const std::string& password, Done<std::string> done);
+
+  // Returns a token with which this member can call another one for the same user.
+  std::string TokenFor(const store::AuthState& state, const store::Caller& caller) const;
+
+  // Hashes a new password on another thread. The hash of an empty password is empty, and nobody can
+  // log in with it.
+  void Hash(const std::string& password, Done<std::string> done);
+
+  // Ends everything that still waits with ErrStopped. Idempotent.
+  void Stop();
+
+  // Returns how many passwords were checked with bcrypt.
+  uint64_t comparisons() const { return comparisons_.load(); }
+
+ private:
+  using Verdict = std::function<void(Status)>;
+
+  // Runs `work` on a thread of low priority; refuses with ErrTooManyRequests or ErrStopped.
+  template <typename T>
+  void Post(std::function<StatusOr<T>()> work, Done<T> done);
+  const std::string& DummyHash();
+  // Checks a password. An empty `hash` takes as long as any other, and never matches.
+  void Compare(const std::string& password, const std::string& hash, Verdict verdict);
+  void Conclude(const std::string& question, const Status& status);
+  StatusOr<std::string> MakeToken(const store::AuthState& state, const store::Caller& caller) const;
+
+  const AuthOptions options_;
+  const std::unique_ptr<Jwt> jwt_;
+  Tokens tokens_;
+  const std::string own_key_;  // of this process; nobody else ever sees it
+  std::once_flag dummy_made_;
+  std::string dummy_hash_;  // of nobody's password; made when it is first needed
+  std::atomic<uint64_t> comparisons_{0};
+  std::atomic<size_t> waiting_{0};
+  std::atomic<bool> stopped_{false};
+
+  // A question is an HMAC, made with own_key_, of a password and the hash to compare it with.
+  std::mutex mutex_;
+  std::unordered_set<std::string> right_;                // questions whose password was right
+  std::map<std::string, std::vector<Verdict>> pending_;  // who waits for each comparison
+
+  WorkerPool workers_;  // last: it uses all of the above
+};
+
+}  // namespace raftkv::server

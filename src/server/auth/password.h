@@ -1,0 +1,26 @@
+// Hashes passwords and compares them, with bcrypt. That is slow on purpose (65 ms for a cost of 10
+// in 2026), so never do it on a thread that others wait for.
+#pragma once
+
+#include <string>
+
+#include "common/status.h"
+
+namespace raftkv::server {
+
+// The work doubles with each step.
+inline constexpr int kBcryptCostMin = 4;
+inline constexpr int kBcryptCostMax = 31;
+inline constexpr int kBcryptCostDefault = 10;
+
+// Returns the hash, made with a random salt. kInvalidArgument if bcrypt would ignore a part of the
+// password: one of more than 72 bytes, or with a zero byte. Thread-safe.
+StatusOr<std::string> HashPassword(const std::string& password, int cost);
+
+// Returns whether bcrypt would ignore a part of the password. No user can have such a password.
+bool WouldBeCut(const std::string& password);
+
+// Returns whether `hash` was made from `password`. Hashes from etcd work too. Thread-safe.
+bool IsPassword(const std::string& password, const std::string& hash);
+
+}  // namespace raftkv::server

@@ -1,0 +1,11 @@
+// Reads durations as etcd's flags take them.
+#pragma once
+
+#include <string>
+
+namespace raftkv::server {
+
+// Turns a duration (5s, 1m30s, 0.5s) into milliseconds, in place. Returns what is wrong, or nothing.
+std::string DurationToMs(std::string& text);
+
+}  // namespace raftkv::server

@@ -1,0 +1,451 @@
+#include "server/grpc/method_server.h"
+
+#include <algorithm>
+#include <charconv>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "server/net/rpc_status.h"
+
+namespace raftkv::server {
+namespace {
+
+using Message = google::protobuf::Message;
+
+// Reads gRPC's form of a timeout: at most eight digits and a unit.
+std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text) {
+  int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end + 1 != text.data() + text.size() || text.size() > 9) {
+    return std::nullopt;
+  }
+  using namespace std::chrono;
+  constexpr int64_t kNumberMax = 1'000'000;  // with more, nanoseconds would overflow
+  switch (*end) {
+    case 'H':
+      return hours(std::min(number, kNumberMax));
+    case 'M':
+      return minutes(std::min(number, kNumberMax));
+    case 'S':
+      return seconds(number);
+    case 'm':
+      return milliseconds(number);
+    case 'u':
+      return microseconds(number);
+    case 'n':
+      return nanoseconds(number);
+    default:
+      return std::nullopt;
+  }
+}
+
+void FinishStream(const Status& status, rpc::Stream* stream) {
+  if (status.ok()) {
+    stream->Finish(rpc::kOkCode);
+    return;
+  }
+  stream->Finish(ToGrpcCode(status.code()), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
+}
+
+}  // namespace
+
+// What a call's header fields say, as far as a method can use it.
+struct MethodServer::CallFields {
+  std::optional<std::string> token;
+  std::optional<std::string> authorization;
+  std::optional<std::string> client;    // of its session
+  std::optional<std::string> sequence;  // the same
+  std::optional<std::chrono::nanoseconds> timeout;
+  bool requires_leader = false;
+  bool forwarded = false;
+
+  Credentials ReadCredentials(const rpc::Caller& caller) const {
+    Credentials credentials;
+    // Of several tokens the first counts, as in etcd.
+    std::string_view first;
+    if (const auto& sent = token ? token : authorization) first = *sent;
+    constexpr std::string_view kBearer = "Bearer ";
+    if (first.starts_with(kBearer)) first.remove_prefix(kBearer.size());
+    credentials.token = first;
+    credentials.certificate_name = caller.certificate_name;
+    credentials.address = caller.address;
+    return credentials;
+  }
+
+  // Sets what the method needs to know of the call besides the request.
+  Status ReadContext(const Method& method, RequestContext* context) const {
+    context->requires_leader = requires_leader;
+    if (!method.is_frequent && timeout) {
+      // A timeout may be longer than the clock can count.
+      constexpr std::chrono::nanoseconds kLongest = std::chrono::hours(24 * 365);
+      context->deadline = std::chrono::system_clock::now() +
+                          std::chrono::duration_cast<std::chrono::system_clock::duration>(
+                              std::min(*timeout, kLongest));
+    }
+    if (!method.changes) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(context->session, ReadSession(client, sequence));
+    context->forwarded = forwarded;
+    return Status::Ok();
+  }
+};
+
+// Carries out a call once its method is known. Its functions run on the loop's thread. It deletes
+// itself when both the method and the client are done with it.
+class MethodServer::Served {
+ public:
+  virtual ~Served() = default;
+  virtual void OnMessage(std::string message) = 0;
+  virtual void OnMessagesEnd() = 0;
+  virtual void OnSent() {}
+  // The stream is gone.
+  virtual void OnClosed() = 0;
+};
+
+// The stream of a call. Finds the method, and passes on the rest.
+class MethodServer::Incoming final : public rpc::Stream {
+ public:
+  Incoming(const MethodServer* server, std::shared_ptr<const rpc::Caller> caller)
+      : server_(server), caller_(std::move(caller)) {}
+
+  const Method* method() const { return method_; }
+  const CallFields& fields() const { return fields_; }
+  Credentials ReadCredentials() const { return fields_.ReadCredentials(*caller_); }
+
+ protected:
+  void OnField(std::string_view name, std::string_view value) override {
+    if (has_begun_) return;  // trailers mean nothing here
+    if (name == ":path") {
+      const auto method = server_->methods_.find(value);
+      if (method != server_->methods_.end()) {
+        method_ = method->second;
+      } else {
+        unknown_path_ = value;
+      }
+    } else if (name == "content-type") {
+      is_grpc_ = value.starts_with("application/grpc");
+    } else if (name == "grpc-timeout") {
+      fields_.timeout = ParseTimeout(value);
+    } else if (name == "hasleader") {
+      fields_.requires_leader = value == "true";
+    } else if (name == kForwardedMeta) {
+      fields_.forwarded = true;
+    } else if (name == "token") {
+      Set(value, &fields_.token);
+    } else if (name == "authorization") {
+      Set(value, &fields_.authorization);
+    } else if (name == "raftkv-client") {
+      Set(value, &fields_.client);
+    } else if (name == "raftkv-sequence") {
+      Set(value, &fields_.sequence);
+    }
+  }
+  void OnHeaders() override;
+  void OnMessage(std::string message) override {
+    if (served_ != nullptr) served_->OnMessage(std::move(message));
+  }
+  void OnMessagesEnd() override {
+    if (served_ != nullptr) served_->OnMessagesEnd();
+  }
+  void OnSent() override {
+    if (served_ != nullptr) served_->OnSent();
+  }
+  void OnClosed() override {
+    if (served_ != nullptr) served_->OnClosed();
+    delete this;
+  }
+
+ private:
+  // The first of several fields counts.
+  static void Set(std::string_view value, std::optional<std::string>* field) {
+    if (!*field) *field = value;
+  }
+
+  const MethodServer* const server_;
+  const std::shared_ptr<const rpc::Caller> caller_;
+  const Method* method_ = nullptr;
+  std::string unknown_path_;
+  bool is_grpc_ = false;
+  bool has_begun_ = false;
+  CallFields fields_;
+  Served* served_ = nullptr;
+};
+
+// A call with one request.
+class MethodServer::RequestCall : public Served, public ServerCall {
+ public:
+  RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {}
+
+  // Served
+  void OnMessage(std::string message) override {
+    if (std::exchange(has_request_, true)) {
+      stream_->Finish(rpc::kInternalCode, "more than one request");
+      return;
+    }
+    request_ = std::move(message);
+    method_runs_ = true;
+    const Method& method = *stream_->method();
+    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
+      Finish(status, nullptr);
+      return;
+    }
+    method.serve(this);
+  }
+  void OnMessagesEnd() override {
+    if (!has_request_) stream_->Finish(rpc::kInternalCode, "there was no request");
+  }
+  void OnClosed() override {
+    stream_ = nullptr;
+    if (!method_runs_) delete this;
+  }
+
+  // ServerCall
+  void ReadCredentials() override { context.credentials = stream_->ReadCredentials(); }
+  bool Read(Message* request) override { return request->ParseFromString(request_); }
+
+ protected:
+  // Ends the call. On the loop's thread.
+  void End(const Status& status) {
+    method_runs_ = false;
+    if (stream_ != nullptr) {
+      FinishStream(status, stream_);
+    } else {
+      delete this;
+    }
+  }
+
+  rpc::EventLoop* const loop_;
+  Incoming* stream_;  // null: the client has gone
+
+ private:
+  std::string request_;
+  bool has_request_ = false;
+  bool method_runs_ = false;
+};
+
+class MethodServer::UnaryCall final : public RequestCall {
+ public:
+  using RequestCall::RequestCall;
+
+  bool Write(const Message&) override { return false; }
+  void Finish(const Status& status, Message* response) override {
+    status_ = status;
+    if (status.ok()) answer_ = Encode(*response);
+    if (loop_->IsThisThread()) {
+      Answer();
+    } else {
+      loop_->Post([this] { Answer(); });
+    }
+  }
+
+ private:
+  void Answer() {
+    if (stream_ != nullptr && status_.ok()) stream_->Send(answer_);
+    End(status_);
+  }
+
+  Status status_;
+  EncodedMessage answer_;
+};
+
+// A call that is answered with a stream of messages. The method sends one at a time, on a thread
+// that may wait.
+class MethodServer::AnswerStream final : public RequestCall {
+ public:
+  using RequestCall::RequestCall;
+
+  void OnSent() override { EndWrite(/*client_there=*/true); }
+  void OnClosed() override {
+    EndWrite(/*client_there=*/false);
+    RequestCall::OnClosed();
+  }
+
+  bool Write(const Message& response) override {
+    std::unique_lock lock(mutex_);
+    writing_ = true;
+    loop_->Post([this, message = Encode(response)] {
+      if (stream_ != nullptr) {
+        stream_->Send(message);
+      } else {
+        EndWrite(/*client_there=*/false);
+      }
+    });
+    written_.wait(lock, [this] { return !writing_; });
+    return client_there_;
+  }
+  void Finish(const Status& status, Message*) override {
+    loop_->Post([this, status] { End(status); });
+  }
+
+ private:
+  void EndWrite(bool client_there) {
+    std::lock_guard lock(mutex_);
+    writing_ = false;
+    client_there_ = client_there;
+    written_.notify_one();
+  }
+
+  std::mutex mutex_;
+  std::condition_variable written_;
+  bool writing_ = false;
+  bool client_there_ = true;
+};
+
+class MethodServer::TwoWayCall final : public Served, public StreamCall {
+ public:
+  TwoWayCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {}
+
+  void Begin() {
+    const Method& method = *stream_->method();
+    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
+      Finish(status);
+      return;
+    }
+    if (context.deadline != std::chrono::system_clock::time_point::max()) {
+      const auto left = context.deadline - std::chrono::system_clock::now();
+      timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] { Leave(); });
+    }
+    context.credentials = stream_->ReadCredentials();
+    method.serve_stream(this);
+  }
+
+  // Served
+  void OnMessage(std::string message) override {
+    requests_.push_back(std::move(message));
+    // The client may send a window full of others, and then has to wait.
+    if (requests_.size() >= kRequestsMax) stream_->HoldMessages(true);
+    TellRead();
+  }
+  void OnMessagesEnd() override {
+    requests_end_ = true;
+    TellRead();
+  }
+  void OnSent() override {
+    if (std::exchange(writing_, false) && !finished_) handler_->OnWritten();
+  }
+  void OnClosed() override {
+    stream_ = nullptr;
+    if (finished_) {
+      End();
+    } else {
+      Leave();
+    }
+  }
+
+  // StreamCall. The loop's thread does what other threads ask for.
+  void Serve(Handler* handler) override { handler_ = handler; }
+  void StartRead() override {
+    if (!loop_->IsThisThread()) {
+      loop_->Post([this] { StartRead(); });
+      return;
+    }
+    reading_ = true;
+    TellRead();
+  }
+  bool Parse(Message* request) override { return request->ParseFromString(request_); }
+  void StartWrite(EncodedMessage message) override {
+    loop_->Post([this, message = std::move(message)] {
+      writing_ = true;
+      if (stream_ != nullptr) {
+        stream_->Send(message);
+      } else {
+        OnSent();
+      }
+    });
+  }
+  void Finish(const Status& status) override {
+    // Never at once: the caller may still use the call.
+    loop_->Post([this, status] {
+      finished_ = true;
+      if (stream_ != nullptr) {
+        FinishStream(status, stream_);
+      } else {
+        End();
+      }
+    });
+  }
+
+ private:
+  static constexpr size_t kRequestsMax = 16;
+
+  // Passes on the next request, if the method waits for one.
+  void TellRead() {
+    if (telling_ || finished_) return;
+    telling_ = true;
+    while (reading_ && (!requests_.empty() || requests_end_)) {
+      reading_ = false;
+      const bool has_request = !requests_.empty();
+      if (has_request) {
+        request_ = std::move(requests_.front());
+        requests_.pop_front();
+        if (requests_.empty() && stream_ != nullptr) stream_->HoldMessages(false);
+      }
+      handler_->OnRead(has_request);
+    }
+    telling_ = false;
+  }
+
+  // The client has gone, or its deadline has passed.
+  void Leave() {
+    if (std::exchange(left_, true) || handler_ == nullptr) return;
+    requests_end_ = true;
+    TellRead();
+    handler_->OnCancelled();
+    if (stream_ == nullptr) OnSent();
+  }
+
+  void End() {
+    loop_->CancelTimer(timer_);
+    if (handler_ != nullptr) handler_->OnDone();
+    delete this;
+  }
+
+  rpc::EventLoop* const loop_;
+  Incoming* stream_;  // null: it has ended
+  Handler* handler_ = nullptr;
+  rpc::EventLoop::Timer timer_;
+  std::deque<std::string> requests_;  // that the method has not read
+  bool requests_end_ = false;
+  std::string request_;  // that was read last
+  bool reading_ = false;
+  bool telling_ = false;
+  bool writing_ = false;
+  bool left_ = false;
+  bool finished_ = false;
+};
+
+void MethodServer::Incoming::OnHeaders() {
+  has_begun_ = true;
+  if (!is_grpc_) {
+    Cancel();
+    return;
+  }
+  if (method_ == nullptr) {
+    Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
+    return;
+  }
+  if (method_->serve_stream) {
+    auto* call = new TwoWayCall(server_->loop_, this);  // these delete themselves
+    served_ = call;
+    call->Begin();
+  } else if (method_->streams) {
+    served_ = new AnswerStream(server_->loop_, this);
+  } else {
+    served_ = new UnaryCall(server_->loop_, this);
+  }
+}
+
+MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop,
+                           const rpc::ByteStreams& streams, size_t message_bytes_max)
+    : loop_(loop),
+      server_(loop, streams, message_bytes_max,
+              [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
+                return new Incoming(this, caller);
+              }) {
+  for (const Method& method : methods) methods_[method.path] = &method;
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,41 @@
+// Serves the table of methods (api/methods.h) to clients that speak gRPC.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <string_view>
+#include <unordered_map>
+
+#include "rpc/event_loop.h"
+#include "rpc/server.h"
+#include "server/api/methods.h"
+
+namespace raftkv::server {
+
+class MethodServer {
+ public:
+  // Messages from clients may have up to `message_bytes_max` bytes. `methods` and `loop` must outlive
+  // this object.
+  MethodServer(const Methods& methods, rpc::EventLoop* loop, const rpc::ByteStreams& streams,
+               size_t message_bytes_max);
+
+  // See rpc::Server.
+  void Take(int socket, bool is_tls) { server_.Take(socket, is_tls); }
+  void Shutdown(std::chrono::system_clock::time_point deadline) { server_.Shutdown(deadline); }
+
+ private:
+  // See method_server.cc.
+  struct CallFields;
+  class Incoming;
+  class Served;
+  class RequestCall;
+  class UnaryCall;
+  class AnswerStream;
+  class TwoWayCall;
+
+  rpc::EventLoop* const loop_;
+  std::unordered_map<std::string_view, const Method*> methods_;  // by path
+  rpc::Server server_;
+};
+
+}  // namespace raftkv::server

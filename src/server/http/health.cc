@@ -1,0 +1,114 @@
+#include "server/http/health.h"
+
+#include <algorithm>
+#include <future>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+namespace raftkv::server {
+namespace {
+
+// A health check, with etcd's name for it.
+struct HealthCheck {
+  std::string name;
+  std::function<Status()> run;  // may block
+};
+
+Status AwaitReady(NodeApi* api) {
+  auto promise = std::make_shared<std::promise<Status>>();
+  api->maintenance().Ready([promise](Status status) { promise->set_value(std::move(status)); });
+  return promise->get_future().get();
+}
+
+// Returns the checks that tell whether the process should be restarted.
+std::vector<HealthCheck> LiveChecks(NodeApi* api) {
+  return {{"serializable_read", [api] { return api->maintenance().ReadOwnState(); }}};
+}
+
+// Returns the checks that tell whether this node can serve clients.
+std::vector<HealthCheck> ReadyChecks(NodeApi* api) {
+  return {{"data_corruption", [api] { return api->alarms().CheckRead(); }},
+          {"serializable_read", [api] { return api->maintenance().ReadOwnState(); }},
+          {"linearizable_read", [api] { return AwaitReady(api); }},
+          {"non_learner", [api] {
+             if (api->maintenance().Votes()) return Status::Ok();
+             return Status(Code::kUnavailable, "this member is a learner, which serves no clients");
+           }}};
+}
+
+bool IsExcluded(const httplib::Request& request, const std::string& name) {
+  const auto [begin, end] = request.params.equal_range("exclude");
+  return std::any_of(begin, end, [&name](const auto& each) { return each.second == name; });
+}
+
+void AnswerChecks(const std::vector<HealthCheck>& checks, const httplib::Request& request,
+                  httplib::Response& response) {
+  std::string lines;
+  bool is_well = true;
+  for (const HealthCheck& check : checks) {
+    if (IsExcluded(request, check.name)) continue;
+    const Status status = check.run();
+    lines += status.ok() ? "[+]" + check.name + " ok\n"
+                         : "[-]" + check.name + " failed: " + status.message() + "\n";
+    if (!status.ok()) is_well = false;
+  }
+  if (!is_well) response.status = 503;
+  const bool tells_all = !is_well || request.has_param("verbose");
+  response.set_content((tells_all ? lines : "") + (is_well ? "ok\n" : ""), "text/plain");
+}
+
+// Adds a route for all checks at `path`, and one for each check below it.
+void AddCheckRoutes(httplib::Server* server, const std::string& path,
+                    const std::vector<HealthCheck>& checks) {
+  const auto add = [server](const std::string& at, const std::vector<HealthCheck>& some) {
+    server->Get(at, [some](const httplib::Request& request, httplib::Response& response) {
+      AnswerChecks(some, request, response);
+    });
+  };
+  add(path, checks);
+  for (const HealthCheck& check : checks) add(path + "/" + check.name, {check});
+}
+
+// Returns the reason that etcd's /health gives, or "" if the node is healthy.
+std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
+  if (!api->alarms().CheckWrite().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
+  if (!api->alarms().CheckPut().ok() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
+  if (request.get_param_value("serializable") == "true") return "";
+  return AwaitReady(api).ok() ? "" : "RAFT NO LEADER";
+}
+
+bool IsOrIsBelow(std::string_view path, std::string_view top) {
+  return path.starts_with(top) && (path.size() == top.size() || path[top.size()] == '/');
+}
+
+}  // namespace
+
+bool IsProbePath(std::string_view path) {
+  return path == "/health" || IsOrIsBelow(path, "/livez") || IsOrIsBelow(path, "/readyz");
+}
+
+bool IsHealthPath(std::string_view path) { return path == "/metrics" || IsProbePath(path); }
+
+HttpWait HealthWaitsFor(std::string_view path) {
+  if (path == "/metrics") return HttpWait::kNothing;
+  return IsOrIsBelow(path, "/livez") ? HttpWait::kOwnState : HttpWait::kQuorum;
+}
+
+void AddHealthRoutes(httplib::Server* server, NodeApi* api,
+                     const std::function<std::string()>& metrics) {
+  AddCheckRoutes(server, "/livez", LiveChecks(api));
+  AddCheckRoutes(server, "/readyz", ReadyChecks(api));
+  server->Get("/health", [api](const httplib::Request& request, httplib::Response& response) {
+    const std::string reason = WhyUnhealthy(request, api);
+    if (!reason.empty()) response.status = 503;
+    const nlohmann::json body{{"health", reason.empty() ? "true" : "false"}, {"reason", reason}};
+    response.set_content(body.dump() + "\n", "application/json");
+  });
+  server->Get("/metrics", [metrics](const httplib::Request&, httplib::Response& response) {
+    response.set_content(metrics(), "text/plain; version=0.0.4");
+  });
+}
+
+}  // namespace raftkv::server

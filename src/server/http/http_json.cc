@@ -1,0 +1,53 @@
+#include "server/http/http_json.h"
+
+#include "common/etcd_errors.h"
+#include "server/net/rpc_status.h"
+
+namespace raftkv::server {
+
+using nlohmann::json;
+
+namespace {
+
+std::string Base64(const std::string& bytes) {
+  constexpr char kDigits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  std::string out;
+  for (size_t i = 0; i < bytes.size(); i += 3) {
+    uint32_t group = 0;
+    for (size_t j = 0; j < 3; ++j) {
+      group = (group << 8) | (i + j < bytes.size() ? static_cast<unsigned char>(bytes[i + j]) : 0);
+    }
+    for (size_t j = 0; j < 4; ++j) {
+      out.push_back(i + j <= bytes.size() ? kDigits[(group >> (18 - 6 * j)) & 63] : '=');
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string ErrorJson(const HttpRefusal& error) {
+  const json body{{"error", {{"code", error.code}, {"message", error.message}}}};
+  // A message may quote what the client sent, which may be any bytes.
+  return body.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+HttpRefusal RefusalOf(const Status& status) {
+  // To log in again, gRPC clients go by etcd's error texts, and HTTP clients by the status 401.
+  const bool must_log_in = status == ErrUserEmpty() || status == ErrAuthOldRevision();
+  const Code code = must_log_in ? Code::kUnauthenticated : status.code();
+  return {ToHttpStatus(code), std::string(CodeName(code)), status.message()};
+}
+
+json KeyJson(const mvccpb::KeyValue& kv, bool with_value) {
+  json item{{"key", Base64(kv.key())},
+            {"create_revision", kv.create_revision()},
+            {"mod_revision", kv.mod_revision()},
+            {"version", kv.version()}};
+  // Text, because JavaScript's numbers don't hold so many digits.
+  if (kv.lease() != 0) item["lease"] = std::to_string(kv.lease());
+  if (with_value) item["value"] = Base64(kv.value());
+  return item;
+}
+
+}  // namespace raftkv::server

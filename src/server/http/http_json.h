@@ -1,0 +1,22 @@
+// How REST shows errors, keys and values in JSON.
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "common/status.h"
+#include "kv.pb.h"
+#include "server/http/http_request.h"
+
+namespace raftkv::server {
+
+// `{"error":{"code":...,"message":...}}`, on one line.
+std::string ErrorJson(const HttpRefusal& error);
+
+// How HTTP reports `status`, which is an error.
+HttpRefusal RefusalOf(const Status& status);
+
+// A key with its revisions; key and value are base64, as in etcd's JSON.
+nlohmann::json KeyJson(const mvccpb::KeyValue& kv, bool with_value);
+
+}  // namespace raftkv::server

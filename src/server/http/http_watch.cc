@@ -1,0 +1,266 @@
+#include "server/http/http_watch.h"
+
+#include <limits>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "common/etcd_errors.h"
+#include "rpc.pb.h"
+#include "server/api/local_stream.h"
+#include "server/http/http_json.h"
+#include "server/http/http_target.h"
+
+namespace raftkv::server {
+namespace {
+
+using nlohmann::json;
+
+struct WatchQuery {
+  KeyRange keys;
+  int64_t from = 0;  // revision; 0: the next one
+  bool keys_only = false;
+};
+
+StatusOr<WatchQuery> ParseWatchQuery(const HttpRequest& request) {
+  RAFTKV_ASSIGN_OR_RETURN(const Target target, ParseTarget(request.target));
+  RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(target, {"key", "prefix", "from", "keys_only"}));
+  WatchQuery query;
+  query.keys = KeysWithPrefix(TextParameter(target, "prefix"));
+  if (target.query.contains("key")) {
+    if (target.query.contains("prefix")) return InvalidArgument("give either key or prefix");
+    query.keys = {TextParameter(target, "key"), ""};
+    if (query.keys.begin.empty()) return InvalidArgument("the key is empty");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(query.from, NumberParameter(target, "from", 0));
+  RAFTKV_ASSIGN_OR_RETURN(query.keys_only, BoolParameter(target, "keys_only"));
+  // A browser that connects again sends the URL as before, and this.
+  if (const std::string* last = request.Header("last-event-id"); last && !last->empty()) {
+    const std::optional<int64_t> id = ReadNumber(*last);
+    if (!id || *id == std::numeric_limits<int64_t>::max()) {
+      return InvalidArgument("the header Last-Event-ID is no id of an event of this API");
+    }
+    query.from = *id + 1;
+  }
+  return query;
+}
+
+// --- The text of the stream (https://html.spec.whatwg.org/multipage/server-sent-events.html) -------
+
+// Says where a client goes on that connects again. Without data it is no event for a page.
+std::string Position(int64_t revision) { return "id: " + std::to_string(revision) + "\n\n"; }
+
+std::string Head(int64_t revision) {
+  return "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n"
+         "X-Content-Type-Options: nosniff\r\nX-Raftkv-Revision: " +
+         std::to_string(revision) + "\r\nConnection: close\r\n\r\n";
+}
+
+// One message for each revision: a client has either all events of a revision, or none of them when
+// it goes on behind the last id that it saw.
+std::string Messages(const etcdserverpb::WatchResponse& response, bool keys_only) {
+  std::string text;
+  int64_t revision = 0;
+  for (const mvccpb::Event& event : response.events()) {
+    if (event.kv().mod_revision() != revision) {
+      if (revision != 0) text += "]}\n\n";
+      revision = event.kv().mod_revision();
+      const std::string number = std::to_string(revision);
+      text += "id: " + number + "\ndata: {\"revision\":" + number + ",\"events\":[";
+    } else {
+      text += ',';
+    }
+    const bool is_put = event.type() == mvccpb::Event::PUT;
+    json item = KeyJson(event.kv(), /*with_value=*/is_put && !keys_only);
+    item["type"] = is_put ? "put" : "delete";
+    if (!is_put) {
+      item.erase("create_revision");
+      item.erase("version");
+    }
+    text += item.dump();
+  }
+  return text + "]}\n\n";
+}
+
+HttpStream::Piece PieceOf(const std::string& message, const WatchQuery& query) {
+  etcdserverpb::WatchResponse response;
+  const bool is_valid = response.ParseFromString(message);
+  RAFTKV_CHECK(is_valid, "the Watch method answers with something else");
+  const int64_t revision = response.header().revision();
+  if (response.canceled() && response.compact_revision() == 0) {
+    // The client has no right to the keys, or has lost it.
+    const bool is_known = response.cancel_reason().find("PermissionDenied") != std::string::npos;
+    const HttpRefusal reason{is_known ? 403 : 401,
+                             is_known ? "permission_denied" : "unauthenticated",
+                             response.cancel_reason()};
+    if (response.created()) {
+      return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
+              /*is_last=*/true};
+    }
+    return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
+  }
+  if (response.canceled()) {
+    // The client has missed events. If it comes back by itself, it is refused.
+    const json data{{"compact_revision", response.compact_revision()}};
+    return {"event: compacted\ndata: " + data.dump() + "\n\n", /*is_last=*/true};
+  }
+  if (response.created()) {
+    return {Head(revision) + Position(query.from > 0 ? query.from - 1 : revision)};
+  }
+  return {response.events().empty() ? Position(revision) : Messages(response, query.keys_only)};
+}
+
+// --- The stream -------------------------------------------------------------------------------
+
+// One watch. Its calls and the client's connection hold it, and each may end first.
+class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
+ public:
+  HttpWatch(NodeApi* api, WatchQuery query, const HttpRequest& request,
+            HttpStream::OnPiece on_piece)
+      : api_(api), query_(std::move(query)), on_piece_(std::move(on_piece)) {
+    context_.credentials = CredentialsOf(request);
+  }
+
+  void Start() {
+    if (query_.from == 0) return Watch();
+    // A watch tells only later that its first revision is gone. A browser would connect again for
+    // ever then; after an error it does not.
+    etcdserverpb::RangeRequest range;
+    range.set_key(query_.keys.begin);
+    range.set_revision(query_.from);
+    range.set_serializable(true);
+    range.set_keys_only(true);
+    Call<etcdserverpb::RangeResponse>(api_->methods(), "/etcdserverpb.KV/Range", std::move(range),
+                                      context_,
+                                      [self = shared_from_this()](const Status& status, auto&&) {
+                                        if (status.ok() || status == ErrFutureRevision())
+                                          return self->Watch();
+                                        self->OnEnd(status);
+                                      });
+  }
+
+  void Next() {
+    std::unique_lock lock(mutex_);
+    sending_ = false;
+    if (end_) return SendEnd();
+    const std::shared_ptr<LocalStream> call = call_;
+    lock.unlock();
+    call->Next();
+  }
+
+  // Asks how far the watch has come, so that a client of quiet keys does not fall behind the compact
+  // revision.
+  void AskForProgress() {
+    std::unique_lock lock(mutex_);
+    const std::shared_ptr<LocalStream> call = call_;
+    lock.unlock();
+    etcdserverpb::WatchRequest request;
+    request.mutable_progress_request();
+    call->Send(request);
+  }
+
+  void Leave() {
+    std::unique_lock lock(mutex_);
+    on_piece_ = nullptr;
+    const std::shared_ptr<LocalStream> call = std::exchange(call_, nullptr);
+    lock.unlock();
+    if (call != nullptr) call->Cancel();
+  }
+
+ private:
+  void Watch() {
+    const auto self = shared_from_this();
+    const std::shared_ptr<LocalStream> call = LocalStream::Start(
+        api_->local_events(), *FindMethod(api_->methods(), "/etcdserverpb.Watch/Watch"), context_,
+        [self](std::string message) { self->OnAnswer(std::move(message)); },
+        [self](const Status& status) { self->OnEnd(status); });
+    std::unique_lock lock(mutex_);
+    const bool has_left = on_piece_ == nullptr;
+    if (!has_left) call_ = call;
+    lock.unlock();
+    if (has_left) return call->Cancel();
+    etcdserverpb::WatchRequest request;
+    auto* create = request.mutable_create_request();
+    create->set_key(query_.keys.begin);
+    create->set_range_end(query_.keys.end);
+    create->set_start_revision(query_.from);
+    call->Send(request);
+  }
+
+  void OnAnswer(std::string message) {
+    std::lock_guard lock(mutex_);
+    has_head_ = true;
+    Send([self = shared_from_this(), message = std::move(message)] {
+      return PieceOf(message, self->query_);
+    });
+  }
+
+  void OnEnd(const Status& status) {
+    std::lock_guard lock(mutex_);
+    end_ = status;
+    if (!sending_) SendEnd();
+  }
+
+  // The functions below need the mutex.
+  void SendEnd() {
+    const HttpRefusal reason = RefusalOf(*end_);
+    Send([reason, has_head = has_head_]() -> HttpStream::Piece {
+      if (!has_head) {
+        return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
+                /*is_last=*/true};
+      }
+      return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
+    });
+  }
+  void Send(std::function<HttpStream::Piece()> make) {
+    sending_ = true;
+    if (on_piece_ != nullptr) on_piece_(std::move(make));
+  }
+
+  NodeApi* const api_;
+  const WatchQuery query_;
+  RequestContext context_;
+  std::mutex mutex_;
+  HttpStream::OnPiece on_piece_;       // null: the client has gone
+  std::shared_ptr<LocalStream> call_;  // while the client is there
+  bool has_head_ = false;              // the answer's head was sent
+  bool sending_ = false;               // a piece is on its way
+  std::optional<Status> end_;          // of the call
+};
+
+// The connection's end of a watch.
+class HttpWatchStream final : public HttpStream {
+ public:
+  explicit HttpWatchStream(std::shared_ptr<HttpWatch> watch) : watch_(std::move(watch)) {}
+  ~HttpWatchStream() override { watch_->Leave(); }
+  void Next() override { watch_->Next(); }
+  std::string Heartbeat() override {
+    watch_->AskForProgress();
+    return ":\n\n";
+  }
+
+ private:
+  const std::shared_ptr<HttpWatch> watch_;
+};
+
+}  // namespace
+
+std::optional<HttpRefusal> CheckHttpWatch(const HttpRequest& head) {
+  if (head.method != "GET") return HttpRefusal{405, "method_not_allowed", "watch with GET"};
+  const std::string* const length = head.Header("content-length");
+  if ((length != nullptr && *length != "0") || head.Header("transfer-encoding") != nullptr) {
+    return RefusalOf(InvalidArgument("send no body to watch"));
+  }
+  if (const auto query = ParseWatchQuery(head); !query.ok()) return RefusalOf(query.status());
+  return std::nullopt;
+}
+
+std::unique_ptr<HttpStream> StartHttpWatch(NodeApi* api, const HttpRequest& request,
+                                           HttpStream::OnPiece on_piece) {
+  const auto watch =
+      std::make_shared<HttpWatch>(api, *ParseWatchQuery(request), request, std::move(on_piece));
+  watch->Start();
+  return std::make_unique<HttpWatchStream>(watch);
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,23 @@
+// GET /v1/watch: the changes of keys as server-sent events. See docs/rest-api.md.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "server/api/node_api.h"
+#include "server/http/http_request.h"
+#include "server/http/http_server.h"
+
+namespace raftkv::server {
+
+inline constexpr char kWatchPath[] = "/v1/watch";
+
+// Returns why a request for kWatchPath is refused; nothing when it is fine.
+std::optional<HttpRefusal> CheckHttpWatch(const HttpRequest& head);
+
+// Begins to answer a request that CheckHttpWatch has let pass. Does not block. `api` must outlive the
+// stream.
+std::unique_ptr<HttpStream> StartHttpWatch(NodeApi* api, const HttpRequest& request,
+                                           HttpStream::OnPiece on_piece);
+
+}  // namespace raftkv::server

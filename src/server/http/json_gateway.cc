@@ -1,0 +1,509 @@
+#include "server/http/json_gateway.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+#include <google/protobuf/util/json_util.h>
+
+#include <algorithm>
+#include <charconv>
+#include <condition_variable>
+#include <deque>
+#include <future>
+#include <mutex>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include "common/check.h"
+#include "server/api/local_stream.h"
+#include "server/http/http_target.h"
+#include "server/net/rpc_status.h"
+
+namespace raftkv::server {
+namespace {
+
+using google::protobuf::Message;
+using google::protobuf::MethodDescriptor;
+
+struct GatewayPath {
+  std::string_view path;  // behind /v3/
+  std::string_view method;
+};
+
+constexpr GatewayPath kPaths[] = {
+    {"kv/range", "/etcdserverpb.KV/Range"},
+    {"kv/put", "/etcdserverpb.KV/Put"},
+    {"kv/deleterange", "/etcdserverpb.KV/DeleteRange"},
+    {"kv/txn", "/etcdserverpb.KV/Txn"},
+    {"kv/compaction", "/etcdserverpb.KV/Compact"},
+    {"watch", "/etcdserverpb.Watch/Watch"},
+    {"lease/grant", "/etcdserverpb.Lease/LeaseGrant"},
+    {"lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
+    {"kv/lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
+    {"lease/keepalive", "/etcdserverpb.Lease/LeaseKeepAlive"},
+    {"lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
+    {"kv/lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
+    {"lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
+    {"kv/lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
+    {"cluster/member/add", "/etcdserverpb.Cluster/MemberAdd"},
+    {"cluster/member/remove", "/etcdserverpb.Cluster/MemberRemove"},
+    {"cluster/member/update", "/etcdserverpb.Cluster/MemberUpdate"},
+    {"cluster/member/list", "/etcdserverpb.Cluster/MemberList"},
+    {"cluster/member/promote", "/etcdserverpb.Cluster/MemberPromote"},
+    {"maintenance/alarm", "/etcdserverpb.Maintenance/Alarm"},
+    {"maintenance/status", "/etcdserverpb.Maintenance/Status"},
+    {"maintenance/defragment", "/etcdserverpb.Maintenance/Defragment"},
+    {"maintenance/hash", "/etcdserverpb.Maintenance/Hash"},
+    {"maintenance/hashkv", "/etcdserverpb.Maintenance/HashKV"},
+    {"maintenance/snapshot", "/etcdserverpb.Maintenance/Snapshot"},
+    {"maintenance/transfer-leadership", "/etcdserverpb.Maintenance/MoveLeader"},
+    {"lock/lock", "/v3lockpb.Lock/Lock"},
+    {"lock/unlock", "/v3lockpb.Lock/Unlock"},
+    {"election/campaign", "/v3electionpb.Election/Campaign"},
+    {"election/proclaim", "/v3electionpb.Election/Proclaim"},
+    {"election/leader", "/v3electionpb.Election/Leader"},
+    {"election/observe", "/v3electionpb.Election/Observe"},
+    {"election/resign", "/v3electionpb.Election/Resign"},
+    {"auth/enable", "/etcdserverpb.Auth/AuthEnable"},
+    {"auth/disable", "/etcdserverpb.Auth/AuthDisable"},
+    {"auth/status", "/etcdserverpb.Auth/AuthStatus"},
+    {"auth/authenticate", "/etcdserverpb.Auth/Authenticate"},
+    {"auth/user/add", "/etcdserverpb.Auth/UserAdd"},
+    {"auth/user/get", "/etcdserverpb.Auth/UserGet"},
+    {"auth/user/list", "/etcdserverpb.Auth/UserList"},
+    {"auth/user/delete", "/etcdserverpb.Auth/UserDelete"},
+    {"auth/user/changepw", "/etcdserverpb.Auth/UserChangePassword"},
+    {"auth/user/grant", "/etcdserverpb.Auth/UserGrantRole"},
+    {"auth/user/revoke", "/etcdserverpb.Auth/UserRevokeRole"},
+    {"auth/role/add", "/etcdserverpb.Auth/RoleAdd"},
+    {"auth/role/get", "/etcdserverpb.Auth/RoleGet"},
+    {"auth/role/list", "/etcdserverpb.Auth/RoleList"},
+    {"auth/role/delete", "/etcdserverpb.Auth/RoleDelete"},
+    {"auth/role/grant", "/etcdserverpb.Auth/RoleGrantPermission"},
+    {"auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"},
+};
+constexpr std::string_view kPrefixes[] = {"/v3/", "/v3beta/"};
+
+// Returns the part of a path behind /v3/, or "" for paths that the gateway does not own.
+std::string_view CallOf(std::string_view path) {
+  for (const std::string_view prefix : kPrefixes) {
+    if (path.starts_with(prefix)) return path.substr(prefix.size());
+  }
+  return "";
+}
+
+// Returns whether etcd serves this path but raftkv does not implement the call.
+bool IsUnimplemented(std::string_view path) {
+  const std::string_view call = CallOf(path);
+  return call == "maintenance/downgrade";
+}
+
+// --- JSON ---------------------------------------------------------------------------------------
+
+std::string ToJson(const Message& message) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.preserve_proto_field_names = true;
+  std::string text;
+  const auto status = google::protobuf::util::MessageToJsonString(message, &text, options);
+  RAFTKV_CHECK(status.ok(), "an answer has no JSON form: " + status.ToString());
+  return text;
+}
+
+Status ParseJson(const std::string& text, Message* message) {
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  const auto status = google::protobuf::util::JsonStringToMessage(text, message, options);
+  return status.ok() ? Status::Ok() : InvalidArgument(std::string(status.message()));
+}
+
+// Cuts a body into its JSON values, which need nothing between them.
+StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
+  std::vector<std::string> values;
+  std::istringstream in(body);
+  while (in >> std::ws && in.peek() != std::istringstream::traits_type::eof()) {
+    nlohmann::json value;
+    try {
+      in >> value;
+    } catch (const nlohmann::json::parse_error& error) {
+      return InvalidArgument(error.what());
+    }
+    values.push_back(value.dump());
+  }
+  return values;
+}
+
+// Clients of different versions look for `error`, `message` or `code`.
+nlohmann::json ErrorBody(const std::string& message, grpc::StatusCode code) {
+  return {{"error", message}, {"message", message}, {"code", static_cast<int>(code)}};
+}
+nlohmann::json ErrorBody(const Status& status) {
+  return ErrorBody(status.message(), ToGrpcCode(status.code()));
+}
+
+std::string Dump(const nlohmann::json& body) {
+  // A message may quote what the client sent, which may be any bytes.
+  return body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+int HttpStatusOf(const Status& status) {
+  switch (ToGrpcCode(status.code())) {
+    case grpc::StatusCode::CANCELLED:
+      return 408;
+    case grpc::StatusCode::DEADLINE_EXCEEDED:
+      return 504;
+    case grpc::StatusCode::DATA_LOSS:
+      return 500;
+    default:
+      return ToHttpStatus(status.code());
+  }
+}
+
+// The reverse, for requests that were refused before they were calls.
+grpc::StatusCode GrpcCodeOf(int http_status) {
+  switch (http_status) {
+    case 401:
+      return grpc::StatusCode::UNAUTHENTICATED;
+    case 403:
+    case 421:
+      return grpc::StatusCode::PERMISSION_DENIED;
+    case 408:
+      return grpc::StatusCode::DEADLINE_EXCEEDED;
+    case 429:
+      return grpc::StatusCode::RESOURCE_EXHAUSTED;
+    case 501:
+      return grpc::StatusCode::UNIMPLEMENTED;
+    case 503:
+      return grpc::StatusCode::UNAVAILABLE;
+    default:
+      return grpc::StatusCode::INVALID_ARGUMENT;
+  }
+}
+
+std::string Reply(int http_status, const std::string& body, bool close) {
+  return "HTTP/1.1 " + std::to_string(http_status) + (http_status == 200 ? " OK" : " Error") +
+         "\r\nContent-Type: application/json\r\nContent-Length: " + std::to_string(body.size()) +
+         "\r\nX-Content-Type-Options: nosniff" + (close ? "\r\nConnection: close" : "") +
+         "\r\n\r\n" + body;
+}
+
+std::string ErrorReply(const Status& status, bool close) {
+  return Reply(HttpStatusOf(status), Dump(ErrorBody(status)), close);
+}
+
+// --- Requests -----------------------------------------------------------------------------------
+
+std::string_view PathOf(const HttpRequest& request) {
+  return std::string_view(request.target).substr(0, request.target.find('?'));
+}
+
+// Grpc-Metadata-NAME: VALUE stands for gRPC's metadata.
+std::optional<std::string_view> Metadata(const HttpRequest& request, std::string_view name) {
+  const std::string* value = request.Header("grpc-metadata-" + std::string(name));
+  if (value == nullptr) return std::nullopt;
+  return *value;
+}
+
+// Reads gRPC's form of a timeout: a number, and a letter for the unit.
+std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text) {
+  int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end + 1 != text.data() + text.size() || number < 0) return {};
+  constexpr std::pair<char, int64_t> kUnits[] = {
+      {'H', 3'600'000'000'000}, {'M', 60'000'000'000}, {'S', 1'000'000'000},
+      {'m', 1'000'000},         {'u', 1000},           {'n', 1}};
+  for (const auto& [letter, ns] : kUnits) {
+    if (*end != letter) continue;
+    return std::chrono::nanoseconds(std::min(number, INT64_MAX / ns / 2) * ns);
+  }
+  return {};
+}
+
+StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
+  RequestContext context;
+  RAFTKV_ASSIGN_OR_RETURN(context.session, ReadSession(Metadata(request, "raftkv-client"),
+                                                       Metadata(request, "raftkv-sequence")));
+  context.requires_leader = Metadata(request, "hasleader") == "true";
+  context.credentials = CredentialsOf(request);
+  if (const std::string* timeout = request.Header("grpc-timeout")) {
+    const auto duration = ParseTimeout(*timeout);
+    if (!duration) return InvalidArgument("Grpc-Timeout is not a number and one of HMSmun");
+    context.deadline = std::chrono::system_clock::now() +
+                       std::chrono::duration_cast<std::chrono::system_clock::duration>(*duration);
+  }
+  return context;
+}
+
+// --- One request, one answer --------------------------------------------------------------------
+
+// Lives until the method has answered.
+class JsonCall final : public ServerCall {
+ public:
+  struct Result {
+    Status status;
+    std::string text;
+  };
+
+  explicit JsonCall(const std::string* body) : body_(body) {}
+
+  bool Read(Message* request) override {
+    malformed_ = ParseJson(body_->empty() ? "{}" : *body_, request);
+    return malformed_.ok();
+  }
+  bool Write(const Message&) override { return false; }
+  void Finish(const Status& status, Message* response) override {
+    Result result{malformed_.ok() ? status : malformed_, ""};
+    if (result.status.ok()) result.text = ToJson(*response);
+    result_.set_value(std::move(result));
+    delete this;
+  }
+  std::future<Result> result() { return result_.get_future(); }
+
+ private:
+  const std::string* const body_;
+  Status malformed_;
+  std::promise<Result> result_;
+};
+
+// --- Streams ------------------------------------------------------------------------------------
+
+std::string Chunk(const std::string& bytes) {
+  std::ostringstream size;
+  size << std::hex << bytes.size();
+  return size.str() + "\r\n" + bytes + "\r\n";
+}
+
+// Each message is a line, and a chunk of its own: some clients read until a chunk ends with a line.
+std::string Line(std::string_view field, const std::string& text) {
+  return Chunk("{\"" + std::string(field) + "\":" + text + "}\n");
+}
+
+constexpr char kStreamHead[] =
+    "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n"
+    "X-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n";
+
+// Turns the answers and the end of a call into pieces of an HTTP answer, one at a time. The call
+// and the connection hold it, and each may end first.
+class GatewayAnswers {
+ public:
+  // `in_lines`: any number of messages may come.
+  GatewayAnswers(HttpStream::OnPiece on_piece, bool in_lines)
+      : on_piece_(std::move(on_piece)), in_lines_(in_lines) {}
+
+  void Add(std::function<std::string()> to_json) {
+    Push([this, to_json = std::move(to_json)]() -> HttpStream::Piece {
+      const std::string text = to_json();
+      if (!in_lines_) return {Reply(200, text, /*close=*/true), /*is_last=*/true};
+      return {(std::exchange(has_head_, true) ? "" : kStreamHead) + Line("result", text)};
+    });
+  }
+  void End(const Status& status) {
+    Push([this, status]() -> HttpStream::Piece {
+      if (!status.ok() && !has_head_) return {ErrorReply(status, /*close=*/true), true};
+      std::string text = has_head_ ? "" : kStreamHead;
+      if (!status.ok()) {
+        // What clients of 3.5 and of 3.6 look for.
+        nlohmann::json error = ErrorBody(status);
+        error.erase("error");
+        error["grpc_code"] = error["code"];
+        error["http_code"] = HttpStatusOf(status);
+        error["http_status"] = "Error";
+        text += Line("error", Dump(error));
+      }
+      return {text + "0\r\n\r\n", /*is_last=*/true};
+    });
+  }
+
+  // The client has taken a piece.
+  void Next() {
+    std::unique_lock lock(mutex_);
+    sending_ = false;
+    taken_.notify_all();
+    SendNext();
+  }
+  void Leave() {
+    std::lock_guard lock(mutex_);
+    on_piece_ = nullptr;
+    taken_.notify_all();
+  }
+  // Waits until all pieces were taken. Returns false when the client has gone.
+  bool WaitUntilTaken() {
+    std::unique_lock lock(mutex_);
+    taken_.wait(lock, [this] { return on_piece_ == nullptr || (pieces_.empty() && !sending_); });
+    return on_piece_ != nullptr;
+  }
+
+ private:
+  void Push(std::function<HttpStream::Piece()> make) {
+    std::lock_guard lock(mutex_);
+    pieces_.push_back(std::move(make));
+    SendNext();
+  }
+  // Needs the mutex.
+  void SendNext() {
+    if (sending_ || pieces_.empty() || on_piece_ == nullptr) return;
+    sending_ = true;
+    on_piece_(std::move(pieces_.front()));
+    pieces_.pop_front();
+  }
+
+  std::mutex mutex_;
+  std::condition_variable taken_;
+  HttpStream::OnPiece on_piece_;  // null: the client has gone
+  std::deque<std::function<HttpStream::Piece()>> pieces_;
+  bool sending_ = false;
+  const bool in_lines_;
+  bool has_head_ = false;  // used by the pieces only, which are made one after the other
+};
+
+// A call of a method that exchanges messages, or that waits for long.
+class StreamAnswer final : public HttpStream {
+ public:
+  StreamAnswer(NodeApi* api, const Method& method, const HttpRequest& request, OnPiece on_piece) {
+    std::string name(method.path.substr(1));
+    name.replace(name.find('/'), 1, ".");
+    const MethodDescriptor* const described =
+        google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+    RAFTKV_CHECK(described != nullptr, "no such method: " + name);
+    answers_ = std::make_shared<GatewayAnswers>(std::move(on_piece), described->server_streaming());
+    StatusOr<RequestContext> context = ContextOf(request);
+    StatusOr<std::vector<std::string>> values = SplitJson(request.body);
+    std::vector<std::unique_ptr<Message>> requests;
+    Status status = context.ok() ? values.status() : context.status();
+    if (status.ok() && values->empty()) values->push_back("{}");
+    for (size_t i = 0; status.ok() && i < values->size(); ++i) {
+      requests.emplace_back(New(described->input_type()));
+      status = ParseJson((*values)[i], requests.back().get());
+    }
+    if (!status.ok()) {
+      answers_->End(status);
+      return;
+    }
+    call_ = LocalStream::Start(
+        api->local_events(), method, *std::move(context),
+        [answers = answers_, type = described->output_type()](std::string message) {
+          answers->Add([type, message = std::move(message)] {
+            const std::unique_ptr<Message> response(New(type));
+            RAFTKV_CHECK(response->ParseFromString(message), "an answer of another type");
+            return ToJson(*response);
+          });
+        },
+        [answers = answers_, in_lines = described->server_streaming()](const Status& end) {
+          // The one answer that there was has said it all.
+          if (in_lines || !end.ok()) answers->End(end);
+        });
+    for (const auto& each : requests) call_->Send(*each);
+    call_->EndRequests();
+  }
+  ~StreamAnswer() override {
+    answers_->Leave();
+    if (call_ != nullptr) call_->Cancel();
+  }
+
+  void Next() override {
+    answers_->Next();
+    if (call_ != nullptr) call_->Next();
+  }
+  std::string Heartbeat() override { return ""; }
+
+ private:
+  static Message* New(const google::protobuf::Descriptor* type) {
+    return google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New();
+  }
+
+  std::shared_ptr<GatewayAnswers> answers_;
+  std::shared_ptr<LocalStream> call_;
+};
+
+// A call of a method that answers with a stream from a thread that it blocks: a backup.
+class BlockingStreamAnswer final : public HttpStream {
+ public:
+  BlockingStreamAnswer(const Method& method, const HttpRequest& request, OnPiece on_piece)
+      : answers_(std::make_shared<GatewayAnswers>(std::move(on_piece), /*in_lines=*/true)) {
+    auto* call = new Call(answers_);  // deletes itself in Finish
+    call->context.credentials = CredentialsOf(request);
+    method.serve(call);
+  }
+  ~BlockingStreamAnswer() override { answers_->Leave(); }
+
+  void Next() override { answers_->Next(); }
+  std::string Heartbeat() override { return ""; }
+
+ private:
+  class Call final : public ServerCall {
+   public:
+    explicit Call(std::shared_ptr<GatewayAnswers> answers) : answers_(std::move(answers)) {}
+    bool Read(Message*) override { return true; }
+    bool Write(const Message& response) override {
+      answers_->Add([text = ToJson(response)] { return text; });
+      return answers_->WaitUntilTaken();
+    }
+    void Finish(const Status& status, Message*) override {
+      answers_->End(status);
+      delete this;
+    }
+
+   private:
+    const std::shared_ptr<GatewayAnswers> answers_;
+  };
+
+  const std::shared_ptr<GatewayAnswers> answers_;
+};
+
+}  // namespace
+
+bool JsonGateway::Owns(std::string_view path) {
+  return path.starts_with(kPrefixes[0]) || path.starts_with(kPrefixes[1]);
+}
+
+const Method* JsonGateway::Find(std::string_view path) const {
+  const auto* const known = std::ranges::find(kPaths, CallOf(path), &GatewayPath::path);
+  return known == std::end(kPaths) ? nullptr : FindMethod(api_->methods(), known->method);
+}
+
+std::string JsonGateway::RefusalBody(const HttpRefusal& refusal) {
+  return Dump(ErrorBody(refusal.message, GrpcCodeOf(refusal.status)));
+}
+
+HttpWait JsonGateway::WaitsFor(const HttpRequest& head) const {
+  const Method* const method = Find(PathOf(head));
+  if (head.method != "POST" || method == nullptr) return HttpWait::kNothing;
+  if (!method->streams && !method->serve_stream) return HttpWait::kKeys;
+  const bool renews = method->path == "/etcdserverpb.Lease/LeaseKeepAlive";
+  return renews ? HttpWait::kLeases : HttpWait::kEvents;
+}
+
+std::string JsonGateway::Answer(const HttpRequest& request, bool close) const {
+  const Method* const method = Find(PathOf(request));
+  if (IsUnimplemented(PathOf(request))) {
+    return ErrorReply({Code::kUnimplemented, "raftkv does not have this call"}, close);
+  }
+  if (method == nullptr) {
+    return Reply(404, Dump(ErrorBody("Not Found", grpc::StatusCode::NOT_FOUND)), close);
+  }
+  if (request.method != "POST") {
+    return Reply(405, Dump(ErrorBody("Method Not Allowed", grpc::StatusCode::UNIMPLEMENTED)),
+                 close);
+  }
+  StatusOr<RequestContext> context = ContextOf(request);
+  if (!context.ok()) return ErrorReply(context.status(), close);
+  auto* call = new JsonCall(&request.body);
+  call->context = *std::move(context);
+  std::future<JsonCall::Result> future = call->result();
+  method->serve(call);
+  const JsonCall::Result result = future.get();
+  if (!result.status.ok()) return ErrorReply(result.status, close);
+  return Reply(200, result.text, close);
+}
+
+std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,
+                                              HttpStream::OnPiece on_piece) const {
+  const Method& method = *Find(PathOf(request));
+  if (method.serve_stream) {
+    return std::make_unique<StreamAnswer>(api_, method, request, std::move(on_piece));
+  }
+  return std::make_unique<BlockingStreamAnswer>(method, request, std::move(on_piece));
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,43 @@
+// etcd's JSON gateway: the methods of the one table (api/methods.h) as POST /v3/..., with JSON in
+// place of protobuf. For clients without gRPC, such as Patroni and APISIX.
+//
+// Paths, the form of answers and that of errors are etcd's. Fields have the names of the .proto
+// files, 64-bit numbers are strings, bytes are base64, and what is zero is left out.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "server/api/node_api.h"
+#include "server/http/http_request.h"
+#include "server/http/http_server.h"
+
+namespace raftkv::server {
+
+// Thread-safe.
+class JsonGateway {
+ public:
+  // `api` must outlive it, and all streams.
+  explicit JsonGateway(NodeApi* api) : api_(api) {}
+
+  // Returns whether the gateway answers this path, be it with an error.
+  static bool Owns(std::string_view path);
+  // Returns the body for a request that was refused before it came here.
+  static std::string RefusalBody(const HttpRefusal& refusal);
+  // Open answers what waits for leases or events, and Answer the rest.
+  HttpWait WaitsFor(const HttpRequest& head) const;
+
+  // Returns the whole answer. Blocks until there is one.
+  std::string Answer(const HttpRequest& request, bool close) const;
+  // Begins to answer. Does not block.
+  std::unique_ptr<HttpStream> Open(const HttpRequest& request, HttpStream::OnPiece on_piece) const;
+
+ private:
+  // Returns the method behind a path, or null.
+  const Method* Find(std::string_view path) const;
+
+  NodeApi* const api_;
+};
+
+}  // namespace raftkv::server

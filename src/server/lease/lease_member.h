@@ -1,0 +1,141 @@
+// A member's part in leases: on the leader the deadlines (lease_keeper.h), on other members the
+// questions of their clients to the leader (lease_relay.h).
+//
+// Without threads, network and clock: it acts on its surroundings through LeaseIo, and the caller
+// sets the time. raftkvd runs it on the lease thread (server/loop/lease_loop.h), and the simulator
+// runs the same code.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/status.h"
+#include "common/types.h"
+#include "server/lease/lease_keeper.h"
+#include "server/lease/lease_relay.h"
+#include "store/kv_store.h"
+#include "store/records/command.h"
+
+namespace raftkv::server {
+
+struct LeaseMemberOptions {
+  std::chrono::milliseconds election_timeout{1000};
+  std::chrono::milliseconds request_timeout{7000};
+};
+
+// The leader's answer to a question of another member.
+struct LeaseAnswer {
+  uint64_t number = 0;  // of the question
+  bool not_leader = false;
+  LeaseStanding standing;
+};
+
+// What a member needs from its node. Calls must not block. Functions that are passed in are called
+// later, where the member's other inputs come from.
+class LeaseIo {
+ public:
+  virtual ~LeaseIo() = default;
+  virtual void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) = 0;
+  virtual void SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) = 0;
+  // Asks a quorum whether this node still leads, and waits until everything committed is applied.
+  virtual void AskQuorum(std::function<void(const Status&)> done) = 0;
+  // Writes a command to the log, if this node still leads in `term`.
+  virtual void Propose(Term term, store::CommandType type, const std::string& body,
+                       std::function<void(const Status&)> done) = 0;
+  // Returns for how long the apply thread has worked since its start.
+  virtual std::chrono::microseconds ApplyBusy() = 0;
+  // Returns whether an alarm forbids changes of the data. No lease ends meanwhile.
+  virtual bool IsReadOnly() = 0;
+};
+
+struct LeaseStats {
+  uint64_t leases = 0;    // whose deadlines this node keeps; 0 unless it leads
+  uint64_t overdue = 0;   // of these, past their deadline
+  uint64_t renewals = 0;  // since the start, as leader
+  uint64_t expired = 0;   // since the start, as leader
+};
+
+// Not thread-safe.
+class LeaseMember {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+
+  // `store` and `io` must outlive it. Numbers of questions to the leader start at `first_number`
+  // (LeaseRelay).
+  LeaseMember(const LeaseMemberOptions& options, uint64_t first_number, store::KvStore* store,
+              LeaseIo* io);
+
+  // Sets the time for the inputs that follow.
+  void SetTime(Time now) { now_ = now; }
+
+  // A client's question. It ends with a TTL of 0 if there is no such lease, or with an error of code
+  // kUnavailable if no leader has answered in time.
+  void Ask(LeaseQuestion question);
+  // Pass each change of the leader or of this node's role, in order. `leads_in` is none unless this
+  // node leads.
+  void OnRole(Term leads_in, NodeId leader);
+  void OnEvents(const std::vector<store::LeaseEvent>& events);
+  // From other members.
+  void OnQuestion(NodeId from, const LeaseRelay::Sent& question);
+  void OnAnswer(const LeaseAnswer& answer);
+
+  // Carries out what follows from the inputs since the last call. Returns when it must be called at
+  // the latest.
+  Time Work();
+  // Ends all questions with ErrStopped.
+  void Stop();
+
+  LeaseStats stats() const;
+
+ private:
+  // A question to this node as the leader, from a client or from another member.
+  struct Waiting {
+    LeaseQuestion question;
+    NodeId from;  // none: a client of this node
+    Time came;
+  };
+
+  void SendQuestions();
+  void SendAnswers();
+
+  // The leader's part.
+  Time Lead();
+  void Serve(Waiting waiting);
+  bool TryToServe(const Waiting& waiting);
+  void ServeWaiting();
+  void LoadSome();
+  void AskQuorum();
+  void OnQuorum(Term term, Time asked, const Status& status);
+  void Propose();
+  void ProposeOne(store::CommandType type, const std::string& body,
+                  std::function<void(LeaseFate)> ended);
+
+  const LeaseMemberOptions options_;
+  store::KvStore* const store_;
+  LeaseIo* const io_;
+  Time now_{};
+
+  Term leads_in_;  // none: this node does not lead
+  NodeId leader_;
+  LeaseKeeper keeper_;
+  LeaseRelay relay_;
+  std::vector<Waiting> waiting_;
+  bool try_again_ = false;  // something has happened that waiting_ may have waited for
+  bool loading_ = false;
+  std::optional<int64_t> loaded_to_;
+  bool wants_quorum_ = false;
+  bool asking_quorum_ = false;
+  Time quorum_asked_{};  // the last time for which a quorum's word has come
+  Time next_tick_{};
+  Time next_expiry_{};  // when to look for questions whose time is up
+  std::map<NodeId, std::vector<LeaseAnswer>> answers_;  // to send at the end of the turn
+  uint64_t renewals_ = 0;
+  uint64_t expired_ = 0;
+};
+
+}  // namespace raftkv::server

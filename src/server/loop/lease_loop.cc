@@ -1,0 +1,138 @@
+#include "server/loop/lease_loop.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "common/etcd_errors.h"
+#include "common/random_id.h"
+#include "store/records/command.h"
+
+namespace raftkv::server {
+
+LeaseLoop::LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store,
+                     store::ApplyLoop* apply_loop, RaftLoop* raft_loop, Transport* transport,
+                     LeaseLoopHooks hooks)
+    : options_(options),
+      apply_loop_(apply_loop),
+      raft_loop_(raft_loop),
+      transport_(transport),
+      hooks_(std::move(hooks)),
+      mailbox_(std::numeric_limits<size_t>::max()),
+      member_(options, RandomId(), store, this) {
+  store->SetLeaseObserver([this](std::vector<store::LeaseEvent> events) {
+    Post([this, events = std::move(events)] { member_.OnEvents(events); });
+  });
+}
+
+LeaseLoop::~LeaseLoop() { Stop(); }
+
+void LeaseLoop::Start() {
+  thread_ = std::thread([this] { Run(); });
+}
+
+void LeaseLoop::Stop() {
+  mailbox_.Close();
+  if (thread_.joinable()) thread_.join();
+}
+
+// --- Any thread -------------------------------------------------------------------------------
+
+void LeaseLoop::Ask(int64_t id, bool renew, Done done) {
+  const Clock::time_point deadline = Clock::now() + options_.request_timeout;
+  const bool posted =
+      Post([this, question = LeaseQuestion{id, renew, done, deadline}] { member_.Ask(question); });
+  if (!posted) done(ErrStopped());
+}
+
+void LeaseLoop::OnRoleChange(const raft::RoleChange& change) {
+  const Term leads_in = change.role == raft::Role::kLeader ? change.term : Term();
+  Post([this, leads_in, leader = change.leader] { member_.OnRole(leads_in, leader); });
+}
+
+void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
+  Post([this, from, frame = std::move(frame)] {
+    for (const auto& question : frame.lease_questions().questions()) {
+      member_.OnQuestion(from, {question.number(), question.id(), question.renew()});
+    }
+    for (const auto& answer : frame.lease_answers().answers()) {
+      member_.OnAnswer({answer.number(), answer.not_leader(), {answer.ttl_s(), answer.rest_s()}});
+    }
+  });
+}
+
+LeaseStats LeaseLoop::stats() const {
+  std::lock_guard lock(stats_mutex_);
+  return stats_;
+}
+
+// --- The lease thread -------------------------------------------------------------------------
+
+void LeaseLoop::Run() {
+  pthread_setname_np(pthread_self(), "lease");
+  std::vector<Task> tasks;
+  Clock::time_point next = Clock::now();
+  Clock::time_point next_look{};
+  while (mailbox_.Drain(&tasks, std::min(next, next_look))) {
+    Clock::time_point now = Clock::now();
+    member_.SetTime(now);
+    for (const Task& task : tasks) task();
+    tasks.clear();
+    if (now >= next_look) {
+      next_look = now + options_.election_timeout;
+      hooks_.look_for_leader();
+    }
+    next = member_.Work();
+    std::lock_guard lock(stats_mutex_);
+    stats_ = member_.stats();
+  }
+  member_.Stop();
+}
+
+void LeaseLoop::SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) {
+  peer::v1::Frame frame;
+  for (const LeaseRelay::Sent& one : questions) {
+    auto* question = frame.mutable_lease_questions()->add_questions();
+    question->set_number(one.number);
+    question->set_id(one.id);
+    question->set_renew(one.renew);
+  }
+  transport_->SendFrame(leader, std::move(frame));
+}
+
+void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) {
+  peer::v1::Frame frame;
+  for (const LeaseAnswer& one : answers) {
+    auto* answer = frame.mutable_lease_answers()->add_answers();
+    answer->set_number(one.number);
+    answer->set_not_leader(one.not_leader);
+    if (one.not_leader) continue;
+    answer->set_ttl_s(one.standing.ttl_s);
+    answer->set_rest_s(one.standing.rest_s);
+  }
+  transport_->SendFrame(to, std::move(frame));
+}
+
+void LeaseLoop::AskQuorum(std::function<void(const Status&)> done) {
+  raft_loop_->ReadBarrier([this, done = std::move(done)](
+                              const Status& status) { Post([done, status] { done(status); }); },
+                          2 * options_.election_timeout, /*internal=*/true);
+}
+
+void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& body,
+                        std::function<void(const Status&)> done) {
+  raft_loop_->Write(
+      store::EncodeCommand(type, RandomId(), {}, body),
+      [this, done = std::move(done)](const store::ApplyResult& result) {
+        Post([done, status = result.status] { done(status); });
+      },
+      /*internal=*/true, term);
+}
+
+std::chrono::microseconds LeaseLoop::ApplyBusy() {
+  return std::chrono::microseconds(apply_loop_->apply_cpu_us());
+}
+
+}  // namespace raftkv::server

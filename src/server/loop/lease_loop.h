@@ -1,0 +1,93 @@
+// Runs a node's part in leases (lease_member.h) on a thread, and connects it with the raft thread and
+// the other members.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "common/mailbox.h"
+#include "common/status.h"
+#include "common/types.h"
+#include "raft.pb.h"
+#include "server/lease/lease_member.h"
+#include "server/loop/raft_loop.h"
+#include "server/peer/transport.h"
+#include "store/apply_loop.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+// Both are called on the lease thread and must not block.
+struct LeaseLoopHooks {
+  // Returns whether an alarm forbids changes of the data. No lease ends meanwhile.
+  std::function<bool()> read_only;
+  // Called once in each election timeout.
+  std::function<void()> look_for_leader;
+};
+
+// Public methods are thread-safe and never block, except Stop.
+class LeaseLoop final : private LeaseIo {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Done = std::function<void(StatusOr<LeaseStanding>)>;
+
+  // All pointers must outlive it. It sets the store's lease observer, so make it before anything is
+  // applied.
+  LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, store::ApplyLoop* apply_loop,
+            RaftLoop* raft_loop, Transport* transport, LeaseLoopHooks hooks);
+  ~LeaseLoop() override;
+
+  void Start();
+  // Ends all questions with ErrStopped. Idempotent.
+  void Stop();
+
+  // Gives a lease its full TTL again, whichever member leads. `done` is called exactly once, on any
+  // thread, and must not block: with a TTL of 0 if there is no such lease, or with an error of code
+  // kUnavailable if no leader has answered in time.
+  void Renew(int64_t id, Done done) { Ask(id, /*renew=*/true, std::move(done)); }
+  // Returns what the leader knows of a lease, in the same way.
+  void Find(int64_t id, Done done) { Ask(id, /*renew=*/false, std::move(done)); }
+
+  // From the raft thread, in order.
+  void OnRoleChange(const raft::RoleChange& change);
+  void OnFrame(NodeId from, peer::v1::Frame&& frame);
+
+  LeaseStats stats() const;
+
+ private:
+  using Task = std::function<void()>;
+
+  bool Post(Task task) { return mailbox_.Push(std::move(task)); }
+  void Ask(int64_t id, bool renew, Done done);
+
+  // On the lease thread.
+  void Run();
+
+  // LeaseIo
+  void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) override;
+  void SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) override;
+  void AskQuorum(std::function<void(const Status&)> done) override;
+  void Propose(Term term, store::CommandType type, const std::string& body,
+               std::function<void(const Status&)> done) override;
+  std::chrono::microseconds ApplyBusy() override;
+  bool IsReadOnly() override { return hooks_.read_only(); }
+
+  const LeaseMemberOptions options_;
+  store::ApplyLoop* const apply_loop_;
+  RaftLoop* const raft_loop_;
+  Transport* const transport_;
+  const LeaseLoopHooks hooks_;
+  Mailbox<Task> mailbox_;
+  LeaseMember member_;  // used by the lease thread only
+  mutable std::mutex stats_mutex_;
+  LeaseStats stats_;
+  std::thread thread_;  // last: it uses all of the above
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,33 @@
+// Connects to other nodes: with TLS at https:// URLs, and without it at http:// URLs.
+#pragma once
+
+#include <memory>
+
+#include <grpcpp/grpcpp.h>
+
+#include "common/url.h"
+#include "tls/certificate_files.h"
+
+namespace raftkv::server {
+
+// Cheap to copy. Thread-safe.
+class Dialer {
+ public:
+  // Presents no certificate, and trusts the system's CAs.
+  Dialer() = default;
+  // Uses `files`, which must outlive all channels.
+  explicit Dialer(const tls::CertificateFiles* files);
+
+  // Returns a channel to `url`.
+  std::shared_ptr<grpc::Channel> Connect(const Url& url,
+                                         const grpc::ChannelArguments& arguments) const;
+
+  // Returns a channel to a peer URL with a TCP connection of its own, so that traffic with clients
+  // does not affect traffic with peers, nor a snapshot the heartbeats.
+  std::shared_ptr<grpc::Channel> ConnectToPeer(const Url& url) const;
+
+ private:
+  std::shared_ptr<grpc::ChannelCredentials> secure_;  // for https:// URLs; null: gRPC's defaults
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,61 @@
+// The metadata of all calls between nodes, and what their statuses mean.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include <grpcpp/grpcpp.h>
+
+#include "common/status.h"
+#include "common/types.h"
+#include "rpc/connection.h"
+#include "server/config/options.h"
+
+namespace raftkv::server {
+
+// gRPC metadata of a peer call: who calls whom. A node refuses a call that is meant for another
+// one.
+inline constexpr char kPeerMetaVersion[] = "raftkv-peer-version";
+inline constexpr char kPeerMetaCluster[] = "raftkv-cluster";
+inline constexpr char kPeerMetaFrom[] = "raftkv-from";
+inline constexpr char kPeerMetaTo[] = "raftkv-to";
+// The sender's address, for receivers that don't know it yet.
+inline constexpr char kPeerMetaFromUrl[] = "raftkv-from-url";
+inline constexpr char kPeerProtocolVersion[] = "1";
+
+// A member that opens a connection for nothing but its Raft stream marks it, so that the receiver can
+// serve it on the event loop (rpc/connection.h) instead of with gRPC's library. Receivers that don't
+// know the mark ignore it. Without TLS it is the first HTTP/2 setting, with an identifier from the
+// range for experiments (RFC 7540, 11.3). With TLS it is a protocol that is offered besides "h2".
+inline constexpr uint16_t kRaftStreamSetting = 0xf7a5;
+inline constexpr char kRaftStreamProtocol[] = "raftkv-raft-stream";
+inline constexpr char kRaftStreamPath[] = "/raftkv.peer.v1.Peer/Stream";
+
+struct RaftStreamMark {
+  bool is_there = false;
+  size_t bytes_needed = 0;  // if not 0: read again when this many bytes have arrived
+};
+// Looks for the mark in the first bytes of an HTTP/2 connection without TLS.
+RaftStreamMark ReadRaftStreamMark(std::string_view start);
+
+// The message that a removed member gets from its former peers, with the code PERMISSION_DENIED. No
+// other refusal has this code.
+inline constexpr char kRemovedMessage[] = "this member was removed from the cluster";
+
+rpc::Fields PeerMetadata(ClusterId cluster, NodeId from, NodeId to,
+                         const std::string& advertise_url);
+void AddPeerMetadata(grpc::ClientContext* context, ClusterId cluster, NodeId from, NodeId to,
+                     const std::string& advertise_url);
+
+// Returns the error for calls from the removed member `id`.
+grpc::Status RemovedRefusal(NodeId id);
+// Returns whether `status` says that the caller was removed from the cluster.
+bool IsRemovedStatus(const grpc::Status& status);
+
+// Converts the status of a failed peer call; `what` says what was being done.
+Status FromPeerStatus(const grpc::Status& status, const std::string& what);
+
+}  // namespace raftkv::server

@@ -1,0 +1,65 @@
+// Decides which calls of other members this node serves.
+#pragma once
+
+#include <grpcpp/grpcpp.h>
+
+#include <functional>
+#include <mutex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/types.h"
+#include "rpc/server.h"
+#include "tls/certificate.h"
+
+namespace raftkv::server {
+
+// What the caller of a peer call has sent to say who it is (peer_metadata.h).
+struct PeerCaller {
+  std::string version;
+  uint64_t cluster = 0;
+  NodeId from;
+  NodeId to;
+  std::string from_url;
+  std::string address;  // for the log
+  bool has_certificate = false;
+  tls::X509Ptr certificate;  // null if it can't be read
+};
+PeerCaller ReadPeerCaller(const grpc::ServerContextBase& context);
+PeerCaller ReadPeerCaller(const rpc::Fields& metadata, const rpc::Caller& connection);
+
+// Thread-safe.
+class CallerCheck {
+ public:
+  // Returns a member's peer URLs, or none if the member is not known.
+  using PeerUrls = std::function<std::vector<std::string>(NodeId member)>;
+
+  // If a caller has a certificate, it must be valid for the host in one of its `peer_urls`.
+  CallerCheck(ClusterId cluster, NodeId self, PeerUrls peer_urls)
+      : cluster_(cluster), self_(self), peer_urls_(std::move(peer_urls)) {}
+
+  // Returns OK if the call is from a member of this cluster and for this node. Logs a refusal.
+  grpc::Status Check(const PeerCaller& caller) const;
+  // The same for a call that may be meant for another node of this cluster. Does not log.
+  grpc::Status CheckSender(const PeerCaller& caller) const;
+  // The same for a call of a node that has no id yet.
+  static grpc::Status CheckVersion(const PeerCaller& caller);
+
+  // Sets which members were removed from the cluster.
+  void SetRemoved(std::set<NodeId> removed);
+  bool IsRemoved(NodeId member) const;
+
+ private:
+  grpc::Status FindFault(const PeerCaller& caller) const;
+  // Returns an error if the caller's certificate belongs to another member or to a client.
+  grpc::Status CheckCertificate(const PeerCaller& caller) const;
+
+  const ClusterId cluster_;
+  const NodeId self_;
+  const PeerUrls peer_urls_;
+  mutable std::mutex mutex_;
+  std::set<NodeId> removed_;
+};
+
+}  // namespace raftkv::server

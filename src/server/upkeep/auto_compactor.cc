@@ -1,0 +1,69 @@
+#include "server/upkeep/auto_compactor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/log.h"
+
+namespace raftkv::server {
+namespace {
+
+using std::chrono::milliseconds;
+
+milliseconds CompactionInterval(const AutoCompaction& keep) {
+  if (keep.period_ms == 0) return AutoCompactor::kRevisionsEvery;
+  return std::min<milliseconds>(milliseconds(keep.period_ms), AutoCompactor::kPeriodicEvery);
+}
+
+}  // namespace
+
+AutoCompactor::AutoCompactor(const AutoCompaction& keep, AutoCompactorHooks hooks)
+    : keep_(keep),
+      hooks_(std::move(hooks)),
+      every_(CompactionInterval(keep)),
+      // This limits the number of recorded moments to about a thousand, however long the period
+      // is.
+      notice_every_(std::max(every_ / 10, milliseconds(keep.period_ms / 1000))) {}
+
+void AutoCompactor::Step(Clock::time_point now) {
+  if (keep_.period_ms == 0 && keep_.revisions == 0) return;
+  if (now < next_look_) return;
+  const bool is_first = next_look_ == Clock::time_point{};
+  next_look_ = now + notice_every_;
+  if (is_first) next_compaction_ = now + every_;
+  const uint64_t target = Target(now);
+  if (has_failed_.exchange(false)) {
+    next_compaction_ = now;
+    compacted_ = kFirstRevision;
+  }
+  if (now < next_compaction_ || !hooks_.leads() || busy_) return;
+  next_compaction_ = now + every_;
+  if (target > compacted_) Compact(target);
+}
+
+// Returns the newest revision that need not be kept, or 0 if it is not known.
+uint64_t AutoCompactor::Target(Clock::time_point now) {
+  const uint64_t revision = hooks_.revision();
+  if (keep_.period_ms == 0) return revision > keep_.revisions ? revision - keep_.revisions : 0;
+  moments_.push_back({now, revision});
+  const Clock::time_point kept_from = now - milliseconds(keep_.period_ms);
+  while (moments_.size() > 1 && moments_[1].time <= kept_from) moments_.pop_front();
+  return moments_.front().time <= kept_from ? moments_.front().revision : 0;
+}
+
+void AutoCompactor::Compact(uint64_t revision) {
+  busy_ = true;
+  compacted_ = revision;
+  hooks_.compact(revision, [this, revision](const Status& status) {
+    if (status.ok()) {
+      LogInfo("compacted the history revision={}", revision);
+    } else if (status.code() != Code::kOutOfRange) {  // otherwise a client has compacted more
+      LogWarning("can't compact the history revision={}: {}; trying again", revision,
+                 status.message());
+      has_failed_ = true;
+    }
+    busy_ = false;
+  });
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,66 @@
+// Compacts the history of keys regularly while this node leads, as set by
+// --auto-compaction-retention.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+
+#include "common/status.h"
+#include "server/config/options.h"
+
+namespace raftkv::server {
+
+struct AutoCompactorHooks {
+  std::function<bool()> leads;         // whether this node is the leader
+  std::function<uint64_t()> revision;  // the store's newest revision
+  // Compacts the history up to `revision`. Calls `done` once, on any thread. Must not block.
+  std::function<void(uint64_t revision, std::function<void(Status)> done)> compact;
+};
+
+// Followers record the time of revisions too, so that a new leader can go on compacting at once.
+// These records are lost in a restart: with a retention of a day, a node compacts only after it
+// has run for a day.
+class AutoCompactor {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // The time between compactions if a period is kept. A shorter period is itself the interval.
+  static constexpr auto kPeriodicEvery = std::chrono::hours(1);
+  // The time between compactions if a number of revisions is kept.
+  static constexpr auto kRevisionsEvery = std::chrono::minutes(5);
+
+  // If `keep` has neither limit, this does nothing. Destroy it only when no compaction is running.
+  AutoCompactor(const AutoCompaction& keep, AutoCompactorHooks hooks);
+
+  // Starts a compaction if one is due at `now`. Call it often, and always on the same thread.
+  void Step(Clock::time_point now);
+
+ private:
+  // The revision of an empty store.
+  static constexpr uint64_t kFirstRevision = 1;
+
+  struct Moment {
+    Clock::time_point time;
+    uint64_t revision;
+  };
+
+  uint64_t Target(Clock::time_point now);
+  void Compact(uint64_t revision);
+
+  const AutoCompaction keep_;
+  const AutoCompactorHooks hooks_;
+  const std::chrono::milliseconds every_;         // between two compactions
+  const std::chrono::milliseconds notice_every_;  // between two records, and before a retry
+
+  Clock::time_point next_look_{};
+  Clock::time_point next_compaction_{};
+  std::deque<Moment> moments_;           // the first is the newest that need not be kept
+  uint64_t compacted_ = kFirstRevision;  // the revision of the last compaction
+  std::atomic<bool> busy_{false};
+  std::atomic<bool> has_failed_{false};
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,46 @@
+// One watch.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "server/watch/watch_index.h"
+
+namespace raftkv::server {
+
+class WatchStream;
+struct HistoryRead;
+
+// There may be a million of them: keep it small.
+struct Watch {
+  // Where a watch is, which says who knows its keys and how it gets its events.
+  enum class Place : uint8_t {
+    kLive,     // in the index of those that get events as they happen
+    kReading,  // its past events are being read, for `read`
+    kBehind,   // it waits for such a read
+    kBlocked,  // it waits until its stream has room
+  };
+
+  WatchStream* stream = nullptr;  // null: cancelled during a read
+  int64_t id = 0;
+  // The first revision that it has not been served yet. Changes below it are not for this watch. For
+  // live watches this is a lower limit: they have been served as far as the hub has come.
+  int64_t next = 0;
+  // Set by the index that the watch is in.
+  Watchers* watchers = nullptr;
+  Watch* previous_alike = nullptr;
+  Watch* next_alike = nullptr;
+  std::unique_ptr<WatchedKeys> keys;  // while it is in no index
+  HistoryRead* read = nullptr;
+  Place place = Place::kLive;
+  bool wants_replaced : 1 = false;  // events carry what the key held before (prev_kv)
+  bool wants_progress : 1 = false;
+  bool may_fragment : 1 = false;
+  bool no_puts : 1 = false;
+  bool no_deletes : 1 = false;
+  bool had_events : 1 = false;  // since the last report of progress was due
+  bool held : 1 = false;        // it could not take an event and must leave its index
+  bool needs_disk : 1 = false;  // what it could not get is not in memory
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,51 @@
+// Applies the commands that change leases: grants, revokes, expiries and checkpoints.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "common/status.h"
+#include "common/types.h"
+#include "rpc.pb.h"
+#include "store/mvcc/batch_writer.h"
+#include "store/mvcc/delete_count.h"
+#include "store/records/applied_record.h"
+#include "store/records/lease.h"
+#include "store/tables/lease_table.h"
+
+namespace raftkv::store {
+
+// Owned by the apply thread; lives for one batch. Responses get the revision of their header.
+//
+// A lease may have more keys than one command can delete (DeleteLimits). Then the first of them go,
+// the lease is ending, and further revokes or expiries delete the rest.
+class LeaseApplier {
+ public:
+  // `applied` is kept up to date; its position must be that of the command's entry. `limits` are constants of the state
+  // machine; only tests give others.
+  LeaseApplier(LeaseTable* leases, BatchWriter* writer, AppliedRecord* applied,
+               const DeleteLimits& limits = {})
+      : leases_(leases), writer_(writer), applied_(applied), limits_(limits) {}
+
+  Status Grant(const etcdserverpb::LeaseGrantRequest& request,
+               etcdserverpb::LeaseGrantResponse* response);
+  // Deletes the lease and, in one revision, its keys in byte order.
+  Status Revoke(int64_t id, etcdserverpb::LeaseRevokeResponse* response);
+  // The same for each lease of the list, each in a revision of its own.
+  void Expire(const LeaseExpiry& expiry);
+  void Checkpoint(const LeaseCheckpoint& checkpoint);
+
+  // What happened in this batch, in order.
+  std::vector<LeaseEvent>& events() { return events_; }
+
+ private:
+  void End(Lease lease, DeleteLimits* room);
+
+  LeaseTable* const leases_;
+  BatchWriter* const writer_;
+  AppliedRecord* const applied_;
+  const DeleteLimits limits_;
+  std::vector<LeaseEvent> events_;
+};
+
+}  // namespace raftkv::store

@@ -1,0 +1,76 @@
+// The changes of consecutive revisions, in the form in which watches get them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <memory>
+#include <memory_resource>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "store/mvcc/overlay.h"
+#include "store/records/mvcc.h"
+
+namespace raftkv::store {
+
+struct Change {
+  KeyVersion version;  // what was written; a tombstone for a delete
+  Revision previous;   // the version that was replaced; none if the key did not exist
+  // That version, where it was asked for and compaction has not removed it.
+  std::optional<KeyVersion> replaced = std::nullopt;
+};
+
+// Revisions `first` to `last` (none if `last` is lower). Immutable once it is shared.
+class Changes {
+ public:
+  // `bytes` is how much memory the keys and values are expected to take.
+  Changes(int64_t first_revision, int64_t last_revision, size_t bytes)
+      : first(first_revision), last(last_revision), memory_(bytes + 1) {}
+
+  // Copies a version, so that it lives as long as this object.
+  KeyVersion Keep(const KeyVersion& version) {
+    KeyVersion kept = version;
+    kept.key = Keep(version.key);
+    kept.value = Keep(version.value);
+    return kept;
+  }
+  // About how much memory this takes.
+  size_t bytes() const { return sizeof(*this) + list.size() * sizeof(Change) + kept_; }
+
+  int64_t first;
+  int64_t last;
+  // False if only the revisions are known, and the changes must be read from the store.
+  bool complete = true;
+  // Whether Change::replaced is set wherever it was asked for and still exists.
+  bool has_replaced = false;
+  std::vector<Change> list;  // in the order in which they were made
+
+ private:
+  std::string_view Keep(std::string_view bytes) {
+    if (bytes.empty()) return {};
+    kept_ += bytes.size();
+    char* copy = static_cast<char*>(memory_.allocate(bytes.size(), 1));
+    std::memcpy(copy, bytes.data(), bytes.size());
+    return {copy, bytes.size()};
+  }
+
+  std::pmr::monotonic_buffer_resource memory_;
+  size_t kept_ = 0;
+};
+
+// Follows the changes of a store.
+class ChangeObserver {
+ public:
+  virtual ~ChangeObserver() = default;
+  // Returns whether to report changes now. Any change of the answer must come before a look at the
+  // store's revision, for what is not reported to be readable then. Apply thread.
+  virtual bool WantsChanges() const = 0;
+  // Reports new revisions, in order, when they can be read and before any client is answered.
+  // Incomplete when they came with a snapshot, or were begun before WantsChanges said yes. Apply
+  // thread; must not block.
+  virtual void OnChanges(std::shared_ptr<const Changes> changes) = 0;
+};
+
+}  // namespace raftkv::store

@@ -1,0 +1,90 @@
+#include "store/mvcc/history.h"
+
+#include <string>
+#include <utility>
+
+#include <rocksdb/iterator.h>
+#include <rocksdb/options.h>
+
+#include "common/mutation.h"
+#include "store/files/rocksdb_status.h"
+
+namespace raftkv::store {
+
+StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
+                                                const rocksdb::ReadOptions& options,
+                                                const FamilyHandle& kv, std::string_view key,
+                                                Revision revision, rocksdb::PinnableSlice* bytes) {
+  const std::string data_key = DataKey(key, revision);
+  const rocksdb::Status status = db->Get(options, kv.get(), data_key, bytes);
+  if (status.IsNotFound()) return std::optional<KeyVersion>();
+  // RocksDB says OK and gives nothing when the table that may have it is not open.
+  if (status.IsIncomplete() || (status.ok() && bytes->empty())) {
+    return Status(Code::kUnavailable, "the version is not in memory");
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a version"));
+  DataRecord record;
+  RAFTKV_RETURN_IF_ERROR(DecodeDataRecord(data_key, bytes->ToStringView(), &record));
+  return std::optional<KeyVersion>({.key = key,
+                                    .mod = revision,
+                                    .tombstone = record.tombstone,
+                                    .create_revision = record.create_revision,
+                                    .version = record.version,
+                                    .lease = record.lease,
+                                    .value = record.value});
+}
+
+StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const FamilyHandle& kv,
+                                                     const rocksdb::Snapshot* snapshot,
+                                                     const HistoryRequest& request, int64_t to) {
+  const std::string end = RevisionKey({to + 1, 0});
+  const rocksdb::Slice upper_bound(end);
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot;
+  options.total_order_seek = true;
+  options.iterate_upper_bound = &upper_bound;
+  const std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  rocksdb::ReadOptions point;
+  point.snapshot = snapshot;
+  rocksdb::PinnableSlice bytes;
+
+  auto changes = std::make_shared<Changes>(request.from, to, 4096);
+  changes->has_replaced = true;
+  size_t entries = 0;
+  int64_t revision_read = request.from;
+  for (it->Seek(RevisionKey({request.from, 0})); it->Valid(); it->Next(), ++entries) {
+    const std::string_view key = it->key().ToStringView();
+    Revision revision;
+    RevisionRecord record;
+    RAFTKV_RETURN_IF_ERROR(DecodeRevisionKey(key, &revision));
+    RAFTKV_RETURN_IF_ERROR(DecodeRevisionRecord(key, it->value().ToStringView(), &record));
+    const bool full = entries >= request.entries_max || changes->bytes() >= request.bytes_max;
+    if (full && Mutated(Mutation::kRevisionSplit)) {
+      changes->last = revision_read;
+      return std::shared_ptr<const Changes>(std::move(changes));
+    }
+    if (full && revision.main != revision_read) {
+      changes->last = revision.main - 1;
+      return std::shared_ptr<const Changes>(std::move(changes));
+    }
+    revision_read = revision.main;
+    const Wanted wanted = request.wanted(record.user_key);
+    if (wanted == Wanted::kNothing) continue;
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<KeyVersion> version,
+                            ReadVersion(db, point, kv, record.user_key, revision, &bytes));
+    if (!version) {
+      return Status(Code::kCorruption, "kv: the revision index names a version of key \"" +
+                                           Printable(record.user_key) + "\" at revision " +
+                                           std::to_string(revision.main) + " that is not there");
+    }
+    Change& change = changes->list.emplace_back(Change{changes->Keep(*version), record.previous});
+    if (wanted == Wanted::kChange || record.previous.none()) continue;
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<KeyVersion> replaced,
+                            ReadVersion(db, point, kv, record.user_key, record.previous, &bytes));
+    if (replaced && !replaced->tombstone) change.replaced = changes->Keep(*replaced);
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the revision index"));
+  return std::shared_ptr<const Changes>(std::move(changes));
+}
+
+}  // namespace raftkv::store

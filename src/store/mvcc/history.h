@@ -1,0 +1,45 @@
+// Reads past changes for watches that are behind.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include <rocksdb/db.h>
+
+#include "common/status.h"
+#include "store/engine/engine.h"
+#include "store/mvcc/changes.h"
+
+namespace raftkv::store {
+
+// What a reader of changes needs of a key's change.
+enum class Wanted : uint8_t { kNothing, kChange, kChangeAndReplaced };
+
+struct HistoryRequest {
+  int64_t from = 0;  // the first revision
+  // Called for each key that changed, on the reading thread.
+  std::function<Wanted(std::string_view key)> wanted;
+  // The read ends at the end of the revision that reaches one of these limits.
+  size_t entries_max = 10'000;  // changes looked at
+  size_t bytes_max = 1 << 20;   // memory for the changes wanted
+};
+
+// Reads the changes of revisions from `request.from` up to `to` at most; Changes::last says how far
+// it came. `to` must be readable, and `from` not compacted, in what `snapshot` shows.
+StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const FamilyHandle& kv,
+                                                     const rocksdb::Snapshot* snapshot,
+                                                     const HistoryRequest& request, int64_t to);
+
+// Reads one version of a key. Returns none if it does not exist (any more). The version's views
+// point into `bytes` and `key`. With options that read only memory, a version that is not there
+// gives kUnavailable.
+StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
+                                                const rocksdb::ReadOptions& options,
+                                                const FamilyHandle& kv, std::string_view key,
+                                                Revision revision, rocksdb::PinnableSlice* bytes);
+
+}  // namespace raftkv::store

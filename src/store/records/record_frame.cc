@@ -1,0 +1,61 @@
+#include "store/records/record_frame.h"
+
+#include "common/coding.h"
+#include "common/crc32c.h"
+#include "store/records/mvcc.h"
+
+namespace raftkv::store {
+namespace {
+
+uint32_t Checksum(std::string_view key, std::string_view bytes) {
+  uint32_t crc = Crc32c(key);
+  crc = ExtendCrc32c(crc, bytes.substr(0, 1));
+  return ExtendCrc32c(crc, bytes.substr(kRecordHeaderBytes));
+}
+
+uint8_t NewestVersionOf(std::string_view key) {
+  if (key == AppliedKey()) return kAppliedVersionWithAuth;
+  return key.starts_with(kSessionKind) ? kSessionVersionWithUser : kRecordVersion;
+}
+
+}  // namespace
+
+Status BadKey(std::string_view key, const char* what) {
+  return {Code::kCorruption, "kv: key \"" + Printable(key) + "\" is not a " + what + " key"};
+}
+
+Status BadRecord(std::string_view key, const std::string& what) {
+  return {Code::kCorruption, "kv: the record under key \"" + Printable(key) + "\" " + what};
+}
+
+void BeginRecord(std::string* out) {
+  out->clear();
+  out->push_back(static_cast<char>(kRecordVersion));
+  out->append(4, '\0');
+}
+
+void SealRecord(std::string_view key, std::string* out) {
+  StoreLittleEndian(out->data() + 1, Checksum(key, *out));
+}
+
+// The version comes first: a record of a newer format may have another checksum.
+Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view* body) {
+  if (bytes.size() < kRecordHeaderBytes) {
+    return BadRecord(key, "is cut off: " + std::to_string(bytes.size()) + " bytes");
+  }
+  const auto version = static_cast<uint8_t>(bytes[0]);
+  const uint8_t newest = NewestVersionOf(key);
+  if (version < kRecordVersion || version > newest) {
+    return BadRecord(key, "has format version " + std::to_string(version) +
+                              ", which this program does not know (it knows " +
+                              std::to_string(newest) + "); it is damaged or newer");
+  }
+  std::string_view header = bytes.substr(1, 4);
+  uint32_t stored = 0;
+  ConsumeLittleEndian32(&header, &stored);
+  if (stored != Checksum(key, bytes)) return BadRecord(key, "is damaged: its checksum is wrong");
+  *body = bytes.substr(kRecordHeaderBytes);
+  return Status::Ok();
+}
+
+}  // namespace raftkv::store

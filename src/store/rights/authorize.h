@@ -1,0 +1,30 @@
+// Checks whether a user may make a request about keys. The rules are etcd's.
+//
+// The member that receives a request calls these functions, and so does every replica that applies
+// it. They check everything in the request, including nested transactions. Only rights to the keys
+// of a lease are checked elsewhere (rights_applier.h).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "store/rights/auth_state.h"
+
+namespace raftkv::store {
+
+// Each returns OK or ErrPermissionDenied. The ranges are checked as they were sent.
+Status Authorize(const Rights& rights, const etcdserverpb::RangeRequest& request);
+Status Authorize(const Rights& rights, const etcdserverpb::PutRequest& request);
+Status Authorize(const Rights& rights, const etcdserverpb::DeleteRangeRequest& request);
+// Checks both branches, whichever will run.
+Status Authorize(const Rights& rights, const etcdserverpb::TxnRequest& request);
+Status Authorize(const Rights& rights, const etcdserverpb::WatchCreateRequest& request);
+
+// Calls `visit` with each lease to which the request attaches a key; a lease may come twice.
+using VisitLease = std::function<void(int64_t)>;
+void ForEachLease(const etcdserverpb::PutRequest& request, const VisitLease& visit);
+void ForEachLease(const etcdserverpb::TxnRequest& request, const VisitLease& visit);
+
+}  // namespace raftkv::store

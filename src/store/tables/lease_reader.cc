@@ -1,0 +1,126 @@
+#include "store/tables/lease_reader.h"
+
+#include <limits>
+#include <memory>
+#include <utility>
+
+#include <rocksdb/iterator.h>
+#include <rocksdb/options.h>
+
+#include "common/coding.h"
+#include "common/crc32c.h"
+#include "store/engine/kv_kinds.h"
+#include "store/records/mvcc.h"
+
+namespace raftkv::store {
+
+StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv, int64_t id) {
+  const std::string key = LeaseKey(id);
+  rocksdb::PinnableSlice bytes;
+  const rocksdb::Status status = db->Get(rocksdb::ReadOptions(), kv.get(), key, &bytes);
+  if (status.IsNotFound()) return std::optional<Lease>();
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a lease"));
+  RAFTKV_ASSIGN_OR_RETURN(Lease lease, DecodeLeaseRecord(key, bytes.ToStringView()));
+  return std::optional<Lease>(lease);
+}
+
+StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
+                                        std::optional<int64_t> after, size_t max) {
+  std::vector<Lease> leases;
+  if (after == std::numeric_limits<int64_t>::max()) return leases;
+  const std::string end(1, kLeaseKind + 1);
+  const rocksdb::Slice upper_bound(end);
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+  options.iterate_upper_bound = &upper_bound;
+  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  it->Seek(after ? LeaseKey(*after + 1) : std::string(1, kLeaseKind));
+  for (; leases.size() < max && it->Valid(); it->Next()) {
+    RAFTKV_ASSIGN_OR_RETURN(
+        Lease lease, DecodeLeaseRecord(it->key().ToStringView(), it->value().ToStringView()));
+    leases.push_back(lease);
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the leases"));
+  return leases;
+}
+
+StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+                                      size_t bytes_max) {
+  const std::string begin = LeaseAttachmentKey(id, "");
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  LeaseKeysRead read;
+  size_t bytes = 0;
+  for (it->Seek(begin); it->Valid() && it->key().starts_with(begin); it->Next()) {
+    int64_t lease = 0;
+    std::string_view user_key;
+    const std::string_view key = it->key().ToStringView();
+    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(key, &lease, &user_key));
+    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentRecord(key, it->value().ToStringView()));
+    bytes += sizeof(std::string) + user_key.size();
+    if (bytes > bytes_max) {
+      read.more = true;
+      return read;
+    }
+    read.keys.emplace_back(user_key);
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
+  return read;
+}
+
+StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+                                  const KeySet& keys) {
+  const std::string begin = LeaseAttachmentKey(id, "");
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  for (it->Seek(begin); it->Valid() && it->key().starts_with(begin);) {
+    int64_t lease = 0;
+    std::string_view key;
+    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(it->key().ToStringView(), &lease, &key));
+    const std::optional<KeySet::End> end = keys.EndOfPartWith(key);
+    if (!end) return true;
+    if (end->is_last) return false;
+    it->Seek(LeaseAttachmentKey(id, end->key));
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
+  return false;
+}
+
+StatusOr<UnversionedHash> HashUnversioned(rocksdb::DB* db, const FamilyHandle& kv,
+                                          const std::function<bool()>& stop) {
+  constexpr uint64_t kRecordsBetweenStops = 1024;
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+  options.fill_cache = false;
+  // One iterator sees one state, so that the applied record is that of the leases.
+  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  UnversionedHash hash;
+  it->Seek(AppliedKey());
+  if (it->Valid() && it->key() == AppliedKey()) {
+    RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord applied,
+                            DecodeAppliedRecord(it->value().ToStringView()));
+    hash.applied = applied.position.index;
+  }
+  uint64_t records = 0;
+  std::string sizes;
+  for (const char kind : {kLeaseKeyKind, kLeaseKind, kAuthKind, kRoleKind, kUserKind}) {
+    for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
+      if (++records % kRecordsBetweenStops == 0 && stop && stop()) {
+        return Status(Code::kCancelled, "hashing the leases was stopped");
+      }
+      const std::string_view key = it->key().ToStringView();
+      const std::string_view record = it->value().ToStringView();
+      RAFTKV_RETURN_IF_ERROR(CheckRecord(key, record));
+      sizes.clear();
+      AppendVarint(&sizes, key.size());
+      AppendVarint(&sizes, record.size());
+      hash.hash = ExtendCrc32c(ExtendCrc32c(ExtendCrc32c(hash.hash, sizes), key), record);
+    }
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: hash leases and users"));
+  }
+  return hash;
+}
+
+}  // namespace raftkv::store

@@ -1,0 +1,49 @@
+// Reads leases from the kv column family, on any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <rocksdb/db.h>
+
+#include "common/status.h"
+#include "common/types.h"
+#include "store/engine/engine.h"
+#include "store/records/lease.h"
+#include "store/rights/key_set.h"
+
+namespace raftkv::store {
+
+// Errors are kCorruption for a damaged record, or those of the disk.
+StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv, int64_t id);
+
+// Up to `max` leases by ascending id, from the first one whose id is above `after`.
+StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
+                                        std::optional<int64_t> after, size_t max);
+
+struct LeaseKeysRead {
+  std::vector<std::string> keys;
+  bool more = false;  // there are others behind them
+};
+// The keys attached to a lease, in byte order, until they take `bytes_max` in memory.
+StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+                                      size_t bytes_max);
+
+// Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
+StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+                                  const KeySet& keys);
+
+struct UnversionedHash {
+  uint32_t hash = 0;
+  Index applied;  // the state's index at that moment
+};
+// Hashes all leases and attachments, users and roles. Members that applied the same entries get the
+// same hash. `stop` is called now and then; if it returns true, the result is kCancelled.
+StatusOr<UnversionedHash> HashUnversioned(rocksdb::DB* db, const FamilyHandle& kv,
+                                          const std::function<bool()>& stop);
+
+}  // namespace raftkv::store

@@ -1,0 +1,18 @@
+// Finds out why a connection to a server failed. gRPC's own errors don't tell the causes apart
+// that need different action.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "tls/certificate_files.h"
+
+namespace raftkv::tools::ctl {
+
+// Connects to `endpoint` (see ClientOptions) once more, and returns the problem, worded to follow
+// a colon, or "" if it finds none. Blocks for up to `timeout` in each step: connecting, the TLS
+// handshake, and the server's first answer.
+std::string FindConnectionProblem(const std::string& endpoint, const tls::CertificateFiles& files,
+                                  std::chrono::milliseconds timeout);
+
+}  // namespace raftkv::tools::ctl

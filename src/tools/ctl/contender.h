@@ -1,0 +1,45 @@
+// A place in the queue for a lock or for leadership: a key under the common name, which lives as
+// long as its session's lease. Whose key is the oldest holds it. The keys are laid out as etcd's
+// clients and its Lock and Election services do it, so that all of them queue up together.
+#pragma once
+
+#include <cstdint>
+#include <stop_token>
+#include <string>
+
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "tools/ctl/client.h"
+#include "tools/ctl/session.h"
+
+namespace raftkv::tools::ctl {
+
+// Not thread-safe; blocks. The client and the session must outlive it.
+class Contender {
+ public:
+  Contender(Client* client, const Session* session, const std::string& name);
+
+  // Takes a place, with `value` for others to see, and waits until it is the first. Returns the key
+  // as it is then. kCancelled once a stop is requested; the key stays until the session ends.
+  StatusOr<etcdserverpb::RangeResponse> Enter(const std::string& value,
+                                              const std::stop_token& stop);
+
+  const std::string& key() const { return key_; }
+
+ private:
+  // Makes the key, or finds that an earlier try made it; sets `created_`.
+  Status Put(const std::string& value);
+  // Waits until the youngest of the older keys is deleted. Returns false if there is none.
+  StatusOr<bool> WaitForPredecessor(const std::stop_token& stop);
+
+  Client* const client_;
+  const Session* const session_;
+  const std::string prefix_;
+  const std::string key_;
+  int64_t created_ = 0;  // the key's create revision
+};
+
+// The oldest of the keys under `name`: who holds it.
+StatusOr<etcdserverpb::RangeResponse> FindHolder(Client* client, const std::string& name);
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,46 @@
+// A lease that is renewed in the background, and with it whatever hangs on it: a lock, a candidacy.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <stop_token>
+#include <thread>
+
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "tools/ctl/client.h"
+
+namespace raftkv::tools::ctl {
+
+// Renews a lease once. A lease that does not exist has TTL 0 in the response.
+CallResult RenewLease(Client* client, int64_t id, etcdserverpb::LeaseKeepAliveResponse* response);
+
+class Session {
+ public:
+  // Grants a lease of at least `ttl_s` seconds and starts to renew it. `client` must outlive the
+  // session; it is used by the calling thread only.
+  static StatusOr<std::unique_ptr<Session>> Start(Client* client, int64_t ttl_s);
+  // Revokes the lease, which deletes its keys. Without an answer in time they go when it runs out.
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  int64_t lease() const { return lease_; }
+  // Reports when the lease is gone, or may be: its TTL has passed here since the last renewal that
+  // is known to have worked was sent. The servers count from later on, so this is in time.
+  std::stop_token lost() const { return lost_.get_token(); }
+
+ private:
+  using Time = std::chrono::steady_clock::time_point;
+
+  Session(Client* client, const etcdserverpb::LeaseGrantResponse& grant, Time granted);
+  void Renew(const std::stop_token& stop, std::chrono::seconds ttl, Time renewed);
+
+  Client* const client_;
+  const int64_t lease_;
+  std::stop_source lost_;
+  std::jthread renewing_;
+};
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,33 @@
+// A watch that goes on when its connection breaks: at the next endpoint, from the next revision.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <stop_token>
+#include <string>
+
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "tools/ctl/client.h"
+
+namespace raftkv::tools::ctl {
+
+struct WatchHandlers {
+  // Takes each response with events, and each notice of progress; false ends the watch.
+  std::function<bool(const etcdserverpb::WatchResponse& response)> response;
+  // Takes what a person should know: that the watch was interrupted, and that it goes on.
+  std::function<void(const std::string& text)> notice;
+};
+
+// Watches until the handler ends it (OK), a stop is requested (kCancelled), or it can't go on.
+//
+// Each event comes once, in order, however often the connection breaks. Once the watch has started,
+// this tries the endpoints in turn until one answers, for as long as that takes; until then it
+// gives up after the command timeout. Revisions that were compacted before they were watched end it
+// with kOutOfRange: what is missing is for the caller to judge.
+//
+// Blocks, and calls the handlers on the calling thread.
+Status Watch(Client* client, const etcdserverpb::WatchCreateRequest& request,
+             const WatchHandlers& handlers, const std::stop_token& stop = {});
+
+}  // namespace raftkv::tools::ctl

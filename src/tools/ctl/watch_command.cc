@@ -1,0 +1,73 @@
+#include "tools/ctl/watch_command.h"
+
+#include <cstdio>
+
+#include "common/utf8.h"
+#include "tools/ctl/child_process.h"
+#include "tools/ctl/watch_client.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+// Returns whether the command succeeded; prints why not.
+bool RunForEvent(const Output& output, const mvccpb::Event& event,
+                 const std::vector<std::string>& command) {
+  const mvccpb::KeyValue& kv = event.kv();
+  const StatusOr<int> code = RunChild(
+      command,
+      {"ETCD_WATCH_REVISION=" + std::to_string(kv.mod_revision()),
+       "ETCD_WATCH_EVENT_TYPE=" + GoQuoted(mvccpb::Event::EventType_Name(event.type())),
+       "ETCD_WATCH_KEY=" + GoQuoted(kv.key()), "ETCD_WATCH_VALUE=" + GoQuoted(kv.value())});
+  if (code.ok() && *code == 0) return true;
+  *output.err << "raftkvctl: watch: "
+              << (code.ok() ? command[0] + " ended with exit code " + std::to_string(*code)
+                            : code.status().message())
+              << " at revision " << kv.mod_revision() << "\n";
+  return false;
+}
+
+}  // namespace
+
+int RunWatch(Client* client, const Output& output, const etcdserverpb::WatchCreateRequest& request,
+             const std::vector<std::string>& command) {
+  bool command_failed = false;
+  WatchHandlers handlers;
+  handlers.notice = [&](const std::string& text) {
+    *output.err << "raftkvctl: watch: " << text << std::endl;
+  };
+  handlers.response = [&](const etcdserverpb::WatchResponse& response) {
+    // Flushed, since who reads it through a pipe waits for it; and a closed pipe ends the watch.
+    *output.out << output.printer->Watch(response) << std::flush;
+    if (!command.empty()) {
+      for (const auto& event : response.events()) {
+        command_failed = command_failed || !RunForEvent(output, event, command);
+      }
+    }
+    return !command_failed && output.out->good();
+  };
+  const Status status = Watch(client, request, handlers);
+  if (!status.ok()) *output.err << "raftkvctl: watch: " << status.message() << "\n";
+  return status.ok() && !command_failed ? kExitOk : kExitFailed;
+}
+
+std::string GoQuoted(std::string_view bytes) {
+  static constexpr std::string_view kNamed = "\a\b\f\n\r\t\v\\\"";
+  static constexpr std::string_view kNames = "abfnrtv\\\"";
+  const bool text = IsUtf8(bytes);
+  std::string out = "\"";
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (const size_t i = kNamed.find(c); i != std::string_view::npos) {
+      out += {'\\', kNames[i]};
+    } else if (byte < 0x20 || byte == 0x7f || (byte > 0x7f && !text)) {
+      char escape[8];
+      std::snprintf(escape, sizeof(escape), "\\x%02x", byte);
+      out += escape;
+    } else {
+      out += c;
+    }
+  }
+  return out + "\"";
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,59 @@
+// The rules that leases and the keys attached to them keep, and that a damaged or wrongly written
+// state breaks.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "store/records/applied_record.h"
+#include "tools/dump/findings.h"
+#include "tools/dump/set_comparison.h"
+
+namespace raftkv::tools::dump {
+
+// Each key whose newest version has a lease is listed under that lease, which exists, and no other
+// key is. Is given every record of `d`, `k` and `l`, in this order, and keeps none of them. If keys
+// and lists disagree it asks for `d` and `k` once more (NeedsSecondPass), to say where.
+class LeaseCheck {
+ public:
+  LeaseCheck(const store::AppliedRecord& applied, std::string family, Findings* findings)
+      : applied_(applied), family_(std::move(family)), findings_(findings) {}
+
+  void AddData(std::string_view key, std::string_view record);
+  void AddAttachment(std::string_view key, std::string_view record);
+  void AddLease(std::string_view key, std::string_view record);
+  // Some could not be read: what is missing is then no contradiction.
+  void Incomplete() { complete_ = false; }
+  // All were given.
+  void EndPass();
+
+  bool NeedsSecondPass() const { return complete_ && second_pass_; }
+  // All of `d` and `k` were given again.
+  void EndSecondPass();
+
+  uint64_t leases() const { return leases_.size(); }
+  uint64_t keys() const { return keys_; }
+
+ private:
+  void Problem(std::string_view key, std::string what, std::string means);
+
+  const store::AppliedRecord applied_;
+  const std::string family_;
+  Findings* const findings_;
+  bool complete_ = true;
+  bool second_pass_ = false;
+
+  std::string last_prefix_;        // of the data key last given
+  uint64_t keys_ = 0;              // that are attached
+  std::vector<int64_t> attached_;  // leases that have keys, in order
+  std::vector<int64_t> leases_;    // those that exist, in order
+  SetComparison comparison_;
+  // By key of the attachment: whether the key says so, whether the lease's list does.
+  std::map<std::string, std::pair<bool, bool>> suspects_;
+};
+
+}  // namespace raftkv::tools::dump

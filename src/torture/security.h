@@ -1,0 +1,55 @@
+// Runs nodes and clients with TLS and authentication (--secure), and changes users meanwhile.
+//
+// The load runs as an ordinary user, who may use the tested keys and nothing else. Clients identify
+// themselves by certificates.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "common/rng.h"
+#include "common/status.h"
+#include "tools/ctl/client.h"
+
+namespace raftkv::torture {
+
+enum class As { kUser, kRoot };
+
+// Returns the options for a client of this program that runs as `who`. Thread-safe.
+tools::ctl::ClientOptions ClientOptionsOf(As who, std::vector<std::string> endpoints);
+
+class Security {
+ public:
+  // Makes certificates in `directory`. From now on, clients of this program use them.
+  static StatusOr<std::unique_ptr<Security>> Make(const std::string& directory);
+  ~Security() { Stop(); }
+
+  // Returns the flags that make a node use the certificates.
+  std::vector<std::string> NodeFlags() const;
+
+  // Adds the user of the load, who may use the keys with `prefix`, and turns authentication on.
+  // Then starts a thread that changes users, roles and passwords, but never takes away what the
+  // load needs.
+  Status Start(std::vector<std::string> endpoints, const std::string& prefix, uint64_t seed);
+  void Stop();
+  // Returns how many changes were made.
+  int changes() const { return changes_; }
+
+ private:
+  explicit Security(std::string directory) : directory_(std::move(directory)) {}
+
+  void Run(std::vector<std::string> endpoints, Rng rng);
+
+  const std::string directory_;
+  std::atomic<bool> stop_{false};
+  std::atomic<int> changes_{0};
+  std::thread thread_;
+};
+
+// Returns whether an error means that a user was refused. This must never happen to the load.
+bool IsRefusal(const std::string& error);
+
+}  // namespace raftkv::torture

@@ -1,0 +1,100 @@
+// What happened to the keys, revision by revision, as a watch of all of them tells it: what the
+// events of every other watch are measured by.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "check/history.h"
+#include "rpc.pb.h"
+
+namespace raftkv::torture {
+
+// What a put wrote to a key, or that a delete removed it.
+struct KeyVersion {
+  bool is_delete = false;
+  std::string key;
+  std::string value;
+  int64_t create_revision = 0;  // 0 in events of deletes, as `version` and `lease`
+  int64_t mod_revision = 0;
+  int64_t version = 0;
+  int64_t lease = 0;
+
+  bool operator==(const KeyVersion&) const = default;
+};
+
+KeyVersion VersionOf(const mvccpb::KeyValue& kv, bool is_delete);
+
+// A version of a pool. Two that are equal are the same object.
+struct SeenVersion : KeyVersion {
+  // When the first client heard of it; NowNs().
+  int64_t seen_ns = 0;
+};
+
+// Keeps each version once, however many watches report it. Thread-safe; the versions live as long
+// as the pool.
+class VersionPool {
+ public:
+  // Returns the kept version; `now_ns`: when it was received.
+  const SeenVersion* Keep(KeyVersion version, int64_t now_ns);
+
+ private:
+  struct Hash {
+    size_t operator()(const SeenVersion& version) const;
+  };
+  struct Equal {
+    bool operator()(const SeenVersion& a, const SeenVersion& b) const {
+      return static_cast<const KeyVersion&>(a) == b;
+    }
+  };
+
+  std::mutex mutex_;
+  std::unordered_set<SeenVersion, Hash, Equal> versions_;
+};
+
+struct Event {
+  const SeenVersion* now = nullptr;
+  const SeenVersion* before = nullptr;  // prev_kv; null: there was none
+
+  bool operator==(const Event&) const = default;
+};
+
+// Returns the events of a response, in its order.
+std::vector<Event> EventsOf(const etcdserverpb::WatchResponse& response, VersionPool* pool,
+                            int64_t now_ns);
+
+// "put "key" = "value" at revision 7".
+std::string Describe(const KeyVersion& version);
+
+// All events of the watched keys from revision `first` to `last`, with what was there before.
+struct StoreHistory {
+  int64_t first = 1;
+  int64_t last = 0;
+  std::vector<Event> events;
+};
+
+// What the keys hold while a history is played; in the order of their names.
+using KeyState = std::map<std::string, const SeenVersion*>;
+
+// Applies one event.
+void Apply(const Event& event, KeyState* state);
+
+// Returns why no store can have this history; empty if one can. No key may exist before it.
+std::string WrongWith(const StoreHistory& history);
+
+// Returns the first event that only one of two histories has, or has elsewhere; empty if they are
+// equal.
+std::string DifferenceOf(const StoreHistory& a, const StoreHistory& b);
+
+// Returns a key that a range of all keys answered otherwise than `state` has it; empty if none.
+std::string DifferenceOf(const KeyState& state, const etcdserverpb::RangeResponse& range);
+
+// Returns a write that was acknowledged by the end of the history and is not in it; empty if there is
+// none. Every value must have been written once only.
+std::string MissingWrite(const StoreHistory& history, const check::History& operations);
+
+}  // namespace raftkv::torture

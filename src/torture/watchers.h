@@ -1,0 +1,63 @@
+// The clients that watch: each has a few watches on one stream, and goes on at another node when the
+// stream breaks, or when it feels like it.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "common/status.h"
+#include "torture/historian.h"
+#include "torture/options.h"
+#include "torture/recorder.h"
+#include "torture/store_history.h"
+#include "torture/watch_judge.h"
+
+namespace raftkv::torture {
+
+class Watchers {
+ public:
+  // Watches keys that start with `prefix`, from revision `first` on at the earliest. What is wrong
+  // at once goes to `recorder`: watches that were refused or cancelled, and streams that ended in a
+  // way after which etcd's clients don't watch on. `historian` says what may be compacted. All
+  // three must outlive it.
+  Watchers(const Options& options, std::vector<std::string> endpoints, std::string prefix,
+           int64_t first, VersionPool* pool, const Historian* historian, Recorder* recorder);
+  ~Watchers();
+
+  void Start();
+  // From now on they leave no stream that works.
+  void Stay() { stays_ = true; }
+  // Waits until every watch has been served up to `revision`; kDeadlineExceeded, naming one that has
+  // not, after `seconds`.
+  Status WaitUntilServed(int64_t revision, double seconds) const;
+  void Stop();
+
+  // After Stop: what came on all streams.
+  const std::vector<WatchRecord>& records() const { return records_; }
+
+ private:
+  class Watcher;
+
+  void AddRecords(std::vector<WatchRecord> records);
+
+  const Options options_;
+  const std::vector<std::string> endpoints_;
+  const std::string prefix_;
+  const int64_t first_;
+  VersionPool* const pool_;
+  const Historian* const historian_;
+  Recorder* const recorder_;
+  std::atomic<bool> stays_{false};
+  std::atomic<bool> stop_{false};
+  std::mutex mutex_;
+  std::vector<WatchRecord> records_;
+  std::vector<std::unique_ptr<Watcher>> watchers_;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace raftkv::torture

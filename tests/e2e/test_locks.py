@@ -1,0 +1,237 @@
+"""etcd's Lock and Election services. With RAFTKV_E2E_ETCD most of these run against etcd."""
+
+import itertools
+import queue
+import threading
+
+import grpc
+import pytest
+from etcd3 import etcdrpc as rpc
+from harness.client import RpcFailed
+from harness.cluster import Cluster
+from harness.services import Service
+from harness.wait import wait_until
+
+Code = grpc.StatusCode
+raftkv_only = pytest.mark.raftkv_only
+_unique = itertools.count(1)
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """Three nodes for the tests that do them no harm."""
+    cluster = Cluster(3)
+    try:
+        yield cluster.start()
+    finally:
+        cluster.close()
+
+
+@pytest.fixture
+def client(cluster):
+    """A follower's, where there is more to go wrong."""
+    return cluster.others(cluster.leader())[0].client
+
+
+@pytest.fixture
+def locks(client):
+    return Service(client, "v3lockpb.Lock")
+
+
+@pytest.fixture
+def elections(client):
+    return Service(client, "v3electionpb.Election")
+
+
+@pytest.fixture
+def name():
+    return b"name%d" % next(_unique)
+
+
+def grant(client, ttl=60):
+    return client.call(rpc.LeaseStub(client.channel).LeaseGrant, rpc.LeaseGrantRequest(TTL=ttl)).ID
+
+
+def revoke(client, lease):
+    client.call(rpc.LeaseStub(client.channel).LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
+
+
+def queued(client, name, count):
+    """Waits until so many clients are in the queue."""
+    wait_until(lambda: client.prefix(name + b"/").count == count, f"{count} queue up for {name}")
+
+
+def fails(text, call, *args, **kwargs):
+    with pytest.raises(RpcFailed) as error:
+        call(*args, **kwargs)
+    assert (error.value.code, error.value.text) == (Code.UNKNOWN, text)
+
+
+def test_a_lock_is_a_key_with_the_lease(client, locks, name):
+    client.put(name + b"a/1", b"")  # another name that begins like this one
+    lease = grant(client)
+    answer = locks.Lock(name=name, lease=lease)
+    assert answer.key == name + b"/%x" % lease
+    assert client.range(answer.key).kvs[0].lease == lease
+    assert locks.Lock(name=name, lease=lease).key == answer.key  # again, at once
+    locks.Unlock(key=answer.key)
+    locks.Unlock(key=answer.key)  # missing: no error
+    assert client.get(answer.key) is None
+
+
+def test_a_lock_without_a_lease_gets_one_of_60_s(client, locks, name):
+    key = locks.Lock(name=name).key
+    lease = client.range(key).kvs[0].lease
+    request = rpc.LeaseTimeToLiveRequest(ID=lease)
+    assert client.call(rpc.LeaseStub(client.channel).LeaseTimeToLive, request).grantedTTL == 60
+    revoke(client, lease)
+
+
+def test_errors(client, locks, elections, name):
+    fails("etcdserver: requested lease not found", locks.Lock, name=name, lease=12345)
+    fails("etcdserver: key is not provided", locks.Unlock)
+    fails("election: no leader", elections.Leader, name=name)
+    fails('"leader" field must be provided', elections.Proclaim, value=b"v")
+    fails('"leader" field must be provided', elections.Resign)
+
+
+def test_waiters_own_the_lock_in_turn(cluster, client, locks, name):
+    first = locks.Lock(name=name, lease=grant(client)).key
+    owners, threads = queue.Queue(), []
+
+    def wait_and_own(node, lease, number):
+        key = Service(node.client, "v3lockpb.Lock").Lock(name=name, lease=lease).key
+        owners.put((number, key))
+
+    for number in range(5):
+        node = cluster.nodes[number % 3]
+        threads.append(threading.Thread(target=wait_and_own, args=(node, grant(client), number)))
+        threads[-1].start()
+        queued(client, name, number + 2)
+    key = first
+    for number in range(5):
+        assert owners.empty()
+        locks.Unlock(key=key)
+        owner, key = owners.get(timeout=10)
+        assert owner == number
+    locks.Unlock(key=key)
+    for thread in threads:
+        thread.join()
+
+
+def test_a_waiter_that_gives_up_leaves_the_queue(client, locks, name):
+    owner = locks.Lock(name=name, lease=grant(client)).key
+    with pytest.raises(RpcFailed) as error:
+        locks.Lock(timeout_s=1, name=name, lease=grant(client))
+    assert error.value.code == Code.DEADLINE_EXCEEDED
+    queued(client, name, 1)
+    assert client.get(owner) == b""
+
+
+@raftkv_only  # etcd deletes the key that the second call waits with
+def test_a_waiter_that_asks_again_is_not_harmed_by_its_first_call(cluster, client, locks, name):
+    owner = locks.Lock(name=name, lease=grant(client)).key
+    lease = grant(client)
+    abandoned = locks.start("Lock", name=name, lease=lease)
+    queued(client, name, 2)
+    other = Service(cluster.leader().client, "v3lockpb.Lock")
+    again = other.start("Lock", name=name, lease=lease)
+    wait_until(lambda: client.range(name + b"/%x" % lease).kvs[0].version == 2, "both wait")
+    abandoned.cancel()
+    client.put(name + b"0", b"")  # through the same node, behind what the cancelled call does
+    locks.Unlock(key=owner)
+    key = again.result().key
+    assert client.get(key) == b""
+
+
+@raftkv_only  # etcd answers only when the owner has gone
+def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
+    locks.Lock(name=name, lease=grant(client))
+    lease = grant(client)
+    waiting = locks.start("Lock", name=name, lease=lease)
+    queued(client, name, 2)
+    revoke(client, lease)
+    with pytest.raises(grpc.RpcError):
+        waiting.result()
+    assert (waiting.code(), waiting.details()) == (Code.UNKNOWN, "mutex: session is expired")
+
+
+@raftkv_only  # etcd says that it was elected
+def test_a_campaigner_whose_lease_ends_is_not_elected(client, elections, name):
+    first = elections.Campaign(name=name, lease=grant(client), value=b"a").leader
+    lease = grant(client)
+    waiting = elections.start("Campaign", name=name, lease=lease, value=b"b")
+    queued(client, name, 2)
+    revoke(client, lease)
+    with pytest.raises(grpc.RpcError):
+        waiting.result()
+    assert (waiting.code(), waiting.details()) == (Code.UNKNOWN, "election: not leader")
+    assert elections.Leader(name=name).kv.key == first.key
+
+
+def test_an_election(client, elections, name):
+    lease = grant(client)
+    elected = elections.Campaign(name=name, lease=lease, value=b"a")
+    leader = elected.leader
+    assert (leader.name, leader.key, leader.lease) == (name, name + b"/%x" % lease, lease)
+    assert leader.rev == elected.header.revision == client.range(leader.key).kvs[0].mod_revision
+    assert elections.Leader(name=name).kv.value == b"a"
+    elections.Proclaim(leader=leader, value=b"b")
+    assert elections.Leader(name=name).kv.value == b"b"
+    wrong = type(leader)()
+    wrong.CopyFrom(leader)
+    wrong.rev += 1
+    fails("election: not leader", elections.Proclaim, leader=wrong, value=b"c")
+    elections.Resign(leader=wrong)  # does nothing, and is no error
+    assert elections.Leader(name=name).kv.value == b"b"
+    elections.Resign(leader=leader)
+    fails("election: no leader", elections.Leader, name=name)
+
+
+def test_observing_an_election(cluster, client, elections, name):
+    seen = queue.Queue()
+    answers = elections.stream("Observe", "LeaderRequest", "LeaderResponse", name=name)
+
+    def observe():
+        try:
+            for answer in answers:
+                seen.put(answer.kv.value)
+        except grpc.RpcError:
+            pass
+
+    thread = threading.Thread(target=observe)
+    thread.start()
+    a = elections.Campaign(name=name, lease=grant(client), value=b"a").leader
+    assert seen.get(timeout=10) == b"a"
+    for value in (b"a1", b"a2", b"a3"):
+        elections.Proclaim(leader=a, value=value)
+        assert seen.get(timeout=10) == value
+    b = elections.start("Campaign", name=name, lease=grant(client), value=b"b")
+    queued(client, name, 2)
+    assert seen.empty()
+    elections.Resign(leader=a)
+    assert seen.get(timeout=10) == b"b"
+    elections.Resign(leader=b.result().leader)
+    answers.cancel()
+    thread.join()
+    assert seen.empty()
+
+
+@raftkv_only
+def test_a_waiter_keeps_its_place_when_its_node_stops(make_cluster, name):
+    cluster = make_cluster(3).start()
+    leader = cluster.leader()
+    node, other = cluster.others(leader)
+    client = leader.client
+    owner = Service(client, "v3lockpb.Lock").Lock(name=name, lease=grant(client)).key
+    lease = grant(client)
+    waiting = Service(node.client, "v3lockpb.Lock").start("Lock", name=name, lease=lease)
+    queued(client, name, 2)
+    created = client.range(name + b"/%x" % lease).kvs[0].create_revision
+    node.stop()
+    with pytest.raises(grpc.RpcError):
+        waiting.result()
+    assert waiting.code() == Code.UNAVAILABLE
+    again = Service(other.client, "v3lockpb.Lock").start("Lock", name=name, lease=lease)
+    Service(client, "v3lockpb.Lock").Unlock(key=owner)
+    assert client.range(again.result().key).kvs[0].create_revision == created

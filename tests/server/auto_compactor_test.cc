@@ -1,0 +1,107 @@
+// Which revisions the leader compacts by itself, and when. Time is driven by hand.
+
+#include "server/upkeep/auto_compactor.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <vector>
+
+namespace raftkv::server {
+namespace {
+
+using std::chrono::hours;
+using std::chrono::minutes;
+
+class AutoCompactorTest : public testing::Test {
+ protected:
+  void Keep(const AutoCompaction& keep) {
+    AutoCompactorHooks hooks;
+    hooks.leads = [this] { return leads_; };
+    hooks.revision = [this] { return revision_; };
+    hooks.compact = [this](uint64_t revision, const std::function<void(Status)>& done) {
+      compacted_.push_back(revision);
+      done(answer_);
+    };
+    compactor_ = std::make_unique<AutoCompactor>(keep, std::move(hooks));
+  }
+
+  // One revision a minute.
+  void Run(minutes time) {
+    for (; time > minutes(0); time -= minutes(1)) {
+      compactor_->Step(now_);
+      now_ += minutes(1);
+      ++revision_;
+    }
+  }
+
+  bool leads_ = true;
+  uint64_t revision_ = 2;
+  Status answer_;
+  std::vector<uint64_t> compacted_;
+  AutoCompactor::Clock::time_point now_{hours(1000)};
+  std::unique_ptr<AutoCompactor> compactor_;
+};
+
+TEST_F(AutoCompactorTest, KeepsAllUnlessItIsTold) {
+  Keep({});
+  Run(hours(100));
+  EXPECT_TRUE(compacted_.empty());
+}
+
+TEST_F(AutoCompactorTest, KeepsADayAndCompactsEachHour) {
+  Keep({.period_ms = 24 * 3'600'000});
+  Run(hours(24));
+  EXPECT_TRUE(compacted_.empty()) << "nothing is a day old yet";
+  Run(hours(3));
+  ASSERT_EQ(compacted_.size(), 3u);
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 62, 122}));
+}
+
+TEST_F(AutoCompactorTest, CompactsMoreOftenWhereLessThanAnHourIsKept) {
+  Keep({.period_ms = 10 * 60'000});
+  Run(minutes(31));
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 12, 22}));
+}
+
+TEST_F(AutoCompactorTest, KeepsANumberOfRevisions) {
+  Keep({.revisions = 7});
+  Run(minutes(16));
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{5, 10}));
+}
+
+TEST_F(AutoCompactorTest, OnlyTheLeaderCompactsAndANewOneAtOnce) {
+  leads_ = false;
+  Keep({.period_ms = 10 * 60'000});
+  Run(minutes(35));
+  EXPECT_TRUE(compacted_.empty());
+  leads_ = true;
+  Run(minutes(1));
+  EXPECT_EQ(compacted_, std::vector<uint64_t>{27}) << "it has seen how old the revisions are";
+}
+
+TEST_F(AutoCompactorTest, TriesAgainSoonAfterAFailure) {
+  Keep({.period_ms = 10 * 60'000});
+  answer_ = Status(Code::kUnavailable, "no leader");
+  Run(minutes(12));
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 3}));
+  // What somebody else has compacted is as good as done.
+  answer_ = Status(Code::kOutOfRange, "compacted");
+  Run(minutes(9));
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 3, 4}));
+}
+
+TEST_F(AutoCompactorTest, CompactsNothingWhereNothingWasWritten) {
+  Keep({.period_ms = 10 * 60'000});
+  Run(minutes(11));
+  compacted_.clear();
+  const uint64_t last = revision_;
+  for (int i = 0; i < 100; ++i) {
+    revision_ = last;
+    Run(minutes(1));
+  }
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{last - 1, last}));
+}
+
+}  // namespace
+}  // namespace raftkv::server

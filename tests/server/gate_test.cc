@@ -1,0 +1,282 @@
+// Calls every method while authentication is on: without a login, as a user without rights, and as
+// root.
+#include "server/api/gate.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+#include <future>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "common/etcd_errors.h"
+#include "server/api/local_stream.h"
+#include "server/api/node_api.h"
+#include "server/loop_node.h"
+
+namespace raftkv::server {
+namespace {
+
+using google::protobuf::Message;
+
+// A request as text, and the answer that each caller must get. An answer is "" for success, or the
+// error's text without "etcdserver: ".
+struct Expectation {
+  std::string path;
+  std::string request;
+  std::string nobody;
+  std::string user;  // a user without roles
+  std::string root;
+  std::string stream_of = "";  // the type of the request, if the method is a stream
+};
+
+constexpr char kNobody[] = "user name is empty";
+constexpr char kDenied[] = "permission denied";
+
+// Node 1, with authentication on, a user without rights, a lease that holds a key of root's, and an
+// election that is won.
+class GateTest : public RaftLoopTest {
+ protected:
+  GateTest()
+      : node_(dir_, /*voters=*/1, options_),
+        readers_(1),
+        logins_(std::in_place, CheapLogins()),
+        api_(std::in_place, Options(), PartsOf(), Work(), Membership()) {
+    node_.loop().SetFeatureLevel(store::kFeatureLevel);
+    for (const auto& [path, request] : std::initializer_list<std::pair<std::string, std::string>>{
+             {"KV/Put", "key: 'old' value: '1'"},
+             {"Auth/UserAdd", "name: 'root' password: 'r'"},
+             {"Auth/UserGrantRole", "user: 'root' role: 'root'"},
+             {"Auth/UserAdd", "name: 'u' password: 'p'"},
+             {"Auth/RoleAdd", "name: 'r'"},
+             {"Lease/LeaseGrant", "ID: 5 TTL: 6000"},
+             {"KV/Put", "key: 'k' lease: 5"},
+             {"KV/Put", "key: 'e/7' value: 'the leader'"},
+             {"Auth/AuthEnable", ""}}) {
+      EXPECT_EQ(Call("/etcdserverpb." + path, request, {}), "");
+    }
+    root_ = LogIn("root", "r");
+    user_ = LogIn("u", "p");
+  }
+  ~GateTest() override {
+    api_->StopStreams();
+    api_->Stop();
+    readers_.Stop();
+    logins_->Stop();
+  }
+
+  static AuthOptions CheapLogins() {
+    AuthOptions options;
+    options.bcrypt_cost = kBcryptCostMin;
+    return options;
+  }
+  static ServerOptions Options() {
+    ServerOptions options;
+    options.id = NodeId(1);
+    return options;
+  }
+  NodeApi::Parts PartsOf() {
+    NodeApi::Parts parts;
+    parts.engine = &node_.engine();
+    parts.store = &node_.store();
+    parts.apply_loop = &node_.apply_loop();
+    parts.raft_loop = &node_.loop();
+    parts.lease_loop = &node_.lease_loop();
+    parts.readers = &readers_;
+    parts.background = &readers_;
+    parts.logins = &*logins_;
+    return parts;
+  }
+  static MaintenanceWork Work() {
+    MaintenanceWork work;
+    work.defragment = [](const std::function<bool()>&) { return Status::Ok(); };
+    work.backup = [](const std::function<Status(std::string_view)>& write) {
+      return write("a backup");
+    };
+    return work;
+  }
+
+  static std::string TextOf(const Status& status) {
+    const std::string prefix = "etcdserver: ";
+    const std::string& message = status.message();
+    return message.starts_with(prefix) ? message.substr(prefix.size()) : message;
+  }
+
+  // Calls a method that takes one request.
+  std::string Call(const std::string& path, const std::string& request, const std::string& token) {
+    class TextCall final : public ServerCall {
+     public:
+      explicit TextCall(std::string text) : text_(std::move(text)) {}
+      bool Read(Message* message) override {
+        EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text_, message)) << text_;
+        return true;
+      }
+      bool Write(const Message&) override { return true; }
+      void Finish(const Status& status, Message* message) override {
+        if (status.ok() && message != nullptr) response = message->ShortDebugString();
+        answer.set_value(status);
+      }
+      std::string response;
+      std::promise<Status> answer;
+
+     private:
+      const std::string text_;
+    };
+    TextCall call(request);
+    call.context.credentials.token = token;
+    const Method* method = FindMethod(api_->methods(), path);
+    EXPECT_NE(method, nullptr) << path;
+    method->serve(&call);
+    const Status status = Await(call.answer.get_future());
+    response_ = call.response;
+    return TextOf(status);
+  }
+
+  // Sends one request on a stream, and returns what comes first: an answer, or the end.
+  std::string CallStream(const std::string& path, const std::string& type,
+                         const std::string& request, const std::string& token) {
+    const auto* pool = google::protobuf::DescriptorPool::generated_pool();
+    const std::unique_ptr<Message> message(google::protobuf::MessageFactory::generated_factory()
+                                               ->GetPrototype(pool->FindMessageTypeByName(type))
+                                               ->New());
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(request, message.get())) << request;
+    RequestContext context;
+    context.credentials.token = token;
+    std::promise<std::string> first;
+    std::promise<void> end;
+    std::atomic_flag answered;
+    std::atomic<bool> has_answer = false;
+    const auto stream = LocalStream::Start(
+        api_->local_events(), *FindMethod(api_->methods(), path), context,
+        [&](const std::string& answer) {
+          if (answered.test_and_set()) return;
+          has_answer = true;
+          etcdserverpb::WatchResponse watch;
+          const bool is_watch =
+              type == "etcdserverpb.WatchRequest" && watch.ParseFromString(answer);
+          first.set_value(is_watch ? watch.cancel_reason() : "");
+        },
+        [&](const Status& status) {
+          if (!answered.test_and_set()) first.set_value(TextOf(status));
+          end.set_value();
+        });
+    stream->Send(*message);
+    std::string answer = Await(first.get_future());
+    if (has_answer) stream->Next();
+    stream->Cancel();
+    Await(end.get_future());
+    return answer;
+  }
+
+  std::string LogIn(const std::string& name, const std::string& password) {
+    EXPECT_EQ(Call("/etcdserverpb.Auth/Authenticate",
+                   "name: '" + name + "' password: '" + password + "'", ""),
+              "");
+    etcdserverpb::AuthenticateResponse response;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(response_, &response));
+    return response.token();
+  }
+
+  LoopNode node_;
+  WorkerPool readers_;
+  std::optional<Logins> logins_;
+  std::optional<NodeApi> api_;
+  std::string response_;  // to the last Call, as text
+  std::string root_;      // tokens
+  std::string user_;
+};
+
+const Expectation kExpectations[] = {
+    {"KV/Range", "key: 'k'", kNobody, kDenied, ""},
+    {"KV/Put", "key: 'k'", kNobody, kDenied, ""},
+    {"KV/DeleteRange", "key: 'x'", kNobody, kDenied, ""},
+    {"KV/Txn", "success { request_range { key: 'k' } }", kNobody, kDenied, ""},
+    {"KV/Compact", "revision: 2", kNobody, kDenied, ""},
+    {"Watch/Watch", "create_request { key: 'k' }",
+     "rpc error: code = InvalidArgument desc = etcdserver: user name is empty",
+     "rpc error: code = PermissionDenied desc = etcdserver: permission denied", "",
+     "etcdserverpb.WatchRequest"},
+
+    {"Lease/LeaseGrant", "TTL: 60", kNobody, "", ""},
+    {"Lease/LeaseTimeToLive", "ID: 5 keys: true", kNobody, kDenied, ""},
+    {"Lease/LeaseLeases", "", kNobody, kDenied, ""},
+    {"Lease/LeaseKeepAlive", "ID: 5", kNobody, kDenied, "", "etcdserverpb.LeaseKeepAliveRequest"},
+    {"Lease/LeaseRevoke", "ID: 5", kNobody, kDenied, ""},
+
+    {"v3lockpb.Lock/Lock", "name: 'l' lease: 6", kNobody, kDenied, "requested lease not found",
+     "v3lockpb.LockRequest"},
+    {"v3lockpb.Lock/Unlock", "key: 'l/6'", kNobody, kDenied, ""},
+    {"v3electionpb.Election/Campaign", "name: 'e' lease: 6", kNobody, kDenied,
+     "requested lease not found", "v3electionpb.CampaignRequest"},
+    {"v3electionpb.Election/Proclaim", "leader { name: 'e' key: 'e/6' rev: 1 lease: 6 }", kNobody,
+     kDenied, "election: not leader"},
+    {"v3electionpb.Election/Leader", "name: 'e'", kNobody, kDenied, ""},
+    {"v3electionpb.Election/Observe", "name: 'e'", kNobody, kDenied, "",
+     "v3electionpb.LeaderRequest"},
+    {"v3electionpb.Election/Resign", "leader { name: 'e' key: 'e/6' rev: 1 lease: 6 }", kNobody,
+     kDenied, ""},
+
+    {"Cluster/MemberList", "", "", "", ""},
+    {"Cluster/MemberAdd", "", kNobody, kDenied, "given member URLs are invalid"},
+    {"Cluster/MemberRemove", "ID: 9", kNobody, kDenied, "member not found"},
+    {"Cluster/MemberUpdate", "ID: 9", kNobody, kDenied, "given member URLs are invalid"},
+    {"Cluster/MemberPromote", "ID: 9", kNobody, kDenied, "member not found"},
+
+    {"Maintenance/Status", "", kNobody, "", ""},
+    {"Maintenance/Alarm", "", kNobody, "", ""},
+    {"Maintenance/MoveLeader", "targetID: 9", kNobody, kDenied, "bad leader transferee"},
+    {"Maintenance/Defragment", "", kNobody, kDenied, ""},
+    {"Maintenance/Hash", "", kNobody, kDenied, ""},
+    {"Maintenance/HashKV", "", kNobody, kDenied, ""},
+    {"Maintenance/Snapshot", "", kNobody, kDenied, ""},
+
+    {"Auth/AuthStatus", "", "", "", ""},
+    {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},
+    {"Auth/UserAdd", "name: 'new'", kNobody, kDenied, ""},
+    {"Auth/UserGet", "name: 'root'", kNobody, kDenied, ""},
+    {"Auth/UserList", "", kNobody, kDenied, ""},
+    {"Auth/UserDelete", "name: 'new'", kNobody, kDenied, ""},
+    {"Auth/UserChangePassword", "name: 'u' password: 'p'", kNobody, kDenied, ""},
+    {"Auth/UserGrantRole", "user: 'u' role: 'r'", kNobody, kDenied, ""},
+    {"Auth/UserRevokeRole", "name: 'u' role: 'r'", kNobody, kDenied, ""},
+    {"Auth/RoleAdd", "name: 'new'", kNobody, kDenied, ""},
+    {"Auth/RoleGet", "role: 'r'", kNobody, kDenied, ""},
+    {"Auth/RoleList", "", kNobody, kDenied, ""},
+    {"Auth/RoleGrantPermission", "name: 'r' perm { key: 'a' }", kNobody, kDenied, ""},
+    {"Auth/RoleRevokePermission", "role: 'r' key: 'a'", kNobody, kDenied, ""},
+    {"Auth/RoleDelete", "role: 'r'", kNobody, kDenied, ""},
+    {"Auth/AuthEnable", "", kNobody, kDenied, ""},
+    {"Auth/AuthDisable", "", kNobody, kDenied, ""},
+};
+
+TEST_F(GateTest, EveryMethodLetsInWhoItShould) {
+  std::map<std::string_view, int> calls;
+  for (const Method& method : api_->methods()) calls[method.path] = 0;
+  const auto path_of = [](const Expectation& expected) {
+    return (expected.path.starts_with("v3") ? "/" : "/etcdserverpb.") + expected.path;
+  };
+  const auto call = [&](const Expectation& expected, const std::string& token) {
+    SCOPED_TRACE(expected.path);
+    const std::string path = path_of(expected);
+    return expected.stream_of.empty()
+               ? Call(path, expected.request, token)
+               : CallStream(path, expected.stream_of, expected.request, token);
+  };
+  const auto revision = node_.store().auth()->revision();
+  for (const Expectation& expected : kExpectations) {
+    ASSERT_TRUE(calls.contains(path_of(expected))) << expected.path;
+    ++calls[path_of(expected)];
+    EXPECT_EQ(call(expected, ""), expected.nobody) << expected.path << " by nobody";
+    EXPECT_EQ(call(expected, user_), expected.user) << expected.path << " by a user";
+  }
+  EXPECT_EQ(node_.store().auth()->revision(), revision) << "somebody without rights changed them";
+  for (const Expectation& expected : kExpectations) {
+    EXPECT_EQ(call(expected, root_), expected.root) << expected.path << " by root";
+  }
+  for (const auto& [path, count] : calls) EXPECT_GT(count, 0) << path << " is not tested";
+}
+
+}  // namespace
+}  // namespace raftkv::server
