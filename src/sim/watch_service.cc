@@ -22,7 +22,8 @@ class WatchService::Client final : public server::WatchClient {
 
   void Write(EncodedMessage message) override {
     etcdserverpb::WatchResponse response;
-    RAFTKV_CHECK(response.ParseFromString(Join(std::move(message))), "the hub sends what is no WatchResponse");
+    RAFTKV_CHECK(response.ParseFromString(Join(std::move(message))),
+                 "the hub sends what is no WatchResponse");
     service_->output_.push_back({stream_, std::move(response)});
   }
 

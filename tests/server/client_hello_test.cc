@@ -105,7 +105,8 @@ TEST(ClientHelloTest, OneThatIsTooLongIsRefusedBeforeItHasCome) {
 TEST(ClientHelloTest, WhatIsNoHelloIsRefused) {
   std::string hello = MakeHello({});
   EXPECT_EQ(ReadClientHello("GET / HTTP/1.1\r\n").state, HelloState::kRefused);
-  EXPECT_EQ(ReadClientHello({"\x16\x02\x01\x00\x05", 5}).state, HelloState::kRefused) << "the version";
+  EXPECT_EQ(ReadClientHello({"\x16\x02\x01\x00\x05", 5}).state, HelloState::kRefused)
+      << "the version";
   EXPECT_EQ(ReadClientHello({"\x16\x03\x01\x00\x00", 5}).state, HelloState::kRefused) << "no bytes";
   std::string other_message = hello;
   other_message[5] = 2;

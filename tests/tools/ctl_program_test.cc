@@ -54,8 +54,9 @@ TEST(CtlProgram, WrongUsageIsTwoAndNothingIsSent) {
 
 TEST(CtlProgram, HelpShowsAnExampleOfEachCommand) {
   for (const std::string command :
-       {"put", "get", "del", "txn", "status", "health", "member", "move-leader", "compact", "alarm",
-        "defrag", "hashkv", "watch", "lease", "lock", "elect", "certs", "user", "role", "auth"}) {
+       {"put",         "get",     "del",   "txn",    "status", "health", "member",
+        "move-leader", "compact", "alarm", "defrag", "hashkv", "watch",  "lease",
+        "lock",        "elect",   "certs", "user",   "role",   "auth"}) {
     const ProgramResult result = Ctl({command, "--help"});
     EXPECT_EQ(result.exit_code, 0);
     EXPECT_THAT(result.out, HasSubstr("Example:\n"));

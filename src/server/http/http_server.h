@@ -112,8 +112,8 @@ class HttpServer {
   // more than `body_max` bytes. `handler` must outlive this. At `connections_max` connections, a
   // new one replaces the one that has waited longest for its client.
   HttpServer(std::vector<Socket> listeners, size_t body_max, const HttpHandler* handler,
-             const rpc::ByteStreams& streams = rpc::ByteStreams(nullptr), const HttpTimes& times = {},
-             size_t connections_max = kHttpConnectionsMax);
+             const rpc::ByteStreams& streams = rpc::ByteStreams(nullptr),
+             const HttpTimes& times = {}, size_t connections_max = kHttpConnectionsMax);
   ~HttpServer();  // Stops at once.
 
   // Serves a connection that was accepted elsewhere, and takes ownership of its socket.

@@ -15,7 +15,6 @@ bool IsUndecided(const ConfigChange& change, ClusterView view) {
   return change(view).ok();
 }
 
-
 }  // namespace
 
 ClusterView MemberChanges::View() const {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "common/check.h"
-#include "common/mutation.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "common/mutation.h"
 #include "store/records/command.h"
 #include "store/validate.h"
 

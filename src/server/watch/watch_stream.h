@@ -10,9 +10,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/encoded_message.h"
 #include "common/status.h"
 #include "rpc.pb.h"
-#include "common/encoded_message.h"
 #include "server/watch/event_encoder.h"
 #include "server/watch/watch.h"
 

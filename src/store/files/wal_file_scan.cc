@@ -223,7 +223,7 @@ Status ReadFile(rocksdb::SequentialFile* file, const std::string& path, uint64_t
     // As much as was asked for, unless the file ends.
     rocksdb::Slice got;
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(file->Read(buffer.size(), &got, buffer.data()),
-                                              "cannot read the WAL file " + path));
+                                       "cannot read the WAL file " + path));
     const std::string_view bytes(got.data(), got.size());
     for (size_t at = 0; at < bytes.size(); at += kWalBlockBytes) {
       walker.TakeBlock(bytes.substr(at, kWalBlockBytes), scan->report.bytes + at);
@@ -244,9 +244,8 @@ StatusOr<WalFileScan> ScanWalFile(const std::string& path, uint64_t file_number,
                                   const std::stop_token& stop) {
   if (env == nullptr) env = DefaultEnv();
   std::unique_ptr<rocksdb::SequentialFile> file;
-  RAFTKV_RETURN_IF_ERROR(
-      FromRocksDb(env->NewSequentialFile(path, &file, rocksdb::EnvOptions()),
-                         "cannot open the WAL file " + path));
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->NewSequentialFile(path, &file, rocksdb::EnvOptions()),
+                                     "cannot open the WAL file " + path));
   WalFileScan scan;
   scan.report.name = std::filesystem::path(path).filename().string();
   RAFTKV_RETURN_IF_ERROR(ReadFile(file.get(), path, file_number, on_record, stop, &scan));

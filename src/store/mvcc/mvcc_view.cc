@@ -39,7 +39,8 @@ rocksdb::ReadOptions ScanOptions() {
 // Decodes the record at `it`, which must be at a data key. The key of `out` is not set.
 Status DecodeAt(const rocksdb::Iterator& it, const Revision& revision, KeyVersion* out) {
   DataRecord record;
-  RAFTKV_RETURN_IF_ERROR(DecodeDataRecord(it.key().ToStringView(), it.value().ToStringView(), &record));
+  RAFTKV_RETURN_IF_ERROR(
+      DecodeDataRecord(it.key().ToStringView(), it.value().ToStringView(), &record));
   out->mod = revision;
   out->tombstone = record.tombstone;
   out->create_revision = record.create_revision;

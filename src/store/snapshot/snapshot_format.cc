@@ -52,7 +52,8 @@ StatusOr<Chunk> DecodeChunk(uint64_t id, std::string_view chunk) {
   if (!ConsumeLittleEndian64(&in, &out.number) || !ConsumeByte(&in, &kind) ||
       kind < static_cast<uint8_t>(ChunkKind::kHeader) ||
       kind > static_cast<uint8_t>(ChunkKind::kTrailer)) {
-    return BadSnapshot("a chunk of kind " + std::to_string(kind) + ", which this program does not know");
+    return BadSnapshot("a chunk of kind " + std::to_string(kind) +
+                       ", which this program does not know");
   }
   out.kind = static_cast<ChunkKind>(kind);
   out.body = in;

@@ -12,10 +12,7 @@
 #include "store/tables/cluster_state.h"
 
 namespace raftkv::store {
-namespace {
-
-
-}  // namespace
+namespace {}  // namespace
 
 class SnapshotSource::Impl {
  public:

@@ -161,7 +161,7 @@ Status SetTarget(std::string_view target, std::string word, WordEncoding encodin
     compare->set_mod_revision(number);
   } else {
     return InvalidArgument("unknown compare '" + std::string(target) +
-                   "' (mod, create, version, value or lease)");
+                           "' (mod, create, version, value or lease)");
   }
   return Status::Ok();
 }
@@ -213,7 +213,8 @@ StatusOr<Compare> ParseCompare(std::string_view line, WordEncoding encoding) {
   RAFTKV_ASSIGN_OR_RETURN(std::string key, TakeWord(&line, ")"));
   RAFTKV_ASSIGN_OR_RETURN(*compare.mutable_key(), DecodeWord(std::move(key), encoding));
   SkipSpace(&line);
-  if (line.empty() || line.front() != ')') return InvalidArgument("no ')' behind the key of a compare");
+  if (line.empty() || line.front() != ')')
+    return InvalidArgument("no ')' behind the key of a compare");
   line.remove_prefix(1);
   SkipSpace(&line);
   const size_t symbol_size = std::min(line.find_first_not_of("=!<>"), line.size());

@@ -88,7 +88,7 @@ class HistoryCommand : public DirectoryCommand {
   LogBounds bounds_;
   std::vector<Candidate> candidates_;  // in order of the log
   Versions versions_;
-  std::set<int64_t> leases_;  // that the key has or had
+  std::set<int64_t> leases_;    // that the key has or had
   store::AppliedRecord state_;  // what versions_ are of
   LogPosition replayed_from_;   // entries after it were replayed
   int64_t replayed_from_revision_ = 1;

@@ -9,7 +9,6 @@
 namespace raftkv::tools::dump {
 namespace {
 
-
 // The records of one kind, in key order.
 class Records {
  public:

@@ -74,8 +74,7 @@ class StateComparison {
              " sessions of at most " + std::to_string(record.session_limits.sessions_max) +
              " for " + std::to_string(record.session_limits.ttl_ms) + " ms, " +
              std::to_string(record.leases) + " leases of " + std::to_string(record.leases_granted) +
-             " ever granted, clock " +
-             std::to_string(record.time_ms) + " ms";
+             " ever granted, clock " + std::to_string(record.time_ms) + " ms";
     };
     Problem({.key = store::AppliedKey()},
             "the stored state says " + text(stored) + "; the log makes " + text(made));

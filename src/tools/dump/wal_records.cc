@@ -8,7 +8,6 @@
 namespace raftkv::tools::dump {
 namespace {
 
-
 // Collects what a batch changes.
 class Collector : public rocksdb::WriteBatch::Handler {
  public:
