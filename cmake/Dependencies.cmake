@@ -1,4 +1,4 @@
-# Everything comes from Debian 12 (scripts/install-deps); docs/dependencies.md says what each is for.
+# Everything comes from Debian (scripts/install-deps); docs/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 include(StaticLibraries)
@@ -11,6 +11,7 @@ find_package(nlohmann_json CONFIG REQUIRED)
 find_package(CLI11 CONFIG REQUIRED)
 find_package(prometheus-cpp CONFIG REQUIRED)
 find_package(OpenSSL REQUIRED)
+find_package(ZLIB REQUIRED)
 find_package(GTest CONFIG REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "common/log_pause.h"
 #include "common/percent.h"
+#include "rpc/unpack.h"
 
 namespace raftkv::rpc {
 namespace {
@@ -85,6 +86,8 @@ struct Connection::Callbacks {
     Stream* const stream = Find(session, frame->hd.stream_id);
     if (stream == nullptr) return 0;
     if (frame->hd.type == NGHTTP2_HEADERS) {
+      stream->CountKept(static_cast<ptrdiff_t>(
+          std::min(Of(self)->header_bytes_, Of(self)->options_.header_bytes_max)));
       if (Of(self)->header_bytes_ > Of(self)->options_.header_bytes_max) {
         stream->Refuse(kResourceExhaustedCode, "the call's metadata is too long");
       } else if (frame->headers.cat != NGHTTP2_HCAT_HEADERS) {
@@ -180,6 +183,9 @@ struct Connection::Callbacks {
     auto* const stream = static_cast<Stream*>(source->ptr);
     stream->unsent_.MoveTo(size, &connection->output_);
     connection->buffered_bytes_ -= size;
+    const size_t others_share = std::min(size, stream->others_share_);
+    stream->others_share_ -= others_share;
+    connection->others_share_ -= others_share;
     if (size > 0 && stream->unsent_.empty()) stream->OnSent();
     return 0;
   }
@@ -227,22 +233,18 @@ void Stream::Read(std::string_view data) {
       message_bytes_ =
           static_cast<uint32_t>(prefix_[1]) << 24 | prefix_[2] << 16 | prefix_[3] << 8 | prefix_[4];
       const size_t max = connection_->options_.message_bytes_max;
-      if (prefix_[0] != 0) {
-        Refuse(kUnimplementedCode, "compressed messages are not supported");
-        return;
-      }
       if (message_bytes_ > max) {
         Refuse(kResourceExhaustedCode, "received message larger than max (" +
                                            std::to_string(message_bytes_) + " vs. " +
                                            std::to_string(max) + ")");
         return;
       }
-      if (connection_->buffered_bytes_ > connection_->options_.buffered_bytes_max) {
-        Refuse(kResourceExhaustedCode, "the messages on this connection take too much memory");
-        return;
-      }
-      // Not all of it: the other side may never send what it has announced.
-      arriving_.reserve(std::min<size_t>(message_bytes_, 64 << 10));
+    }
+    // The message itself does not count here, so that one of any allowed size can arrive.
+    if (connection_->buffered_bytes_ - arriving_.size() >
+        connection_->options_.buffered_bytes_max) {
+      Refuse(kResourceExhaustedCode, "the messages on this connection take too much memory");
+      return;
     }
     const size_t taken = std::min(message_bytes_ - arriving_.size(), data.size());
     arriving_ += data.substr(0, taken);
@@ -251,8 +253,30 @@ void Stream::Read(std::string_view data) {
     if (arriving_.size() < message_bytes_) return;
     connection_->buffered_bytes_ -= message_bytes_;
     prefix_bytes_ = 0;
-    OnMessage(std::exchange(arriving_, std::string()));
+    if (prefix_[0] == 0) {
+      OnMessage(std::exchange(arriving_, std::string()));
+    } else {
+      ReadCompressed(std::exchange(arriving_, std::string()));
+    }
   }
+}
+
+void Stream::ReadCompressed(std::string_view packed) {
+  const size_t max = std::min(connection_->options_.message_bytes_max, connection_->unpack_budget_);
+  StatusOr<std::string> message = Unpack(packed, max);
+  connection_->unpack_budget_ -= message.ok() ? message->size() : max;
+  if (message.ok()) {
+    OnMessage(*std::move(message));
+    return;
+  }
+  const bool is_too_large = message.status().code() == Code::kResourceExhausted;
+  Refuse(is_too_large ? kResourceExhaustedCode : kInternalCode, message.status().message());
+}
+
+void Stream::CountKept(ptrdiff_t bytes) {
+  if (connection_ == nullptr) return;
+  kept_bytes_ += bytes;
+  connection_->buffered_bytes_ += bytes;
 }
 
 bool Stream::is_finished() const {
@@ -277,7 +301,12 @@ void Stream::Send(const EncodedMessage& message) {
                                      static_cast<char>(size)};
   unsent_.Add({prefix, kPrefixBytes});
   unsent_.Add(message.head);
-  for (const auto& bytes : message.rest) unsent_.Add(bytes);
+  for (const auto& bytes : message.rest) {
+    const size_t others_share = bytes->size() - bytes->size() / bytes.use_count();
+    others_share_ += others_share;
+    connection_->others_share_ += others_share;
+    unsent_.Add(bytes);
+  }
   connection_->buffered_bytes_ += unsent_.size() - unsent;
   Resume();
 }
@@ -363,7 +392,8 @@ void Connection::Close(Stream* stream) {
   (stream->previous_ == nullptr ? first_ : stream->previous_->next_) = stream->next_;
   if (stream->next_ != nullptr) stream->next_->previous_ = stream->previous_;
   --streams_;
-  buffered_bytes_ -= stream->arriving_.size() + stream->unsent_.size();
+  buffered_bytes_ -= stream->arriving_.size() + stream->unsent_.size() + stream->kept_bytes_;
+  others_share_ -= stream->others_share_;
   stream->connection_ = nullptr;
   stream->OnClosed();
 }
@@ -377,6 +407,9 @@ bool Connection::Receive() {
   thread_local std::array<char, 64 << 10> buffer;
   // Clients that send much must not keep others waiting.
   constexpr int kReadsMax = 2;
+  // Nor may those whose few bytes unpack to very many.
+  constexpr size_t kUnpackedMax = 8 << 20;
+  unpack_budget_ = kUnpackedMax;
   is_busy_ = true;
   bool is_open = true;
   for (int i = 0; is_open && i < kReadsMax; ++i) {

@@ -1,6 +1,6 @@
 // gRPC calls on one HTTP/2 connection, for the client's side and the server's.
 //
-// gRPC's own library needs four times as many instructions for a small call (docs/performance.md),
+// gRPC's own library needs several times as many instructions for a small call (docs/performance.md),
 // and it copies and checks headers in ways that a hostile client can use. So the calls and streams
 // that are frequent do without it. nghttp2 implements HTTP/2; this adds what gRPC puts on top of it
 // (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
@@ -32,7 +32,6 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 
 // gRPC's status codes, as far as this library needs them.
 inline constexpr int kOkCode = 0;
-inline constexpr int kCancelledCode = 1;
 inline constexpr int kResourceExhaustedCode = 8;
 inline constexpr int kUnimplementedCode = 12;
 inline constexpr int kInternalCode = 13;
@@ -55,6 +54,9 @@ class Stream {
 
   // Keeps the other side from sending much more, or lets it go on.
   void HoldMessages(bool hold);
+  // Counts memory that the call keeps, such as messages it has not handled, towards the connection's
+  // limit. A negative number gives it back, and so does the end of the call.
+  void CountKept(ptrdiff_t bytes);
   // Returns how many bytes of messages wait to be sent.
   size_t unsent_bytes() const { return unsent_.size(); }
   // Returns null after OnClosed.
@@ -80,6 +82,7 @@ class Stream {
 
   // Splits `data` into messages.
   void Read(std::string_view data);
+  void ReadCompressed(std::string_view packed);
   void Refuse(int code, const std::string& message);
   // Returns whether a server has ended the call. It takes no more messages then.
   bool is_finished() const;
@@ -106,7 +109,9 @@ class Stream {
   bool is_deferred_ = false;     // nghttp2 waits for more
   bool is_half_closed_ = false;  // the other side sends no more
   bool is_held_ = false;
-  size_t held_bytes_ = 0;  // that the other side is not told to have been read
+  size_t kept_bytes_ = 0;
+  size_t others_share_ = 0;  // of unsent_, where other calls send the same buffers
+  size_t held_bytes_ = 0;    // that the other side is not told to have been read
 };
 
 class Connection {
@@ -117,8 +122,8 @@ class Connection {
     uint32_t calls_max = 20'000;          // that a client may have open at a time
     size_t message_bytes_max = 4 << 20;   // that arrive
     size_t header_bytes_max = 256 << 10;  // of one call
-    // While the messages of all calls take more than this, because the other side is slow to send or
-    // to read them, new calls are refused, and those that send more are ended.
+    // While the headers and messages of all calls take more than this, because the other side is slow
+    // to send or to read, new calls are refused, and those that send more are ended.
     size_t buffered_bytes_max = 256 << 20;
     // HTTP/2 settings that are sent besides the usual ones. Unknown ones are ignored by others.
     std::vector<nghttp2_settings_entry> settings;
@@ -157,6 +162,8 @@ class Connection {
   bool has_begun() const { return has_begun_; }
   const ByteStream& bytes() const { return *bytes_; }
   size_t streams() const { return streams_; }
+  // Returns the memory that headers and messages take. A buffer that N calls send counts 1/N.
+  size_t buffered_bytes() const { return buffered_bytes_ - others_share_; }
 
  private:
   friend class Stream;
@@ -174,8 +181,10 @@ class Connection {
   nghttp2_session* session_ = nullptr;
   Stream* first_ = nullptr;
   size_t streams_ = 0;
-  size_t header_bytes_ = 0;    // of the headers that are arriving
-  size_t buffered_bytes_ = 0;  // of all calls' messages that have not arrived whole or are unsent
+  size_t header_bytes_ = 0;  // of the headers that are arriving
+  size_t buffered_bytes_ = 0;
+  size_t others_share_ = 0;   // the sum of those of the streams
+  size_t unpack_budget_ = 0;  // bytes that this call of Receive may still unpack
   bool has_begun_ = false;
   bool waits_for_ping_ = false;
   ByteQueue output_;

@@ -59,28 +59,38 @@ bool EventLoop::ChangeEvents(int descriptor, uint32_t events, Socket* socket) {
 
 void EventLoop::Remove(int descriptor, Socket* socket) {
   epoll_ctl(epoll_, EPOLL_CTL_DEL, descriptor, nullptr);
-  // It may have news that are still to be handled in this round.
-  for (int i = 0; i < events_count_; ++i) {
+  // It may have news that are still to be handled.
+  for (int i = next_event_; i < events_count_; ++i) {
     if (events_[i].data.ptr == socket) events_[i].data.ptr = nullptr;
   }
   std::ranges::replace(to_flush_, socket, nullptr);
+  std::erase(preferred_, socket);
 }
 
-void EventLoop::HandleEvents(Clock::time_point deadline) {
+void EventLoop::WaitForEvents(Clock::time_point deadline) {
   asleep_ = true;
   // Whoever calls Wake from here on sees asleep_; whoever did before is seen here.
   const int wait_ms = woken_ ? 0 : MillisecondsUntil(deadline);
   events_count_ = std::max(epoll_wait(epoll_, events_.data(), kEventsMax, wait_ms), 0);
+  next_event_ = 0;
   asleep_ = false;
+}
+
+void EventLoop::HandleEvents(Clock::time_point deadline) {
+  // Finish the last list first: epoll would report the same busy sockets at its front again.
+  const bool is_behind = next_event_ < events_count_;
+  if (!is_behind) WaitForEvents(deadline);
   woken_ = false;  // everything that was posted until now is handled in this round
   busy_since_ = Clock::now();
   turn_taken_ = false;
-  // Raft must take its turn in time. epoll reports the sockets that are left out here again.
-  for (int i = 0; i < events_count_ && (i == 0 || HasTime()); ++i) {
-    auto* const socket = static_cast<Socket*>(events_[i].data.ptr);
-    if (socket != nullptr) socket->OnReady(events_[i].events);
+  if (is_behind || events_count_ == kEventsMax) {
+    for (size_t i = 0; i < preferred_.size(); ++i) preferred_[i]->OnReady(EPOLLIN);
   }
-  events_count_ = 0;
+  while (next_event_ < events_count_) {
+    const epoll_event& event = events_[next_event_++];
+    if (auto* const socket = static_cast<Socket*>(event.data.ptr)) socket->OnReady(event.events);
+    if (!HasTime()) break;  // Raft must take its turn in time
+  }
 }
 
 void EventLoop::FlushAll() {

@@ -56,6 +56,9 @@ class EventLoop {
   bool ChangeEvents(int descriptor, uint32_t events, Socket* socket);
   // No function of `socket` is called after this. Call it on the loop's thread, or before Start.
   void Remove(int descriptor, Socket* socket);
+  // Lets a watched socket go first when there is more to do than one round has time for. Its OnReady
+  // may then be called though nothing has arrived. On the loop's thread.
+  void Prefer(Socket* socket) { preferred_.push_back(socket); }
   // Has socket->Flush called once at the end of this round. On the loop's thread.
   void FlushSoon(Socket* socket) { to_flush_.push_back(socket); }
 
@@ -85,6 +88,7 @@ class EventLoop {
   static constexpr size_t kEventsMax = 256;
 
   void Run();
+  void WaitForEvents(Clock::time_point deadline);
   void HandleEvents(Clock::time_point deadline);
   void RunTasks();
   void RunTimers();
@@ -106,6 +110,8 @@ class EventLoop {
   // Used by the loop's thread only.
   std::array<epoll_event, kEventsMax> events_;
   int events_count_ = 0;
+  int next_event_ = 0;  // the first of events_ that was not handled yet
+  std::vector<Socket*> preferred_;
   std::vector<Task> running_tasks_;
   std::vector<Socket*> to_flush_;
   std::map<Timer, Task> timers_;

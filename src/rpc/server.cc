@@ -4,10 +4,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
 
+#include "common/log.h"
 #include "rpc/connect.h"
 
 namespace raftkv::rpc {
@@ -26,7 +28,7 @@ class Server::Client final : public EventLoop::Socket {
       : server_(server),
         socket_(socket),
         connection_(std::move(bytes), {.side = Connection::Side::kServer,
-                                       .message_bytes_max = server->message_bytes_max_,
+                                       .message_bytes_max = server->options_.message_bytes_max,
                                        .settings = {},
                                        .accept = [this] { return Accept(); },
                                        .wants_to_send = [this] { FlushSoon(); }}) {
@@ -37,6 +39,7 @@ class Server::Client final : public EventLoop::Socket {
     FlushSoon();  // the settings
   }
   ~Client() override {
+    server_->buffered_bytes_ -= buffered_bytes_;
     server_->loop_->CancelTimer(begin_timer_);
     server_->loop_->Remove(socket_, this);
     // Closing a socket with unread bytes would reset the connection, and answers on their way
@@ -48,6 +51,8 @@ class Server::Client final : public EventLoop::Socket {
   }
 
   bool Watch() { return server_->loop_->Watch(socket_, events_, this); }
+  size_t buffered_bytes() const { return buffered_bytes_; }
+  std::string address() const { return AddressOf(socket_); }
   void RefuseCalls() { connection_.RefuseCalls(); }
 
   void OnReady(uint32_t) override {
@@ -67,9 +72,11 @@ class Server::Client final : public EventLoop::Socket {
       return;
     }
     const uint32_t events = connection_.events();
-    if (events == events_) return;
-    events_ = events;
-    server_->loop_->ChangeEvents(socket_, events_, this);
+    if (events != std::exchange(events_, events))
+      server_->loop_->ChangeEvents(socket_, events, this);
+    server_->buffered_bytes_ -= std::exchange(buffered_bytes_, connection_.buffered_bytes());
+    server_->buffered_bytes_ += buffered_bytes_;
+    server_->RemoveLargestIfFull();  // last, because it may delete this client
   }
 
  private:
@@ -92,6 +99,7 @@ class Server::Client final : public EventLoop::Socket {
         caller->certificate.reset(certificate);
       }
       caller_ = std::move(caller);
+      if (server_->options_.is_urgent) server_->loop_->Prefer(this);
     }
     return caller_;
   }
@@ -100,16 +108,14 @@ class Server::Client final : public EventLoop::Socket {
   const int socket_;
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
+  size_t buffered_bytes_ = 0;  // as the server has counted them
   bool is_to_flush_ = false;
   std::shared_ptr<const Caller> caller_;
   Connection connection_;  // last: its calls use the rest
 };
 
-Server::Server(EventLoop* loop, ByteStreams streams, size_t message_bytes_max, Accept accept)
-    : loop_(loop),
-      message_bytes_max_(message_bytes_max),
-      accept_(std::move(accept)),
-      streams_(std::move(streams)) {}
+Server::Server(EventLoop* loop, ByteStreams streams, const Options& options, Accept accept)
+    : loop_(loop), options_(options), accept_(std::move(accept)), streams_(std::move(streams)) {}
 
 Server::~Server() { Shutdown(std::chrono::system_clock::time_point::min()); }
 
@@ -137,6 +143,16 @@ void Server::Remove(Client* client) {
   clients_.erase(client);
   delete client;
   CountDown();
+}
+
+void Server::RemoveLargestIfFull() {
+  if (buffered_bytes_ <= options_.buffered_bytes_max) return;
+  Client* const largest = std::ranges::max(clients_, {}, &Client::buffered_bytes);
+  LogWarning(
+      "closed the connection of {}: unfinished requests and unread answers take too much memory, "
+      "and it had the most ({} bytes)",
+      largest->address(), largest->buffered_bytes());
+  Remove(largest);
 }
 
 void Server::CountDown() {

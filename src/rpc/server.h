@@ -29,8 +29,16 @@ class Server {
   // Makes the stream for a new call. Runs on the loop's thread.
   using Accept = std::function<Stream*(const std::shared_ptr<const Caller>& caller)>;
 
-  // `message_bytes_max` limits the messages of clients. `loop` must outlive this object.
-  Server(EventLoop* loop, ByteStreams streams, size_t message_bytes_max, Accept accept);
+  struct Options {
+    size_t message_bytes_max = 0;  // of a client's message
+    // When all connections together buffer more than this, the one that buffers most is closed.
+    size_t buffered_bytes_max = size_t{2} << 30;
+    // Connections that have made a call go first when the loop is overloaded.
+    bool is_urgent = false;
+  };
+
+  // `loop` must outlive this object.
+  Server(EventLoop* loop, ByteStreams streams, const Options& options, Accept accept);
   // Shuts down, if that was not done.
   ~Server();
 
@@ -46,15 +54,17 @@ class Server {
 
   void Add(int socket, bool is_tls);
   void Remove(Client* client);
+  void RemoveLargestIfFull();
   void CountDown();  // of open_
 
   EventLoop* const loop_;
-  const size_t message_bytes_max_;
+  const Options options_;
   const Accept accept_;
 
   // Used by the loop's thread only.
   ByteStreams streams_;
   std::unordered_set<Client*> clients_;
+  size_t buffered_bytes_ = 0;  // of all clients, as of their last Flush
   bool refuses_ = false;
 
   std::mutex mutex_;

@@ -50,7 +50,7 @@ class Echo final : public rpc::Stream {
 class ChannelTest : public testing::Test {
  protected:
   ChannelTest()
-      : server_(&loop_, rpc::ByteStreams(/*certificates=*/nullptr), /*message_bytes_max=*/1 << 20,
+      : server_(&loop_, rpc::ByteStreams(/*certificates=*/nullptr), {.message_bytes_max = 1 << 20},
                 [](const auto&) { return new Echo; }) {
     listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
@@ -180,7 +180,7 @@ TEST_F(ChannelTest, AnEndedConnectionFailsItsCallsAndIsReplaced) {
   EXPECT_EQ(cut_off->Wait().code(), rpc::kUnavailableCode);
   EXPECT_EQ(cut_off->call->error(), "the server has cut off the call");
   const auto next = Begin("/Echo");
-  rpc::Server other(&loop_, rpc::ByteStreams(nullptr), 1 << 20,
+  rpc::Server other(&loop_, rpc::ByteStreams(nullptr), {.message_bytes_max = 1 << 20},
                     [](const auto&) { return new Echo; });
   other.Take(accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC), false);
   EXPECT_EQ(next->Wait().code(), rpc::kOkCode);

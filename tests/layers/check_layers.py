@@ -74,7 +74,7 @@ STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*"
 LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
     "tls": Layer(["tls", "common"], r"(openssl|grpcpp)/.*"),
-    "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|sys/(epoll|eventfd)\.h"),
+    "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     "store/files": Layer(ENGINE[:2], r"rocksdb/.*|xxhash\.h"),
     "store/engine": Layer(ENGINE, r"(rocksdb|spdlog)/.*"),

@@ -205,6 +205,20 @@ TEST_F(ConnectionTest, AClientThatReadsNothingGetsNoMoreCalls) {
   pipe.Run();
 }
 
+TEST_F(ConnectionTest, ABufferThatManyCallsSendCountsOnlyInPart) {
+  Pipe pipe(1, Serve<Recorder>());
+  Recorder call;
+  pipe.client->Call(&call, "/a.B/C", "host", {});
+  pipe.Run();
+  const std::vector<EncodedMessage> watchers(
+      100, {"", {std::make_shared<const std::string>(1'000'000, 'x')}});
+  served(0)->Send(watchers[0]);
+  EXPECT_NEAR(pipe.server->buffered_bytes(), 10'000, 1000);
+  call.Cancel();
+  pipe.Run();
+  EXPECT_EQ(pipe.server->buffered_bytes(), 0u);
+}
+
 TEST_F(ConnectionTest, CallsEndWithTheirConnection) {
   Recorder calls[3];
   {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -222,6 +223,39 @@ TEST(EventLoopTest, NoSocketHearsOfAnythingAfterItWasRemoved) {
     close(socket.ends[0]);
     close(socket.ends[1]);
   }
+}
+
+TEST(EventLoopTest, BusySocketsTakeTurnsAndAPreferredOneGoesFirst) {
+  // It always has news, and uses up the time of a whole round.
+  struct Busy final : EventLoop::Socket {
+    void OnReady(uint32_t) override {
+      *order += name;
+      while (loop->HasTime()) {
+      }
+    }
+    EventLoop* loop = nullptr;
+    std::string* order = nullptr;
+    char name = 0;
+  };
+  EventLoop loop;
+  std::string order;
+  Busy sockets[4];
+  std::vector<int> descriptors;
+  for (Busy& socket : sockets) {
+    socket.loop = &loop;
+    socket.order = &order;
+    socket.name = "abcP"[descriptors.size()];
+    descriptors.push_back(eventfd(1, 0));
+    ASSERT_TRUE(loop.Watch(descriptors.back(), EPOLLIN, &socket));
+  }
+  loop.Prefer(&sockets[3]);
+  Turns turns;
+  loop.SetTurn(turns.Take());
+  loop.Start();
+  EXPECT_TRUE(turns.WaitFor(6));
+  loop.Stop();
+  EXPECT_EQ(order.substr(0, 5), "aPbPc");
+  for (const int descriptor : descriptors) close(descriptor);
 }
 
 }  // namespace

@@ -68,7 +68,8 @@ class Client {
 class ServerTest : public testing::Test {
  protected:
   ServerTest()
-      : server_(&loop_, ByteStreams(nullptr), 1000, [this](const auto&) { return &held_; }) {
+      : server_(&loop_, ByteStreams(nullptr), {.message_bytes_max = 1000},
+                [this](const auto&) { return &held_; }) {
     loop_.Start();
   }
 
@@ -96,6 +97,27 @@ TEST_F(ServerTest, AStopCutsOffWhatTakesTooLong) {
   held_.closed.get_future().get();
   client.ReadAll();
   EXPECT_EQ(client.call.status, "");
+}
+
+TEST_F(ServerTest, TheConnectionThatBuffersMostIsClosedWhenAllBufferTooMuch) {
+  Held calls[2];
+  Server server(&loop_, ByteStreams(nullptr), {.buffered_bytes_max = 5 << 20},
+                [next = &calls[0]](const auto&) mutable { return next++; });
+  Client greedy(&server);
+  calls[0].arrived.get_future().get();
+  Client modest(&server);
+  calls[1].arrived.get_future().get();
+  loop_.Post([&] {
+    calls[0].Send({std::string(5 << 20, 'x'), {}});
+    calls[1].Send({std::string(3 << 20, 'x'), {}});
+    calls[1].Finish(kOkCode);
+  });
+  EXPECT_EQ(calls[0].closed.get_future().wait_for(std::chrono::seconds(30)),
+            std::future_status::ready);
+  auto stopped = std::async(std::launch::async,
+                            [&] { server.Shutdown(SystemClock::now() + std::chrono::minutes(5)); });
+  modest.ReadAll();
+  EXPECT_EQ(modest.call.status, "0");
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "server/api/request_context.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "store/validate.h"
@@ -21,6 +22,20 @@ StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,
   }
   RAFTKV_RETURN_IF_ERROR(store::ValidateSession(session));
   return session;
+}
+
+std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text) {
+  int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end + 1 != text.data() + text.size() || number < 0) return {};
+  constexpr std::pair<char, int64_t> kUnits[] = {
+      {'H', 3'600'000'000'000}, {'M', 60'000'000'000}, {'S', 1'000'000'000},
+      {'m', 1'000'000},         {'u', 1000},           {'n', 1}};
+  for (const auto& [letter, ns] : kUnits) {
+    if (*end != letter) continue;
+    return std::chrono::nanoseconds(std::min(number, INT64_MAX / ns / 2) * ns);
+  }
+  return {};
 }
 
 }  // namespace raftkv::server

@@ -47,4 +47,8 @@ using Done = std::function<void(Status, Response&&)>;
 StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,
                                         std::optional<std::string_view> sequence);
 
+// Reads gRPC's form of a timeout: a number, and a letter for the unit. Returns nothing for other
+// texts. The result is small enough to be added to the present time.
+std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text);
+
 }  // namespace raftkv::server

@@ -1,7 +1,5 @@
 #include "server/grpc/method_server.h"
 
-#include <algorithm>
-#include <charconv>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -15,33 +13,6 @@ namespace raftkv::server {
 namespace {
 
 using Message = google::protobuf::Message;
-
-// Reads gRPC's form of a timeout: at most eight digits and a unit.
-std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text) {
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end + 1 != text.data() + text.size() || text.size() > 9) {
-    return std::nullopt;
-  }
-  using namespace std::chrono;
-  constexpr int64_t kNumberMax = 1'000'000;  // with more, nanoseconds would overflow
-  switch (*end) {
-    case 'H':
-      return hours(std::min(number, kNumberMax));
-    case 'M':
-      return minutes(std::min(number, kNumberMax));
-    case 'S':
-      return seconds(number);
-    case 'm':
-      return milliseconds(number);
-    case 'u':
-      return microseconds(number);
-    case 'n':
-      return nanoseconds(number);
-    default:
-      return std::nullopt;
-  }
-}
 
 void FinishStream(const Status& status, rpc::Stream* stream) {
   if (status.ok()) {
@@ -80,11 +51,7 @@ struct MethodServer::CallFields {
   Status ReadContext(const Method& method, RequestContext* context) const {
     context->requires_leader = requires_leader;
     if (!method.is_frequent && timeout) {
-      // A timeout may be longer than the clock can count.
-      constexpr std::chrono::nanoseconds kLongest = std::chrono::hours(24 * 365);
-      context->deadline = std::chrono::system_clock::now() +
-                          std::chrono::duration_cast<std::chrono::system_clock::duration>(
-                              std::min(*timeout, kLongest));
+      context->deadline = std::chrono::system_clock::now() + *timeout;
     }
     if (!method.changes) return Status::Ok();
     RAFTKV_ASSIGN_OR_RETURN(context->session, ReadSession(client, sequence));
@@ -185,7 +152,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       stream_->Finish(rpc::kInternalCode, "more than one request");
       return;
     }
-    request_ = std::move(message);
+    request_ = message;
     method_runs_ = true;
     const Method& method = *stream_->method();
     if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
@@ -204,7 +171,9 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   // ServerCall
   void ReadCredentials() override { context.credentials = stream_->ReadCredentials(); }
-  bool Read(Message* request) override { return request->ParseFromString(request_); }
+  bool Read(Message* request) override {
+    return request->ParseFromArray(request_.data(), static_cast<int>(request_.size()));
+  }
 
  protected:
   // Ends the call. On the loop's thread.
@@ -221,7 +190,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   Incoming* stream_;  // null: the client has gone
 
  private:
-  std::string request_;
+  std::string_view request_;  // valid while Method::serve runs
   bool has_request_ = false;
   bool method_runs_ = false;
 };
@@ -314,6 +283,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
   // Served
   void OnMessage(std::string message) override {
+    stream_->CountKept(std::ssize(message) + kRequestOverhead);
     requests_.push_back(std::move(message));
     // The client may send a window full of others, and then has to wait.
     if (requests_.size() >= kRequestsMax) stream_->HoldMessages(true);
@@ -339,11 +309,17 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   void Serve(Handler* handler) override { handler_ = handler; }
   void StartRead() override {
     if (!loop_->IsThisThread()) {
-      loop_->Post([this] { StartRead(); });
+      loop_->Post([this] {
+        reading_ = true;
+        TellRead();
+      });
       return;
     }
     reading_ = true;
-    TellRead();
+    if (telling_ || (requests_.empty() && !requests_end_)) return;
+    // The handler may hold a lock now. Unlike a posted task, a timer can be cancelled.
+    loop_->CancelTimer(read_timer_);
+    read_timer_ = loop_->SetTimer({}, [this] { TellRead(); });
   }
   bool Parse(Message* request) override { return request->ParseFromString(request_); }
   void StartWrite(EncodedMessage message) override {
@@ -370,6 +346,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
  private:
   static constexpr size_t kRequestsMax = 16;
+  static constexpr ptrdiff_t kRequestOverhead = sizeof(std::string);
 
   // Passes on the next request, if the method waits for one.
   void TellRead() {
@@ -379,7 +356,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
       reading_ = false;
       const bool has_request = !requests_.empty();
       if (has_request) {
-        request_ = std::move(requests_.front());
+        if (stream_ != nullptr) stream_->CountKept(-std::ssize(request_) - kRequestOverhead);
+        request_.swap(requests_.front());  // unlike an assignment, this lets go of its buffer
         requests_.pop_front();
         if (requests_.empty() && stream_ != nullptr) stream_->HoldMessages(false);
       }
@@ -400,13 +378,15 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   void End() {
     loop_->CancelTimer(timer_);
     if (handler_ != nullptr) handler_->OnDone();
+    loop_->CancelTimer(read_timer_);
     delete this;
   }
 
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: it has ended
   Handler* handler_ = nullptr;
-  rpc::EventLoop::Timer timer_;
+  rpc::EventLoop::Timer timer_;  // for the deadline
+  rpc::EventLoop::Timer read_timer_;
   std::deque<std::string> requests_;  // that the method has not read
   bool requests_end_ = false;
   std::string request_;  // that was read last
@@ -441,7 +421,7 @@ void MethodServer::Incoming::OnHeaders() {
 MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop,
                            const rpc::ByteStreams& streams, size_t message_bytes_max)
     : loop_(loop),
-      server_(loop, streams, message_bytes_max,
+      server_(loop, streams, {.message_bytes_max = message_bytes_max},
               [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
                 return new Incoming(this, caller);
               }) {

@@ -5,7 +5,6 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
-#include <charconv>
 #include <condition_variable>
 #include <deque>
 #include <future>
@@ -203,21 +202,6 @@ std::optional<std::string_view> Metadata(const HttpRequest& request, std::string
   const std::string* value = request.Header("grpc-metadata-" + std::string(name));
   if (value == nullptr) return std::nullopt;
   return *value;
-}
-
-// Reads gRPC's form of a timeout: a number, and a letter for the unit.
-std::optional<std::chrono::nanoseconds> ParseTimeout(std::string_view text) {
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end + 1 != text.data() + text.size() || number < 0) return {};
-  constexpr std::pair<char, int64_t> kUnits[] = {
-      {'H', 3'600'000'000'000}, {'M', 60'000'000'000}, {'S', 1'000'000'000},
-      {'m', 1'000'000},         {'u', 1000},           {'n', 1}};
-  for (const auto& [letter, ns] : kUnits) {
-    if (*end != letter) continue;
-    return std::chrono::nanoseconds(std::min(number, INT64_MAX / ns / 2) * ns);
-  }
-  return {};
 }
 
 StatusOr<RequestContext> ContextOf(const HttpRequest& request) {

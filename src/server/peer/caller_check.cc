@@ -86,6 +86,11 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
                  "; run the same raftkv version on all members");
 }
 
+grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller) const {
+  const grpc::Status version = CheckVersion(caller);
+  return version.ok() ? CheckCertificate(caller) : version;
+}
+
 grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
   if (const grpc::Status version = CheckVersion(caller); !version.ok()) return version;
   if (caller.cluster != cluster_.value()) {

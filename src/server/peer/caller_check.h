@@ -44,13 +44,14 @@ class CallerCheck {
   // The same for a call that may be meant for another node of this cluster. Does not log.
   grpc::Status CheckSender(const PeerCaller& caller) const;
   // The same for a call of a node that has no id yet.
-  static grpc::Status CheckVersion(const PeerCaller& caller);
+  grpc::Status CheckNewcomer(const PeerCaller& caller) const;
 
   // Sets which members were removed from the cluster.
   void SetRemoved(std::set<NodeId> removed);
   bool IsRemoved(NodeId member) const;
 
  private:
+  static grpc::Status CheckVersion(const PeerCaller& caller);
   grpc::Status FindFault(const PeerCaller& caller) const;
   // Returns an error if the caller's certificate belongs to another member or to a client.
   grpc::Status CheckCertificate(const PeerCaller& caller) const;

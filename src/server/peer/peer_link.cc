@@ -112,7 +112,7 @@ void PeerLink::Connect(const std::vector<rpc::Address>& addresses) {
     return;
   }
   // A name may stand for several addresses, of which some may not answer.
-  const int socket = rpc::BeginConnect(addresses[attempts_++ % addresses.size()]);
+  const int socket = rpc::BeginConnect(addresses[attempts_[current_]++ % addresses.size()]);
   if (socket < 0) {
     GiveUpUrl(std::strerror(errno));
     return;

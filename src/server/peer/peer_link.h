@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -87,8 +88,8 @@ class PeerLink final : public rpc::EventLoop::Socket,
   mutable std::mutex mutex_;
   std::condition_variable ended_;
   rpc::ByteStreams streams_;
-  size_t current_ = 0;  // index of the URL in use
-  size_t attempts_ = 0;
+  size_t current_ = 0;                 // index of the URL in use
+  std::map<size_t, size_t> attempts_;  // by index of the URL
   bool stopped_ = false;
   bool looks_up_name_ = false;
   int socket_ = -1;  // -1: there is no connection

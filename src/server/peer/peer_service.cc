@@ -185,7 +185,8 @@ Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_l
   if (event_loop != nullptr) {
     raft_streams_ = std::make_unique<rpc::Server>(
         event_loop, rpc::ByteStreams(tls.certificates, tls.needs_tls_1_3, tls::Protocol::kHttp2),
-        kBatchBytesMax, [this, event_loop](const std::shared_ptr<const rpc::Caller>& caller) {
+        rpc::Server::Options{.message_bytes_max = kBatchBytesMax, .is_urgent = true},
+        [this, event_loop](const std::shared_ptr<const rpc::Caller>& caller) {
           return std::make_shared<LoopReader>(this, event_loop, caller)->Keep();
         });
     acceptor_->SetRaftStreams(
@@ -282,7 +283,7 @@ void PeerService::AcceptMembers() {
         service_.RequestMembers(context, request, writer, loop_.queue(), loop_.queue(), tag);
       },
       [this](Call* call) {
-        grpc::Status status = CallerCheck::CheckVersion(ReadPeerCaller(call->context()));
+        grpc::Status status = check_.CheckNewcomer(ReadPeerCaller(call->context()));
         if (status.ok() && !handlers_.members) {
           status = {grpc::StatusCode::UNIMPLEMENTED, "this node does not list members"};
         }
