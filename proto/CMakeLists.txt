@@ -4,14 +4,14 @@ file(MAKE_DIRECTORY ${generated})
 
 set(messages "")
 set(services "")
-foreach(name auth kv rpc rights lock election raft health reflection)
+foreach(name auth kv rpc rights lock election monitor raft health reflection)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
     DEPENDS ${name}.proto VERBATIM)
   list(APPEND messages ${generated}/${name}.pb.cc)
 endforeach()
-foreach(name rpc lock election raft health reflection)
+foreach(name rpc lock election monitor raft health reflection)
   add_custom_command(
     OUTPUT ${generated}/${name}.grpc.pb.cc ${generated}/${name}.grpc.pb.h
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}

@@ -380,20 +380,36 @@ Status App::StartPeerServer() {
                                peer_connections_.get(), PeerTls());
 }
 
+Metrics::Sources App::MetricSources() const {
+  return {engine_.get(),
+          recovered_.kv_store.get(),
+          apply_loop_.get(),
+          log_writer_.get(),
+          raft_loop_.get(),
+          lease_loop_.get(),
+          readers_.get(),
+          upkeep_.get(),
+          replica_check_.get(),
+          snapshot_sender_.get(),
+          snapshot_receiver_.get(),
+          client_connections_.get(),
+          peer_connections_.get(),
+          logins_.get(),
+          audit_.get(),
+          api_->watch().stats(),
+          &api_->calls(),
+          client_certificates_.own.get(),
+          peer_certificates_.own.get()};
+}
+
 Status App::StartServers() {
   // First: it closes the connections that come before a later step fails.
   event_loop_->Start();
   RAFTKV_RETURN_IF_ERROR(StartPeerServer());
   client_connections_ = std::make_unique<ConnectionLimit>("client", descriptors_.clients_end);
-  RAFTKV_ASSIGN_OR_RETURN(
-      http_api_, HttpApi::Start(options_, client_certificates_.own.get(), api_.get(), [this] {
-        return metrics_.Text({engine_.get(), recovered_.kv_store.get(), apply_loop_.get(),
-                              log_writer_.get(), raft_loop_.get(), lease_loop_.get(),
-                              readers_.get(), upkeep_.get(), replica_check_.get(),
-                              snapshot_sender_.get(), snapshot_receiver_.get(),
-                              client_connections_.get(), peer_connections_.get(), logins_.get(),
-                              audit_.get(), api_->watch().stats()});
-      }));
+  RAFTKV_ASSIGN_OR_RETURN(http_api_,
+                          HttpApi::Start(options_, client_certificates_.own.get(), api_.get(),
+                                         [this] { return metrics_.Text(MetricSources()); }));
   RAFTKV_ASSIGN_OR_RETURN(
       client_api_,
       ClientApi::Start(options_, client_certificates_.own.get(), api_->methods(), event_loop_.get(),

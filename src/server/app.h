@@ -10,6 +10,7 @@
 
 #include "common/status.h"
 #include "common/worker_pool.h"
+#include "rpc/event_loop.h"
 #include "server/api/node_api.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
@@ -20,7 +21,6 @@
 #include "server/loop/raft_loop.h"
 #include "server/metrics/metrics.h"
 #include "server/net/descriptors.h"
-#include "rpc/event_loop.h"
 #include "server/net/port_certificates.h"
 #include "server/peer/peer_service.h"
 #include "server/peer/transport.h"
@@ -59,6 +59,10 @@ class App {
   // process is safe at any point of it (StopSignals does that).
   Status Stop();
 
+  // Runs `work` on the thread that serves clients and runs Raft, when that thread gets to it. Call
+  // it only between Start and Stop.
+  void PostToEventLoop(std::function<void()> work) { event_loop_->Post(std::move(work)); }
+
   // Empty while all is well. Any thread.
   std::string end_reason() const;
 
@@ -90,6 +94,7 @@ class App {
   JoinedCluster KnownCluster() const;
   Status Backup(const std::function<Status(std::string_view)>& write);
 
+  Metrics::Sources MetricSources() const;
   Status StartServers();
   Status StartPeerServer();
   void OnRoleChange(const raft::RoleChange& change);

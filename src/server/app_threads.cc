@@ -73,6 +73,7 @@ void App::StartThreads() {
   parts.dialer = client_certificates_.dialer;
   parts.logins = logins_.get();
   parts.audit = audit_.get();
+  parts.metrics = [this] { return metrics_.Collect(MetricSources()); };
   api_ =
       std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(), recovered_.log.membership);
   lease_loop_->Start();

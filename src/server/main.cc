@@ -12,9 +12,9 @@
 #include "server/app.h"
 #include "server/config/options.h"
 #include "server/process/logging.h"
-#include "server/process/ready_notice.h"
 #include "server/process/stderr_relay.h"
 #include "server/process/stop_signals.h"
+#include "server/process/systemd.h"
 
 namespace raftkv::server {
 namespace {
@@ -39,8 +39,11 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     (void)app.Stop();
     return asked ? 0 : 1;
   }
-  SendReadyNotice();
-  while (!WaitForStop(stop, std::chrono::hours(24))) {
+  NotifySystemd("READY=1");
+  const std::optional<std::chrono::microseconds> watchdog = WatchdogInterval();
+  while (!WaitForStop(stop, watchdog.value_or(std::chrono::hours(24)))) {
+    // The event loop sends it, so that systemd restarts a node whose loop hangs.
+    if (watchdog) app.PostToEventLoop([] { NotifySystemd("WATCHDOG=1"); });
   }
   LogInfo("stopping");
   if (const Status status = app.Stop(); !status.ok()) {

@@ -297,7 +297,7 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
   });
   etcdserverpb::RangeResponse response;
   AnswerRoom room = AnswerRoom::ForRead(answer_bytes_max);
-  RAFTKV_RETURN_IF_ERROR(ReadRange(&view, bounds, request, &room, &response));
+  RAFTKV_RETURN_IF_ERROR(ReadRange(&view, bounds, request, &room, &response, request.skip_count()));
   if (room.given_up()) return ErrReadTooLarge(answer_bytes_max);
   return response;
 }

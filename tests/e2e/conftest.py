@@ -10,6 +10,7 @@ import sys
 
 import pytest
 from harness import cluster as cluster_module
+from harness.auth import secrets
 from harness.cluster import ETCD, REPO, Cluster
 
 _KEEP_DIR = pathlib.Path(os.environ.get("RAFTKV_E2E_LOGS", REPO / "build/e2e-logs"))
@@ -43,6 +44,15 @@ def pytest_runtest_protocol(item):
     yield
     signal.setitimer(signal.ITIMER_REAL, 0)
     signal.signal(signal.SIGALRM, previous)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_call():
+    """Fails a test that has passed if a node has logged a password, a token, a hash or a key."""
+    for cluster in [] if ETCD else cluster_module.live_clusters:
+        for log in filter(pathlib.Path.is_file, cluster.dir.glob("*.log")):
+            text = log.read_text(errors="replace")
+            assert not [secret for secret in secrets if secret in text], f"{log} has secrets"
 
 
 @pytest.hookimpl(hookwrapper=True)

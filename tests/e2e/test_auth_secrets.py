@@ -143,7 +143,7 @@ def test_no_secret_is_written_down(make_cluster):
 
 # --- Many logins ----------------------------------------------------------------------------------
 
-CLIENTS = 200
+CLIENTS = 500
 
 
 @pytest.mark.deadline(150)

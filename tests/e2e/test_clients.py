@@ -15,6 +15,7 @@ import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
 from harness.client import (Client, RpcFailed, op_delete, op_put, op_range, op_txn, prefix_end)
+from harness.wait import wait_until
 
 Code = grpc.StatusCode
 raftkv_only = pytest.mark.raftkv_only
@@ -394,6 +395,33 @@ def etcdctl(cluster, *args, node=None, stdin=None, ok=True):
                           check=False)
     assert (done.returncode == 0) == ok, f"etcdctl {args}: {done.returncode} {done.stderr.decode()}"
     return done.stdout.decode() if ok else done.stderr.decode()
+
+
+def test_etcdctl_lease_lock_and_elect(cluster, prefix):
+    p = prefix.decode()
+    lease = etcdctl(cluster, "lease", "grant", "600").split()[1]
+    etcdctl(cluster, "put", p, "v", "--lease", lease)
+    assert f"attached keys([{p}])" in etcdctl(cluster, "lease", "timetolive", "--keys", lease)
+    assert "TTL(600)" in etcdctl(cluster, "lease", "keep-alive", "--once", lease)
+    etcdctl(cluster, "lease", "revoke", lease)
+    assert etcdctl(cluster, "get", p) == ""
+    assert etcdctl(cluster, "lock", p + "lock", "echo", "mine") == "mine\n"
+
+    candidates = []
+    try:
+        for name, node in zip(("first", "second"), cluster.nodes):
+            candidates.append(subprocess.Popen(
+                ["etcdctl", f"--endpoints={node.address}", "elect", p + "election", name],
+                env={**os.environ, "ETCDCTL_API": "3"}, stdout=subprocess.PIPE, text=True))
+            wait_until(lambda: node.client.prefix(prefix).count == len(candidates), "it campaigns")
+        for name, candidate in zip(("first", "second"), candidates):
+            assert candidate.stdout.readline().startswith(p + "election/")
+            assert candidate.stdout.readline() == name + "\n"
+            candidate.terminate()  # it resigns
+    finally:
+        for candidate in candidates:
+            candidate.kill()
+            candidate.communicate()
 
 
 def test_etcdctl_put_get_del(cluster, prefix):

@@ -2,24 +2,15 @@
 
 import pytest
 from harness.client import RpcFailed
-from harness.cluster import BIN_DIR
+from harness.clock import SHIM, set_clock
 from harness.wait import wait_until
 
-_SHIM = BIN_DIR / "raftkv-torture-shim.so"
 _YEAR_S = 365 * 24 * 3600
 
 pytestmark = [
     pytest.mark.raftkv_only,
-    pytest.mark.skipif(not _SHIM.exists(), reason="built with sanitizers, so without the shim"),
+    pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim"),
 ]
-
-
-def set_clock(node, seconds):
-    """How far the node's wall clock is ahead of ours, from now on."""
-    path = node.cluster.dir / f"{node.name}.clock"
-    with open(path, "r+b" if path.exists() else "wb") as clock:
-        clock.write((seconds * 10**9).to_bytes(8, "little", signed=True))
-    node.own_environment.update(LD_PRELOAD=str(_SHIM), RAFTKV_TORTURE_CLOCK=str(path))
 
 
 def write(node, client_id):

@@ -1,13 +1,19 @@
 """What one client may cost a node, and with it everybody else: descriptors, memory, connections."""
 
+import contextlib
 import resource
 import socket
+import ssl
 
 import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
+from harness.certificates import Authority
 from harness.client import Client, RpcFailed
+from harness.lease import Leases
+from harness.raw_grpc import DATA, RESET, RawGrpc, begin, frame, prefix
 from harness.wait import wait_until
+from harness.watch import WatchStream
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -135,7 +141,7 @@ def test_too_few_descriptors_to_run(make_cluster):
 
 
 @pytest.mark.parametrize("algorithm", [grpc.Compression.Gzip, grpc.Compression.Deflate])
-def test_compressed_requests_are_not_unpacked(make_cluster, algorithm):
+def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorithm):
     """A few kilobytes that would become 200 MB."""
     cluster = make_cluster(1)
     node = cluster.start().nodes[0]
@@ -145,10 +151,13 @@ def test_compressed_requests_are_not_unpacked(make_cluster, algorithm):
     put = rpc.KVStub(node.client.channel).Put
     with pytest.raises(grpc.RpcError) as error:
         put(bomb, timeout=30, compression=algorithm)
-    assert error.value.code() == Code.UNIMPLEMENTED
-    assert "compressed messages are not supported" in error.value.details()
+    assert error.value.code() == Code.RESOURCE_EXHAUSTED
+    assert "unpack to too much" in error.value.details()
     # The connection is as good as before.
     assert node.client.get(b"k") == b"v"
+    for value in (b"text " * 20, b"text " * 200_000):
+        put(rpc.PutRequest(key=b"k", value=value), timeout=30, compression=algorithm)
+        assert node.client.get(b"k") == value
     assert peak_memory(node) - before < 50 * MEBIBYTE
 
 
@@ -196,11 +205,6 @@ def test_more_metadata_than_is_taken(make_cluster):
     wait_until(lambda: puts(node.client), "the client is served again")
 
 
-def frame(kind, payload, stream=1):
-    """An HTTP/2 frame without flags."""
-    return len(payload).to_bytes(3, "big") + bytes([kind, 0]) + stream.to_bytes(4, "big") + payload
-
-
 @pytest.mark.parametrize("port", ["client_port", "peer_port"])
 def test_metadata_without_end(make_cluster, port):
     """One header of 256 MB. gRPC's library would copy what it has of it with each piece that comes."""
@@ -218,3 +222,99 @@ def test_metadata_without_end(make_cluster, port):
                 connection.sendall(frame(continuation, bytes(16_000)))
     assert puts(node.client)
     assert peak_memory(node) - before < 50 * MEBIBYTE
+
+
+# Many calls and messages on one connection.
+
+PUT = b"/etcdserverpb.KV/Put"
+PIECE = bytes(200_000)
+STREAMS = range(1, 8000, 2)  # with a piece each, they are 800 MB
+
+
+def unfinished_messages():
+    for stream in STREAMS:
+        yield begin(stream, PUT) + frame(DATA, prefix(len(PIECE) + 1), stream)
+    for stream in STREAMS:
+        yield frame(DATA, PIECE, stream)
+
+
+def unread_messages():
+    for stream in STREAMS:
+        yield (begin(stream, b"/grpc.health.v1.Health/Watch")
+               + frame(DATA, prefix(0) + prefix(len(PIECE)) + PIECE, stream))
+
+
+def long_headers():
+    names = ("token", "authorization", "raftkv-client", "raftkv-sequence")
+    for stream in STREAMS:
+        yield begin(stream, PUT, **dict.fromkeys(names, b"x" * 50_000))
+
+
+@pytest.mark.parametrize("attack", [unfinished_messages, unread_messages, long_headers])
+def test_a_connection_holds_a_limited_amount_of_memory(make_cluster, attack):
+    node = make_cluster(1).start().nodes[0]
+    before = peak_memory(node)
+    with RawGrpc(node) as connection:
+        for number, frames in enumerate(attack()):
+            connection.send(frames)
+            if number % 16 == 0:
+                connection.ping()
+        assert puts(node.client)
+    assert peak_memory(node) - before < 500 * MEBIBYTE
+
+
+def test_rapid_resets_end_the_connection(make_cluster):
+    node = make_cluster(1).start().nodes[0]
+    with RawGrpc(node) as connection:
+        with contextlib.suppress(ConnectionError):
+            connection.send(b"".join(begin(stream, PUT) + frame(RESET, bytes(4), stream)
+                                     for stream in range(1, 100_000, 2)))
+        assert connection.closed.wait(20)
+    assert puts(node.client)
+
+
+def test_thousands_of_renewals_at_once_are_all_answered(make_cluster):
+    """etcd's Go client renews all its leases on one stream, without waiting for answers."""
+    node = make_cluster(1).start().nodes[0]
+    Leases(node.client).grant(600, 0x1234567890)
+    request = rpc.LeaseKeepAliveRequest(ID=0x1234567890).SerializeToString()
+    with RawGrpc(node) as connection:
+        connection.send(begin(1, b"/etcdserverpb.Lease/LeaseKeepAlive")
+                        + frame(DATA, (prefix(len(request)) + request) * 5000))
+        wait_until(lambda: connection.data.count(request[1:]) == 5000, "all are answered")
+
+
+def test_watches_beyond_the_limit_are_refused(make_cluster):
+    node = make_cluster(1, max_watches=2).start().nodes[0]
+    with WatchStream(node.client) as stream:
+        first, _ = stream.create(b"a"), stream.create(b"b")
+        stream.send(create_request={"key": b"c"})
+        assert "--max-watches" in stream.next().cancel_reason
+        stream.cancel(first.watch_id)
+        assert stream.next().canceled
+        assert not stream.create(b"c").canceled
+
+
+@pytest.mark.deadline(120)
+def test_a_flood_of_tls_handshakes_changes_no_leader(make_cluster, many_connections, tmp_path):
+    ca = Authority(tmp_path)
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000)
+    cluster.credentials = ca.credentials()
+    for node in cluster.nodes:
+        node.serve_https(ca.issue(node.name))
+    leader = cluster.start().leader()
+    term = leader.status().raftTerm
+    # Sending the same first message again costs the attacker nothing, and the node a signature.
+    context, outgoing = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
+    context.set_alpn_protocols(["h2"])
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
+    hello = outgoing.read()
+    for _ in range(3):
+        flood = many_connections(leader.client_port, 1000)
+        for connection in flood:
+            connection.sendall(hello)
+        assert all(connection.recv(1) == b"\x16" for connection in flood)
+        for connection in flood:
+            connection.close()
+    assert leader.status().raftTerm == term

@@ -114,7 +114,7 @@ class GateTest : public RaftLoopTest {
         return true;
       }
       bool Write(const Message&) override { return true; }
-      void Finish(const Status& status, Message* message) override {
+      void OnFinish(const Status& status, Message* message) override {
         if (status.ok() && message != nullptr) response = message->ShortDebugString();
         answer.set_value(status);
       }
@@ -232,6 +232,10 @@ const Expectation kExpectations[] = {
     {"Maintenance/HashKV", "", kNobody, kDenied, ""},
     {"Maintenance/Snapshot", "", kNobody, kDenied, ""},
 
+    {"raftkvpb.Monitor/Report", "", kNobody, "", ""},
+    {"raftkvpb.Monitor/Overview", "", kNobody, "", ""},
+    {"raftkvpb.Monitor/Log", "", kNobody, kDenied, ""},
+
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},
     {"Auth/UserAdd", "name: 'new'", kNobody, kDenied, ""},
@@ -255,7 +259,7 @@ TEST_F(GateTest, EveryMethodLetsInWhoItShould) {
   std::map<std::string_view, int> calls;
   for (const Method& method : api_->methods()) calls[method.path] = 0;
   const auto path_of = [](const Expectation& expected) {
-    return (expected.path.starts_with("v3") ? "/" : "/etcdserverpb.") + expected.path;
+    return (expected.path.find('.') != std::string::npos ? "/" : "/etcdserverpb.") + expected.path;
   };
   const auto call = [&](const Expectation& expected, const std::string& token) {
     SCOPED_TRACE(expected.path);

@@ -344,7 +344,7 @@ TEST_F(NodeApiTest, EveryMethodIsServed) {
         return true;
       }
       bool Write(const google::protobuf::Message&) override { return false; }
-      void Finish(const Status& status, google::protobuf::Message*) override {
+      void OnFinish(const Status& status, google::protobuf::Message*) override {
         answer.set_value(status);
       }
       std::string name;

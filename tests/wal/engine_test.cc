@@ -253,7 +253,7 @@ TEST(Engine, FlushingKvAndThenTheLogFreesTheWal) {
   ASSERT_TRUE((*engine)->FlushLog().ok());
   // RocksDB deletes files that are not needed any more on a thread of its own.
   ASSERT_TRUE(db->DisableFileDeletions().ok());
-  ASSERT_TRUE(db->EnableFileDeletions(/*force=*/true).ok());
+  ASSERT_TRUE(db->EnableFileDeletions().ok());
   EXPECT_LT(wal_bytes(), 100u);
 }
 

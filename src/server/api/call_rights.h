@@ -9,6 +9,7 @@
 #include "common/status.h"
 #include "election.pb.h"
 #include "lock.pb.h"
+#include "monitor.pb.h"
 #include "rpc.pb.h"
 #include "store/rights/auth_state.h"
 #include "store/rights/authorize.h"
@@ -178,5 +179,12 @@ template <>
 struct Right<etcdserverpb::AuthRoleGrantPermissionRequest> : RootOnly {};
 template <>
 struct Right<etcdserverpb::AuthRoleRevokePermissionRequest> : RootOnly {};
+
+template <>
+struct Right<raftkvpb::ReportRequest> : AnyUser {};
+template <>
+struct Right<raftkvpb::OverviewRequest> : AnyUser {};
+template <>
+struct Right<raftkvpb::LogRequest> : RootOnly {};
 
 }  // namespace raftkv::server

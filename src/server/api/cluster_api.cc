@@ -9,7 +9,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/identity.h"
-#include "server/api/leader_client.h"
+#include "server/api/member_client.h"
 #include "server/replica/member_rules.h"
 
 namespace raftkv::server {
@@ -102,7 +102,7 @@ void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
 std::string ClusterApi::LeaderClientUrl() const {
   const NodeId leader = raft_loop_->status().leader;
   for (const etcdserverpb::Member& member : store_->Members()) {
-    if (member.id() == leader.value() && member.clienturls_size() > 0) return member.clienturls(0);
+    if (member.id() == leader.value()) return ClientUrlOf(member);
   }
   return "";
 }
@@ -132,7 +132,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
           Status status = result.status();
           if (status == ErrNotLeader() && !context.forwarded) {
             status =
-                AskLeader(dialer_, LeaderClientUrl(), method, gate_->TokenFor(context), request,
+                AskMember(dialer_, LeaderClientUrl(), method, gate_->TokenFor(context), request,
                           &response, std::chrono::milliseconds(options_.RequestTimeoutMs()));
           }
           done(std::move(status), std::move(response));

@@ -100,11 +100,9 @@ bool LocalStream::Parse(google::protobuf::Message* request) {
   return request->ParseFromString(request_);
 }
 
-void LocalStream::StartWrite(EncodedMessage message) {
-  on_answer_(Join(std::move(message)));
-}
+void LocalStream::StartWrite(EncodedMessage message) { on_answer_(Join(std::move(message))); }
 
-void LocalStream::Finish(const Status& status) {
+void LocalStream::OnFinish(const Status& status) {
   on_end_(status);
   Post(Event::kDone);
 }

@@ -43,7 +43,7 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   void StartRead() override;
   bool Parse(google::protobuf::Message* request) override;
   void StartWrite(EncodedMessage message) override;
-  void Finish(const Status& status) override;
+  void OnFinish(const Status& status) override;
 
  private:
   enum class Event { kRead, kReadAll, kWritten, kCancelled, kDone };

@@ -97,9 +97,10 @@ class MaintenanceApi {
   void ProposeSessionLimits(const store::SessionLimits& limits,
                             std::function<void(raftkv::Status)> done);
 
- private:
+  // Returns the answer to Status. May wait for the disk.
   etcdserverpb::StatusResponse NodeStatus() const;
 
+ private:
   const Parts parts_;
   const MaintenanceWork work_;
   const std::chrono::milliseconds ready_timeout_;

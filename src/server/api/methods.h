@@ -1,4 +1,4 @@
-// The one table of what clients can call, for every edge: gRPC, REST, and later the JSON gateway.
+// The one table of what clients can call, for every edge: gRPC, REST and the JSON gateway.
 //
 // An edge finds the method by its path, fills in a ServerCall, and hands it over. It knows nothing
 // of the request's type, and the method nothing of what carries the call.
@@ -16,6 +16,7 @@
 #include "common/encoded_message.h"
 #include "common/status.h"
 #include "server/api/request_context.h"
+#include "server/metrics/call_metrics.h"
 
 namespace raftkv::server {
 
@@ -28,16 +29,24 @@ class ServerCall {
   // within this process have filled them in, or context.caller.
   virtual void ReadCredentials() {}
   // Reads the request into `request`, which is of the method's request type. Returns false if the
-  // bytes are no such message.
+  // bytes are no such message. Call it before Method::serve returns.
   virtual bool Read(google::protobuf::Message* request) = 0;
   // Sends one message of a stream of answers, and blocks until it has left. Returns false when the
   // client is gone. Only for methods that stream.
   virtual bool Write(const google::protobuf::Message& response) = 0;
   // Answers, which ends the call: it must not be touched afterwards. Any thread. `response` may be
   // emptied; it means something only for an OK status of a method that does not stream.
-  virtual void Finish(const Status& status, google::protobuf::Message* response) = 0;
+  void Finish(const Status& status, google::protobuf::Message* response) {
+    timer.End(status);
+    OnFinish(status, response);
+  }
 
   RequestContext context;
+  CallTimer timer;
+
+ private:
+  // Does the edge's part of Finish.
+  virtual void OnFinish(const Status& status, google::protobuf::Message* response) = 0;
 };
 
 // Encodes a message. A large one is not copied again when it is sent.
@@ -46,7 +55,8 @@ EncodedMessage Encode(const google::protobuf::Message& message);
 // One call of a method that exchanges messages with its client as both like, or that must learn
 // when its client goes away. The edge makes it, and destroys it after Handler::OnDone.
 //
-// At most one read and one write may be under way. They may be started on any thread.
+// At most one read and one write may be under way. They may be started on any thread, and the
+// handler is never called from within the function that starts them.
 class StreamCall {
  public:
   // Receives what happens to a call: one event at a time, on the edge's thread, which must not
@@ -74,9 +84,17 @@ class StreamCall {
   virtual bool Parse(google::protobuf::Message* request) = 0;
   virtual void StartWrite(EncodedMessage message) = 0;
   // Ends the call, after a write that is under way. Call it exactly once.
-  virtual void Finish(const Status& status) = 0;
+  void Finish(const Status& status) {
+    timer.End(status);
+    OnFinish(status);
+  }
 
   RequestContext context;
+  CallTimer timer;
+
+ private:
+  // Does the edge's part of Finish.
+  virtual void OnFinish(const Status& status) = 0;
 };
 
 struct Method {
@@ -110,7 +128,7 @@ void Call(const Methods& methods, std::string_view path, Request request, Reques
       return true;
     }
     bool Write(const google::protobuf::Message&) override { return false; }
-    void Finish(const Status& status, google::protobuf::Message* response) override {
+    void OnFinish(const Status& status, google::protobuf::Message* response) override {
       Response answer;
       if (status.ok()) answer.Swap(static_cast<Response*>(response));
       done_(status, std::move(answer));

@@ -13,7 +13,27 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   WatchHubOptions watch;
   watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
+  watch.watches_max = options.max_watches;
   return watch;
+}
+
+// Returns the same methods, but counts and times each call.
+Methods WithMetrics(Methods methods, CallMetrics* metrics) {
+  const auto timed = [](auto serve, MethodCounts* counts) {
+    return [serve, counts](auto* call) {
+      call->timer.Start(counts);
+      serve(call);
+    };
+  };
+  for (Method& method : methods) {
+    if (method.serve) {
+      method.serve = timed(method.serve,
+                           metrics->Add(method.path, method.streams ? "server_stream" : "unary"));
+    } else {
+      method.serve_stream = timed(method.serve_stream, metrics->Add(method.path, "bidi_stream"));
+    }
+  }
+  return methods;
 }
 
 }  // namespace
@@ -53,9 +73,10 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
       }};
 }
 
-template <typename Api>
+template <typename Request, typename Api>
 Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
                        void (Api::*method)(StreamCall*)) {
+  static_assert(Right<Request>::kNeedsUser, "every method needs an entry in call_rights.h");
   return {path,
           /*changes=*/false,
           /*is_frequent=*/false,
@@ -88,8 +109,10 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
                parts.readers}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
+      monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, parts.readers,
+                &admin_, parts.dialer, parts.metrics}),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
-      methods_(MakeMethods()) {}
+      methods_(WithMetrics(MakeMethods(), &calls_)) {}
 
 Methods NodeApi::MakeMethods() {
   constexpr Use kRead{.changes = false, .is_frequent = false};
@@ -104,20 +127,24 @@ Methods NodeApi::MakeMethods() {
       Unary("/etcdserverpb.KV/Txn", kOftenChange, &kv_, &KvApi::Txn),
       Unary("/etcdserverpb.KV/Compact", kChange, &kv_, &KvApi::Compact),
 
-      TwoWay("/etcdserverpb.Watch/Watch", kStreams, &watch_, &WatchApi::Watch),
+      TwoWay<etcdserverpb::WatchCreateRequest>("/etcdserverpb.Watch/Watch", kStreams, &watch_,
+                                               &WatchApi::Watch),
       Unary("/etcdserverpb.Lease/LeaseGrant", kOftenChange, &leases_, &LeaseApi::Grant),
       Unary("/etcdserverpb.Lease/LeaseRevoke", kOftenChange, &leases_, &LeaseApi::Revoke),
       Unary("/etcdserverpb.Lease/LeaseTimeToLive", kOftenRead, &leases_, &LeaseApi::TimeToLive),
       Unary("/etcdserverpb.Lease/LeaseLeases", kRead, &leases_, &LeaseApi::Leases),
-      TwoWay("/etcdserverpb.Lease/LeaseKeepAlive", kStreams, &leases_, &LeaseApi::KeepAlive),
+      TwoWay<etcdserverpb::LeaseKeepAliveRequest>("/etcdserverpb.Lease/LeaseKeepAlive", kStreams,
+                                                  &leases_, &LeaseApi::KeepAlive),
 
       // Lock and Campaign answer once, but must learn that their client has gone.
-      TwoWay("/v3lockpb.Lock/Lock", !kStreams, &locks_, &LockApi::Lock),
+      TwoWay<v3lockpb::LockRequest>("/v3lockpb.Lock/Lock", !kStreams, &locks_, &LockApi::Lock),
       Unary("/v3lockpb.Lock/Unlock", kChange, &locks_, &LockApi::Unlock),
-      TwoWay("/v3electionpb.Election/Campaign", !kStreams, &elections_, &ElectionApi::Campaign),
+      TwoWay<v3electionpb::CampaignRequest>("/v3electionpb.Election/Campaign", !kStreams,
+                                            &elections_, &ElectionApi::Campaign),
       Unary("/v3electionpb.Election/Proclaim", kChange, &elections_, &ElectionApi::Proclaim),
       Unary("/v3electionpb.Election/Leader", kRead, &elections_, &ElectionApi::Leader),
-      TwoWay("/v3electionpb.Election/Observe", kStreams, &elections_, &ElectionApi::Observe),
+      TwoWay<v3electionpb::LeaderRequest>("/v3electionpb.Election/Observe", kStreams, &elections_,
+                                          &ElectionApi::Observe),
       Unary("/v3electionpb.Election/Resign", kChange, &elections_, &ElectionApi::Resign),
 
       Unary("/etcdserverpb.Cluster/MemberList", kRead, &cluster_, &ClusterApi::MemberList),
@@ -156,6 +183,10 @@ Methods NodeApi::MakeMethods() {
             &AuthApi::RoleGrantPermission),
       Unary("/etcdserverpb.Auth/RoleRevokePermission", kChange, &auth_,
             &AuthApi::RoleRevokePermission),
+
+      Unary("/raftkvpb.Monitor/Report", kRead, &monitor_, &MonitorApi::Report),
+      Unary("/raftkvpb.Monitor/Overview", kRead, &monitor_, &MonitorApi::Overview),
+      Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
   };
 }
 

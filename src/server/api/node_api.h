@@ -13,6 +13,7 @@
 #include "server/api/lock_api.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/methods.h"
+#include "server/api/monitor_api.h"
 #include "server/api/request_path.h"
 #include "server/api/watch_api.h"
 #include "server/config/options.h"
@@ -35,6 +36,7 @@ class NodeApi {
     Dialer dialer = {};                // connects to the client URLs of other members
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
+    CollectMetrics metrics = nullptr;
   };
   // All parts must outlive it. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
@@ -46,6 +48,7 @@ class NodeApi {
   WatchApi& watch() { return watch_; }
   LeaseApi& leases() { return leases_; }
   const Methods& methods() const { return methods_; }
+  const CallMetrics& calls() const { return calls_; }
   // For calls of LocalStream.
   WorkerPool* local_events() { return &local_events_; }
 
@@ -72,10 +75,11 @@ class NodeApi {
                void (Api::*method)(Request, const RequestContext&, Done<Response>));
   // Returns a method that exchanges messages with its client. It asks the gate itself, because each
   // message may need other rights.
-  template <typename Api>
+  template <typename Request, typename Api>
   Method TwoWay(std::string_view path, bool streams, Api* api, void (Api::*method)(StreamCall*));
   void Snapshot(ServerCall* call);
 
+  CallMetrics calls_;
   WorkerPool local_events_{1};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
   Alarms alarms_;
@@ -87,6 +91,7 @@ class NodeApi {
   WatchApi watch_;
   LeaseApi leases_;
   AuthApi auth_;
+  MonitorApi monitor_;
   const QueueParts queue_parts_;
   LockApi locks_{&queue_parts_};
   ElectionApi elections_{&queue_parts_};

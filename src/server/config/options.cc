@@ -185,6 +185,10 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--max-txn-ops", o->max_txn_ops, "Most operations in one transaction")
       ->check(CLI::Range(1, 1'000'000))
       ->capture_default_str();
+  app->add_option("--max-watches", o->max_watches,
+                  "Watches on this node, which take about 500 bytes each; more are refused")
+      ->check(CLI::Range(1, 1'000'000'000))
+      ->capture_default_str();
   app->add_option("--max-inflight-requests", o->max_inflight_requests,
                   "Requests being served at once; more are refused as 'too many requests'")
       ->check(CLI::Range(1, 10'000'000))

@@ -60,6 +60,7 @@ struct ServerOptions {
   uint64_t max_request_bytes = 1536 * 1024;
   uint32_t max_txn_ops = 128;
   uint32_t max_inflight_requests = 20000;
+  uint32_t max_watches = 2'000'000;
   uint64_t block_cache_bytes = 256ull << 20;
   uint64_t memtable_bytes = 64ull << 20;
   uint64_t wal_bytes_max = 256ull << 20;

@@ -200,7 +200,7 @@ class MethodServer::UnaryCall final : public RequestCall {
   using RequestCall::RequestCall;
 
   bool Write(const Message&) override { return false; }
-  void Finish(const Status& status, Message* response) override {
+  void OnFinish(const Status& status, Message* response) override {
     status_ = status;
     if (status.ok()) answer_ = Encode(*response);
     if (loop_->IsThisThread()) {
@@ -245,7 +245,7 @@ class MethodServer::AnswerStream final : public RequestCall {
     written_.wait(lock, [this] { return !writing_; });
     return client_there_;
   }
-  void Finish(const Status& status, Message*) override {
+  void OnFinish(const Status& status, Message*) override {
     loop_->Post([this, status] { End(status); });
   }
 
@@ -332,7 +332,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
       }
     });
   }
-  void Finish(const Status& status) override {
+  void OnFinish(const Status& status) override {
     // Never at once: the caller may still use the call.
     loop_->Post([this, status] {
       finished_ = true;

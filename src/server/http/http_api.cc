@@ -8,14 +8,15 @@
 #include <nlohmann/json.hpp>
 
 #include "common/etcd_errors.h"
+#include "common/percent.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
 #include "server/http/http_library.h"
 #include "server/http/http_target.h"
 #include "server/http/http_watch.h"
 #include "server/http/json_gateway.h"
-#include "common/percent.h"
 #include "server/http/site_guard.h"
+#include "server/http/web_page.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -165,6 +166,7 @@ Status KeyHandlers::List(const Target& target, const RequestContext& context,
     return {Code::kInvalidArgument, "limit is a number from 1 to " + std::to_string(kListLimitMax)};
   }
   range.set_limit(limit);
+  range.set_skip_count(true);
   RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, NumberParameter(target, "revision", 0));
   range.set_revision(revision);
   RAFTKV_ASSIGN_OR_RETURN(const bool serializable, SerializableParameter(target));
@@ -376,6 +378,7 @@ class HttpApi::Handler : public HttpHandler {
     if (serves_ == Serves::kHealthOnly) return;
     library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
     AddStatusRoutes(&library_);
+    AddWebPageRoutes(&library_);
     AddKeyRoutes(&library_, api);
   }
 
@@ -396,7 +399,9 @@ class HttpApi::Handler : public HttpHandler {
     const bool is_probe = path == "/healthz" || IsProbePath(path);
     const std::string* host = is_probe ? nullptr : head.Header("host");
     const std::string* origin = head.Header("origin");
-    switch (guard_.Check({host, origin, head.Header("sec-fetch-site")})) {
+    // Other sites may link to the web page: it contains no data, and opening it changes nothing.
+    const bool opens_page = head.method == "GET" && path == "/";
+    switch (guard_.Check({host, origin, opens_page ? nullptr : head.Header("sec-fetch-site")})) {
       case SiteGuard::Verdict::kForeignHost:
         return HttpRefusal{421, "foreign_host",
                            "'" + *host +

@@ -82,6 +82,9 @@ constexpr GatewayPath kPaths[] = {
     {"auth/role/delete", "/etcdserverpb.Auth/RoleDelete"},
     {"auth/role/grant", "/etcdserverpb.Auth/RoleGrantPermission"},
     {"auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"},
+    {"raftkv/report", "/raftkvpb.Monitor/Report"},
+    {"raftkv/overview", "/raftkvpb.Monitor/Overview"},
+    {"raftkv/log", "/raftkvpb.Monitor/Log"},
 };
 constexpr std::string_view kPrefixes[] = {"/v3/", "/v3beta/"};
 
@@ -236,7 +239,7 @@ class JsonCall final : public ServerCall {
     return malformed_.ok();
   }
   bool Write(const Message&) override { return false; }
-  void Finish(const Status& status, Message* response) override {
+  void OnFinish(const Status& status, Message* response) override {
     Result result{malformed_.ok() ? status : malformed_, ""};
     if (result.status.ok()) result.text = ToJson(*response);
     result_.set_value(std::move(result));
@@ -423,7 +426,7 @@ class BlockingStreamAnswer final : public HttpStream {
       answers_->Add([text = ToJson(response)] { return text; });
       return answers_->WaitUntilTaken();
     }
-    void Finish(const Status& status, Message*) override {
+    void OnFinish(const Status& status, Message*) override {
       answers_->End(status);
       delete this;
     }

@@ -14,6 +14,8 @@
 #include <map>
 #include <utility>
 
+#include "server/config/options.h"
+#include "server/metrics/etcd_names.h"
 #include "server/process/logging.h"
 
 namespace raftkv::server {
@@ -51,6 +53,10 @@ double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) * 1e-6;
 }
 
+double UnixSeconds(std::chrono::system_clock::time_point time) {
+  return std::chrono::duration<double>(time.time_since_epoch()).count();
+}
+
 // (by flushes, by compactions). RocksDB counts by level, in GiB; level 0 is what flushes write, and
 // what is merged within it.
 std::pair<double, double> TableBytesWritten(store::Engine* engine,
@@ -84,6 +90,11 @@ Metrics::Metrics()
                      "Time of one piece of upkeep; of a cut, how long the log writer was held up",
                      {{"task", TaskName(task)}});
   }
+  SetGauge("process_start_time_seconds", "When this process started, since 1970",
+           UnixSeconds(std::chrono::system_clock::now()));
+  SetGauge("raftkv_version_info", "1, with the version of raftkv", 1, {{"version", Version()}});
+  SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
+           {{"server_version", kEtcdApiVersion}});
 }
 
 void Metrics::ObserveSync(uint64_t microseconds) {
@@ -269,6 +280,14 @@ void Metrics::CollectConnections(const Sources& sources) {
   };
   refused("client", sources.client_connections);
   refused("peer", sources.peer_connections);
+  const auto expiry = [this](const std::string& port, const tls::CertificateFiles* files) {
+    if (files == nullptr || files->current()->identity_pem.empty()) return;
+    SetGauge("raftkv_" + port + "_certificate_expiry_seconds",
+             "When the certificate of this port expires, since 1970",
+             UnixSeconds(files->current()->expiry));
+  };
+  expiry("client", sources.client_certificates);
+  expiry("peer", sources.peer_certificates);
 }
 
 void Metrics::CollectProcess() {
@@ -334,11 +353,13 @@ void Metrics::CollectAuth(const Sources& sources) {
              static_cast<double>(sources.audit->dropped()));
 }
 
-std::string Metrics::Text(const Sources& sources) {
+std::vector<prometheus::MetricFamily> Metrics::Collect(const Sources& sources) {
   std::lock_guard lock(mutex_);
   CollectRaft(sources.raft_loop->status());
   SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
            sources.raft_loop->feature_level());
+  SetGauge("raftkv_raft_is_learner", "1 while this node has no vote",
+           sources.raft_loop->votes() ? 0 : 1);
   CollectLeases(sources.lease_loop->stats());
   CollectWatches(sources.watches);
   CollectAuth(sources);
@@ -347,7 +368,15 @@ std::string Metrics::Text(const Sources& sources) {
   CollectTransfers(sources.snapshot_sender->stats(), sources.snapshot_receiver->stats());
   CollectConnections(sources);
   CollectProcess();
-  return prometheus::TextSerializer().Serialize(registry_.Collect());
+  std::vector<prometheus::MetricFamily> families = registry_.Collect();
+  std::ranges::move(sources.calls->Collect(), std::back_inserter(families));
+  return families;
+}
+
+std::string Metrics::Text(const Sources& sources) {
+  std::vector<prometheus::MetricFamily> families = Collect(sources);
+  AddEtcdNames(&families);
+  return prometheus::TextSerializer().Serialize(families);
 }
 
 }  // namespace raftkv::server

@@ -1,4 +1,4 @@
-// The metrics that a node exports to Prometheus. docs/operations.md lists their names.
+// The metrics that a node exports to Prometheus. docs/monitoring.md lists their names.
 #pragma once
 
 #include <prometheus/histogram.h>
@@ -14,6 +14,7 @@
 #include "server/auth/logins.h"
 #include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
+#include "server/metrics/call_metrics.h"
 #include "server/net/descriptors.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
@@ -23,11 +24,12 @@
 #include "store/apply_loop.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
+#include "tls/certificate_files.h"
 #include "wal/log_writer.h"
 
 namespace raftkv::server {
 
-// Thread-safe. Histograms are updated as events happen; all other values are read when Text is
+// Thread-safe. Histograms are updated as events happen; all other values are read when Collect is
 // called.
 class Metrics {
  public:
@@ -58,9 +60,14 @@ class Metrics {
     const Logins* logins = nullptr;
     const AuditLog* audit = nullptr;  // null: there is none
     WatchStats watches;
+    const CallMetrics* calls = nullptr;
+    const tls::CertificateFiles* client_certificates = nullptr;  // null: no TLS
+    const tls::CertificateFiles* peer_certificates = nullptr;    // null: no TLS
   };
 
-  // Returns the current values in the Prometheus text format.
+  // Returns the current values. May wait for the disk.
+  std::vector<prometheus::MetricFamily> Collect(const Sources& sources);
+  // Returns them in the Prometheus text format, under etcd's names too.
   std::string Text(const Sources& sources);
 
  private:

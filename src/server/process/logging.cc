@@ -13,6 +13,7 @@
 
 #include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/base_sink.h>
+#include <spdlog/sinks/ringbuffer_sink.h>
 
 #include "server/process/stderr_relay.h"
 
@@ -107,11 +108,18 @@ void LogFromProtobuf(google::protobuf::LogLevel severity, const char*, int,
   spdlog::log(level, "protobuf: {}", message);
 }
 
+const std::shared_ptr<spdlog::sinks::ringbuffer_sink_mt>& RecentLinesSink() {
+  constexpr size_t kLines = 500;
+  static const auto sink = std::make_shared<spdlog::sinks::ringbuffer_sink_mt>(kLines);
+  return sink;
+}
+
 }  // namespace
 
 void SetUpLogging(const std::string& level, const std::string& format) {
   const auto sink = std::make_shared<StderrSink>();
   auto logger = std::make_shared<spdlog::logger>("raftkv", sink);
+  logger->sinks().push_back(RecentLinesSink());
   if (format == "json") {
     logger->set_formatter(std::make_unique<JsonFormatter>());
   } else {
@@ -125,5 +133,15 @@ void SetUpLogging(const std::string& level, const std::string& format) {
 }
 
 uint64_t LogLinesLost() { return lines_lost; }
+
+std::vector<LoggedLine> RecentLogLines() {
+  std::vector<LoggedLine> lines;
+  for (const auto& message : RecentLinesSink()->last_raw()) {
+    const auto level = spdlog::level::to_string_view(message.level);
+    lines.push_back({message.time, std::string(level.data(), level.size()),
+                     std::string(message.payload.data(), message.payload.size())});
+  }
+  return lines;
+}
 
 }  // namespace raftkv::server

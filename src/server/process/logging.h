@@ -2,8 +2,10 @@
 // lines.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include <spdlog/spdlog.h>
 
@@ -17,5 +19,14 @@ void SetUpLogging(const std::string& level, const std::string& format);
 // Returns how many lines were dropped since the start because stderr did not accept them.
 // Thread-safe.
 uint64_t LogLinesLost();
+
+struct LoggedLine {
+  std::chrono::system_clock::time_point time;
+  std::string level;
+  std::string text;
+};
+
+// Returns the last few hundred lines of the log, oldest first. Thread-safe.
+std::vector<LoggedLine> RecentLogLines();
 
 }  // namespace raftkv::server

@@ -43,6 +43,7 @@ void Defragmenter::CollectIfDue() {
   std::lock_guard lock(mutex_);
   if (stopped_ || (collection_.valid() && !IsReady(collection_)) || !collector_.IsDue()) return;
   collection_ = std::async(std::launch::async, [this] {
+                  std::lock_guard moving(moving_);
                   const Status status = collector_.Collect(&stopped_);
                   if (!status.ok()) LogError("{}", status.message());
                   return status;
@@ -90,6 +91,7 @@ Status Defragmenter::Rewrite() {
   }
   RAFTKV_RETURN_IF_ERROR(Compact(kv, from, nullptr));
   // By now it is known which large values are not in use.
+  std::lock_guard moving(moving_);
   RAFTKV_RETURN_IF_ERROR(store::BlobCollector(engine_).MoveAll(&stopped_));
   if (stopped_) return ErrStopped();
   LogInfo("defragmented pieces={} disk_bytes={}..{} seconds={:.3f}", pieces.size() + 1, before,

@@ -45,6 +45,8 @@ class Defragmenter {
   store::Engine* const engine_;
   const uint64_t rate_bytes_;
 
+  // Held while large values are moved. Each move checks for free space only when it begins.
+  std::mutex moving_;
   std::mutex mutex_;
   std::condition_variable stop_;
   std::atomic<bool> stopped_{false};       // RocksDB reads it too

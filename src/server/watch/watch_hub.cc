@@ -140,6 +140,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
              (request.watch_id() != 0 && stream->watches.contains(request.watch_id()))) {
     // Clients take -1 for a refusal, so no watch can have it.
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
+  } else if (watches_ >= options_.watches_max) {
+    refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
   }
   if (!refusal.empty()) {
     response.set_canceled(true);

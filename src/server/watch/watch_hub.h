@@ -57,6 +57,7 @@ class WatchIo {
 
 struct WatchHubOptions {
   WatchLimits limits;
+  size_t watches_max = SIZE_MAX;  // more are refused
   // How often watches that want it hear that they have missed nothing. Up to a tenth is added, so
   // that not all streams are due together.
   std::chrono::milliseconds progress_interval{600'000};

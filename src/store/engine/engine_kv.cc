@@ -56,6 +56,15 @@ TableBounds BoundsIn(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
   return bounds;
 }
 
+// Undoes one call of DisableFileDeletions. Before version 9, RocksDB undid all by default.
+rocksdb::Status ResumeFileDeletions(rocksdb::DB& db) {
+#if ROCKSDB_MAJOR >= 9
+  return db.EnableFileDeletions();
+#else
+  return db.EnableFileDeletions(/*force=*/false);
+#endif
+}
+
 }  // namespace
 
 std::string KvFamilyName(uint64_t id) {
@@ -116,7 +125,7 @@ Status Engine::CheckBlobFiles() const {
   // A compaction may already run, and leave a file without any use that is listed here.
   (void)db_->DisableFileDeletions();
   const Status status = FindBlobFiles();
-  (void)db_->EnableFileDeletions(/*force=*/false);
+  (void)ResumeFileDeletions(*db_);
   return status;
 }
 

@@ -100,6 +100,9 @@ class Collector {
     return true;
   }
 
+  // Returns whether further keys would change nothing but the count.
+  bool only_counts() const { return matched_ >= fetch_limit_; }
+
   void Finish() {
     if (sorts_) {
       Truncate();
@@ -162,13 +165,15 @@ Status CheckReadRevision(int64_t revision, const ReadBounds& bounds) {
 }
 
 Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& request,
-                 AnswerRoom* room, etcdserverpb::RangeResponse* response) {
+                 AnswerRoom* room, etcdserverpb::RangeResponse* response, bool skip_count) {
   RAFTKV_RETURN_IF_ERROR(CheckReadRevision(request.revision(), bounds));
   const int64_t at = request.revision() > 0 ? request.revision() : bounds.revision;
   Collector collector(request, room, response);
-  RAFTKV_RETURN_IF_ERROR(
-      view->Scan(KeyRange::Of(request.key(), request.range_end()), at,
-                 [&collector](const KeyVersion& version) { return collector.Add(version); }));
+  RAFTKV_RETURN_IF_ERROR(view->Scan(KeyRange::Of(request.key(), request.range_end()), at,
+                                    [&collector, skip_count](const KeyVersion& version) {
+                                      return collector.Add(version) &&
+                                             !(skip_count && collector.only_counts());
+                                    }));
   if (room->given_up()) {
     *response = {};  // unlike Clear, frees what it held
     return Status::Ok();

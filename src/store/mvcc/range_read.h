@@ -21,10 +21,12 @@ struct ReadBounds {
 Status CheckReadRevision(int64_t revision, const ReadBounds& bounds);
 
 // Carries out `request`. Fills in `response`, which must be empty before, and the revision in its
-// header. If `room` is too small for the answer, `response` stays empty.
+// header. If `room` is too small for the answer, `response` stays empty. With `skip_count`, it stops
+// counting keys when the answer is complete. Commands must not use that, because members of all
+// versions have to compute the same answer.
 Status ReadRange(MvccView* view, const ReadBounds& bounds,
                  const etcdserverpb::RangeRequest& request, AnswerRoom* room,
-                 etcdserverpb::RangeResponse* response);
+                 etcdserverpb::RangeResponse* response, bool skip_count = false);
 
 // Answers a request for one key whose newest version is known. `version` is null if there is none
 // or it is a tombstone.

@@ -12,6 +12,8 @@ BAD_TOKEN = "16 invalid auth token"
 
 ROOT_PASSWORD = "root's password"
 PASSWORD = "u's password"
+# conftest.py searches the nodes' logs for these after every test.
+secrets = {ROOT_PASSWORD, PASSWORD, "PRIVATE KEY-----", "$2a$", "$2b$"}
 
 
 def _messages(method):
@@ -61,7 +63,9 @@ class Auth:
 
 
 def token_of(client, name="u", password=PASSWORD):
-    return call(client, "Auth/Authenticate", name=name, password=password).token
+    token = call(client, "Auth/Authenticate", name=name, password=password).token
+    secrets.add(token)
+    return token
 
 
 def log_in(client, name="u", password=PASSWORD):

@@ -118,7 +118,7 @@ class Node:
         }
         flags.update(c.extra_flags)
         flags.update(self.own_flags)
-        if ETCD:
+        if c.etcd:
             for ours in ("listen-http-urls", "advertise-http-urls", "memtable-bytes"):
                 flags.pop(ours, None)
             flags["listen-metrics-urls"] = f"http://127.0.0.1:{self.http_port}"
@@ -203,7 +203,7 @@ class Node:
         if not self.running:
             raise Exited(f"{self.name} ended with code {self.process and self.process.poll()}"
                          f" while starting:\n{self.log_tail(2000)}")
-        return self.http_get("/health" if ETCD else "/readyz?exclude=non_learner")[0] == 200
+        return self.http_get("/health" if self.cluster.etcd else "/readyz?exclude=non_learner")[0] == 200
 
     def wait_ready(self, timeout_s=20.0):
         wait_until(self.ready, lambda: f"{self.name} is ready; /readyz says "
@@ -230,8 +230,10 @@ class Node:
 class Cluster:
     """Nodes n1..nN that know each other. Use as a context manager, or call close()."""
 
-    def __init__(self, size=3, heartbeat_ms=20, election_ms=200, proxied=False, **extra_flags):
-        self.binary = ETCD or BIN_DIR / "raftkvd"
+    def __init__(self, size=3, heartbeat_ms=20, election_ms=200, proxied=False, etcd=ETCD,
+                 **extra_flags):
+        self.etcd = etcd  # the program to run in place of raftkvd, or None
+        self.binary = etcd or BIN_DIR / "raftkvd"
         if not os.access(self.binary, os.X_OK):
             raise RuntimeError(f"{self.binary} is missing; build it or set RAFTKV_BIN_DIR")
         self.heartbeat_ms = heartbeat_ms

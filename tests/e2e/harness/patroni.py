@@ -21,7 +21,8 @@ from harness.cluster import REPO, spawn
 from harness.ports import free_port
 from harness.wait import wait_until
 
-POSTGRESQL_BIN = pathlib.Path("/usr/lib/postgresql/15/bin")
+POSTGRESQL_BIN = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"),
+                     default=pathlib.Path("/usr/lib/postgresql/bin"))
 
 # Patroni's least. The lease of a leader that died ends after `ttl` seconds.
 TIMES = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}

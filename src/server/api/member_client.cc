@@ -1,4 +1,4 @@
-#include "server/api/leader_client.h"
+#include "server/api/member_client.h"
 
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/impl/client_unary_call.h>
@@ -11,7 +11,14 @@
 
 namespace raftkv::server {
 
-Status AskLeader(const Dialer& dialer, const std::string& client_url, const char* method,
+std::string ClientUrlOf(const etcdserverpb::Member& member) {
+  for (const std::string& url : member.clienturls()) {
+    if (url.starts_with("https:")) return url;
+  }
+  return member.clienturls().empty() ? "" : member.clienturls(0);
+}
+
+Status AskMember(const Dialer& dialer, const std::string& client_url, const char* method,
                  const std::string& token, const google::protobuf::Message& request,
                  google::protobuf::Message* response, std::chrono::milliseconds timeout) {
   const StatusOr<Url> url = ParseUrl(client_url);

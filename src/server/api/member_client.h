@@ -1,4 +1,4 @@
-// Sends a request on to the leader, for what only the leader can answer.
+// Calls another member, for what only that member can answer.
 #pragma once
 
 #include <chrono>
@@ -7,15 +7,20 @@
 #include <google/protobuf/message.h>
 
 #include "common/status.h"
+#include "rpc.pb.h"
 #include "server/net/dialer.h"
 
 namespace raftkv::server {
+
+// Returns the client URL at which to call a member, or "" if it has none. Calls carry tokens, so one
+// with TLS comes first.
+std::string ClientUrlOf(const etcdserverpb::Member& member);
 
 // Connects with `dialer` to the member that serves clients at `client_url`, and calls `method`
 // ("/package.Service/Method") as the user whom `token` names, if it is not empty. Blocks until it
 // has answered or `timeout` has passed. That member does not send the request on again. Without an
 // answer the status is kOutcomeUnknown, because the request may have arrived.
-Status AskLeader(const Dialer& dialer, const std::string& client_url, const char* method,
+Status AskMember(const Dialer& dialer, const std::string& client_url, const char* method,
                  const std::string& token, const google::protobuf::Message& request,
                  google::protobuf::Message* response, std::chrono::milliseconds timeout);
 

@@ -1,4 +1,4 @@
-#include "server/process/ready_notice.h"
+#include "server/process/systemd.h"
 
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -14,10 +14,9 @@
 
 namespace raftkv::server {
 
-void SendReadyNotice() {
+void NotifySystemd(std::string_view state) {
   const char* const path = std::getenv("NOTIFY_SOCKET");
   if (path == nullptr || *path == '\0') return;
-  constexpr std::string_view kReady = "READY=1";
   const std::string_view name(path);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -30,10 +29,19 @@ void SendReadyNotice() {
   if (name.front() == '@') address.sun_path[0] = '\0';
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  const bool sent = socket >= 0 && sendto(socket, kReady.data(), kReady.size(), MSG_NOSIGNAL,
+  const bool sent = socket >= 0 && sendto(socket, state.data(), state.size(), MSG_NOSIGNAL,
                                           reinterpret_cast<const sockaddr*>(&address), size) >= 0;
   if (!sent) LogWarning("can't tell systemd that this node serves: {}", std::strerror(errno));
   if (socket >= 0) close(socket);
+}
+
+std::optional<std::chrono::microseconds> WatchdogInterval() {
+  const char* const timeout = std::getenv("WATCHDOG_USEC");
+  const char* const pid = std::getenv("WATCHDOG_PID");
+  if (timeout == nullptr || (pid != nullptr && std::atoll(pid) != getpid())) return std::nullopt;
+  // A third of the timeout leaves room for one that is late.
+  const std::chrono::microseconds interval(std::atoll(timeout) / 3);
+  return interval.count() > 0 ? std::optional(interval) : std::nullopt;
 }
 
 }  // namespace raftkv::server

@@ -1,0 +1,59 @@
+// Serves raftkv's own Monitor service (proto/monitor.proto).
+#pragma once
+
+#include <prometheus/metric_family.h>
+
+#include <functional>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "common/worker_pool.h"
+#include "monitor.pb.h"
+#include "server/api/cluster_api.h"
+#include "server/api/gate.h"
+#include "server/api/maintenance_api.h"
+#include "server/net/dialer.h"
+
+namespace raftkv::server {
+
+// Returns the node's current metrics. May wait for the disk.
+using CollectMetrics = std::function<std::vector<prometheus::MetricFamily>()>;
+
+// Thread-safe; nothing here blocks.
+class MonitorApi {
+ public:
+  struct Parts {
+    const Gate* gate = nullptr;
+    const ClusterApi* cluster = nullptr;
+    const MaintenanceApi* maintenance = nullptr;
+    const store::KvStore* store = nullptr;
+    RaftLoop* raft_loop = nullptr;
+    WorkerPool* readers = nullptr;
+    WorkerPool* admin = nullptr;  // waits for the other members
+    Dialer dialer;                // connects to their client URLs
+    CollectMetrics metrics;       // empty: reports have no metrics
+  };
+  // All parts must outlive it.
+  explicit MonitorApi(Parts parts) : parts_(std::move(parts)) {}
+
+  void Report(raftkvpb::ReportRequest request, const RequestContext& context,
+              Done<raftkvpb::ReportResponse> done);
+  // Calls that overlap share one answer, so that any number of viewers keep only one thread busy.
+  void Overview(raftkvpb::OverviewRequest request, const RequestContext& context,
+                Done<raftkvpb::OverviewResponse> done);
+  void Log(raftkvpb::LogRequest request, const RequestContext& context,
+           Done<raftkvpb::LogResponse> done);
+
+ private:
+  raftkvpb::ReportResponse OwnReport() const;
+  // These two block. `token` identifies the user to the other members.
+  raftkvpb::OverviewResponse AskAll(const std::string& token) const;
+  void AskOne(const std::string& token, raftkvpb::MemberOverview* overview) const;
+
+  const Parts parts_;
+  std::mutex mutex_;
+  std::vector<Done<raftkvpb::OverviewResponse>> waiting_;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,47 @@
+#include "server/metrics/etcd_names.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+namespace raftkv::server {
+namespace {
+
+// etcd's "size in use" is left out on purpose: its alerts take the difference from the total size
+// as a reason to defragment, but here that difference is mostly the log.
+constexpr std::pair<std::string_view, std::string_view> kEtcdNames[] = {
+    {"raftkv_raft_has_leader", "etcd_server_has_leader"},
+    {"raftkv_raft_is_leader", "etcd_server_is_leader"},
+    {"raftkv_raft_is_learner", "etcd_server_is_learner"},
+    {"raftkv_raft_leader_changes_total", "etcd_server_leader_changes_seen_total"},
+    {"raftkv_raft_commit_index", "etcd_server_proposals_committed_total"},
+    {"raftkv_applied_index", "etcd_server_proposals_applied_total"},
+    {"raftkv_raft_proposals_pending", "etcd_server_proposals_pending"},
+    {"raftkv_raft_proposals_failed_total", "etcd_server_proposals_failed_total"},
+    {"raftkv_log_sync_duration_seconds", "etcd_disk_wal_fsync_duration_seconds"},
+    {"raftkv_log_bytes_total", "etcd_disk_wal_write_bytes_total"},
+    {"raftkv_disk_bytes", "etcd_mvcc_db_total_size_in_bytes"},
+    {"raftkv_revision", "etcd_debugging_mvcc_current_revision"},
+    {"raftkv_compact_revision", "etcd_debugging_mvcc_compact_revision"},
+    {"raftkv_watch_streams", "etcd_debugging_mvcc_watch_stream_total"},
+    {"raftkv_watches", "etcd_debugging_mvcc_watcher_total"},
+    {"raftkv_watches_behind", "etcd_debugging_mvcc_slow_watcher_total"},
+    {"raftkv_watch_events_total", "etcd_debugging_mvcc_events_total"},
+    {"raftkv_lease_renewals_total", "etcd_debugging_lease_renewed_total"},
+    {"raftkv_leases_expired_total", "etcd_debugging_server_lease_expired_total"},
+    {"raftkv_auth_revision", "etcd_debugging_auth_revision"},
+};
+
+}  // namespace
+
+void AddEtcdNames(std::vector<prometheus::MetricFamily>* families) {
+  for (const auto& [ours, etcds] : kEtcdNames) {
+    const auto family = std::ranges::find(*families, ours, &prometheus::MetricFamily::name);
+    if (family == families->end()) continue;
+    prometheus::MetricFamily copy = *family;
+    copy.name = etcds;
+    families->push_back(std::move(copy));
+  }
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,91 @@
+// Calls the node's JSON gateway. The token stays in this tab and is sent as a header. There is no
+// cookie, so no other site can make the browser act for the user.
+
+export const PERMISSION_DENIED = 7, OUT_OF_RANGE = 11;
+const UNAUTHENTICATED = 16;
+
+export class ApiError extends Error {
+  constructor({message, code}) {
+    super(message.replace(/^etcdserver: (mvcc: )?/, ""));
+    this.code = code;
+  }
+
+  get needsLogin() {
+    return this.code === UNAUTHENTICATED || this.message === "user name is empty";
+  }
+}
+
+async function post(path, request, signal) {
+  const token = sessionStorage.getItem("token");
+  const headers = token ? {Authorization: token} : {};
+  const response = await fetch("v3/" + path, {method: "POST", body: JSON.stringify(request), headers, signal})
+    .catch(error => { throw signal?.aborted ? error : new Error("This node does not answer."); });
+  if (!response.ok) throw new ApiError(await response.json());
+  return response;
+}
+
+export const call = async (path, request = {}, signal = null) =>
+  (await post(path, request, signal)).json();
+
+// Makes a call that changes something. If it fails without a definite refusal, the error says that
+// the change may have happened.
+export async function change(path, request) {
+  const REFUSALS = [3, 5, 6, PERMISSION_DENIED, 8, 9, OUT_OF_RANGE, UNAUTHENTICATED];
+  try {
+    return await call(path, request);
+  } catch (error) {
+    if (REFUSALS.includes(error.code)) throw error;
+    throw new Error(`It is unknown whether the change was made; check before you try again. (${error.message})`);
+  }
+}
+
+// Yields the events of a watch, in batches. Throws when the watch ends.
+export async function* watch(request, signal) {
+  const response = await post("watch", {create_request: request}, signal);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    for (let rest = "", piece; !(piece = await reader.read()).done;) {
+      const lines = (rest + piece.value).split("\n");
+      rest = lines.pop();
+      for (const line of lines.filter(each => each.trim())) {
+        const {result, error} = JSON.parse(line);
+        if (error) throw new ApiError(error);
+        if (result.canceled) throw new Error(result.cancel_reason ?? "The history was compacted meanwhile.");
+        if (result.events) yield result.events;
+      }
+    }
+    throw new Error("The node closed the connection.");
+  } finally {
+    reader.cancel().catch(() => {});
+  }
+}
+
+// Returns the oldest and the newest revision that can be read.
+export async function revisions(signal) {
+  const {metrics} = await call("raftkv/report", {}, signal);
+  return {oldest: Math.max(1, metrics.raftkv_compact_revision), newest: metrics.raftkv_revision};
+}
+
+export const user = () => sessionStorage.getItem("user");
+
+export const logOut = () => sessionStorage.clear();
+
+export async function logIn(name, password) {
+  const {token} = await call("auth/authenticate", {name, password});
+  sessionStorage.setItem("token", token);
+  sessionStorage.setItem("user", name);
+}
+
+// Returns the permissions of the user who has logged in, or null if no limits are known. The page
+// uses them only to offer what will work; the node checks every call.
+export async function permissions(signal) {
+  if (!user()) return null;
+  const {roles = []} = await call("auth/user/get", {name: user()}, signal);
+  if (roles.includes("root")) return null;
+  const all = [];
+  for (const role of roles) all.push(...(await call("auth/role/get", {role}, signal)).perm ?? []);
+  return all.map(({key = "", range_end: end, permType: type = "READ"}) => ({
+    begin: atob(key), end: end ? atob(end) : atob(key) + "\0",
+    reads: type !== "WRITE", writes: type !== "READ",
+  }));
+}

@@ -1,0 +1,71 @@
+// Shows the cluster at a glance: its health, its members, and plots.
+import {call, permissions} from "./api.js";
+import {idText, sizeText} from "./bytes.js";
+import {el, repeat, report, table, update} from "./dom.js";
+import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
+import {colorOf, Plots} from "./plots.js";
+
+const ALARMS = {
+  NOSPACE: "has run out of disk space, so puts are refused. Free some space.",
+  CORRUPT: "has other data than the rest, so all writes are refused. Replace the member.",
+};
+
+function headline(members, leader, alarms) {
+  const silent = members.filter(each => !each.report).length;
+  if (!leader) return el("h1.bad", "No leader");
+  if (alarms.length) return el("h1.bad", "Alarm");
+  if (silent) return el("h1.warning", `${members.length - silent} of ${members.length} members answer`);
+  return el("h1.good", "Healthy");
+}
+
+function figures({status, metrics, version}, committed) {
+  return [
+    status.raftTerm, Math.max(0, committed - (status.raftAppliedIndex ?? 0)),
+    sizeText(status.dbSize ?? 0), sizeText(metrics.raftkv_free_space_bytes),
+    sizeText(metrics.process_resident_memory_bytes), metrics.raftkv_watches, version];
+}
+
+function describe({header, members = [], alarms = []}, mayManage) {
+  const find = id => members.find(each => each.member.ID === id);
+  const leader = find(find(header.member_id)?.report.status.leader);
+  const committed = leader?.report?.status.raftIndex ?? Math.max(...members.map(each => each.report?.status.raftIndex ?? 0));
+  const row = (each, i) => {
+    const dot = el("span", {ariaHidden: true}, "● ");
+    dot.style.color = colorOf(i);
+    const role = each === leader ? el("b", "leader") : each.member.isLearner ? "learner" : "follower";
+    return [
+      [dot, el("span", {title: `id ${idText(each.member.ID)}`}, nameOf(each.member)),
+        each.member.ID === header.member_id && el("span.muted", " (this node)")],
+      ...each.report ? [role, ...figures(each.report, committed)]
+        : [el("span.bad", "no answer"), ...Array(7).fill("")],
+      mayManage && memberButtons(each.member, leader?.member, header.member_id)];
+  };
+  return [
+    el(".row", headline(members, leader, alarms),
+      el("span.muted.grow", `cluster ${idText(header.cluster_id)}, revision ${header.revision}`),
+      mayManage && addButton()),
+    table(["Member", "Role", "Term", "Entries behind", "On disk", "Disk free", "Memory", "Watches", "Version", ""],
+      members.map(row)),
+    alarms.map(alarm => el("p.problem",
+      `${alarm.alarm}: ${nameOf(find(alarm.memberID)?.member ?? {ID: alarm.memberID ?? 0})} ${ALARMS[alarm.alarm]} `,
+      mayManage && disarmButton(alarm))),
+    members.filter(each => each.error).map(each => el("p.problem", `${nameOf(each.member)}: ${each.error}`))];
+}
+
+export function showCluster(root, signal) {
+  const summary = el("section.card.stack");
+  root.append(summary);
+  const plots = new Plots(root, signal);
+  // Rights can't be read without a leader, and that is when this view is needed most.
+  let mayManage = false;
+  permissions(signal).then(limits => { mayManage = !limits; }, () => {});
+  repeat(1000, signal, async round => {
+    const overview = await call("raftkv/overview", {}, round).catch(error => {
+      if (!round.aborted) update(summary, el("h1.bad", "Unknown"));
+      throw error;
+    });
+    report(null);
+    update(summary, describe(overview, mayManage));
+    plots.add(overview.members ?? []);
+  });
+}

@@ -1,0 +1,77 @@
+// Shows the keys as a tree, now or at an earlier revision, beside the key that is selected.
+import {permissions, revisions, watch} from "./api.js";
+import {fromText, readable} from "./bytes.js";
+import {address, button, el, field, form, repeat, report, update} from "./dom.js";
+import {createKey, KeyPanel} from "./key.js";
+import {contains, folderOf, listKeys, readableRanges, toRequest} from "./key_list.js";
+
+// Each watch takes one of the browser's six connections to the node.
+const WATCHES_MAX = 3;
+
+function breadcrumbs({prefix, revision}) {
+  const link = (to, text) => el("a", {href: address("keys", {prefix: to, revision})}, text);
+  return el("nav.bytes", {ariaLabel: "Folder"}, link("", "All keys"), [...prefix.matchAll(/[^/]*\/|[^/]+/g)]
+    .map(part => [" › ", link(prefix.slice(0, part.index) + part[0], readable(part[0]))]));
+}
+
+function entryLinks({entries, next}, place) {
+  const link = ({name, isFolder}) => el(isFolder ? "a.folder" : "a", {
+    href: address("keys", isFolder ? {prefix: name, revision: place.revision} : {...place, key: name}),
+    ariaCurrent: !isFolder && name === place.key,
+  }, readable(name.slice(place.prefix.length) || name));
+  return [
+    entries.map(link),
+    !entries.length && el("p.muted", next ? "Nothing found so far." : "No keys here."),
+    next && el("a", {href: address("keys", {...place, from: next})}, place.search ? "Search further →" : "Next page →")];
+}
+
+// Waits until something changes in the ranges after `revision`, or for 2 s if they are too many.
+function nextChange(ranges, revision, signal) {
+  if (!ranges.length || ranges.length > WATCHES_MAX) return new Promise(resolve => setTimeout(resolve, 2000));
+  return Promise.race(ranges.map(range => watch({...toRequest(range), start_revision: revision + 1}, signal).next()));
+}
+
+export function showKeys(root, signal, {key = "", prefix = "", search = "", from = "", revision = ""}) {
+  const place = {prefix, search, from, key, revision};
+  const state = el("p.muted"), list = el(".entries.bytes");
+  const newKey = button("New key", () => createKey(prefix, created => {
+    location.hash = address("keys", {prefix: folderOf(created), key: created});
+  }));
+  newKey.hidden = true;
+  const panel = key && new KeyPanel(place, signal);
+  const go = values => {
+    location.hash = address("keys", {...place, from: "", search: fromText(values.search), revision: values.revision});
+  };
+  root.append(
+    form(".row", go,
+      field("Search the names in this folder", {name: "search", type: "search", value: readable(search)}),
+      field("At revision", {name: "revision", type: "number", min: 1, placeholder: "now", value: revision}),
+      el("button", "Show"), newKey),
+    state,
+    el(".browser", el("section.card.stack", breadcrumbs(place), list),
+      panel ? panel.element : el("p.card.muted", "Select a key to see its value and history.")));
+
+  const finished = new AbortController();
+  signal.addEventListener("abort", () => finished.abort());
+  repeat(search ? 3000 : 500, finished.signal, async round => {
+    const limits = await permissions(round);
+    const {oldest, newest} = await revisions(round);
+    update(state, revision
+      ? [el("b.warning", `The store as it was at revision ${revision}. `),
+        el("a", {href: address("keys", {...place, revision: ""})}, "Back to now"), "."]
+      : "Live.", ` Revisions ${oldest} to ${newest} can be shown.`);
+    const writable = revision ? [] : limits?.filter(each => each.writes) ?? readableRanges("", null);
+    newKey.hidden = !writable.length;
+    const ranges = readableRanges(prefix, limits);
+    const isFirst = !list.hasChildNodes();
+    update(list, entryLinks(await listKeys(ranges, {...place, revision: revision || 0}, round), place));
+    // The link that led here is gone, so a keyboard user would have to start again at the top.
+    if (isFirst && document.activeElement === document.body) {
+      (list.querySelector("[aria-current=true]") ?? list.querySelector("a"))?.focus();
+    }
+    if (panel) await panel.refresh(writable.some(range => contains(range, key)));
+    report(null);
+    if (revision) finished.abort();
+    else await nextChange(ranges, newest, round);
+  });
+}
