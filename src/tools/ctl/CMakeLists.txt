@@ -4,6 +4,8 @@ raftkv_library(raftkv_ctl
           connection_problem.cc contender.cc coordination_cli.cc lease_commands.cc lock_commands.cc login.cc
           maintenance_commands.cc member_commands.cc password.cc printer_json.cc printer_simple.cc printer_table.cc requests.cc
           retry_policy.cc session.cc snapshot_commands.cc tls_flags.cc txn_parser.cc watch_client.cc watch_command.cc
+          migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
+          migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
   DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 
 raftkv_binary(raftkvctl

@@ -17,6 +17,8 @@
 #include "tools/ctl/client.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/coordination_cli.h"
+#include "tools/ctl/migrate/migrate_cli.h"
+#include "tools/ctl/monitor/monitor_cli.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
@@ -218,6 +220,8 @@ int Main(int argc, char** argv) {
   const AdminCli admin(&app);
   const CertsCli certs(&app);
   const AuthCli auth(&app);
+  MonitorCli monitor(&app);
+  MigrateCli migrate(&app);
   app.require_subcommand(1);
   try {
     app.parse(argc, argv);
@@ -226,7 +230,8 @@ int Main(int argc, char** argv) {
     return app.exit(error) == 0 ? kExitOk : kExitUsage;
   }
   const size_t after_dashes = WordsAfterDashes(argc, argv);
-  if (flags.login.has_password() || auth.has_password()) HideArguments(argc, argv);
+  if (flags.login.has_password() || auth.has_password() || migrate.has_password())
+    HideArguments(argc, argv);
   const Output no_printer{nullptr, &std::cout, &std::cerr};
   // Run this before this client's certificates are read, because it may be what creates them.
   if (const std::optional<int> ran = certs.Run(no_printer)) return *ran;
@@ -241,6 +246,8 @@ int Main(int argc, char** argv) {
   std::optional<int> ran = admin.Run(&client, output);
   if (!ran) ran = coordination.Run(&client, output, words, after_dashes);
   if (!ran) ran = auth.Run(&client, output, words);
+  if (!ran) ran = monitor.Run(&client, output, flags.write_out == "json");
+  if (!ran) ran = migrate.Run(*options, output);
   const int code = ran ? *ran : Dispatch(commands, flags, &client, output);
   // A full disk or a closed pipe must not look like a result.
   std::cout.flush();

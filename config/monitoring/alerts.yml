@@ -1,0 +1,81 @@
+# Alerts for Prometheus. They expect one job for each cluster, with "raftkv" in its name.
+groups:
+  - name: raftkv
+    rules:
+      - alert: RaftkvMemberDown
+        expr: up{job=~".*raftkv.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer. Start or replace it before another member fails."
+
+      - alert: RaftkvNoMajority
+        expr: avg by (job) (up{job=~".*raftkv.*"}) <= 0.5
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Half or more of the members of {{ $labels.job }} are down. Start them."
+
+      - alert: RaftkvNoLeader
+        expr: raftkv_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears no leader and can't serve clients. Run raftkvctl doctor."
+
+      - alert: RaftkvFrequentElections
+        expr: max by (job) (increase(raftkv_raft_leader_changes_total[15m])) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} keeps changing its leader. Check disks, processors and the network."
+
+      - alert: RaftkvAlarm
+        expr: max by (job, alarm) (raftkv_alarms) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes because of the alarm {{ $labels.alarm }}. Run raftkvctl doctor."
+
+      - alert: RaftkvLostSyncedData
+        expr: raftkv_raft_lost_acknowledged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has lost data that it had synced. Check its disk."
+
+      - alert: RaftkvSlowDisk
+        expr: histogram_quantile(0.99, rate(raftkv_log_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow, which delays writes. Give it an SSD of its own."
+
+      - alert: RaftkvDiskFillsUp
+        expr: predict_linear(raftkv_free_space_bytes[1h], 4 * 3600) < 1e9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within four hours. Compact, or enlarge it."
+
+      - alert: RaftkvRequestsFail
+        expr: >
+          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*raftkv.*", grpc_type="unary",
+            grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{grpc_type="unary"}[5m])) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1% of the requests to {{ $labels.instance }} fail. Read its log."
+
+      - alert: RaftkvConnectionsRefused
+        expr: increase(raftkv_connections_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no file descriptors left for new connections. Raise LimitNOFILE."
+
+      - alert: RaftkvCertificateExpires
+        expr: >
+          raftkv_client_certificate_expiry_seconds - time() < 14 * 86400
+          or raftkv_peer_certificate_expiry_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within two weeks. Renew it."

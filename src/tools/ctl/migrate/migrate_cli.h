@@ -1,0 +1,42 @@
+// Defines the command line of `migrate`.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "tools/ctl/admin_cli.h"
+#include "tools/ctl/password.h"
+#include "tools/ctl/tls_flags.h"
+
+namespace raftkv::tools::ctl {
+
+// Must live until the command line was parsed and the command has run.
+class MigrateCli {
+ public:
+  explicit MigrateCli(CLI::App* app);
+
+  bool has_password() const { return from_.login.has_password() || to_.login.has_password(); }
+
+  // Runs the command if it was given, and returns the exit code. Only the timeouts of `common` are
+  // used, so that one cluster never gets the credentials for the other.
+  std::optional<int> Run(const ClientOptions& common, const Output& output) const;
+
+ private:
+  struct ClusterFlags {
+    std::string endpoints;
+    TlsFlags tls;
+    LoginFlags login;
+
+    void AddTo(CLI::App* command, const std::string& flag, const std::string& cluster,
+               const std::string& user_variable);
+    Status ApplyTo(ClientOptions* options) const;
+  };
+
+  CLI::App* command_;
+  ClusterFlags from_;
+  ClusterFlags to_;
+  std::string passwords_;
+  bool once_ = false;
+};
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,45 @@
+#include "tools/ctl/migrate/side.h"
+
+#include "common/etcd_errors.h"
+
+namespace raftkv::tools::ctl {
+
+Status Side::ToStatus(const CallResult& result) const {
+  if (result.verdict == Verdict::kDone) return Status::Ok();
+  const bool exists = result.error.find("already exists") != std::string::npos;
+  return {exists ? Code::kAlreadyExists : Code::kUnknown, "the " + name_ + ": " + result.error};
+}
+
+Status Side::Write(const etcdserverpb::TxnRequest& request) {
+  etcdserverpb::TxnResponse response;
+  const Client::Rpc rpc = Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Txn, request, &response);
+  const CallResult result = client_->Write(rpc);
+  if (result.error.find(ErrSessionUnknown().message()) == std::string::npos)
+    return ToStatus(result);
+  // The session has expired because there was nothing to write for long.
+  ClientOptions renewed = options();
+  renewed.client_id = NewClientId();
+  client_ = std::make_unique<Client>(renewed, Clock::Real());
+  return ToStatus(client_->Write(rpc));
+}
+
+StatusOr<etcdserverpb::ResponseHeader> Side::Header() {
+  etcdserverpb::RangeRequest request;
+  request.set_key(kAllKeys);
+  request.set_count_only(true);
+  RAFTKV_ASSIGN_OR_RETURN(const auto response, Call(&etcdserverpb::KV::Stub::Range, request));
+  return response.header();
+}
+
+StatusOr<etcdserverpb::RangeResponse> Side::Page(const std::string& begin, int64_t revision,
+                                                 int64_t limit) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(begin);
+  request.set_range_end(kAllKeys);
+  request.set_revision(revision);
+  request.set_limit(limit);
+  request.set_skip_count(true);
+  return Call(&etcdserverpb::KV::Stub::Range, request);
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,265 @@
+#include "tools/ctl/monitor/doctor.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <sstream>
+
+#include "common/url.h"
+#include "tools/ctl/call.h"
+#include "tools/ctl/monitor/overview.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+using raftkvpb::MemberOverview;
+
+// Runs the checks on one overview.
+class Examination {
+ public:
+  explicit Examination(const raftkvpb::OverviewResponse& overview) : overview_(overview) {}
+
+  std::vector<Finding> Run() && {
+    Check("members", "all members answer", &Examination::Members);
+    Check("quorum", "there is a leader, and the cluster survives the loss of a member",
+          &Examination::Quorum);
+    Check("alarms", "no alarm is raised", &Examination::Alarms);
+    Check("versions", "the members run the same version", &Examination::Versions);
+    Check("replication", "the members are up to date", &Examination::Replication);
+    Check("clock", "the clocks agree within a second", &Examination::Clocks);
+    Check("disk sync", "99% of the syncs took less than 25 ms, or there were too few to tell",
+          &Examination::Syncs);
+    Check("disk space", "there is room for the data to double", &Examination::Space);
+    Check("limits", "there are enough file descriptors", &Examination::Limits);
+    Check("certificates", "no member's certificate expires within 30 days",
+          &Examination::Certificates);
+    Check("access", "client URLs are on loopback, or have TLS and authentication",
+          &Examination::Access);
+    return std::move(findings_);
+  }
+
+ private:
+  // Runs a check, either once or for each member that has answered. Reports `all_well` if it finds
+  // nothing.
+  template <typename Method>
+  void Check(const char* name, const char* all_well, Method method) {
+    check_ = name;
+    const size_t before = findings_.size();
+    if constexpr (std::is_invocable_v<Method, Examination*>) {
+      (this->*method)();
+    } else {
+      for (const MemberOverview& member : overview_.members()) {
+        if (member.has_report()) (this->*method)(member);
+      }
+    }
+    if (findings_.size() == before) findings_.push_back({Finding::Level::kOk, name, all_well, ""});
+  }
+  void Warning(const std::string& fact, const char* advice) {
+    findings_.push_back({Finding::Level::kWarning, check_, fact, advice});
+  }
+  void Problem(const std::string& fact, const char* advice) {
+    findings_.push_back({Finding::Level::kProblem, check_, fact, advice});
+  }
+
+  void Members() {
+    for (const MemberOverview& member : overview_.members()) {
+      if (member.has_report()) continue;
+      Problem(NameOf(member) + ": " + member.error(),
+              "Start it, or check that the other members can reach its client URL. If it is gone "
+              "for good, use 'raftkvctl member replace'.");
+    }
+  }
+
+  void Quorum() {
+    int voters = 0;
+    int answering = 0;
+    bool has_leader = false;
+    for (const MemberOverview& member : overview_.members()) {
+      if (member.report().status().leader() != 0) has_leader = true;
+      if (member.member().islearner()) continue;
+      ++voters;
+      if (member.has_report()) ++answering;
+    }
+    const int majority = voters / 2 + 1;
+    const std::string counts =
+        fmt::format("{} of {} voters answer, and a majority is {}", answering, voters, majority);
+    if (!has_leader) {
+      Problem("there is no leader; " + counts,
+              "Nothing can be written until a majority runs and its members reach each other. If a "
+              "majority is lost for good, use 'raftkvctl snapshot restore'.");
+    } else if (answering <= majority) {
+      Warning(counts,
+              "One more failure stops all writes. Bring missing members back before you restart "
+              "any other, and run at least three.");
+    } else if (voters % 2 == 0) {
+      Warning(counts,
+              "An even number of voters survives no more failures than one voter less. Add or "
+              "remove a member.");
+    }
+  }
+
+  void Alarms() {
+    for (const etcdserverpb::AlarmMember& alarm : overview_.alarms()) {
+      Problem(AlarmType_Name(alarm.alarm()) + " is raised for member " + IdText(alarm.memberid()),
+              alarm.alarm() == etcdserverpb::NOSPACE
+                  ? "Puts are refused. Free space on its disk, or use 'raftkvctl compact' and "
+                    "'raftkvctl defrag'."
+                  : "Its data differs from the others', so all writes are refused. Use 'raftkvctl "
+                    "member replace'.");
+    }
+  }
+
+  void Versions() {
+    std::set<std::string> versions;
+    std::string list;
+    for (const MemberOverview& member : overview_.members()) {
+      if (!member.has_report()) continue;
+      versions.insert(member.report().version());
+      list += (list.empty() ? "" : ", ") + NameOf(member) + " runs " + member.report().version();
+    }
+    if (versions.size() > 1)
+      Warning(list, "New features are refused until all members have them. Finish the upgrade.");
+  }
+
+  void Replication(const MemberOverview& member) {
+    constexpr uint64_t kBehindMax = 10'000;
+    if (MetricOf(member, "raftkv_raft_lost_acknowledged") != 0) {
+      Problem(NameOf(member) + " has lost entries that it had synced",
+              "It fetches them from the leader. Unless an old copy was restored, its disk does not "
+              "keep what it confirms: replace the disk.");
+    } else if (member.report().status().leader() == 0) {
+      Problem(NameOf(member) + " hears no leader",
+              "It can't serve clients. Check that it and the other members reach each other's peer "
+              "URLs.");
+    } else if (const uint64_t behind = EntriesBehind(overview_, member); behind > kBehindMax) {
+      Warning(fmt::format("{} is {} entries behind", NameOf(member), behind),
+              "Its clients wait until it has caught up. If 'raftkvctl top' shows no progress, "
+              "check its disk and network.");
+    }
+  }
+
+  void Clocks(const MemberOverview& member) {
+    const double seconds = static_cast<double>(member.clock_offset_ms()) / 1000;
+    if (std::abs(seconds) <= 1) return;
+    Warning(fmt::format("the clock of {} is {:.1f} s {} that of the member that was asked",
+                        NameOf(member), std::abs(seconds), seconds > 0 ? "ahead of" : "behind"),
+            "The data is safe, but tokens and certificates expire at different times. Run NTP on "
+            "all machines.");
+  }
+
+  void Syncs(const MemberOverview& member) {
+    constexpr uint64_t kSamplesMin = 100;
+    const double p99 = P99Ms(member.report().syncs()).value_or(0);
+    if (member.report().syncs().total() < kSamplesMin || p99 < 25) return;
+    Warning(fmt::format("since {} started, 1% of its syncs took {:.0f} ms or more", NameOf(member),
+                        p99),
+            "Every write waits for a sync, and long ones cause elections. Use an SSD that no other "
+            "busy program writes to.");
+  }
+
+  void Space(const MemberOverview& member) {
+    constexpr uint64_t kFreeMin = 2'000'000'000;
+    const auto free = static_cast<uint64_t>(MetricOf(member, "raftkv_free_space_bytes"));
+    const auto used = static_cast<uint64_t>(member.report().status().dbsize());
+    if (free >= std::max(used, kFreeMin)) return;
+    Warning(
+        NameOf(member) + " has " + HumanBytes(free) + " free, and " + HumanBytes(used) + " of data",
+        "Receiving a snapshot needs room for a second copy, and a full disk stops puts. Enlarge "
+        "the disk, or set --auto-compaction-retention.");
+  }
+
+  void Limits(const MemberOverview& member) {
+    const double open = MetricOf(member, "process_open_fds");
+    const double limit = MetricOf(member, "process_max_fds");
+    // A node keeps up to 1,728 descriptors for itself (docs/operations.md, "Connections").
+    if (limit - open >= 3000) return;
+    Warning(fmt::format("{} uses {:.0f} of {:.0f} file descriptors", NameOf(member), open, limit),
+            "New clients are refused when they run out. Raise LimitNOFILE= in the systemd unit, or "
+            "'ulimit -n'.");
+  }
+
+  void Certificates(const MemberOverview& member) {
+    constexpr char kAdvice[] =
+        "No new connection works with an expired certificate. Replace the files ('raftkvctl certs "
+        "renew'); the node loads them without a restart.";
+    for (const std::string port : {"client", "peer"}) {
+      const double expiry = MetricOf(member, "raftkv_" + port + "_certificate_expiry_seconds");
+      const double days = (expiry - static_cast<double>(member.report().time_ms()) / 1000) / 86'400;
+      if (expiry == 0 || days > 30) continue;
+      const std::string which = "the certificate of " + NameOf(member) + "'s " + port + " port";
+      if (days <= 0) {
+        Problem(which + " has expired", kAdvice);
+      } else {
+        Warning(fmt::format("{} expires in {:.1f} days", which, days), kAdvice);
+      }
+    }
+  }
+
+  void Access(const MemberOverview& member) {
+    for (const std::string& url : member.member().clienturls()) {
+      const StatusOr<Url> parsed = ParseUrl(url);
+      if (!parsed.ok() || parsed->IsLoopback()) continue;
+      if (!parsed->is_https) {
+        Warning(url + " is not encrypted",
+                "Others on the network can read data and passwords. 'raftkvctl certs' makes "
+                "certificates; see docs/tls.md.");
+      } else if (MetricOf(member, "raftkv_auth_enabled") == 0) {
+        Warning(
+            "authentication is off at " + url,
+            "Every client that can connect may read and change everything. See docs/security.md.");
+      }
+    }
+  }
+
+  const raftkvpb::OverviewResponse& overview_;
+  std::string check_;
+  std::vector<Finding> findings_;
+};
+
+// Breaks a text into lines that begin below a finding's fact.
+std::string IndentedLines(const std::string& text) {
+  constexpr size_t kIndent = 22;
+  constexpr size_t kWidth = 78;
+  std::vector<std::string> lines;
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (lines.empty() || lines.back().size() + word.size() > kWidth)
+      lines.emplace_back(kIndent, ' ');
+    lines.back() += " " + word;
+  }
+  std::string all;
+  for (const std::string& line : lines) all += line + "\n";
+  return all;
+}
+
+}  // namespace
+
+std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
+  return Examination(overview).Run();
+}
+
+int RunDoctor(Client* client, const Output& output, bool as_json) {
+  raftkvpb::OverviewResponse overview;
+  int code = Report(FetchOverview(client, &overview), "doctor", output);
+  if (code != kExitOk) return code;
+  nlohmann::ordered_json list;
+  std::string text;
+  for (const Finding& finding : Diagnose(overview)) {
+    constexpr const char* kLevels[] = {"ok", "warning", "problem"};
+    const char* level = kLevels[static_cast<int>(finding.level)];
+    list.push_back({{"level", level},
+                    {"check", finding.check},
+                    {"fact", finding.fact},
+                    {"advice", finding.advice}});
+    text += fmt::format("{:<8} {:<13} {}\n{}", level, finding.check, finding.fact,
+                        IndentedLines(finding.advice));
+    if (finding.level == Finding::Level::kProblem) code = kExitFailed;
+  }
+  *output.out << (as_json ? list.dump() + "\n" : text);
+  return code;
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,27 @@
+// `raftkvctl doctor`: checks a running cluster and its machines, and explains what it finds.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "monitor.pb.h"
+#include "tools/ctl/commands.h"
+
+namespace raftkv::tools::ctl {
+
+struct Finding {
+  enum class Level { kOk, kWarning, kProblem };
+
+  Level level = Level::kOk;
+  std::string check;  // such as "quorum" or "clock"
+  std::string fact;
+  std::string advice;  // why it matters and what to do; empty for kOk
+};
+
+// Returns at least one finding for each check.
+std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview);
+
+// Prints the findings. Returns kExitFailed if one is a problem, or if no endpoint answers.
+int RunDoctor(Client* client, const Output& output, bool as_json);
+
+}  // namespace raftkv::tools::ctl

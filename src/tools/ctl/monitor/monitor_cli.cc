@@ -1,0 +1,34 @@
+#include "tools/ctl/monitor/monitor_cli.h"
+
+#include <CLI/CLI.hpp>
+
+#include "tools/ctl/monitor/doctor.h"
+#include "tools/ctl/monitor/top.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+
+MonitorCli::MonitorCli(CLI::App* app)
+    : top_(AddCommand(app, "top", "Show requests, latency, lag and memory of each member, live",
+                      "raftkvctl top --interval 5s")),
+      doctor_(AddCommand(app, "doctor",
+                         "Check the cluster and its machines, and say what to do; exits with 1 if "
+                         "there is a problem",
+                         "raftkvctl doctor")) {
+  top_->add_option("--interval", interval_, "Time between two screens")->capture_default_str();
+  top_->add_option("-n,--count", count_, "End after so many screens (default: at Ctrl-C)")
+      ->check(CLI::PositiveNumber);
+}
+
+std::optional<int> MonitorCli::Run(Client* client, const Output& output, bool as_json) const {
+  if (*doctor_) return RunDoctor(client, output, as_json);
+  if (!*top_) return std::nullopt;
+  if (as_json)
+    return UsageError(output, "top: there is no JSON output; programs can read /metrics");
+  const std::optional<uint64_t> ms = ParseDurationMs(interval_);
+  if (!ms)
+    return UsageError(output, "--interval: '" + interval_ + "' is not a duration (such as 5s)");
+  return RunTop(client, output, std::chrono::milliseconds(*ms), count_);
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,32 @@
+// Fetches and interprets the overview of a cluster (proto/monitor.proto), for `top` and `doctor`.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "monitor.pb.h"
+#include "tools/ctl/client.h"
+
+namespace raftkv::tools::ctl {
+
+// Asks any endpoint for the reports of all members. Blocks.
+CallResult FetchOverview(Client* client, raftkvpb::OverviewResponse* overview);
+
+// Returns a member's name, or its id if it has never started.
+std::string NameOf(const raftkvpb::MemberOverview& member);
+
+// Returns whether the member says that it leads.
+bool Leads(const raftkvpb::MemberOverview& member);
+
+// Returns how many committed entries a member that has answered has yet to apply.
+uint64_t EntriesBehind(const raftkvpb::OverviewResponse& overview,
+                       const raftkvpb::MemberOverview& member);
+
+// Returns the value of a metric, or 0 if the member has not reported it.
+double MetricOf(const raftkvpb::MemberOverview& member, const std::string& name);
+
+// Estimates the time, in ms, within which 99% of the samples since `before` ended. Returns nothing
+// if there were none.
+std::optional<double> P99Ms(const raftkvpb::Durations& now, const raftkvpb::Durations& before = {});
+
+}  // namespace raftkv::tools::ctl

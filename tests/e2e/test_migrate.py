@@ -1,0 +1,151 @@
+"""Moves data between a real etcd and raftkv with `raftkvctl migrate`, in both directions."""
+
+import contextlib
+import itertools
+import shutil
+import signal
+
+import pytest
+from harness.auth import DENIED, PASSWORD, ROOT_PASSWORD, Auth, enable, log_in, outcome
+from harness.background import Background
+from harness.client import op_delete, op_put
+from harness.cluster import BIN_DIR, spawn
+from harness.lease import Leases
+from harness.tools import raftkvctl
+from harness.wait import wait_until
+
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+
+
+@pytest.fixture(params=["from etcd", "to etcd"])
+def pair(request, make_cluster):
+    """The nodes of the source and of the target."""
+    assert shutil.which("etcd"), "etcd is not installed: run scripts/install-deps --test"
+    etcd = make_cluster(1, etcd=shutil.which("etcd")).start().nodes[0]
+    ours = make_cluster(1).start().nodes[0]
+    return (etcd, ours) if request.param == "from etcd" else (ours, etcd)
+
+
+def migrate(source, target, *flags, code=0):
+    return raftkvctl([], "migrate", "--from", source.address, "--to", target.address, "--once", *flags,
+                     code=code)
+
+
+@contextlib.contextmanager
+def following(source, target, code=0):
+    """Runs a migration during the block, and then presses Ctrl-C. Yields the path of its output."""
+    log = target.cluster.dir / "migrate.log"
+    process = spawn([BIN_DIR / "raftkvctl", "migrate", "--from", source.address, "--to", target.address], log)
+    try:
+        wait_until(lambda: "following" in log.read_text(), log.read_text, 60)
+        yield log
+        process.send_signal(signal.SIGINT)
+        assert process.wait(60) == code, log.read_text()
+    finally:
+        process.kill()
+        process.wait()
+
+
+def assert_same(source, target):
+    for order in ("create_revision", "mod_revision"):
+        first, second = ([(kv.key, kv.value, kv.lease) for kv in sorted(
+            node.client.range(b"\0", b"\0").kvs, key=lambda kv: getattr(kv, order))]
+            for node in (source, target))
+        assert first == second, order
+
+
+class Writer(Background):
+    def __init__(self, client):
+        super().__init__((self._run, client))
+
+    def _run(self, client):
+        for i in itertools.takewhile(lambda _: not self._stop.wait(0.005), itertools.count()):
+            client.txn(success=[op_put(b"live/%d" % (i % 7), b"%d" % i), op_delete(b"live/%d" % ((i + 3) % 7))])
+
+
+def test_a_cluster_is_copied_in_order_while_it_changes(pair):
+    source, target = pair
+    for i in [*range(300, 0, -1), 7, 250]:
+        source.client.put(b"many/%03d" % i, b"%d" % i)
+    for key in (b"\0", b"\xff\xff"):
+        source.client.put(key, bytes(1_200_000))
+    source.client.compact(source.client.put(b"empty", b"").header.revision)
+    with contextlib.ExitStack() as writing:
+        writing.enter_context(Writer(source.client))
+        with following(source, target):
+            source.client.delete(b"many/010", b"many/200")  # more than fit into a transaction
+            wait_until(lambda: target.client.get(b"many/199") is None, "the deletion is copied", 60)
+            writing.close()
+    assert_same(source, target)
+
+
+def test_leases_live_as_long_as_at_the_source(pair):
+    source, target = pair
+    leases, copies = Leases(source.client), Leases(target.client)
+    unused = leases.grant(600).ID
+    with following(source, target):
+        held, dropped = leases.grant(6).ID, leases.grant(8).ID
+        source.client.put(b"held", b"v", lease=held)
+        source.client.put(b"dropped", b"v", lease=dropped)
+        wait_until(lambda: target.client.get(b"dropped"), "the keys are copied")
+        wait_until(lambda: leases.keep_alive(held) and set(copies.ids()) == {unused, held},
+                   "only the lease that nobody renews has ended", 30, poll_s=0.1)
+    assert copies.keep_alive(held) == 6
+    assert [kv.key for kv in target.client.range(b"\0", b"\0").kvs] == [b"held"]
+
+
+def test_it_outlasts_a_crash_of_either_side(pair):
+    source, target = pair
+    with following(source, target):
+        target.kill()
+        source.client.put(b"a", b"1")
+        source.kill()
+        for node in pair:
+            node.start().wait_ready()
+        source.client.put(b"b", b"2")
+    assert_same(source, target)
+
+
+def test_users_keep_their_rights_and_data_stays_protected(pair, tmp_path):
+    source, target = pair
+    root, _ = enable(source.client)
+    root.put(b"b1", b"v")
+    Auth(root).UserAdd(name="other", password="unknown")
+    passwords = tmp_path / "passwords"
+    passwords.write_bytes(f"\ufeffu:{PASSWORD}\r\n".encode())
+    flags = ["--from-user", f"root:{ROOT_PASSWORD}", "--passwords", passwords]
+    assert "auth enable" in migrate(source, target, *flags, code=1)
+    raftkvctl([target], "user", "add", "root:new")
+    raftkvctl([target], "auth", "enable")
+    assert '"other" has a random password' in migrate(source, target, *flags, "--to-user", "root:new")
+    user = log_in(target.client)
+    assert user.get(b"b1") == b"v" and outcome(user.put, b"b1", b"") == DENIED
+    assert "authentication failed" in outcome(log_in, target.client, "other", "")
+
+
+def test_mistakes_are_refused_or_found(pair):
+    source, target = pair
+    assert "same cluster id" in migrate(source, source, code=1)
+    assert "can't read" in migrate(source, target, "--passwords", "/nowhere", code=2)
+    with following(source, target, code=3) as log:
+        target.client.put(b"stray", b"v")
+    assert 'differ at key "stray"' in log.read_text()
+    assert "empty cluster" in migrate(source, target, code=1)
+    assert target.client.get(b"stray") == b"v"
+
+
+def test_it_goes_on_after_its_session_has_expired(make_cluster):
+    source = make_cluster(1).start().nodes[0]
+    target = make_cluster(1, session_ttl=1000, initial_cluster_token="other").start().nodes[0]
+    source.client.put(b"a", b"1")
+    with following(source, target):
+        # A cluster forgets sessions when others write.
+        sequence = itertools.count(1)
+
+        def only_ours_is_left():
+            outcome(target.client.delete, b"none", session=("test", next(sequence)))
+            return target.metric("raftkv_sessions") <= 1
+
+        wait_until(only_ours_is_left, "the session has expired", poll_s=0.1)
+        source.client.put(b"b", b"2")
+    assert_same(source, target)

@@ -1,0 +1,125 @@
+"""Watches real nodes with Prometheus, `raftkvctl top`, `raftkvctl doctor` and systemd's watchdog."""
+
+import json
+import re
+import socket
+import subprocess
+import urllib.parse
+import urllib.request
+
+import pytest
+from harness.auth import PASSWORD, outcome, secure
+from harness.certificates import Authority
+from harness.clock import SHIM, set_clock
+from harness.cluster import REPO, spawn
+from harness.ports import free_port
+from harness.tools import raftkvctl, run_raftkvctl
+from harness.wait import wait_until
+
+pytestmark = pytest.mark.raftkv_only
+
+CONFIG = REPO / "config/monitoring"
+
+
+def test_calls_are_counted_under_etcds_names(make_cluster):
+    node = make_cluster(1).start().nodes[0]
+    node.client.get(b"k")
+    node.http_get("/v1/kv/k")
+    outcome(node.client.get, b"k", revision=99)
+    method = 'grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
+    assert node.metric("grpc_server_started_total{" + method) == 3
+    assert node.metric('grpc_server_handled_total{grpc_code="OK",' + method) == 2
+    assert node.metric('grpc_server_handled_total{grpc_code="OutOfRange",' + method) == 1
+    assert node.metric("grpc_server_handling_seconds_count{" + method) == 3
+    assert node.metric("etcd_server_has_leader") == 1
+    metrics = node.http_get("/metrics")[1].decode()
+    for name in re.findall(r'"(etcd_\w+)"', (REPO / "src/server/metrics/etcd_names.cc").read_text()):
+        assert f"# TYPE {name} " in metrics
+
+
+def test_alerts_fire_when_they_should():
+    subprocess.run(["promtool", "check", "rules", CONFIG / "alerts.yml"], check=True)
+    subprocess.run(["promtool", "test", "rules", REPO / "tests/testdata/alerts_test.yml"], check=True)
+
+
+def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
+    node, ca = make_cluster(1).nodes[0], Authority(tmp_path / "ca")
+    certificate = ca.issue("n1")
+    node.cluster.credentials = ca.credentials()
+    node.serve_https(certificate, peer_cert_file=certificate.cert, peer_key_file=certificate.key,
+                     peer_trusted_ca_file=ca.cert)
+    node.start().wait_ready()
+    outcome(node.client.get, b"k", revision=99)
+    (tmp_path / "config").write_text(json.dumps({"scrape_configs": [{
+        "job_name": "raftkv", "scrape_interval": "500ms",
+        "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}"]}]}]}))
+    address = f"127.0.0.1:{free_port()}"
+
+    def has_data(query):
+        query = query.replace("$job", "raftkv").replace("$__rate_interval", "1m")
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                    f"http://{address}/api/v1/query?query={urllib.parse.quote(query)}") as answer:
+                return json.load(answer)["data"]["result"]
+        except OSError:
+            return False
+
+    panels = json.loads((CONFIG / "dashboard.json").read_text())["panels"]
+    queries = [target["expr"] for panel in panels for target in panel["targets"]]
+    queries += re.findall(r"\b(?:raftkv|grpc_server|process)_\w+", (CONFIG / "alerts.yml").read_text())
+    with spawn(["prometheus", f"--config.file={tmp_path}/config", f"--web.listen-address={address}",
+                f"--storage.tsdb.path={tmp_path}/data"], node.cluster.dir / "prometheus.log") as process:
+        try:
+            for query in queries:
+                wait_until(lambda: has_data(query), f"there is data for {query}", 40, poll_s=0.2)
+        finally:
+            process.kill()
+
+
+def doctor(node, *flags):
+    """Returns the exit code, and the facts that are not ok."""
+    done = run_raftkvctl([node], "doctor", "-w", "json", *flags)
+    assert done.stdout, done.stderr
+    return done.returncode, "\n".join(
+        each["fact"] for each in json.loads(done.stdout) if each["level"] != "ok")
+
+
+def test_doctor_and_top_follow_failures(three):
+    n1, n2, n3 = three.nodes
+    wait_until(lambda: doctor(n1)[0] == 0, lambda: doctor(n1))
+    n3.pause()
+    three.leader([n1, n2])
+    code, facts = doctor(n1)
+    assert code == 1 and "n3: no report" in facts and "2 of 3 voters" in facts
+    n2.kill()
+    wait_until(lambda: "there is no leader" in doctor(n1)[1], lambda: doctor(n1))
+    screen = raftkvctl([n1], "top", "-n", 1, "--interval", "100ms")
+    assert screen.count("no answer") == 2 and "NO LEADER" in screen
+    assert "duration" in raftkvctl([n1], "top", "--interval", "soon", code=2)
+
+
+@pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim")
+def test_doctor_examines_other_machines_with_tls_and_a_login(make_cluster, tmp_path):
+    cluster, ca = make_cluster(3, heartbeat_ms=100, election_ms=1000), Authority(tmp_path / "ca")
+    n1, n2, n3 = cluster.nodes
+    own = ca.issue("client")
+    cluster.credentials = ca.credentials(own)
+    for node in cluster.nodes:
+        node.serve_https(ca.issue(node.name), trusted_ca_file=ca.cert)
+    set_clock(n2, 20)
+    n3.open_files = (1024, 1024)
+    secure(cluster.start())
+    flags = ("--user", f"u:{PASSWORD}", "--cacert", ca.cert, "--cert", own.cert, "--key", own.key)
+    expected = re.compile(r"clock of n2 is (19|20)\.\d s ahead.*n3 uses \d+ of 1024 .*"
+                          r"n3's client port expires in 2.0 days", re.S)
+    wait_until(lambda: expected.search(doctor(n1, *flags)[1]), lambda: doctor(n1, *flags))
+
+
+def test_systemds_watchdog_hears_from_the_node(make_cluster, tmp_path):
+    node = make_cluster(1).nodes[0]
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(tmp_path / "notify"))
+        systemd.settimeout(20)
+        node.own_environment = {"NOTIFY_SOCKET": str(tmp_path / "notify"), "WATCHDOG_USEC": "300000"}
+        node.start()
+        assert [systemd.recv(100) for _ in range(3)] == [b"READY=1", b"WATCHDOG=1", b"WATCHDOG=1"]

@@ -1,0 +1,35 @@
+# For `promtool test rules`: all alerts fire for a sick cluster, and none for a healthy one.
+rule_files: [../../config/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="raftkv-well"}', values: '1x30'}
+      - {series: 'up{job="raftkv-sick"}', values: '0x30'}
+      - {series: 'raftkv_raft_has_leader{job="raftkv-well"}', values: '1x30'}
+      - {series: 'raftkv_raft_has_leader{job="raftkv-sick"}', values: '0x30'}
+      - {series: 'raftkv_raft_leader_changes_total{job="raftkv-well"}', values: '9x30'}
+      - {series: 'raftkv_raft_leader_changes_total{job="raftkv-sick"}', values: '0+1x30'}
+      - {series: 'raftkv_alarms{job="raftkv-well"}', values: '0x30'}
+      - {series: 'raftkv_alarms{job="raftkv-sick"}', values: '1x30'}
+      - {series: 'raftkv_raft_lost_acknowledged{job="raftkv-well"}', values: '0x30'}
+      - {series: 'raftkv_raft_lost_acknowledged{job="raftkv-sick"}', values: '1x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-well", le="0.1"}', values: '0+9x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-sick", le="0.1"}', values: '0+8x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-well", le="1"}', values: '0+9x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-sick", le="1"}', values: '0+9x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-well", le="+Inf"}', values: '0+9x30'}
+      - {series: 'raftkv_log_sync_duration_seconds_bucket{job="raftkv-sick", le="+Inf"}', values: '0+9x30'}
+      - {series: 'raftkv_free_space_bytes{job="raftkv-well"}', values: '9000000000x30'}
+      - {series: 'raftkv_free_space_bytes{job="raftkv-sick"}', values: '9000000000-100000000x30'}
+      - {series: 'grpc_server_handled_total{job="raftkv-well", grpc_type="unary", grpc_code="OK"}', values: '0+900x30'}
+      - {series: 'grpc_server_handled_total{job="raftkv-sick", grpc_type="unary", grpc_code="OK"}', values: '0+9x30'}
+      - {series: 'grpc_server_handled_total{job="raftkv-well", grpc_type="unary", grpc_code="Unavailable"}', values: '0+1x30'}
+      - {series: 'grpc_server_handled_total{job="raftkv-sick", grpc_type="unary", grpc_code="Unavailable"}', values: '0+1x30'}
+      - {series: 'raftkv_connections_refused_total{job="raftkv-well"}', values: '5x30'}
+      - {series: 'raftkv_connections_refused_total{job="raftkv-sick"}', values: '0+1x30'}
+      - {series: 'raftkv_peer_certificate_expiry_seconds{job="raftkv-well"}', values: '9000000x30'}
+      - {series: 'raftkv_peer_certificate_expiry_seconds{job="raftkv-sick"}', values: '90000x30'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{job="raftkv-sick"}', value: 11}]
