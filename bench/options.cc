@@ -40,6 +40,8 @@ constexpr double kSecondsMax = 1e6;
 void AddLoop(CLI::App* app, BenchOptions* o) {
   app->add_option("--endpoints", o->endpoints, "host:port,... ; connections take turns");
   app->add_option("--cacert", o->ca_file, "The authorities that sign the servers' certificates");
+  app->add_option("--token", o->token, "The token of a login, if authentication is on")
+      ->envname("RAFTKV_BENCH_TOKEN");
   app->add_option("--cert", o->cert_file, "The certificate to show; with it or --cacert: TLS");
   app->add_option("--key", o->key_file, "The key to --cert");
   app->add_option("--connections", o->connections)->check(CLI::Range(1, 10'000));

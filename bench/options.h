@@ -28,6 +28,7 @@ struct BenchOptions {
   std::string key_file;
   int connections = 1;
   int clients = 1;
+  std::string token;  // from a login; empty: none is sent
   double timeout_seconds = 30;
 
   // An open loop, if it is not 0: then there are as many clients as it takes, but at most these.

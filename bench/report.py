@@ -13,7 +13,7 @@ PLOTS = {"ratio": "benchmarks-ratio.svg", "rate": "benchmarks-rate.svg",
 OPEN_LOOPS = ("open-50", "overload-200")
 SAME_LOAD = "same load"
 WATCHES = "watches and leases"
-IDLE = ("idle streams", "idle watches")
+IDLE = ("idle streams", "idle watches", "idle leases")
 
 
 class Results:
@@ -119,11 +119,11 @@ def watch_memory_table(results):
     rows = []
     for stage in IDLE:
         for work, title in results.works(stage):
-            ours, theirs = (results.median(stage, work, system, "bytes_per_watch")
+            ours, theirs = (results.median(stage, work, system, "bytes_each")
                             for system in ("raftkv", "etcd"))
             if ours and theirs:
                 rows.append([title, number(ours), number(theirs), number(ours / theirs, 2)])
-    return table(["", "raftkv, bytes a watch", "etcd", "ratio"], rows)
+    return table(["", "raftkv, bytes each", "etcd", "ratio"], rows)
 
 
 def open_table(results):
@@ -293,7 +293,7 @@ def watches_part(results):
     if not rows:
         return []
     return ["## Watches and leases\n", WATCHES_TEXT, rows, "",
-            "Memory for watches where nothing happens, all nodes together:\n",
+            "Memory for watches and leases where nothing happens, all nodes together:\n",
             watch_memory_table(results), ""]
 
 

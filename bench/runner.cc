@@ -62,6 +62,7 @@ Runner::Runner(const BenchOptions& options, const tls::CertificateFiles* certifi
     Channel::Options channel;
     channel.server = options_.servers[static_cast<size_t>(i) % options_.servers.size()];
     channel.metadata = {{"grpc-timeout", EncodeTimeout(options_.timeout_seconds)}};
+    if (!options_.token.empty()) channel.metadata.emplace_back("token", options_.token);
     channel.keeps_waiting = options_.loads();
     channels_.push_back(std::make_unique<Channel>(&loop_, &streams_, std::move(channel)));
   }

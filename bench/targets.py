@@ -92,5 +92,10 @@ def targets(results, growth=None):
                accepted / peak if peak and accepted is not None else None, 0.9),
         Target("elections under overload, in any round", worst(three, "overload-200", "elections"), 0,
                at_least=False, unit="", digits=0),
+        *(Target(title, results.ratio("watches and leases", work), 2)
+          for work, title in results.works("watches and leases") if work != "watch-delay"),
+        *(Target(f"memory for {title}", results.ratio(stage, work, "bytes_each"), 0.5, at_least=False)
+          for stage in ("idle streams", "idle watches", "idle leases")
+          for work, title in results.works(stage)),
     ]
     return found + [target for target in kept if target.measured is not None]

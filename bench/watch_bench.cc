@@ -4,6 +4,7 @@
 //           A value begins with the time at which it was put, which tells how long an event took.
 //   idle    opens WATCHERS watches on STREAMS streams, prints how many there are, and waits for the
 //           end of the standard input: to see what they cost.
+//   hold    does the same with LEASES leases, which have a key each and all end after SECONDS.
 //   grant   PUTTERS clients grant leases.
 //   renew   PUTTERS streams renew a lease each, as fast as they are answered.
 #include <absl/synchronization/mutex.h>
@@ -36,6 +37,7 @@ struct WatchBenchOptions {
   std::string endpoints = "127.0.0.1:2379";
   int connections = 8;
   int putters = 64;
+  int leases = 100'000;
   int watchers = 1;
   int streams = 0;  // 0: one for each watcher
   int value_bytes = 256;
@@ -259,6 +261,40 @@ nlohmann::ordered_json Summary(const Counts& counts, double seconds) {
           {"max_us", us.max()}};
 }
 
+// Grants the leases with the ids from `first` on, gives each a key, and waits for that.
+void GrantWithKeys(pb::Lease::Stub* leases, pb::KV::Stub* kv, int first, int count,
+                   Clock::time_point end) {
+  struct Grant {
+    grpc::ClientContext context;
+    pb::LeaseGrantResponse response;
+    grpc::Status status;
+    std::unique_ptr<grpc::ClientAsyncResponseReader<pb::LeaseGrantResponse>> reader;
+  };
+  grpc::CompletionQueue queue;
+  std::vector<Grant> grants(static_cast<size_t>(count));
+  pb::LeaseGrantRequest request;
+  request.set_ttl((end - Clock::now()) / std::chrono::seconds(1));
+  pb::TxnRequest txn;
+  for (Grant& grant : grants) {
+    request.set_id(first + txn.success_size());
+    grant.reader = leases->AsyncLeaseGrant(&grant.context, request, &queue);
+    grant.reader->Finish(&grant.response, &grant.status, &grant);
+    pb::PutRequest* put = txn.add_success()->mutable_request_put();
+    put->set_key("leased/" + std::to_string(request.id()));
+    put->set_lease(request.id());
+  }
+  queue.Shutdown();
+  void* tag = nullptr;
+  for (bool ok = false; queue.Next(&tag, &ok);) {
+    const grpc::Status& status = static_cast<Grant*>(tag)->status;
+    if (!status.ok()) Fail("a grant failed: " + status.error_message());
+  }
+  grpc::ClientContext context;
+  pb::TxnResponse response;
+  const grpc::Status status = kv->Txn(&context, txn, &response);
+  if (!status.ok()) Fail("a put failed: " + status.error_message());
+}
+
 int Run(const WatchBenchOptions& options) {
   std::vector<std::shared_ptr<grpc::Channel>> channels;
   const std::vector<std::string> endpoints = SplitCommas(options.endpoints);
@@ -299,8 +335,17 @@ int Run(const WatchBenchOptions& options) {
     }
     while (created < options.watchers / streams * streams) Sleep(0.01);
   }
-  if (options.work == "idle") {
-    std::printf("{\"watches\": %d}\n", created.load());
+  if (options.work == "hold") {
+    constexpr int kAtOnce = 125;  // within etcd's limit for a transaction
+    const auto end = Clock::now() + std::chrono::seconds(static_cast<int64_t>(options.seconds));
+    while (created < options.leases) {
+      const int count = std::min(kAtOnce, options.leases - created);
+      GrantWithKeys(leases.front().get(), kvs.front().get(), created + 1, count, end);
+      created += count;
+    }
+  }
+  if (options.work == "idle" || options.work == "hold") {
+    std::printf("{\"count\": %d}\n", created.load());
     std::fflush(stdout);
     while (std::getchar() != EOF) {
     }
@@ -346,14 +391,15 @@ int main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   raftkv::bench::WatchBenchOptions options;
   CLI::App app("raftkv-watch-bench: measures watches and leases of an etcd v3 endpoint");
-  app.add_option("work", options.work, "watch, idle, grant or renew")
+  app.add_option("work", options.work, "watch, idle, hold, grant or renew")
       ->required()
-      ->check(CLI::IsMember({"watch", "idle", "grant", "renew"}));
+      ->check(CLI::IsMember({"watch", "idle", "hold", "grant", "renew"}));
   app.add_option("--endpoints", options.endpoints)->capture_default_str();
   app.add_option("--connections", options.connections)->capture_default_str();
   app.add_option("--clients", options.putters, "Clients that put, grant or renew")
       ->capture_default_str();
   app.add_option("--watchers", options.watchers)->capture_default_str();
+  app.add_option("--leases", options.leases)->capture_default_str();
   app.add_option("--streams", options.streams, "Streams that share the watches")
       ->capture_default_str();
   app.add_option("--value-bytes", options.value_bytes)

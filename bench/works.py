@@ -101,7 +101,11 @@ IDLE_WATCHES = Stage("idle watches", 3, ("raftkv", "etcd"), (
     Work("idle-watches", "200,000 watches on 1,000 streams", kind="idle", operation="idle",
          connections=100, options=("--watchers=200000", "--streams=1000")),
 ))
-STAGES = (CLUSTER, SAME_LOAD, SUSTAINED, ONE, WATCHES, IDLE_STREAMS, IDLE_WATCHES)
+IDLE_LEASES = Stage("idle leases", 3, ("raftkv", "etcd"), (
+    Work("idle-leases", "100,000 leases with a key each", kind="idle", operation="hold",
+         options=("--leases=100000", "--seconds=3600")),
+))
+STAGES = (CLUSTER, SAME_LOAD, SUSTAINED, ONE, WATCHES, IDLE_STREAMS, IDLE_WATCHES, IDLE_LEASES)
 
 
 # What the table of targets needs at least (targets.py).
@@ -257,18 +261,18 @@ class Measurement:
         return self._watching(work, "requests")
 
     def _idle(self, work):
-        """How much memory all nodes together take for watches where nothing happens."""
+        """How much memory all nodes together take for watches or leases where nothing happens."""
         before = sum(map(rss_bytes, self._system.pids))
         begin = time.monotonic()
         with subprocess.Popen(self._watch_line(work), stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, text=True) as process:
-            watches = json.loads(process.stdout.readline())["watches"]
+            count = json.loads(process.stdout.readline())["count"]
             seconds = time.monotonic() - begin
             taken = sum(map(rss_bytes, self._system.pids)) - before
             process.stdin.close()
-        return {"ops": watches, "ops_per_s": watches / seconds, "p50_us": 0, "p99_us": 0,
+        return {"ops": count, "ops_per_s": count / seconds, "p50_us": 0, "p99_us": 0,
                 "failures": 0, "others_cpu_us_per_op": 0, "generator_cpu_percent": 0,
-                "bytes_per_watch": taken / watches}
+                "bytes_each": taken / count}
 
     def _rate_of(self, name):
         """What this system did of a work in this round; measured now if it was not."""
