@@ -27,6 +27,7 @@ add_subdirectory(src/server)
 add_subdirectory(src/tools)
 add_subdirectory(src/torture)
 add_subdirectory(bench)
+add_subdirectory(packaging)
 
 option(RAFTKV_FUZZ "Build libFuzzer's program (needs clang)" OFF)
 option(RAFTKV_TESTS "Build the tests" ON)

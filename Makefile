@@ -1,6 +1,6 @@
 # The commands people type. What they do is in scripts/; CMake builds (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: run test build asan tsan fuzz soak sim bench format tidy clean help
+.PHONY: run test build package test-distros asan tsan fuzz soak sim bench format tidy clean help
 SHELL := /bin/bash
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
@@ -16,6 +16,15 @@ test: build ## Install what is missing, build, and run every test; what has time
 build: ## Install what is missing and build everything (build/release/bin)
 	@scripts/install-deps
 	@scripts/build release
+
+package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages)
+	@scripts/install-deps
+	@scripts/build fast packaged
+	@umask 022 && cpack --config build/fast/CPackConfig.cmake -B build/packages
+
+test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
+	@scripts/install-deps --distros
+	@tests/distros/run
 
 asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
 	@scripts/install-deps --test
@@ -50,7 +59,7 @@ tidy: ## Run clang-tidy over src (after make build)
 	@git ls-files 'src/*.cc' | xargs clang-tidy --quiet -p build/release
 
 clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs
+	@rm -rf build/release build/fast build/packages build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs
 
 help: ## This list
-	@sed -n 's/^\([a-z]*\):.*## /\1\t/p' Makefile | expand -t 10
+	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | expand -t 14

@@ -32,13 +32,12 @@ function(raftkv_library name)
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
 endfunction()
 
-# raftkv_binary(name SOURCES a.cc ... [DEPENDS other ...]): an installed program, in <build>/bin.
+# raftkv_binary(name SOURCES a.cc ... [DEPENDS other ...]): a program for users, in <build>/bin.
 function(raftkv_binary name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-  install(TARGETS ${name} RUNTIME DESTINATION bin)
 endfunction()
 
 # raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program whose

@@ -20,7 +20,7 @@ target_link_options(raftkv_torture_caller PRIVATE -fno-sanitize=all)
 set_target_properties(raftkv_torture_caller PROPERTIES
   PREFIX "" OUTPUT_NAME raftkv-torture-caller
   LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-install(TARGETS raftkv_torture_caller LIBRARY DESTINATION bin)
+install(TARGETS raftkv_torture_caller DESTINATION lib/raftkv COMPONENT tools)
 add_dependencies(raftkv-torture raftkv_torture_caller)
 
 # Loaded into the nodes, for power cuts and clocks. Not with sanitizers, which want to be the first library of a process.
@@ -31,6 +31,6 @@ if(NOT RAFTKV_SANITIZE)
   set_target_properties(raftkv_torture_shim PROPERTIES
     PREFIX "" OUTPUT_NAME raftkv-torture-shim
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-  install(TARGETS raftkv_torture_shim LIBRARY DESTINATION bin)
+  install(TARGETS raftkv_torture_shim DESTINATION lib/raftkv COMPONENT tools)
   add_dependencies(raftkv-torture raftkv_torture_shim)
 endif()
