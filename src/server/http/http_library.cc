@@ -68,10 +68,19 @@ std::string Render(const HttpRequest& request) {
 
 }  // namespace
 
+template <typename Setup>
+void HttpLibrary::Process(httplib::Stream& stream, bool close, const Setup& setup) {
+  bool ignored = false;
+  if constexpr (requires { this->process_request(stream, close, ignored, setup); }) {
+    process_request(stream, close, ignored, setup);
+  } else {
+    process_request(stream, "", 0, "", 0, close, ignored, setup);
+  }
+}
+
 std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
   MemoryStream stream(Render(request));
-  bool ignored = false;
-  process_request(stream, close, ignored, [&request](httplib::Request& parsed) {
+  Process(stream, close, [&request](httplib::Request& parsed) {
     const Credentials credentials = server::CredentialsOf(request);
     // The client may have sent such headers too.
     for (const auto& [name, value] : {std::pair(kTokenHeader, credentials.token),

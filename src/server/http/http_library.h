@@ -22,6 +22,11 @@ class HttpLibrary : public httplib::Server {
 
   // A listening socket that does not block, or -1. The caller owns it.
   int Listen(const Url& url);
+
+ private:
+  // Calls the library's process_request, which takes addresses too since version 0.18.
+  template <typename Setup>
+  void Process(httplib::Stream& stream, bool close, const Setup& setup);
 };
 
 // As for HttpRequest.
