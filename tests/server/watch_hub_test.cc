@@ -292,6 +292,21 @@ TEST_F(WatchHubTest, ReportsProgressToQuietWatchesInTime) {
   EXPECT_EQ(News(), "0 @3 a=1\n") << "it had an event";
 }
 
+TEST_F(WatchHubTest, ASlowClientGetsOneReportOfProgressForEachWatch) {
+  const size_t watches = WatchLimits().answers_max + 100;
+  for (size_t i = 0; i < watches; ++i) {
+    node_.Create(&client_, "key: 'a' progress_notify: true");
+    Settle();
+  }
+  News();
+  for (int i = 0; i < 3; ++i) {
+    node_.hub.SetTime(node_.hub.NextDeadline());
+    node_.hub.Work();
+  }
+  Settle();
+  EXPECT_EQ(client_.responses.size(), watches);
+}
+
 TEST_F(WatchHubTest, FiltersKinds) {
   node_.Create(&client_, "key: 'a' filters: NOPUT");
   node_.Create(&client_, "key: 'a' filters: NODELETE");

@@ -252,10 +252,12 @@ void WatchHub::AnswerProgress(WatchStream* stream) {
 }
 
 void WatchHub::ReportProgress(WatchStream* stream) {
+  // Reports that pile up for a slow client would delay its events.
+  if (stream->HasUnsentAnswers()) return;
   for (auto& [id, watch] : stream->watches) {
     const bool quiet = !watch.had_events;
     watch.had_events = false;
-    if (!watch.wants_progress || !quiet || !IsServed(watch) || !stream->TakesAnswers()) continue;
+    if (!watch.wants_progress || !quiet || !IsServed(watch)) continue;
     etcdserverpb::WatchResponse response;
     response.mutable_header()->set_revision(head_);
     response.set_watch_id(id);

@@ -57,7 +57,7 @@ void WatchStream::SendNext(const FillHeader& fill_header) {
 }
 
 void WatchStream::ReadNext() {
-  if (reading_ || !TakesAnswers()) return;
+  if (reading_ || answers_ >= limits_->answers_max) return;
   reading_ = true;
   client_->ReadRequest();
 }

@@ -55,8 +55,8 @@ class WatchStream {
   bool HasRoom() const;
   // Returns whether enough has been sent to go on with watches that found no room.
   bool IsDrained() const { return queue_bytes_ <= limits_->stream_bytes_max / 2; }
-  // Returns whether few enough answers wait to add one that nobody asked for.
-  bool TakesAnswers() const { return answers_ < limits_->answers_max; }
+  // Returns whether responses without events wait to be sent.
+  bool HasUnsentAnswers() const { return answers_ > 0; }
   // Queues events of `revision`.
   void AddEvents(const Watch& watch, int64_t revision, const SharedEvents& events);
   // Queues a response without events. Its order among the events is kept.
