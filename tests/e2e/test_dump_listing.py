@@ -2,14 +2,18 @@
 with --live against a node under load."""
 
 import base64
+import contextlib
 import json
+import os
 import re
 import shutil
 
 import pytest
+from harness.background import Background
+from harness.client import RpcFailed
 from harness.dump import (digest, dumped, fingerprint, kill_all_mid_load, ldb_scan, raftkv_dump,
                           rows)
-from harness.workload import Workload
+from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -47,6 +51,8 @@ def test_listings_of_a_killed_node_agree_with_what_it_then_serves(make_cluster):
     assert max(in_wal) == indexes[-1]
     in_tables = set()
     for table in files["file"]:
+        if table["state"] == "unfinished":  # the kill came in the middle of a flush
+            continue
         assert table["state"] == "verified"
         if table["family"] == "raft_log":
             in_tables.update(range(table["indexes"]["first"], table["indexes"]["last"] + 1))
@@ -130,16 +136,33 @@ def test_ldb_finds_the_same(make_cluster, tmp_path):
         assert int.from_bytes(hard_state[17:25], "little") == summary(node)["log"]["commit_floor"]
 
 
+class Overwriter(Background):
+    """Puts the same 50 keys again and again, at most 300 times a second."""
+
+    def __init__(self, client):
+        super().__init__((self._write, client))
+        self._acked = 0
+
+    def _write(self, client):
+        while not self._stop.wait(1 / 300):
+            with contextlib.suppress(RpcFailed):
+                client.put(b"k%d" % (self._acked % 50), os.urandom(1000))
+                self._acked += 1
+
+    def wait_acked(self, more):
+        enough = self._acked + more
+        wait_until(lambda: self._acked >= enough, f"{more} more puts succeed", 60)
+
+
 @pytest.mark.deadline(120)
 def test_live_under_load(make_cluster):
     """Again and again while clients write, tables are flushed and the log is cut: every look
     succeeds, and shows a log without a gap that goes on where the last one ended."""
-    cluster = make_cluster(3, memtable_bytes=64 << 10).start()
-    # Few writers, whose large values fill memtables all the same: more of them, and readers, would
-    # only slow down the looks, which are what is tested.
-    workload = Workload(cluster, 23, writers=1, readers=0, sessions=1, rest_writers=0).start()
-    try:
-        workload.wait_acked(200)
+    # Log and keys are bounded. Otherwise a slow look would give the next one more to read.
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, memtable_bytes=64 << 10,
+                           snapshot_catchup_entries=500).start()
+    with Overwriter(cluster.leader().client) as writer:
+        writer.wait_acked(700)
         first = {node: summary(node, "--live")["log"]["last"] for node in cluster.nodes}
         last = dict(first)
         assert "--live" in raftkv_dump("log", cluster.nodes[0].data_dir, code=2)
@@ -157,9 +180,7 @@ def test_live_under_load(make_cluster):
                 assert meta["log"]["last"] >= last[node] and not meta["problems"]
                 assert len(dumped("members", node.data_dir, "--live")["member"]) == 3
                 assert keys["state"][0]["applied_index"] <= meta["log"]["last"]
-            workload.wait_acked(20)
-    finally:
-        workload.stop()
+            writer.wait_acked(100)
     assert all(last[node] > first[node] for node in cluster.nodes)
     # A flushed state that was seen is one that the cluster still knows.
     node = cluster.nodes[0]
