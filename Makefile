@@ -40,8 +40,8 @@ fuzz: ## Install clang, and fuzz every decoder for a minute: make fuzz [SECONDS=
 	@scripts/install-deps --fuzz
 	@scripts/fuzz $(or $(SECONDS),60) $(TARGET)
 
-soak: build ## Run the long tests (minutes, gigabytes): docs/operations.md, "Long tests"
-	@scripts/soak
+soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load and faults, with plots: make soak [HOURS=n]
+	@RAFTKV_SOAK_HOURS=$(HOURS) scripts/soak $(if $(HOURS),test_hours.py)
 
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
