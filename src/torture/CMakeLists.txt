@@ -4,6 +4,7 @@ raftkv_library(raftkv_torture_lib
   SOURCES answers.cc cluster.cc historian.cc lease_holders.cc lease_judge.cc machine.cc nemesis.cc network.cc
           observer.cc options.cc process.cc recorder.cc report.cc report_html.cc run.cc security.cc store_history.cc
           stream_proof.cc undo_log.cc watch_call.cc watch_judge.cc watchers.cc wipe.cc workload.cc
+          lockers.cc foreign/compare.cc foreign/mounted_disk.cc foreign/socket_owner.cc foreign/start_command.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
@@ -25,12 +26,17 @@ add_dependencies(raftkv-torture raftkv_torture_caller)
 
 # Loaded into the nodes, for power cuts and clocks. Not with sanitizers, which want to be the first library of a process.
 if(NOT RAFTKV_SANITIZE)
-  add_library(raftkv_torture_shim MODULE shim.cc shim_clock.cc undo_log.cc
+  add_library(raftkv_torture_shim MODULE shim.cc shim_clock.cc foreign/shim_go_clock.cc undo_log.cc
               ../common/check.cc ../common/coding.cc ../common/status.cc)
   target_link_libraries(raftkv_torture_shim PRIVATE raftkv_options ${CMAKE_DL_LIBS})
   set_target_properties(raftkv_torture_shim PROPERTIES
     PREFIX "" OUTPUT_NAME raftkv-torture-shim
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
   install(TARGETS raftkv_torture_shim DESTINATION lib/raftkv COMPONENT tools)
-  add_dependencies(raftkv-torture raftkv_torture_shim)
+
+  # Holds the data of other systems, whose calls the shim can't see.
+  pkg_check_modules(FUSE REQUIRED IMPORTED_TARGET fuse3)
+  raftkv_binary(raftkv-torture-disk SOURCES foreign/disk_main.cc DEPENDS PkgConfig::FUSE)
+  install(TARGETS raftkv-torture-disk DESTINATION lib/raftkv COMPONENT tools)
+  add_dependencies(raftkv-torture raftkv_torture_shim raftkv-torture-disk)
 endif()

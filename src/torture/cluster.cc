@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,6 +17,9 @@
 #include <iterator>
 #include <utility>
 
+#include "torture/foreign/socket_owner.h"
+#include "torture/foreign/start_command.h"
+
 namespace raftkv::torture {
 namespace {
 
@@ -24,6 +28,7 @@ namespace fs = std::filesystem;
 constexpr size_t kLogTailBytes = 3000;
 constexpr char kFiller[] = "/filler";
 constexpr char kSmallDiskOptions[] = "size=96m";
+constexpr char kForeignSmallDiskOptions[] = "size=512m";  // each WAL file of etcd has 64 MB
 // A write that failed while the disk was full ends the node within this time.
 constexpr std::chrono::seconds kFullDiskEndsWithin{30};
 
@@ -31,6 +36,10 @@ std::string ReadFrom(const std::string& path, size_t offset) {
   std::ifstream file(path, std::ios::binary);
   file.seekg(static_cast<std::streamoff>(offset));
   return {std::istreambuf_iterator<char>(file), {}};
+}
+
+bool SaysDiskIsFull(const std::string& log) {
+  return strcasestr(log.c_str(), "no space left on device") != nullptr;
 }
 
 std::string Url(int port) { return "http://127.0.0.1:" + std::to_string(port); }
@@ -43,6 +52,13 @@ StatusOr<std::unique_ptr<Cluster>> Cluster::Make(const Options& options,
   std::unique_ptr<Cluster> cluster(new Cluster(options, libraries));
   for (int i = 0; i < options.nodes; ++i) {
     RAFTKV_RETURN_IF_ERROR(cluster->MakeNode(i, directory));
+  }
+  if (!options.is_raftkv()) {
+    cluster->network_.FindCallersBy([&nodes = cluster->nodes_](int fd) {
+      std::vector<pid_t> pids;
+      for (const auto& node : nodes) pids.push_back(node->process.pid());
+      return OwnerOfOtherEnd(fd, pids);
+    });
   }
   for (int i = 0; i < options.nodes; ++i) {
     Node& node = cluster->node(i);
@@ -59,6 +75,7 @@ Cluster::Cluster(const Options& options, NodeLibraries libraries)
 Cluster::~Cluster() {
   for (auto& node : nodes_) {
     node->process.Kill();
+    node->disk.Unmount();
     if (node->small_disk) umount2(node->directory.c_str(), MNT_DETACH);
     if (node->clock_offset != nullptr) munmap(node->clock_offset, sizeof *node->clock_offset);
   }
@@ -88,7 +105,8 @@ Status Cluster::MakeNode(int i, const std::string& directory) {
 Status Cluster::PrepareDirectory(int i) {
   Node* const node = nodes_[i].get();
   if (i == 0 && options_.faults.contains(Fault::kDisk)) {
-    node->small_disk = mount("tmpfs", node->directory.c_str(), "tmpfs", 0, kSmallDiskOptions) == 0;
+    node->small_disk = mount("tmpfs", node->directory.c_str(), "tmpfs", 0,
+                             is_raftkv() ? kSmallDiskOptions : kForeignSmallDiskOptions) == 0;
   }
   if (libraries_.shim.empty()) return Status::Ok();
   std::error_code error;
@@ -121,12 +139,35 @@ int Cluster::small_disk() const {
   return -1;
 }
 
-std::vector<std::string> Cluster::Command(int i) const {
-  const Node& node = *nodes_[i];
+std::string Cluster::InitialCluster() const {
   std::string peers;
   for (const auto& peer : nodes_) {
     peers += (peers.empty() ? "" : ",") + peer->name + "=" + SecureUrl(peer->called_port);
   }
+  return peers;
+}
+
+StatusOr<std::vector<std::string>> Cluster::ForeignCommand(int i) const {
+  const Node& node = *nodes_[i];
+  const std::string data = node.directory + "/data";
+  mkdir(data.c_str(), 0700);
+  const std::map<std::string, std::string> values = {
+      {"name", node.name},
+      {"data", libraries_.disk.empty() ? data : MountPoint(i)},
+      {"client_url", Url(node.client_port)},
+      {"client_port", std::to_string(node.client_port)},
+      {"listen_peer_url", Url(node.peer_port)},
+      {"listen_peer_port", std::to_string(node.peer_port)},
+      {"peer_url", PeerUrl(i)},
+      {"cluster", InitialCluster()},
+      {"state", node.joins ? "existing" : "new"}};
+  RAFTKV_ASSIGN_OR_RETURN(std::string line, FillIn(options_.start, values));
+  for (const std::string& flag : options_.node_flags) line += " " + ShellWord(flag);
+  return std::vector<std::string>{"/bin/sh", "-c", "exec " + line};
+}
+
+std::vector<std::string> Cluster::RaftkvCommand(int i) const {
+  const Node& node = *nodes_[i];
   std::vector<std::string> command = {
       options_.raftkvd,
       "--name=" + node.name,
@@ -137,7 +178,7 @@ std::vector<std::string> Cluster::Command(int i) const {
       "--initial-advertise-peer-urls=" + SecureUrl(node.called_port),
       "--listen-http-urls=" + Url(node.http_port),
       "--advertise-http-urls=" + Url(node.http_port),
-      "--initial-cluster=" + peers,
+      "--initial-cluster=" + InitialCluster(),
       "--initial-cluster-token=torture",
       std::string("--initial-cluster-state=") + (node.joins ? "existing" : "new"),
       "--heartbeat-interval=50",
@@ -156,8 +197,17 @@ std::vector<std::string> Cluster::Command(int i) const {
                       (node.lives % 2 == 0 ? "16777216" : "0"));
   }
   command.insert(command.end(), tls_flags_.begin(), tls_flags_.end());
-  command.insert(command.end(), options_.raftkvd_flags.begin(), options_.raftkvd_flags.end());
+  command.insert(command.end(), options_.node_flags.begin(), options_.node_flags.end());
   return command;
+}
+
+std::vector<std::string> Cluster::UndoEnvironment(int i) const {
+  const std::string& directory = nodes_[i]->directory;
+  std::vector<std::string> environment = {"RAFTKV_TORTURE_DATA=" + directory + "/data",
+                                          "RAFTKV_TORTURE_LOG=" + UndoPath(i),
+                                          "RAFTKV_TORTURE_UNDO=" + directory + "/undo"};
+  if (options_.lying_disk) environment.push_back("RAFTKV_TORTURE_LIE=1");
+  return environment;
 }
 
 std::vector<std::string> Cluster::Environment(int i) const {
@@ -166,13 +216,10 @@ std::vector<std::string> Cluster::Environment(int i) const {
   std::string preload;
   if (!libraries_.shim.empty()) {
     preload = libraries_.shim;
-    environment = {"RAFTKV_TORTURE_DATA=" + node.directory + "/data",
-                   "RAFTKV_TORTURE_LOG=" + UndoPath(i),
-                   "RAFTKV_TORTURE_UNDO=" + node.directory + "/undo",
-                   "RAFTKV_TORTURE_CLOCK=" + node.directory + ".clock"};
-    if (options_.lying_disk) environment.push_back("RAFTKV_TORTURE_LIE=1");
+    if (is_raftkv()) environment = UndoEnvironment(i);
+    environment.push_back("RAFTKV_TORTURE_CLOCK=" + node.directory + ".clock");
   }
-  if (!libraries_.caller.empty()) {
+  if (!libraries_.caller.empty() && is_raftkv()) {
     preload += (preload.empty() ? "" : ":") + libraries_.caller;
     environment.push_back("RAFTKV_TORTURE_ADDRESS=" + Network::AddressOf(i));
     // A node that was built with AddressSanitizer refuses to start behind another library.
@@ -184,12 +231,34 @@ std::vector<std::string> Cluster::Environment(int i) const {
   return environment;
 }
 
+bool Cluster::HasMovableClock(int i) const {
+  const Node& node = *nodes_[i];
+  const std::string maps = ReadFrom("/proc/" + std::to_string(node.process.pid()) + "/maps", 0);
+  return maps.find(node.directory + ".clock") != std::string::npos;
+}
+
+Status Cluster::MountDisk(int i) {
+  if (libraries_.disk.empty()) return Status::Ok();
+  std::vector<std::string> environment = UndoEnvironment(i);
+  environment.push_back("LD_PRELOAD=" + libraries_.shim);
+  return nodes_[i]->disk.Mount(libraries_.disk, environment, nodes_[i]->directory + "/data",
+                               MountPoint(i));
+}
+
+Status Cluster::TryDisk() {
+  const Status mounted = MountDisk(0);
+  if (!mounted.ok()) libraries_.disk.clear();
+  return mounted;
+}
+
 Status Cluster::Start(int i) {
   Node& node = *nodes_[i];
   node.paused = false;
   ++node.lives;
   node.log_bytes_before = LogBytes(i);
-  return node.process.Start(Command(i), Environment(i), LogPath(i));
+  RAFTKV_RETURN_IF_ERROR(MountDisk(i));
+  RAFTKV_ASSIGN_OR_RETURN(const auto command, is_raftkv() ? RaftkvCommand(i) : ForeignCommand(i));
+  return node.process.Start(command, Environment(i), LogPath(i));
 }
 
 void Cluster::Kill(int i) {
@@ -207,12 +276,19 @@ void Cluster::Resume(int i) {
   nodes_[i]->paused = false;
 }
 
+void Cluster::PullPlug(int i) {
+  nodes_[i]->process.Signal(SIGKILL);
+  nodes_[i]->disk.PullPlug();
+}
+
 StatusOr<PowerCut> Cluster::CutPower(int i, Rng* rng) {
   Kill(i);
+  nodes_[i]->disk.Unmount();
   return torture::CutPower(UndoPath(i), nodes_[i]->directory, rng);
 }
 
 Status Cluster::WipeData(int i) {
+  nodes_[i]->disk.Unmount();
   const std::string& directory = nodes_[i]->directory;
   std::error_code error;
   // With them what could be taken back: a power cut would bring files of the old data.
@@ -254,12 +330,10 @@ void Cluster::EmptyDisk(int i) {
 bool Cluster::FullDiskEnded(int i, int status) const {
   const Node& node = *nodes_[i];
   if (!node.full && std::chrono::steady_clock::now() > node.full_until) return false;
-  if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGABRT) return false;
-  const std::string log = ReadFrom(LogPath(i), node.log_bytes_before);
-  for (const char* said : {"No space left on device", "start the node again"}) {
-    if (log.find(said) == std::string::npos) return false;
-  }
-  return true;
+  const std::string log = LogOfThisLife(i);
+  const bool is_as_documented = WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT &&
+                                log.find("start the node again") != std::string::npos;
+  return SaysDiskIsFull(log) && (is_as_documented || !is_raftkv());
 }
 
 std::string Cluster::EndedFromOutside(int i, int status) const {
@@ -270,11 +344,12 @@ std::string Cluster::EndedFromOutside(int i, int status) const {
     return "what it had not synced could not be noted";
   }
   const std::string log = LogOfThisLife(i);
-  if (log.find("can't listen on") != std::string::npos) {
+  if (log.find("can't listen on") != std::string::npos ||
+      log.find("address already in use") != std::string::npos) {
     return "another program took its port";
   }
   // Of its own small disk it may have run out; the others share theirs with this program.
-  if (!nodes_[i]->small_disk && log.find("No space left on device") != std::string::npos) {
+  if (!nodes_[i]->small_disk && SaysDiskIsFull(log)) {
     return "the disk with --dir is full: make room, or choose another";
   }
   return "";
@@ -301,6 +376,10 @@ Status Cluster::CheckRunning() {
   for (int i = 0; i < size(); ++i) {
     Node& node = *nodes_[i];
     const std::optional<int> status = node.process.Ended();
+    if (node.disk.HasFailed()) {
+      return {Code::kResourceExhausted,
+              "the FUSE disk of " + node.name + " has ended; see " + MountPoint(i) + ".log"};
+    }
     if (!status) continue;
     if (!FullDiskEnded(i, *status)) {
       const std::string end = "; the end of " + LogPath(i) + ":\n" + LogTail(i);

@@ -1,4 +1,4 @@
-// The nodes: raftkvd processes of this machine, whose peers call each other through a Network.
+// The nodes: processes of this machine, whose peers call each other through a Network.
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 
 #include "common/rng.h"
 #include "common/status.h"
+#include "torture/foreign/mounted_disk.h"
 #include "torture/network.h"
 #include "torture/options.h"
 #include "torture/process.h"
@@ -27,6 +28,7 @@ struct Node {
   int called_port = 0;  // where the others call it: there, or at the proxy
   int http_port = 0;
   bool paused = false;
+  MountedDisk disk;  // for power cuts of other systems
   Process process;
   std::atomic<int64_t>* clock_offset = nullptr;  // shared with the shim; null: no shim
   // For a node with a tmpfs of its own: whether it is full now, or until when what a write met may
@@ -43,6 +45,7 @@ struct Node {
 struct NodeLibraries {
   std::string shim;    // notes what is not synced, and moves the clock
   std::string caller;  // tells the proxy between the nodes who calls; without it there is none
+  std::string disk;    // not a library: the program that takes the shim in place of another system
 };
 
 // Not thread-safe; every call from the thread that made it, since nodes die with that thread.
@@ -61,10 +64,18 @@ class Cluster {
   // The node whose disk can be filled, or -1 where no small disk could be mounted.
   int small_disk() const;
 
+  bool is_raftkv() const { return options_.is_raftkv(); }
+  // Returns whether the running node reads the shim's clock. Statically linked programs don't.
+  bool HasMovableClock(int i) const;
+  // Mounts the first node's disk, if it needs one. After an error, all nodes run without.
+  Status TryDisk();
+
   Status Start(int i);
   void Kill(int i);
   void Pause(int i);
   void Resume(int i);
+  // Stops the node and its disk, without waiting. CutPower must follow.
+  void PullPlug(int i);
   // Kills it, and takes back what it had not synced.
   StatusOr<PowerCut> CutPower(int i, Rng* rng);
   // Removes the whole data directory of a node that does not run.
@@ -108,13 +119,19 @@ class Cluster {
   std::string LogPath(int i) const { return nodes_[i]->directory + ".log"; }
   size_t LogBytes(int i) const;
   std::string UndoPath(int i) const { return nodes_[i]->directory + ".undo"; }
-  std::vector<std::string> Command(int i) const;
+  Status MountDisk(int i);
+  std::string MountPoint(int i) const { return nodes_[i]->directory + "/mount"; }
+  std::string InitialCluster() const;
+  std::vector<std::string> RaftkvCommand(int i) const;
+  StatusOr<std::vector<std::string>> ForeignCommand(int i) const;
+  // Returns the variables that make the shim note what is not synced.
+  std::vector<std::string> UndoEnvironment(int i) const;
   std::vector<std::string> Environment(int i) const;
   // The URL of a port that speaks TLS if the nodes do.
   std::string SecureUrl(int port) const;
 
   const Options options_;
-  const NodeLibraries libraries_;
+  NodeLibraries libraries_;
   std::vector<std::string> tls_flags_;  // empty: no TLS
   int ended_by_full_disk_ = 0;
   std::vector<std::unique_ptr<Node>> nodes_;

@@ -39,8 +39,8 @@ StatusOr<int64_t> AskRevision(tools::ctl::Client* client) {
   return Status(Code::kDeadlineExceeded, "a read got no answer: " + result.error);
 }
 
-// Reads the events of the keys with `prefix` from revision `first` to `last`, which the node must
-// have or get.
+// Reads the events of the keys with `prefix` from revision `first` to `last`, which must have
+// an event.
 StatusOr<StoreHistory> ReadHistory(tools::ctl::Client* client, const std::string& endpoint,
                                    const std::string& prefix, int64_t first, int64_t last,
                                    VersionPool* pool, double seconds) {
@@ -58,9 +58,8 @@ StatusOr<StoreHistory> ReadHistory(tools::ctl::Client* client, const std::string
     if (response.canceled()) refusal = response.ShortDebugString();
     for (const Event& event : EventsOf(response, pool, NowNs())) {
       if (event.now->mod_revision <= last) history.events.push_back(event);
+      if (event.now->mod_revision >= last) is_complete = true;
     }
-    const bool is_progress = !response.created() && response.events().empty();
-    if (is_progress && response.header().revision() >= last) is_complete = true;
   };
   const CallResult result = client->Stream(endpoint, [&](const auto& channel, auto* context) {
     return Watch(channel, context, {request}, on_response,
@@ -98,8 +97,9 @@ void Historian::Run() {
   while (!stop_ && wrong_.empty()) {
     const auto next = steady_clock::now() + milliseconds(rng_.Between(kFollowMsMin, kFollowMsMax));
     while (!stop_ && steady_clock::now() < next) std::this_thread::sleep_for(milliseconds(50));
-    const StatusOr<int64_t> last = AskRevision(&client_);
-    if (stop_ || !last.ok()) continue;
+    if (stop_) return;
+    const StatusOr<int64_t> last = PutMark();
+    if (!last.ok()) continue;
     const std::string& endpoint = endpoints_[rng_.Below(endpoints_.size())];
     const Status followed = Follow(endpoint, *last, kFollowSeconds);
     if (followed.code() == Code::kCorruption) wrong_ = followed.message();
@@ -110,7 +110,22 @@ void Historian::Run() {
   }
 }
 
+StatusOr<int64_t> Historian::PutMark() {
+  etcdserverpb::PutRequest request;
+  request.set_key(prefix_ + "mark");
+  etcdserverpb::PutResponse response;
+  const CallResult result = client_.Once(endpoints_[rng_.Below(endpoints_.size())],
+                                         Bind<KV>(&KV::Stub::Put, request, &response));
+  if (result.verdict == tools::ctl::Verdict::kDone) return response.header().revision();
+  return Status(Code::kUnavailable, "a put failed: " + result.error);
+}
+
 Status Historian::Follow(const std::string& endpoint, int64_t last, double seconds) {
+  if (last <= history_.last) {
+    return {Code::kCorruption, "the history went back: a put got revision " + std::to_string(last) +
+                                   " after revision " + std::to_string(history_.last) +
+                                   " was read"};
+  }
   RAFTKV_ASSIGN_OR_RETURN(StoreHistory more, ReadHistory(&client_, endpoint, prefix_,
                                                          history_.last + 1, last, pool_, seconds));
   for (const Event& event : more.events) Apply(event, &state_);
@@ -142,10 +157,14 @@ Status Historian::Compact(int64_t revision) {
 }
 
 Status Historian::Finish(double seconds) {
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t last, AskRevision(&client_));
+  int64_t last = 0;
+  RAFTKV_RETURN_IF_ERROR(Until(seconds, [&]() -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(last, PutMark());
+    return Status::Ok();
+  }));
   RAFTKV_RETURN_IF_ERROR(Follow(endpoints_[0], last, seconds));
   // One that got no answer may still come, and does nothing after a newer one.
-  if (compacts_ && compacted_ > 0 && compacted_ < last) {
+  if (compacts_ && compacted_ > 0 && compacted_ + 1 < last) {
     const int64_t newer = compacted_ + 1;
     RAFTKV_RETURN_IF_ERROR(Until(seconds, [&] { return Compact(newer); }));
   }

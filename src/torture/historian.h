@@ -41,6 +41,9 @@ class Historian {
 
  private:
   void Run();
+  // Writes a key and returns the revision. Its event shows where a reading ends, so the history does
+  // not depend on progress notifications, which are under test.
+  StatusOr<int64_t> PutMark();
   // Reads from `endpoint` up to `last`, and compares the outcome with what the keys hold then.
   Status Follow(const std::string& endpoint, int64_t last, double seconds);
   // Returns how the compaction at `revision` went; it may be that of another one, if that is newer.

@@ -24,6 +24,7 @@ using tools::ctl::Verdict;
 
 constexpr uint64_t kTtlMinS = 2;  // what nodes raise shorter ones to
 constexpr uint64_t kTtlMaxS = 5;
+constexpr size_t kLargeValueBytes = 5000;  // raftkv keeps such values in blob files
 constexpr uint64_t kKeysMax = 3;
 constexpr int64_t kNsOfS = 1'000'000'000;
 constexpr milliseconds kStepMax{200};
@@ -78,9 +79,16 @@ class LeaseHolders::Holder {
   LeaseRecord TakeRecord() { return std::move(lease_); }
 
  private:
-  bool is_over() const { return !lease_.losses.empty(); }
+  bool is_over() const { return is_said_to_be_over_ || !lease_.losses.empty(); }
 
   const std::string& AnyEndpoint() { return all_->endpoints_[rng_.Below(all_->endpoints_.size())]; }
+
+  bool is_raftkv() const { return all_->options_.is_raftkv(); }
+
+  // Other systems have no sessions, and would apply a retried write twice.
+  CallResult Write(const tools::ctl::Client::Rpc& rpc) {
+    return is_raftkv() ? client_.Write(rpc) : client_.Change(rpc);
+  }
 
   // Sleeps, but not for long after Stop.
   void Pause(milliseconds time) {
@@ -100,11 +108,11 @@ class LeaseHolders::Holder {
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(ttl_s_);
     if (rng_.Percent(50)) request.set_id(static_cast<int64_t>(rng_.Next() | 1));
+    if (!is_raftkv()) request.set_id(request.id() & INT64_MAX);  // as etcd's own ids
     lease_.id = request.id();
     etcdserverpb::LeaseGrantResponse response;
     const int64_t asked = NowNs();
-    const CallResult result =
-        client_.Write(Bind<Lease>(&Lease::Stub::LeaseGrant, request, &response));
+    const CallResult result = Write(Bind<Lease>(&Lease::Stub::LeaseGrant, request, &response));
     if (result.verdict != Verdict::kDone) return false;
     if (response.ttl() < ttl_s_ || response.id() == 0 ||
         (request.id() != 0 && response.id() != request.id())) {
@@ -120,10 +128,11 @@ class LeaseHolders::Holder {
     etcdserverpb::PutRequest request;
     request.set_key(key);
     request.set_value(std::to_string(lease_.id));
+    if (key == unleased_key_) request.mutable_value()->resize(kLargeValueBytes, '.');
     request.set_lease(lease);
     etcdserverpb::PutResponse response;
     attached_.erase(key);
-    const CallResult result = client_.Write(Bind<KV>(&KV::Stub::Put, request, &response));
+    const CallResult result = Write(Bind<KV>(&KV::Stub::Put, request, &response));
     if (result.verdict == Verdict::kDone && lease != 0) attached_.insert(key);
     if (result.error.find(kNoLease) != std::string::npos) Lost("a put: " + result.error);
   }
@@ -170,6 +179,11 @@ class LeaseHolders::Holder {
       const CallResult result = client_.Probe(
           AnyEndpoint(), Bind<Lease>(&Lease::Stub::LeaseTimeToLive, request, &response));
       if (result.verdict != Verdict::kDone) return;
+      if (!is_raftkv()) {
+        // etcd does not promise that this answer is up to date.
+        is_said_to_be_over_ = response.ttl() < 0;
+        return;
+      }
       if (response.ttl() < 0) Lost("its time to live is " + std::to_string(response.ttl()));
       if (response.ttl() > 0) Promise(asked, response.ttl(), "question for its time to live");
       return;
@@ -189,8 +203,7 @@ class LeaseHolders::Holder {
     request.set_id(lease_.id);
     etcdserverpb::LeaseRevokeResponse response;
     lease_.revoked_ns = NowNs();
-    const CallResult result =
-        client_.Write(Bind<Lease>(&Lease::Stub::LeaseRevoke, request, &response));
+    const CallResult result = Write(Bind<Lease>(&Lease::Stub::LeaseRevoke, request, &response));
     if (result.verdict != Verdict::kDone || attached_.empty()) return;
     etcdserverpb::RangeRequest read;
     read.set_key(*attached_.begin());
@@ -211,6 +224,7 @@ class LeaseHolders::Holder {
   const int64_t ttl_s_;
   tools::ctl::Client client_;
   LeaseRecord lease_;
+  bool is_said_to_be_over_ = false;
   std::set<std::string> attached_;  // keys whose last put was acknowledged, with the lease
 };
 
@@ -245,6 +259,7 @@ void LeaseHolders::Stop() {
 }
 
 Status LeaseHolders::WaitUntilOver(double seconds) const {
+  if (records_.empty()) return Status::Ok();
   std::set<int64_t> ours;
   for (const LeaseRecord& record : records_) ours.insert(record.id);
   Rng rng(0);

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/standard_streams.h"
+#include "torture/foreign/compare.h"
 #include "torture/options.h"
 #include "torture/run.h"
 
@@ -9,5 +10,6 @@ int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
   raftkv::torture::ParsedOptions parsed = raftkv::torture::ParseOptions(argc, argv);
   if (parsed.exit_code) return *parsed.exit_code;
+  if (parsed.options.compare) return raftkv::torture::CompareSystems(std::move(parsed.options));
   return raftkv::torture::Run(std::move(parsed.options));
 }

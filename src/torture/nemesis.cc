@@ -150,9 +150,11 @@ Status Nemesis::Begin(Fault fault, FaultSpan* span) {
 
 Status Nemesis::BeginPower(const std::vector<int>& nodes) {
   // All at once, as a rack loses power: nobody hears of what another did after that.
-  for (const int i : nodes) cluster_->node(i).process.Signal(9);
+  for (const int i : nodes) cluster_->PullPlug(i);
+  // What the nodes have written must not change which faults follow.
+  Rng rng(options_.seed * 1000099 + faults_.size());
   for (const int i : nodes) {
-    RAFTKV_ASSIGN_OR_RETURN(const PowerCut cut, cluster_->CutPower(i, &rng_));
+    RAFTKV_ASSIGN_OR_RETURN(const PowerCut cut, cluster_->CutPower(i, &rng));
     power_.files += cut.files;
     power_.changes += cut.changes;
     power_.kept += cut.kept;

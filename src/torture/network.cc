@@ -227,8 +227,8 @@ void Network::Accept(int to, Target* target) {
       if (target->ready) trouble_ = SystemError("take a call between nodes").message();
       return;
     }
-    const std::optional<int> from = CallerAt(address);
-    if (!from) {
+    const std::optional<int> from = finder_ ? finder_(near) : CallerAt(address);
+    if (!from && !finder_) {  // a finder also misses a node that has just been killed
       trouble_ = "a call between nodes came from " + Text(ntohl(address.sin_addr.s_addr)) +
                  ", where no node calls from";
     }
@@ -285,7 +285,7 @@ void Network::Carry(int port, const Link& link, Connection* connection,
 Network::Flow Network::Transfer(int in, int out, Pipe* pipe, Clock::time_point now,
                                 std::chrono::milliseconds delay) {
   const Flow received = Receive(in, pipe, now + delay);
-  if (received == Flow::kEnded || !Deliver(out, pipe, now)) return Flow::kEnded;
+  if (!Deliver(out, pipe, now) || received == Flow::kEnded) return Flow::kEnded;
   // A full pipe goes on when something of it is due, or the receiver has room.
   return pipe->bytes < kPipeBytesMax ? received : Flow::kIdle;
 }

@@ -10,9 +10,11 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <list>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -39,6 +41,11 @@ class Network {
   // The address that node `from` (0 to 253) has to call the others from. Calls from anywhere else
   // are refused.
   static std::string AddressOf(int from);
+
+  // Tells callers apart by `finder` instead of by their addresses. It gets an accepted socket on the
+  // network's thread, and returns the node. Call this before Add.
+  using CallerFinder = std::function<std::optional<int>(int fd)>;
+  void FindCallersBy(CallerFinder finder) { finder_ = std::move(finder); }
 
   // Node `to` listens at `port` of this machine; returns the port at which the others call it.
   StatusOr<int> Add(int to, int port);
@@ -98,6 +105,7 @@ class Network {
   static Flow Receive(int in, Pipe* pipe, Clock::time_point release);
   static bool Deliver(int out, Pipe* pipe, Clock::time_point now);
 
+  CallerFinder finder_;
   mutable std::mutex mutex_;
   std::map<int, Target> targets_;
   std::map<std::pair<int, int>, Link> links_;

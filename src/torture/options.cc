@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 
 #include "tools/ctl/client.h"
+#include "torture/foreign/start_command.h"
 
 namespace raftkv::torture {
 namespace {
@@ -46,13 +47,17 @@ std::string Check(const Options& options) {
   }
   if (options.seconds < 1) return "--seconds: at least 1";
   if (options.clients < 1 || options.rate < 1) return "--clients and --rate: at least 1";
-  if (options.watchers < 0 || options.lease_holders < 0) {
-    return "--watchers and --lease-holders: at least 0";
+  if (options.watchers < 0 || options.lease_holders < 0 || options.lockers < 0) {
+    return "--watchers, --lease-holders and --lockers: at least 0";
   }
   const int keys_min = (options.clients + kClientsOfAKeyMax - 1) / kClientsOfAKeyMax;
   if (options.keys < keys_min) {
     return "--keys: " + std::to_string(options.clients) + " clients want at least " +
            std::to_string(keys_min) + ", for ten of them a key is what the checker can do";
+  }
+  if (options.secure && !options.is_raftkv()) return "--secure: works only with raftkv";
+  if (options.compare && options.is_raftkv()) {
+    return "--compare: name the other system with --system etcd or --start";
   }
   if (options.lying_disk && !options.faults.contains(Fault::kPower)) {
     return "--lying-disk: only a power cut shows the lie (--faults power)";
@@ -78,13 +83,18 @@ std::string FaultName(Fault fault) {
 }
 
 std::string ReplayCommand(const Options& options) {
-  std::string command =
-      "raftkv-torture --seed " + std::to_string(options.seed) + " --seconds " +
-      std::to_string(static_cast<int>(options.seconds)) + " --nodes " +
-      std::to_string(options.nodes) + " --clients " + std::to_string(options.clients) + " --keys " +
-      std::to_string(options.keys) + " --rate " + std::to_string(options.rate) + " --watchers " +
-      std::to_string(options.watchers) + " --lease-holders " +
-      std::to_string(options.lease_holders) + " --faults " + NamesOf(options.faults);
+  std::string command = "raftkv-torture --seed " + std::to_string(options.seed) + " --seconds " +
+                        std::to_string(static_cast<int>(options.seconds)) + " --nodes " +
+                        std::to_string(options.nodes) + " --clients " +
+                        std::to_string(options.clients) + " --keys " +
+                        std::to_string(options.keys) + " --rate " + std::to_string(options.rate) +
+                        " --watchers " + std::to_string(options.watchers) + " --lease-holders " +
+                        std::to_string(options.lease_holders) + " --lockers " +
+                        std::to_string(options.lockers) + " --faults " + NamesOf(options.faults);
+  if (options.system == "etcd") command += " --system etcd";
+  if (options.system == "other") command += " --start " + ShellWord(options.start);
+  for (const std::string& flag : options.node_flags) command += " --node-flag=" + ShellWord(flag);
+  if (options.ignore_progress) command += " --ignore-progress";
   if (options.secure) command += " --secure";
   if (options.lying_disk) command += " --lying-disk";
   return command;
@@ -118,6 +128,10 @@ ParsedOptions ParseOptions(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--lease-holders", o.lease_holders, "More clients, which hold leases")
       ->capture_default_str();
+  app.add_option("--lockers", o.lockers, "More clients, which contend for a lock")
+      ->capture_default_str();
+  app.add_flag("--ignore-progress", o.ignore_progress,
+               "Don't judge the progress notifications of watches, which etcd 3.4.23 gets wrong");
   app.add_option("--faults", faults,
                  "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
                  "clock, disk, wipe")
@@ -129,7 +143,8 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.add_option("--report", o.report,
                  "Where to write the report; .txt, .json and .html are added");
   app.add_option("--raftkvd", o.raftkvd, "The server; default: beside this program");
-  app.add_option("--raftkvd-flag", o.raftkvd_flags, "A flag for every node, as --name=value");
+  app.add_option("--node-flag,--raftkvd-flag", o.node_flags,
+                 "A flag for every node, as --name=value");
   app.add_option("--endpoints", endpoints,
                  "A cluster that runs already, host:port,...: only the load, no faults");
   app.add_option("--check-time-s", o.check_seconds, "What the checker may take")
@@ -141,6 +156,17 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                "and passwords change");
   app.add_flag("--lying-disk", o.lying_disk,
                "Syncs do nothing: to see the run fail when the power does");
+  app.add_option("--system", o.system, "The system to test; etcd is looked for in PATH")
+      ->check(CLI::IsMember({"raftkv", "etcd"}))
+      ->capture_default_str();
+  app.add_option(
+         "--start", o.start,
+         "The shell command that starts a node of any other system. It may use {name} {data} "
+         "{client_url} {client_port} {listen_peer_url} {listen_peer_port} {peer_url} {cluster} "
+         "{state}")
+      ->excludes("--system", "--endpoints");
+  app.add_flag("--compare", o.compare, "Run raftkv too, on the same seed, and show both reports")
+      ->excludes("--endpoints", "--report", "--history");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -148,6 +174,8 @@ ParsedOptions ParseOptions(int argc, char** argv) {
     return parsed;
   }
   if (app.count("--seed") == 0) o.seed = std::random_device()() % 1'000'000;
+  if (!o.start.empty()) o.system = "other";
+  if (o.system == "etcd") o.start = EtcdStartCommand();
   std::string problem;
   if (!endpoints.empty()) {
     const auto list = tools::ctl::ParseEndpoints(endpoints);

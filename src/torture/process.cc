@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -37,12 +38,18 @@ Status Process::Start(const std::vector<std::string>& command,
   std::vector<char*> arguments = Pointers(command);
   std::vector<char*> variables = Pointers(environment);
   variables.pop_back();
-  for (char** variable = environ; *variable != nullptr; ++variable) variables.push_back(*variable);
+  for (char** variable = environ; *variable != nullptr; ++variable) {
+    // Of two values for one name, the loader and shells would take the last.
+    const std::string name(*variable, std::strcspn(*variable, "=") + 1);
+    const auto sets_it = [&name](const std::string& given) { return given.starts_with(name); };
+    if (std::ranges::none_of(environment, sets_it)) variables.push_back(*variable);
+  }
   variables.push_back(nullptr);
   // Not fork: gRPC's threads have locks and handlers that a copy of this process would trip over.
   const pid_t pid = vfork();
   if (pid == 0) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    setpgid(0, 0);  // so that signals reach its children, and Ctrl-C reaches only this program
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);
     execve(arguments[0], arguments.data(), variables.data());
@@ -56,13 +63,13 @@ Status Process::Start(const std::vector<std::string>& command,
 
 void Process::Kill() {
   if (pid_ <= 0) return;
-  kill(pid_, SIGKILL);
+  kill(-pid_, SIGKILL);
   waitpid(pid_, nullptr, 0);
   pid_ = 0;
 }
 
 void Process::Signal(int number) const {
-  if (pid_ > 0) kill(pid_, number);
+  if (pid_ > 0) kill(-pid_, number);
 }
 
 std::optional<int> Process::Stop(double seconds) {

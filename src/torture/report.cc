@@ -99,6 +99,9 @@ std::vector<std::string> NotProven(const Report& report) {
   if (!report.streams.is_complete) {
     why.emplace_back("watches and leases were not judged to the end");
   }
+  if (report.options.lockers > 0 && report.streams.locks == 0) {
+    why.emplace_back("nobody got the lock: if the system has no locks, use --lockers 0");
+  }
   if (report.interrupted) why.emplace_back("the run was interrupted");
   why.insert(why.end(), report.hindrances.begin(), report.hindrances.end());
   if (const std::string less = WhyLess(report.machine); !less.empty()) why.push_back(less);
@@ -123,6 +126,11 @@ int ExitCode(const Report& report) {
   if (!report.problems.empty()) return 1;
   if (report.checked && report.check.verdict == check::Verdict::kIllegal) return 1;
   return NotProven(report).empty() ? 0 : 3;
+}
+
+std::string OutcomeName(const Report& report) {
+  const int code = ExitCode(report);
+  return code == 0 ? "PASS" : code == 1 ? "FAIL" : "NOT PROVEN";
 }
 
 uint32_t Percentile(std::vector<uint32_t> latencies_us, double p) {
@@ -151,9 +159,10 @@ Totals TotalsOf(const std::vector<Second>& timeline) {
 
 std::string TextReport(const Report& report) {
   const Totals totals = TotalsOf(report.timeline);
-  std::string out = Format("raftkv-torture: seed %llu, %.0f s, %d nodes, %d clients, %d keys\n",
-                           static_cast<unsigned long long>(report.options.seed), report.seconds,
-                           report.options.nodes, report.options.clients, report.options.keys);
+  std::string out =
+      Format("raftkv-torture: %s, seed %llu, %.0f s, %d nodes, %d clients, %d keys\n",
+             report.options.system.c_str(), static_cast<unsigned long long>(report.options.seed),
+             report.seconds, report.options.nodes, report.options.clients, report.options.keys);
   out += Format("operations: %llu succeeded, %llu refused, %llu without an answer\n",
                 static_cast<unsigned long long>(totals.ok),
                 static_cast<unsigned long long>(totals.failed),
@@ -203,6 +212,7 @@ std::string TextReport(const Report& report) {
   out += Format(
       "leases: %zu, promised %zu times; the latest was seen to end %.1f s after its last promise\n",
       streams.leases, streams.promises, static_cast<double>(streams.latest_end_ns) / 1e9);
+  out += "locks: held and checked " + std::to_string(streams.locks) + " times\n";
   out += "history: " + report.history + "\n";
   for (const std::string& problem : report.problems) out += "PROBLEM: " + problem + "\n";
   const int code = ExitCode(report);
@@ -215,6 +225,8 @@ std::string TextReport(const Report& report) {
 std::string JsonReport(const Report& report) {
   const Totals totals = TotalsOf(report.timeline);
   Json out;
+  out["system"] = report.options.system;
+  out["outcome"] = OutcomeName(report);
   out["seed"] = report.options.seed;
   out["seconds"] = report.seconds;
   out["replay"] = ReplayCommand(report.options);
@@ -231,6 +243,7 @@ std::string JsonReport(const Report& report) {
   out["leases"] = {{"leases", report.streams.leases},
                    {"promises", report.streams.promises},
                    {"latest_end_ns", report.streams.latest_end_ns}};
+  out["locks"] = report.streams.locks;
   out["errors"] = report.errors;
   out["machine"] = {{"links_late", report.machine.links_late},
                     {"processors_busy", report.machine.processors_busy},

@@ -42,6 +42,8 @@ struct Report {
 
 // 0: proven; 1: something is wrong; 3: not proven. (2: it could not run.)
 int ExitCode(const Report& report);
+// Returns the same in words.
+std::string OutcomeName(const Report& report);
 
 // Why the run proves less than was asked, where nothing is wrong; empty: it proves all of it.
 std::vector<std::string> NotProven(const Report& report);

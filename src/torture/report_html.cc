@@ -16,7 +16,7 @@ constexpr double kHeight = 130;
 constexpr char kStyle[] = R"(
 body{font:14px system-ui,sans-serif;margin:2em auto;max-width:1160px;color:#222}
 h1{font-size:20px}h2{font-size:15px;margin:1.4em 0 .3em}
-svg{display:block;background:#fafafa;border:1px solid #ddd;overflow:visible}
+svg{display:block;max-width:100%;height:auto;background:#fafafa;border:1px solid #ddd;overflow:visible}
 text{font:10px system-ui,sans-serif;fill:#555}
 pre{background:#f5f5f5;padding:1em;white-space:pre-wrap}
 .pass{color:#17733a}.fail{color:#b3261e}
@@ -60,11 +60,8 @@ class Page {
     const bool pass = ExitCode(report_) == 0;
     out_ = "<!doctype html><meta charset=utf-8><title>raftkv-torture, seed " +
            std::to_string(report_.options.seed) + "</title><style>" + kStyle + "</style>";
-    out_ += std::string("<h1>raftkv-torture: <span class=") + (pass ? "pass>PASS" : "fail>") +
-            (pass                     ? ""
-             : ExitCode(report_) == 1 ? "FAIL"
-                                      : "NOT PROVEN") +
-            "</span></h1><pre>" + Escape(TextReport(report_)) + "</pre>";
+    out_ += std::string("<h1>raftkv-torture: <span class=") + (pass ? "pass>" : "fail>") +
+            OutcomeName(report_) + "</span></h1><pre>" + Escape(TextReport(report_)) + "</pre>";
     Faults();
     Chart(
         "Operations a second: <span style='color:#1c7ed6'>succeeded</span>, "

@@ -36,7 +36,6 @@ namespace {
 namespace fs = std::filesystem;
 using std::chrono::steady_clock;
 
-constexpr int kExitCouldNotRun = 2;
 constexpr int kExitNotProven = 3;
 constexpr double kStartSeconds = 60;
 constexpr double kSettleSeconds = 60;
@@ -46,6 +45,7 @@ constexpr double kOperationsWithAWrite = 20;
 constexpr uintmax_t kRoomMin = uintmax_t{512} << 20;
 constexpr auto kSayEvery = std::chrono::seconds(5);
 constexpr char kShimName[] = "raftkv-torture-shim.so";
+constexpr char kDiskName[] = "raftkv-torture-disk";
 constexpr char kCallerName[] = "raftkv-torture-caller.so";
 
 std::atomic<bool> interrupted{false};
@@ -181,7 +181,7 @@ class TortureRun {
 
   // "All" means all that can be had; one that was asked for by name must be.
   Status LeaveOut(Fault fault, const std::string& why) {
-    if (options().named.contains(fault)) {
+    if (options().named.contains(fault) || (fault == Fault::kPower && options().lying_disk)) {
       return {Code::kInvalidArgument, "--faults " + FaultName(fault) + ": " + why};
     }
     if (options().faults.erase(fault) > 0) {
@@ -197,22 +197,9 @@ class TortureRun {
     sigaction(SIGTERM, &action, nullptr);
     signal(SIGPIPE, SIG_IGN);
     AllowAllDescriptors();
-    std::error_code error;
-    if (options().directory.empty()) {
-      std::string pattern = fs::temp_directory_path(error) / "raftkv-torture-XXXXXX";
-      if (mkdtemp(pattern.data()) == nullptr) {
-        return {Code::kIoError, "can't make a temporary directory"};
-      }
-      temporary_ = options().directory = pattern;
-    } else {
-      fs::create_directories(options().directory, error);
-    }
-    const std::string absolute = error ? "" : fs::canonical(options().directory, error);
-    if (error) {
-      return {Code::kIoError, "can't make the directory " + options().directory + ": " +
-                                  error.message() + "; choose another with --dir"};
-    }
-    options().directory = absolute;
+    const bool is_temporary = options().directory.empty();
+    RAFTKV_RETURN_IF_ERROR(MakeDirectory(&options()));
+    if (is_temporary) temporary_ = options().directory;
     if (options().history.empty()) options().history = options().directory + "/history.jsonl";
     if (options().report.empty()) options().report = options().directory + "/report";
     report_.history = options().history;
@@ -238,7 +225,7 @@ class TortureRun {
   Status MakeCluster() {
     RAFTKV_RETURN_IF_ERROR(CheckRoom());
     if (options().raftkvd.empty()) options().raftkvd = ProgramDirectory() + "/raftkvd";
-    if (access(options().raftkvd.c_str(), X_OK) != 0) {
+    if (options().is_raftkv() && access(options().raftkvd.c_str(), X_OK) != 0) {
       return {Code::kNotFound, "there is no program " + options().raftkvd + " (--raftkvd)"};
     }
     if (options().nodes == 1) {
@@ -249,12 +236,14 @@ class TortureRun {
     }
     NodeLibraries libraries;
     RAFTKV_ASSIGN_OR_RETURN(libraries.shim, Library(kShimName, {Fault::kPower, Fault::kClock}));
-    if (options().lying_disk && libraries.shim.empty()) {
-      return {Code::kInvalidArgument,
-              std::string("--lying-disk: there is no ") + kShimName + " beside this program"};
-    }
     RAFTKV_ASSIGN_OR_RETURN(libraries.caller, Library(kCallerName, {Fault::kCut, Fault::kDelay}));
+    if (!options().is_raftkv()) {
+      RAFTKV_ASSIGN_OR_RETURN(libraries.disk, Library(kDiskName, {Fault::kPower}));
+    }
     RAFTKV_ASSIGN_OR_RETURN(cluster_, Cluster::Make(options(), options().directory, libraries));
+    if (const Status mounted = cluster_->TryDisk(); !mounted.ok()) {
+      RAFTKV_RETURN_IF_ERROR(LeaveOut(Fault::kPower, mounted.message()));
+    }
     if (options().secure) {
       RAFTKV_ASSIGN_OR_RETURN(security_, Security::Make(options().directory + "/certificates"));
       cluster_->UseTls(security_->NodeFlags());
@@ -266,7 +255,6 @@ class TortureRun {
   Status Start() {
     meter_.emplace(network());
     Say("seed " + std::to_string(options().seed) + ", in " + options().directory);
-    for (const std::string& left_out : report_.left_out) Say("left out: " + left_out);
     std::vector<std::string> names = options().endpoints;
     endpoints_ = options().endpoints;
     if (cluster_) {
@@ -278,9 +266,14 @@ class TortureRun {
     }
     const Status serving = WaitUntilAllServe(endpoints_, kStartSeconds, [&] { return Watch(); });
     if (!serving.ok()) {
-      if (!cluster_) return serving;
+      if (!cluster_ || serving.code() != Code::kDeadlineExceeded) return serving;
       return {serving.code(), serving.message() + "\n" + cluster_->LogTail(0)};
     }
+    if (cluster_ && !options().is_raftkv() && !cluster_->HasMovableClock(0)) {
+      RAFTKV_RETURN_IF_ERROR(
+          LeaveOut(Fault::kClock, "the nodes must be linked dynamically for it"));
+    }
+    for (const std::string& left_out : report_.left_out) Say("left out: " + left_out);
     observer_ = std::make_unique<Observer>(endpoints_, names);
     workload_ = std::make_unique<Workload>(options(), endpoints_, recorder_.get());
     if (security_) {
@@ -326,7 +319,7 @@ class TortureRun {
     if (Proven(cluster_ ? cluster_->Heal() : Status::Ok()) && Proven(WaitForProgress())) {
       workload_->Stop();
       (void)(Proven(workload_->ReadAll()) && Proven(streams_->EndLeases(kSettleSeconds)) &&
-             Proven(streams_->EndWatches(kSettleSeconds)) &&
+             Proven(streams_->EndWatches(kSettleSeconds)) && options().is_raftkv() &&
              Proven(CompareHashes(endpoints_, kSettleSeconds)));
     }
     workload_->Stop();
@@ -334,9 +327,12 @@ class TortureRun {
     observer_->Stop();
     if (security_) security_->Stop();
     for (const std::string& malformed : recorder_->malformed()) Problem(malformed);
-    if (!observer_->two_leaders().empty()) Problem(observer_->two_leaders());
+    // etcd reads its term and its leader one after the other, so they need not belong together.
+    if (options().is_raftkv() && !observer_->two_leaders().empty())
+      Problem(observer_->two_leaders());
     report_.seconds = static_cast<double>(NowNs()) / 1e9;
-    if (cluster_ && Proven(cluster_->CheckRunning())) (void)Proven(cluster_->Stop());
+    if (cluster_ && Proven(cluster_->CheckRunning()) && options().is_raftkv())
+      (void)Proven(cluster_->Stop());
     if (cluster_) report_.ended_by_full_disk = cluster_->ended_by_full_disk();
     (void)Proven(recorder_->Close());
     report_.leaders = observer_->leader_changes();
@@ -448,6 +444,26 @@ class TortureRun {
 };
 
 }  // namespace
+
+Status MakeDirectory(Options* options) {
+  std::error_code error;
+  if (options->directory.empty()) {
+    std::string pattern = fs::temp_directory_path(error) / "raftkv-torture-XXXXXX";
+    if (mkdtemp(pattern.data()) == nullptr) {
+      return {Code::kIoError, "can't make a temporary directory"};
+    }
+    options->directory = pattern;
+  } else {
+    fs::create_directories(options->directory, error);
+  }
+  const std::string absolute = error ? "" : fs::canonical(options->directory, error);
+  if (error) {
+    return {Code::kIoError, "can't make the directory " + options->directory + ": " +
+                                error.message() + "; choose another with --dir"};
+  }
+  options->directory = absolute;
+  return Status::Ok();
+}
 
 int Run(Options options) { return TortureRun(std::move(options)).Go(); }
 

@@ -40,6 +40,8 @@ using raftkv::torture::UndoRecord;
 constexpr size_t kDescriptorsMax = 1 << 16;
 // The log is written again, without what is done with, when it has grown to this.
 constexpr size_t kLogBytes = 4 << 20;
+// Stands for the length of a change that removes the rest of a file.
+constexpr uint64_t kCutOff = UINT64_MAX;
 enum class Watch : uint8_t { kNo, kFile, kDirectory };
 
 // Which descriptors are watched. Outside of the class: it is asked before anything else.
@@ -64,6 +66,14 @@ std::string Parent(const std::string& path) {
 uint64_t InodeOf(const std::string& path) {
   struct stat info {};
   return lstat(path.c_str(), &info) == 0 ? info.st_ino : 0;
+}
+
+// Returns the length of the file's rest, without a hole at its end. A hole comes back with the old
+// size, and may be large: etcd cuts off 64 MB at each start.
+uint64_t DataBytesFrom(int fd, uint64_t offset) {
+  auto end = static_cast<off_t>(offset);
+  for (off_t data; (data = lseek(fd, end, SEEK_DATA)) >= 0;) end = lseek(fd, data, SEEK_HOLE);
+  return static_cast<uint64_t>(end) - offset;
 }
 
 std::string Absolute(int directory, const char* path) {
@@ -138,11 +148,12 @@ class Shim {
              const Change& change) {
     UndoRecord record{.inode = inode, .offset = offset, .size = size};
     if (offset < size) {
-      record.bytes.resize(std::min(length, size - offset));
       // A descriptor that is open for writing only can't be read.
       const int in = static_cast<int>(syscall(SYS_openat, AT_FDCWD,
                                               ("/proc/self/fd/" + std::to_string(fd)).c_str(),
                                               O_RDONLY | O_CLOEXEC));
+      record.bytes.resize(length == kCutOff ? DataBytesFrom(in, offset)
+                                            : std::min(length, size - offset));
       const ssize_t read = pread(in, record.bytes.data(), record.bytes.size(), offset);
       syscall(SYS_close, in);
       record.bytes.resize(read > 0 ? read : 0);
@@ -404,7 +415,7 @@ ssize_t pwrite64(int fd, const void* bytes, size_t size, off64_t offset) {
 
 int ftruncate(int fd, off_t size) {
   const auto real = [&] { return syscall(SYS_ftruncate, fd, size); };
-  return static_cast<int>(WatchOf(fd) == Watch::kFile ? Write(fd, false, size, UINT64_MAX, real)
+  return static_cast<int>(WatchOf(fd) == Watch::kFile ? Write(fd, false, size, kCutOff, real)
                                                       : real());
 }
 
@@ -418,7 +429,7 @@ int fallocate(int fd, int mode, off_t offset, off_t length) {
   if (WatchOf(fd) != Watch::kFile || mode == FALLOC_FL_KEEP_SIZE) return real();
   const bool moves = (mode & (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE)) != 0;
   return static_cast<int>(
-      Write(fd, false, offset, moves ? UINT64_MAX : static_cast<uint64_t>(length), real));
+      Write(fd, false, offset, static_cast<uint64_t>(moves ? INT64_MAX : length), real));
 }
 
 int fallocate64(int fd, int mode, off64_t offset, off64_t length) {

@@ -45,7 +45,7 @@ std::vector<Event> EventsOf(const etcdserverpb::WatchResponse& response, Version
 std::string Describe(const KeyVersion& version) {
   std::string text = version.is_delete ? "delete " : "put ";
   text += check::Quote(version.key);
-  if (!version.is_delete) text += " = " + check::Quote(version.value);
+  if (!version.is_delete) text += " = " + check::Quote(version.value.substr(0, 60));
   return text + " at revision " + std::to_string(version.mod_revision);
 }
 

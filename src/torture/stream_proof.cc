@@ -20,6 +20,7 @@ StatusOr<std::unique_ptr<StreamProof>> StreamProof::Start(const Options& options
   proof->historian_.Start();
   proof->watchers_.Start();
   proof->leases_.Start();
+  proof->lockers_.Start();
   return proof;
 }
 
@@ -28,23 +29,26 @@ StreamProof::StreamProof(const Options& options, const std::vector<std::string>&
     : prefix_(prefix),
       historian_(options, endpoints, prefix, first, &pool_),
       watchers_(options, endpoints, prefix, first, &pool_, &historian_, recorder),
-      leases_(options, endpoints, prefix + kLeases, recorder) {}
+      leases_(options, endpoints, prefix + kLeases, recorder),
+      lockers_(options, endpoints, prefix + "lock/", recorder) {}
 
 void StreamProof::Stop() {
   leases_.Stop();
+  lockers_.Stop();
   watchers_.Stop();
   historian_.Stop();
 }
 
 Status StreamProof::EndLeases(double seconds) {
   leases_.Stop();
+  RAFTKV_RETURN_IF_ERROR(lockers_.Finish(seconds));
   return leases_.WaitUntilOver(seconds);
 }
 
 Status StreamProof::EndWatches(double seconds) {
   historian_.Stop();
   RAFTKV_RETURN_IF_ERROR(historian_.Finish(seconds));
-  RAFTKV_RETURN_IF_ERROR(watchers_.WaitUntilServed(historian_.history().last, seconds));
+  RAFTKV_RETURN_IF_ERROR(watchers_.WaitUntilServed(historian_.history(), seconds));
   is_complete_ = true;
   return Status::Ok();
 }
@@ -72,7 +76,8 @@ StreamReport StreamProof::Judge(const check::History& operations) const {
   }
   const LeaseVerdict leases =
       JudgeLeases(historian_.history(), prefix_ + kLeases, leases_.records());
-  for (const std::string& wrong : leases.wrong) add(wrong);
+  report.wrong.insert(report.wrong.end(), leases.wrong.begin(), leases.wrong.end());
+  report.locks = lockers_.checked();
   report.latest_end_ns = leases.latest_end_ns;
   report.leases = leases_.records().size();
   for (const LeaseRecord& lease : leases_.records()) report.promises += lease.promises.size();

@@ -1,4 +1,4 @@
-// The watchers and lease holders of a run, and the verdict on what they were told.
+// The watchers, lease holders and lockers of a run, and the verdict on what they were told.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include "common/status.h"
 #include "torture/historian.h"
 #include "torture/lease_holders.h"
+#include "torture/lockers.h"
 #include "torture/options.h"
 #include "torture/recorder.h"
 #include "torture/store_history.h"
@@ -25,6 +26,7 @@ struct StreamReport {
   size_t leases = 0;
   size_t promises = 0;        // grants and renewals that were confirmed, among others
   int64_t latest_end_ns = 0;  // as in LeaseVerdict
+  uint64_t locks = 0;         // that were held and checked
 };
 
 // On one thread.
@@ -60,6 +62,7 @@ class StreamProof {
   Historian historian_;
   Watchers watchers_;
   LeaseHolders leases_;
+  Lockers lockers_;
 };
 
 }  // namespace raftkv::torture

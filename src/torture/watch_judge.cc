@@ -36,7 +36,7 @@ class WatchJudge {
         return "revision " + std::to_string(served) + " was reported as served before " +
                Describe(*Next().now) + " came";
       }
-      return Lost();
+      return "revision " + std::to_string(served) + " was reported as served, but " + Lost();
     }
     return "";
   }
@@ -51,13 +51,8 @@ class WatchJudge {
 
   const Event& Next() const { return history_.events[next_]; }
 
-  bool IsWanted(const SeenVersion& version) const {
-    return (version.is_delete ? record_.keys.deletes : record_.keys.puts) &&
-           check::IsInRange(version.key, record_.keys.key, record_.keys.range_end);
-  }
-
   void SkipUnwanted() {
-    while (next_ < history_.events.size() && !IsWanted(*Next().now)) ++next_;
+    while (next_ < history_.events.size() && !record_.keys.Wants(*Next().now)) ++next_;
   }
 
   // Whether the event is anywhere in the answers.
@@ -93,9 +88,10 @@ class WatchJudge {
       const SeenVersion* known = history_.events[i].now;
       if (known->mod_revision != revision) break;
       if (known != event.now) continue;
-      if (!IsWanted(*known)) return Describe(*event.now) + " came, which was not asked for";
+      if (!record_.keys.Wants(*known))
+        return Describe(*event.now) + " came, which was not asked for";
       if (i < next_) return Describe(*event.now) + " came twice";
-      if (!WasGiven(Next())) return Lost();
+      if (!WasGiven(Next())) return Lost() + ", though " + Describe(*event.now) + " did";
       return Describe(*event.now) + " came before " + Describe(*Next().now);
     }
     return Describe(*event.now) + " came, which never happened so";
@@ -107,6 +103,10 @@ class WatchJudge {
 };
 
 }  // namespace
+
+bool WatchedKeys::Wants(const KeyVersion& version) const {
+  return (version.is_delete ? deletes : puts) && check::IsInRange(version.key, key, range_end);
+}
 
 std::string WrongWith(const StoreHistory& history, const WatchRecord& record) {
   return WatchJudge(history, record).Judge();

@@ -11,6 +11,9 @@ namespace raftkv::torture {
 
 // What a watch asked for.
 struct WatchedKeys {
+  // Returns whether the watch must report this event.
+  bool Wants(const KeyVersion& version) const;
+
   std::string key;
   std::string range_end;  // as in etcd
   bool puts = true;

@@ -48,6 +48,14 @@ tools::ctl::Client WatchClient(const std::vector<std::string>& endpoints) {
   return {options, tools::ctl::Clock::Real()};
 }
 
+// Returns the revision of the last event that a watch of these keys must get, or 0.
+int64_t LastRevisionFor(const WatchedKeys& keys, const StoreHistory& history) {
+  for (auto it = history.events.rbegin(); it != history.events.rend(); ++it) {
+    if (keys.Wants(*it->now)) return it->now->mod_revision;
+  }
+  return 0;
+}
+
 // Whether etcd's clients open a watch again after this end of its stream.
 bool IsResumable(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
@@ -102,7 +110,8 @@ class Watchers::Watcher {
       records_.push_back({.name = "", .keys = watch.keys, .from = from, .answers = {}});
       watch_of_.push_back(i);
     }
-    if (rng_.Percent(30)) {
+    // etcd does not promise that an id can be used again at once.
+    if (rng_.Percent(30) && all_->options_.is_raftkv()) {
       WatchRequest again = requests[kCreatedTwice];
       again.mutable_create_request()->set_watch_id(kCreatedTwice);
       requests.emplace_back().mutable_cancel_request()->set_watch_id(kCreatedTwice);
@@ -131,9 +140,11 @@ class Watchers::Watcher {
     all_->AddRecords(std::move(records_));
   }
 
-  // Returns which watch has not been served up to `revision`; empty: all have.
-  std::string Behind(int64_t revision) const {
+  // Returns which watch has not been served to the end of `history`; empty: all have.
+  std::string Behind(const StoreHistory& history) const {
     for (const One& watch : watches_) {
+      const int64_t revision =
+          trusts_progress() ? history.last : LastRevisionFor(watch.keys, history);
       const int64_t next = watch.next;
       if (next <= revision) {
         return name_ + " at " + endpoint() + " was served " + check::Quote(watch.keys.key) +
@@ -150,6 +161,11 @@ class Watchers::Watcher {
   };
 
   const std::string& endpoint() const { return all_->endpoints_[node_]; }
+
+  // Returns whether the revisions in headers decide where a watch resumes.
+  bool trusts_progress() const {
+    return all_->options_.is_raftkv() && !all_->options_.ignore_progress;
+  }
 
   bool WantsToLeave() const {
     return all_->stop_ || is_compacted_ || (!all_->stays_ && steady_clock::now() > leave_at_);
@@ -179,8 +195,12 @@ class Watchers::Watcher {
     }
     if (response.canceled()) return OnCancelled(response);
     if (response.fragment()) return Problem("a response was cut, which nobody asked for", response);
-    const WatchAnswer answer{revision, EventsOf(response, all_->pool_, now),
-                             all_->historian_->compacted()};
+    WatchAnswer answer{revision, EventsOf(response, all_->pool_, now),
+                       all_->historian_->compacted()};
+    if (answer.events.empty() && all_->options_.ignore_progress) return;
+    // In etcd, the header of a response with events may be ahead of what the watch has got.
+    if (!answer.events.empty() && !trusts_progress())
+      answer.revision = answer.events.back().now->mod_revision;
     if (response.watch_id() == -1 && answer.events.empty()) {
       for (size_t i = 0; i < watches_.size() && i < created_; ++i) Add(i, answer);
     } else if (IsCreated(response.watch_id())) {
@@ -224,9 +244,17 @@ class Watchers::Watcher {
       }
       return;
     }
+    // A notification that comes late is still true. Only raftkv promises that none does.
+    if (answer.events.empty() && !trusts_progress()) {
+      const int64_t served =
+          record.answers.empty() ? record.from - 1 : record.answers.back().revision;
+      if (answer.revision < served) return;
+    }
     const bool by_events = !answer.events.empty() && !resumes_after_header_;
-    watches_[watch].next =
-        1 + (by_events ? answer.events.back().now->mod_revision : answer.revision);
+    if (!answer.events.empty() || trusts_progress()) {
+      watches_[watch].next =
+          1 + (by_events ? answer.events.back().now->mod_revision : answer.revision);
+    }
     // Of several reports of progress in a row the last says it all.
     std::vector<WatchAnswer>& answers = record.answers;
     if (answer.events.empty() && !answers.empty() && answers.back().events.empty() &&
@@ -283,10 +311,10 @@ void Watchers::Stop() {
   threads_.clear();
 }
 
-Status Watchers::WaitUntilServed(int64_t revision, double seconds) const {
+Status Watchers::WaitUntilServed(const StoreHistory& history, double seconds) const {
   return Until(seconds, [&]() -> Status {
     for (const auto& watcher : watchers_) {
-      const std::string behind = watcher->Behind(revision);
+      const std::string behind = watcher->Behind(history);
       if (!behind.empty()) return {Code::kUnavailable, "a watch is behind: " + behind};
     }
     return Status::Ok();

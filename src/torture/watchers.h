@@ -32,9 +32,9 @@ class Watchers {
   void Start();
   // From now on they leave no stream that works.
   void Stay() { stays_ = true; }
-  // Waits until every watch has been served up to `revision`; kDeadlineExceeded, naming one that has
+  // Waits until every watch has been served to the end of `history`; kDeadlineExceeded, naming one that has
   // not, after `seconds`.
-  Status WaitUntilServed(int64_t revision, double seconds) const;
+  Status WaitUntilServed(const StoreHistory& history, double seconds) const;
   void Stop();
 
   // After Stop: what came on all streams.

@@ -56,11 +56,13 @@ Wipe::Wipe(Cluster* cluster, const Recorder* recorder, Rng* rng,
       recorder_(recorder),
       say_(std::move(say)),
       victim_(static_cast<int>(rng->Below(static_cast<uint64_t>(cluster->size())))),
-      is_stopped_well_(rng->Percent(50)),
+      is_stopped_well_(rng->Percent(50) && cluster->is_raftkv()),
       client_(MakeClient(cluster->Endpoints())) {
   if (rng->Percent(50)) return;
   // As many as can be down while the others go on.
   const auto first = static_cast<int>(rng->Below(static_cast<uint64_t>(cluster->size())));
+  // etcd does not promise to notice the loss while other members are down.
+  if (!cluster->is_raftkv()) return;
   for (int i = 0; static_cast<int>(behind_.size()) < (cluster->size() - 1) / 2; ++i) {
     const int node = (first + i) % cluster->size();
     if (node != victim_) behind_.push_back(node);
@@ -122,7 +124,7 @@ Wipe::Outcome Wipe::Look(double seconds) {
       const auto says = [&log](const char* words) { return log.find(words) != std::string::npos; };
       const bool refused = WIFEXITED(*status) && WEXITSTATUS(*status) != 0 &&
                            std::all_of(std::begin(kAdvice), std::end(kAdvice), says);
-      if (refused) outcome = Outcome::kRefused;
+      if (refused || !cluster_->is_raftkv()) outcome = Outcome::kRefused;
       return Status::Ok();
     }
     etcdserverpb::StatusRequest request;

@@ -64,7 +64,7 @@ class Workload::Worker {
       : w_(workload),
         group_(group),
         name_(ClientName(number)),
-        in_session_(number % 2 == 1),
+        in_session_(number % 2 == 1 && workload->options_.is_raftkv()),
         rng_(workload->options_.seed * 1000003 + static_cast<uint64_t>(number)),
         client_(NewClient()) {}
 

@@ -89,9 +89,9 @@ LAYERS = {
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[2:]},
-    "sim": Layer(["sim", *MEMBER], ANYTHING, ANYTHING),
+    "sim": Layer(["sim/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
-    "torture": Layer(["torture", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
+    "torture": Layer(["torture/*", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
     "tools": Layer(["tools/*", "check", "tls", "raft", "wal", *STORE], ANYTHING, ANYTHING),
 }

@@ -25,6 +25,7 @@ Report Good() {
   report.checked = true;
   report.check.verdict = check::Verdict::kOk;
   report.streams.is_complete = true;
+  report.streams.locks = 1;
   return report;
 }
 

@@ -39,7 +39,7 @@ std::string ComplaintAbout(std::function<grpc::Status(Stream*)> serve) {
   Options options;
   options.watchers = 1;
   options.endpoints = {server.endpoint()};
-  const std::string path = testing::TempDir() + "raftkv-watchers-test.jsonl";
+  const std::string path = testing::TempDir() + "raftkv-watchers-" + server.endpoint();
   auto recorder = Recorder::Make(path).value();
   VersionPool pool;
   const Historian historian(options, options.endpoints, "k/", 1, &pool);
