@@ -6,6 +6,7 @@ raftkv_library(raftkv_ctl
           retry_policy.cc session.cc snapshot_commands.cc tls_flags.cc txn_parser.cc watch_client.cc watch_command.cc
           migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
           migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
+          monitor/disk_doctor.cc monitor/disk_trial.cc
   DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 
 raftkv_binary(raftkvctl

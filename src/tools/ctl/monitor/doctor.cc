@@ -243,11 +243,15 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
 
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
-  int code = Report(FetchOverview(client, &overview), "doctor", output);
-  if (code != kExitOk) return code;
+  const int code = Report(FetchOverview(client, &overview), "doctor", output);
+  return code == kExitOk ? PrintFindings(Diagnose(overview), output, as_json) : code;
+}
+
+int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json) {
+  int code = kExitOk;
   nlohmann::ordered_json list;
   std::string text;
-  for (const Finding& finding : Diagnose(overview)) {
+  for (const Finding& finding : findings) {
     constexpr const char* kLevels[] = {"ok", "warning", "problem"};
     const char* level = kLevels[static_cast<int>(finding.level)];
     list.push_back({{"level", level},

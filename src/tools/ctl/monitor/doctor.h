@@ -15,13 +15,16 @@ struct Finding {
   Level level = Level::kOk;
   std::string check;  // such as "quorum" or "clock"
   std::string fact;
-  std::string advice;  // why it matters and what to do; empty for kOk
+  std::string advice;  // why it matters and what to do; may be empty
 };
 
 // Returns at least one finding for each check.
 std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview);
 
-// Prints the findings. Returns kExitFailed if one is a problem, or if no endpoint answers.
+// Prints findings. Returns kExitFailed if one is a problem.
+int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json);
+
+// Examines the cluster and prints the findings. Returns kExitFailed if one is a problem, or if no endpoint answers.
 int RunDoctor(Client* client, const Output& output, bool as_json);
 
 }  // namespace raftkv::tools::ctl

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/ctl/monitor/disk_doctor.h"
 #include "tools/ctl/monitor/doctor.h"
 #include "tools/ctl/monitor/top.h"
 #include "tools/support/text.h"
@@ -18,9 +19,25 @@ MonitorCli::MonitorCli(CLI::App* app)
   top_->add_option("--interval", interval_, "Time between two screens")->capture_default_str();
   top_->add_option("-n,--count", count_, "End after so many screens (default: at Ctrl-C)")
       ->check(CLI::PositiveNumber);
+  doctor_
+      ->add_option("--disk", disk_, "Check the disk with this directory instead; needs no cluster")
+      ->check(CLI::ExistingDirectory);
+  doctor_
+      ->add_flag("--pull-the-plug", pulls_the_plug_,
+                 "Write to the disk until you cut the power, and print what it has confirmed")
+      ->needs("--disk");
+  doctor_
+      ->add_option("--confirmed", confirmed_,
+                   "After the power cut: check that the writes up to this number are there")
+      ->check(CLI::PositiveNumber)
+      ->needs("--disk")
+      ->excludes("--pull-the-plug");
 }
 
 std::optional<int> MonitorCli::Run(Client* client, const Output& output, bool as_json) const {
+  if (pulls_the_plug_) return RunPullThePlug(disk_, output);
+  if (confirmed_ > 0) return RunCheckAfterPowerCut(disk_, confirmed_, output, as_json);
+  if (!disk_.empty()) return RunDiskDoctor(disk_, output, as_json);
   if (*doctor_) return RunDoctor(client, output, as_json);
   if (!*top_) return std::nullopt;
   if (as_json)

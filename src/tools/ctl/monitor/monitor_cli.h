@@ -21,6 +21,9 @@ class MonitorCli {
   CLI::App* doctor_;
   std::string interval_ = "1s";
   int count_ = 0;
+  std::string disk_;
+  bool pulls_the_plug_ = false;
+  uint64_t confirmed_ = 0;
 };
 
 }  // namespace raftkv::tools::ctl
