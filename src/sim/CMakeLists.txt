@@ -3,7 +3,8 @@
 raftkv_library(raftkv_sim
   SOURCES checker.cc clients.cc cluster.cc disk.cc env.cc faults.cc file_system.cc first_start.cc key_history.cc
           lease_service.cc leases.cc network.cc node.cc node_services.cc plan.cc quiet.cc rights.cc rights_model.cc runner.cc watch_service.cc watcher.cc watches.cc
-  DEPENDS raftkv_replica raftkv_wal raftkv_store)
+          timed/scenario.cc timed/timed_cluster.cc
+  DEPENDS raftkv_replica raftkv_wal raftkv_store nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)
   # RocksDB is an archive there. The linker takes the first definition, which is that of seams.cc.
   target_link_options(raftkv_sim INTERFACE LINKER:--allow-multiple-definition)

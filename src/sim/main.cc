@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <iostream>
 #include <random>
 #include <string>
 #include <thread>
@@ -14,6 +15,7 @@
 #include "common/mutation.h"
 #include "common/standard_streams.h"
 #include "sim/runner.h"
+#include "sim/timed/timed_cluster.h"
 
 namespace raftkv::sim {
 namespace {
@@ -124,6 +126,13 @@ int Run(const CommandLine& line) {
   return static_cast<int>(outcome);
 }
 
+Status PrintSpeed() {
+  RAFTKV_ASSIGN_OR_RETURN(const Scenario scenario, ReadScenario(std::cin));
+  RAFTKV_ASSIGN_OR_RETURN(const auto results, RunTimed(scenario));
+  std::puts(ResultsAsJson(results, scenario.seconds).c_str());
+  return Status::Ok();
+}
+
 }  // namespace
 
 int Main(int argc, char** argv) {
@@ -133,6 +142,7 @@ int Main(int argc, char** argv) {
   line.program = argv[0];
   std::vector<std::string> without;
   double hours = 0;
+  bool is_timed = false;
   app.add_option("--seed", line.seed, "The first seed; a random one if not given");
   app.add_option("--seeds", line.seeds, "How many seeds, one after the other");
   app.add_option("--seconds", line.seconds, "Go on for so long instead");
@@ -146,11 +156,19 @@ int Main(int argc, char** argv) {
 #endif
   app.add_flag("--trace", line.trace, "Print every event of one run");
   app.add_flag("--shrink", line.shrink, "Make a failure smaller");
+  app.add_flag(
+      "--timed", is_timed,
+      "Simulate the speed of the cluster that standard input describes; bench/regions uses it");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     const int code = app.exit(error);
     return code == 0 ? 0 : 2;
+  }
+  if (is_timed) {
+    const Status status = PrintSpeed();
+    if (!status.ok()) std::fprintf(stderr, "raftkv-sim: %s\n", status.message().c_str());
+    return status.ok() ? 0 : 2;
   }
 #ifdef RAFTKV_MUTATIONS
   if (!line.mutation.empty()) {

@@ -225,11 +225,13 @@ uint64_t SimNode::wake_at() const {
 
 void SimNode::Work() {
   process_->replica->Work(SteadyNow(), clock_.micros / 1000);
+  if (options_.is_timed) return;
   core().CheckInvariants();
   observer_->AfterInput(*this);
 }
 
 void SimNode::AfterInput() {
+  if (options_.is_timed) return;
   core().CheckInvariants();
   observer_->AfterInput(*this);
   if (options_.lazy_output && rng_.Percent(30)) return;
@@ -268,7 +270,7 @@ void SimNode::Send(const std::vector<raft::Message>& messages) {
 
 // Now and then the stream to the leader is down, and the sender knows.
 bool SimNode::Forward(NodeId leader, std::vector<std::string> commands) {
-  if (rng_.Percent(10)) return false;
+  if (!options_.is_timed && rng_.Percent(10)) return false;
   process_->outbox.push_back({id_, leader, ForwardedWrites{std::move(commands)}});
   return true;
 }
@@ -399,6 +401,11 @@ void SimNode::Report() {
     process_->replica->OnAppended(*seq);
     AfterInput();
   }
+  ReportApplied();
+}
+
+void SimNode::ReportApplied() {
+  const SimEnv::Scope scope(&env_);
   if (const auto applied = std::exchange(process_->applied_report, std::nullopt)) {
     process_->replica->OnApplied(*applied, SteadyNow());
     AfterInput();
@@ -421,6 +428,7 @@ void SimNode::ApplySome() {
     return;
   }
   auto& batch = std::get<store::ApplyBatch>(item);
+  if (options_.is_timed) return ApplyEntries(std::move(batch));
   std::vector<Entry>& entries = batch.entries;
   size_t n = 1 + rng_.Below(entries.size());
   for (size_t i = 0; i < n; ++i) {

@@ -38,6 +38,8 @@ struct NodeOptions {
   uint32_t page_bytes = 4096;
   uint64_t wal_fill_bytes = 0;  // zeros written ahead in the WAL
   bool lazy_output = false;     // gives the core several inputs before carrying out its output
+  // For sim/timed: leaves nothing to chance, and carries out the core's output only in Wake.
+  bool is_timed = false;
 };
 
 // The answer to a client.
@@ -79,17 +81,15 @@ class NodeObserver {
  public:
   virtual ~NodeObserver() = default;
   // The node has read this state from the disk at its start.
-  virtual void OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
-                           const store::AppliedRecord& applied) = 0;
+  virtual void OnRecovered(const SimNode&, const wal::RecoveredLog&, const store::AppliedRecord&) {}
   // The log writer, or a start, is about to write these tasks; then it has synced them.
-  virtual void OnWriting(const SimNode& node, const std::vector<raft::AppendTask>& tasks) = 0;
-  virtual void OnSynced(const SimNode& node, const Status& durable) = 0;
-  virtual void OnOutput(const SimNode& node, const raft::Output& output) = 0;
-  virtual void OnSend(const SimNode& node, const raft::Message& message) = 0;
-  virtual void OnApplied(const SimNode& node, const Entry& entry,
-                         const store::ApplyResult& result) = 0;
-  virtual void OnInstalled(const SimNode& node, const store::AppliedRecord& applied) = 0;
-  virtual void AfterInput(const SimNode& node) = 0;
+  virtual void OnWriting(const SimNode&, const std::vector<raft::AppendTask>&) {}
+  virtual void OnSynced(const SimNode&, const Status& /*durable*/) {}
+  virtual void OnOutput(const SimNode&, const raft::Output&) {}
+  virtual void OnSend(const SimNode&, const raft::Message&) {}
+  virtual void OnApplied(const SimNode&, const Entry&, const store::ApplyResult&) {}
+  virtual void OnInstalled(const SimNode&, const store::AppliedRecord&) {}
+  virtual void AfterInput(const SimNode&) {}
 };
 
 // The process ended because its disk failed, as it should.
@@ -173,6 +173,7 @@ class SimNode : private server::ReplicaIo {
   // Reports the results of both to the core, at a later time.
   bool HasReports() const { return process_->appended || process_->applied_report; }
   void Report();
+  void ReportApplied();
   bool HasBackgroundWork() const { return env_.HasWork(); }
   void RunBackgroundWork();
   // The hub of watches, which has a thread of its own on a real node.

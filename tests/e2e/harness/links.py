@@ -16,6 +16,7 @@ class Link:
 
     def __init__(self, network, name, target_port):
         self.name = name
+        self.delay_s = 0  # in each direction; set it before the nodes start
         self._network = network
         self._target_port = target_port
         # Listening at once, so that the port is ours from the start.
@@ -59,6 +60,11 @@ class Link:
         self._writers.discard(writer)
         writer.transport.abort()
 
+    @staticmethod
+    def _deliver(writer, data):
+        if not writer.is_closing():
+            writer.write(data)
+
     async def _pump(self, reader, writer):
         while True:
             data = await reader.read(_CHUNK_BYTES)
@@ -68,7 +74,10 @@ class Link:
             if not data:
                 # One side is gone: so is the connection. (Half-closed ones are of no use here.)
                 raise ConnectionResetError
-            writer.write(data)
+            if self.delay_s:
+                asyncio.get_running_loop().call_later(self.delay_s, self._deliver, writer, data)
+            else:
+                writer.write(data)
             await writer.drain()
 
     async def _set(self, is_open, refuse):
