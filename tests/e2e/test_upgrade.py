@@ -1,4 +1,4 @@
-"""A rolling upgrade from the previous version under load, member by member, and the way back."""
+"""A rolling upgrade from each released version under load, member by member, and the way back."""
 
 import random
 import subprocess
@@ -13,10 +13,26 @@ from harness.workload import Workload
 pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
 
 
-@pytest.fixture(scope="module")
-def previous():
-    """The path of the previous version's raftkvd. The first call builds it, which takes minutes."""
-    built = subprocess.run([REPO / "scripts/build-previous"], capture_output=True, text=True,
+FIRST = "a2cbcf961b14"  # version 0.1.0, which has no tag and knows no feature levels
+
+
+def released_versions():
+    """Returns the first version and all tags, except those whose sources are the ones under test."""
+    def git(*args):
+        return subprocess.run(["git", "-C", REPO, *args], capture_output=True, text=True, check=False).stdout.split()
+
+    return [FIRST, *(tag for tag in git("tag", "--merged", "HEAD", "v[0-9]*")
+                     if git("diff", "--name-only", tag, "--", "src", "proto"))]
+
+
+@pytest.fixture(scope="module", params=released_versions())
+def previous(request):
+    return raftkvd_of(request.param)
+
+
+def raftkvd_of(version):
+    """Returns the path of a version's raftkvd. The first call builds it, which takes minutes."""
+    built = subprocess.run([REPO / "scripts/build-previous", version], capture_output=True, text=True,
                            check=False)
     if "no commit" in built.stderr:
         pytest.skip(built.stderr.strip())
@@ -56,18 +72,17 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
             workload.close()
         workload.check_cluster(cluster, rng)
         # All of a cluster know what the members have in common.
-        level = LEVEL if binary == new else None  # the previous version has no such metric
-        for node in cluster.nodes:
-            wait_until(lambda node=node: node.metric("raftkv_feature_level") == level,
-                       lambda node=node: f"{node} has level {level}", 10)
+        for node in cluster.nodes if binary == new else ():
+            wait_until(lambda node=node: node.metric("raftkv_feature_level") == LEVEL,
+                       lambda node=node: f"{node} has level {LEVEL}", 10)
 
 
 @pytest.mark.deadline(1500)
-def test_leases_wait_until_all_members_know_them(make_cluster, previous):
+def test_leases_wait_until_all_members_know_them(make_cluster):
     """An older member could not apply a grant, which would end it."""
     cluster = make_cluster(3)
     old, asked, other = cluster.nodes
-    new, old.binary = old.binary, previous
+    new, old.binary = old.binary, raftkvd_of(FIRST)
     cluster.start()
     # A new cluster learns of each member's version when that has published its name, and looks at it
     # ten times a second.
