@@ -104,8 +104,7 @@ void Historian::Run() {
     const Status followed = Follow(endpoint, *last, kFollowSeconds);
     if (followed.code() == Code::kCorruption) wrong_ = followed.message();
     if (followed.ok() && compacts_ && history_.last > compacted_ && rng_.Percent(50)) {
-      (void)Compact(static_cast<int64_t>(rng_.Between(static_cast<uint64_t>(compacted_ + 1),
-                                                      static_cast<uint64_t>(history_.last))));
+      (void)Compact(ChooseCompaction());
     }
   }
 }
@@ -143,6 +142,17 @@ Status Historian::Follow(const std::string& endpoint, int64_t last, double secon
   return {Code::kCorruption, "the events that " + endpoint + " sent up to revision " +
                                  std::to_string(last) +
                                  " don't add up to what a read finds there: " + difference};
+}
+
+int64_t Historian::ChooseCompaction() {
+  const auto any = static_cast<int64_t>(
+      rng_.Between(static_cast<uint64_t>(compacted_ + 1), static_cast<uint64_t>(history_.last)));
+  if (rng_.Percent(50)) return any;
+  // A deletion at the very revision of a compaction is easily lost (etcd issue 18089).
+  const auto deletion = std::ranges::find_if(history_.events, [any](const Event& event) {
+    return event.now->mod_revision >= any && event.now->is_delete;
+  });
+  return deletion == history_.events.end() ? any : deletion->now->mod_revision;
 }
 
 Status Historian::Compact(int64_t revision) {

@@ -46,6 +46,8 @@ class Historian {
   StatusOr<int64_t> PutMark();
   // Reads from `endpoint` up to `last`, and compares the outcome with what the keys hold then.
   Status Follow(const std::string& endpoint, int64_t last, double seconds);
+  // Returns a revision that was read and is not compacted yet.
+  int64_t ChooseCompaction();
   // Returns how the compaction at `revision` went; it may be that of another one, if that is newer.
   Status Compact(int64_t revision);
 

@@ -103,8 +103,9 @@ class Watchers::Watcher {
       const int64_t oldest =
           rng_.Percent(20) ? all_->first_ : std::max(all_->first_, all_->historian_->compacted());
       if (from > oldest && rng_.Percent(15)) {
-        from = static_cast<int64_t>(
-            rng_.Between(static_cast<uint64_t>(oldest), static_cast<uint64_t>(from)));
+        from = rng_.Percent(30) ? oldest
+                                : static_cast<int64_t>(rng_.Between(static_cast<uint64_t>(oldest),
+                                                                    static_cast<uint64_t>(from)));
       }
       requests.push_back(RequestOf(watch.keys, from));
       records_.push_back({.name = "", .keys = watch.keys, .from = from, .answers = {}});
