@@ -47,19 +47,8 @@ void ApplyLoop::SwitchTo(uint64_t staged_id, Index index) {
                "a snapshot was installed in a stopped apply loop");
 }
 
-void ApplyLoop::WhenApplied(Index index, std::function<void(bool applied)> ready) {
-  if (applied_index_.load() >= index.value()) {
-    ready(true);
-    return;
-  }
-  // Push takes its argument even when it fails, so the callback is shared with us until then.
-  auto shared = std::make_shared<std::function<void(bool)>>(std::move(ready));
-  if (!mailbox_.Push(AppliedWaiter{index, [shared](bool applied) { (*shared)(applied); }})) {
-    (*shared)(false);
-  }
-}
-
 void ApplyLoop::WhenCompacted(int64_t revision, std::function<void(bool compacted)> done) {
+  // Push takes its argument even when it fails, so the callback is shared with us until then.
   auto shared = std::make_shared<std::function<void(bool)>>(std::move(done));
   if (!mailbox_.Push(CompactedWaiter{revision, [shared](bool ok) { (*shared)(ok); }})) {
     (*shared)(false);
@@ -84,8 +73,6 @@ void ApplyLoop::Run() {
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
         TakeBatch(std::move(*batch));
-      } else if (auto* applied = std::get_if<AppliedWaiter>(&item)) {
-        applied_waiters_.emplace(applied->index.value(), std::move(applied->ready));
       } else if (auto* compacted = std::get_if<CompactedWaiter>(&item)) {
         compacted_waiters_.emplace(compacted->revision, std::move(compacted->done));
       } else if (auto* change = std::get_if<Switch>(&item)) {
@@ -178,11 +165,6 @@ void ApplyLoop::CarryOut(const Switch& change) {
 }
 
 void ApplyLoop::AnswerWaiters() {
-  const uint64_t applied = applied_index_.load();
-  while (!applied_waiters_.empty() && applied_waiters_.begin()->first <= applied) {
-    auto ready = std::move(applied_waiters_.extract(applied_waiters_.begin()).mapped());
-    ready(true);
-  }
   if (compacted_waiters_.empty()) return;
   const int64_t compacted_to = store_->applied().compacted_to;
   while (!compacted_waiters_.empty() && compacted_waiters_.begin()->first <= compacted_to) {
@@ -192,9 +174,7 @@ void ApplyLoop::AnswerWaiters() {
 }
 
 void ApplyLoop::FailWaiters() {
-  for (auto& [index, ready] : applied_waiters_) ready(false);
   for (auto& [revision, done] : compacted_waiters_) done(false);
-  applied_waiters_.clear();
   compacted_waiters_.clear();
 }
 

@@ -56,12 +56,7 @@ class ApplyLoop {
   // OnApplied like a batch.
   void SwitchTo(uint64_t staged_id, Index index);
 
-  // Calls `ready` once everything up to `index` is applied. If it already is, the call happens at
-  // once on the caller's thread, otherwise on the apply thread. `applied` is false if the loop
-  // stops first. Any thread.
-  void WhenApplied(Index index, std::function<void(bool applied)> ready);
-
-  // The last index for which WhenApplied would call back at once. Any thread.
+  // Returns the index of the last entry that is applied. Any thread.
   Index applied() const { return Index(applied_index_.load()); }
 
   // AppliedRecord::time_ms of the state at applied(), or of a later state. Any thread.
@@ -83,10 +78,6 @@ class ApplyLoop {
   uint64_t apply_cpu_us() const { return apply_cpu_us_.load(std::memory_order_relaxed); }
 
  private:
-  struct AppliedWaiter {
-    Index index;
-    std::function<void(bool)> ready;
-  };
   struct CompactedWaiter {
     int64_t revision = 0;
     std::function<void(bool)> done;
@@ -95,7 +86,7 @@ class ApplyLoop {
     uint64_t staged_id = 0;
     Index index;
   };
-  using Item = std::variant<ApplyBatch, AppliedWaiter, CompactedWaiter, Switch>;
+  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch>;
 
   void Run();
   void TakeBatch(ApplyBatch batch);
@@ -115,12 +106,11 @@ class ApplyLoop {
   std::atomic<uint64_t> apply_cpu_us_{0};
 
   // Used by the apply thread only: entries taken from the mailbox and not yet applied, with their
-  // callbacks, and the callbacks that wait for an index or a revision.
+  // callbacks, and the callbacks that wait for a revision.
   ApplyBatch pending_;
   size_t pending_bytes_ = 0;
   std::vector<bool> awaited_;  // by position in pending_
   std::vector<ApplyResult> results_;
-  std::multimap<uint64_t, std::function<void(bool)>> applied_waiters_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
 
   std::mutex stop_mutex_;  // held by callers of Stop

@@ -115,6 +115,17 @@ def test_doctor_examines_other_machines_with_tls_and_a_login(make_cluster, tmp_p
     wait_until(lambda: expected.search(doctor(n1, *flags)[1]), lambda: doctor(n1, *flags))
 
 
+def test_a_login_is_not_passed_on_without_tls(make_cluster, tmp_path):
+    cluster, ca = make_cluster(2, heartbeat_ms=100, election_ms=1000), Authority(tmp_path / "ca")
+    secure(cluster.start())
+    node = cluster.nodes[0]
+    node.stop()
+    node.serve_https(ca.issue(node.name))
+    node.start().wait_ready()
+    flags = ("--user", f"u:{PASSWORD}", "--cacert", ca.cert)
+    wait_until(lambda: "n2: it was not asked" in doctor(node, *flags)[1], lambda: doctor(node, *flags))
+
+
 def test_systemds_watchdog_hears_from_the_node(make_cluster, tmp_path):
     node = make_cluster(1).nodes[0]
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "common/etcd_errors.h"
+#include "server/eventually.h"
 #include "server/loop_node.h"
 #include "server/snapshot/snapshot_store.h"
 
@@ -32,9 +33,7 @@ bool Offer(LoopNode* node, const raft::SnapshotMeta& snapshot) {
 }
 
 bool ReachesIndex(LoopNode* node, Index index) {
-  std::promise<bool> applied;
-  node->apply_loop().WhenApplied(index, [&](bool is_applied) { applied.set_value(is_applied); });
-  return Await(applied.get_future());
+  return Eventually([&] { return node->apply_loop().applied() >= index; });
 }
 
 // Node 1 follows node 2, and a third node has a state to send.

@@ -12,6 +12,7 @@
 #include <set>
 #include <thread>
 
+#include "server/eventually.h"
 #include "server/peer_node.h"
 
 namespace raftkv::server {
@@ -163,18 +164,6 @@ TEST_P(TransportTest, ReconnectsAfterThePeerRestarted) {
     arrived = b->inbox.WaitFor(1, std::chrono::milliseconds(50));
   }
   EXPECT_TRUE(arrived);
-}
-
-// The peer's consent comes some time after the first message is heard, and is only to be seen in what
-// the transport does.
-template <typename Condition>
-bool Eventually(const Condition& holds) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::yield();
-  }
-  return true;
 }
 
 TEST_P(TransportTest, ForwardIsRefusedWithoutAConnection) {

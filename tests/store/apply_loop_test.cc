@@ -23,12 +23,6 @@ ApplyBatch Puts(TestNode* node, int count) {
   return batch;
 }
 
-std::future<bool> Applied(ApplyLoop* loop, uint64_t index) {
-  auto promise = std::make_shared<std::promise<bool>>();
-  loop->WhenApplied(Index(index), [promise](bool applied) { promise->set_value(applied); });
-  return promise->get_future();
-}
-
 std::future<bool> Compacted(ApplyLoop* loop, int64_t revision) {
   auto promise = std::make_shared<std::promise<bool>>();
   loop->WhenCompacted(revision, [promise](bool done) { promise->set_value(done); });
@@ -50,7 +44,7 @@ TEST(ApplyLoop, WaitersGetTheirEntrysResultInOrder) {
     }
     loop.Submit(std::move(batch));
   }
-  ASSERT_TRUE(Applied(&loop, 200).get());
+  loop.Stop();
   std::lock_guard lock(mutex);
   ASSERT_EQ(revisions.size(), 60u);
   for (size_t i = 0; i < revisions.size(); ++i) {
@@ -110,36 +104,6 @@ TEST(ApplyLoop, LargeAnswersAreGivenBatchByBatch) {
   EXPECT_EQ(answers, (std::vector<std::pair<size_t, size_t>>{{0, 22}, {0, 22}, {0, 22}, {1, 22}}));
 }
 
-TEST(ApplyLoop, WhenAppliedAnswersAtOnceIfItIs) {
-  TestNode node;
-  node.Put("a", "1");
-  ApplyLoop loop(&node.store(), {}, nullptr);
-  bool answered = false;
-  const auto caller = std::this_thread::get_id();
-  loop.WhenApplied(Index(1), [&](bool applied) {
-    EXPECT_TRUE(applied);
-    EXPECT_EQ(std::this_thread::get_id(), caller);
-    answered = true;
-  });
-  EXPECT_TRUE(answered);
-}
-
-TEST(ApplyLoop, WhenAppliedWaitsForTheIndexAndSeesItsEffect) {
-  TestNode node;
-  ApplyLoop loop(&node.store(), {}, nullptr);
-  auto third = std::make_shared<std::promise<int64_t>>();
-  loop.WhenApplied(Index(3), [&node, third](bool applied) {
-    EXPECT_TRUE(applied);
-    third->set_value(node.store().revision());
-  });
-  auto future = third->get_future();
-  loop.Submit(Puts(&node, 2));
-  ASSERT_TRUE(Applied(&loop, 2).get());
-  EXPECT_EQ(future.wait_for(std::chrono::seconds(0)), std::future_status::timeout);
-  loop.Submit(Puts(&node, 5));
-  EXPECT_GE(future.get(), 4);
-}
-
 TEST(ApplyLoop, CompactionRunsToItsEndWhileIdle) {
   TestNode node;
   ApplyLoopOptions options;
@@ -192,7 +156,6 @@ TEST(ApplyLoop, WritesGoOnDuringACompaction) {
 
 TEST(ApplyLoop, StopAppliesWhatWasSubmittedAndFailsTheRest) {
   TestNode node;
-  auto never = std::make_shared<std::promise<bool>>();
   auto loop = std::make_unique<ApplyLoop>(&node.store(), ApplyLoopOptions{}, nullptr);
   int answered = 0;
   for (int i = 0; i < 50; ++i) {
@@ -203,19 +166,12 @@ TEST(ApplyLoop, StopAppliesWhatWasSubmittedAndFailsTheRest) {
     });
     loop->Submit(std::move(batch));
   }
-  auto reached = Applied(loop.get(), 500);
-  auto missed = Applied(loop.get(), 501);
   auto uncompacted = Compacted(loop.get(), 3);
   loop->Stop();
   loop->Stop();
   EXPECT_EQ(answered, 50);
-  EXPECT_TRUE(reached.get());
-  EXPECT_FALSE(missed.get());
   EXPECT_FALSE(uncompacted.get());
   EXPECT_EQ(node.store().applied().position.index, Index(500));
-  // After the end: what is applied is still known, the rest fails at once.
-  EXPECT_TRUE(Applied(loop.get(), 500).get());
-  EXPECT_FALSE(Applied(loop.get(), 501).get());
   EXPECT_FALSE(Compacted(loop.get(), 3).get());
 }
 

@@ -114,10 +114,8 @@ TEST(SwitchTo, TheLoopAnswersThoseWhoWait) {
   const uint64_t staged = Stage(&node, ChunksOf(&ahead, 5));
   std::atomic<uint64_t> reported = 0;
   ApplyLoop loop(&node.store(), {}, [&](Index index, uint64_t) { reported = index.value(); });
-  std::promise<bool> reached;
   std::promise<bool> compacted;
   std::promise<bool> after;
-  loop.WhenApplied(applied.position.index, [&](bool ok) { reached.set_value(ok); });
   loop.WhenCompacted(15, [&](bool ok) { compacted.set_value(ok); });
   loop.SwitchTo(staged, applied.position.index);
   ApplyBatch batch;
@@ -127,7 +125,6 @@ TEST(SwitchTo, TheLoopAnswersThoseWhoWait) {
     after.set_value(HeaderRevision(result) == applied.revision + 1);
   });
   loop.Submit(std::move(batch));
-  EXPECT_TRUE(reached.get_future().get());
   EXPECT_TRUE(compacted.get_future().get());
   EXPECT_TRUE(after.get_future().get());
   loop.Stop();

@@ -99,12 +99,19 @@ raftkvpb::OverviewResponse MonitorApi::AskAll(const std::string& token) const {
   if (membership == nullptr) return response;
   std::vector<etcdserverpb::Member> members = parts_.cluster->Describe(*membership);
   std::ranges::stable_sort(members, {}, &etcdserverpb::Member::name);
+  const bool has_tls = std::ranges::any_of(members, [&](const etcdserverpb::Member& member) {
+    return member.id() == response.header().member_id() &&
+           ClientUrlOf(member).starts_with("https:");
+  });
   std::vector<std::thread> questions;
   for (const etcdserverpb::Member& member : members) {
     raftkvpb::MemberOverview* overview = response.add_members();
     *overview->mutable_member() = member;
     if (member.id() == response.header().member_id()) {
       *overview->mutable_report() = own;
+    } else if (has_tls && !token.empty() && ClientUrlOf(member).starts_with("http:")) {
+      overview->set_error(
+          "it was not asked, because it has no https:// client URL to protect your login");
     } else {
       questions.emplace_back([this, &token, overview] { AskOne(token, overview); });
     }

@@ -99,30 +99,31 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     done(std::move(status), {});
     return;
   }
-  const std::string body = request.SerializeAsString();
-  if (body.size() > options_.request_bytes_max) {
+  if (request.ByteSizeLong() > options_.request_bytes_max) {
     done(ErrRequestTooLarge(), {});
     return;
   }
-  raft_loop_->Write(
-      store::EncodeCommand(type, NextRequestId(), context.session, body, ToLog(context.caller)),
-      [this, done = std::move(done)](store::ApplyResult&& result) {
-        if (!result.status.ok()) {
-          done(std::move(result.status), {});
-          return;
-        }
-        auto* response = std::get_if<Response>(&result.response);
-        if (response == nullptr) {
-          // A session's first answer was to a request of another type: the client reused a sequence
-          // number.
-          done(
-              InvalidArgument("raftkv: this session sequence was used for another kind of request"),
-              {});
-          return;
-        }
-        FillHeader(response->mutable_header());
-        done(Status::Ok(), std::move(*response));
-      });
+  // The body is the end of a command, so it can be written in place. That saves a copy of the value.
+  std::string command =
+      store::EncodeCommand(type, NextRequestId(), context.session, "", ToLog(context.caller));
+  request.AppendToString(&command);
+  raft_loop_->Write(std::move(command), [this,
+                                         done = std::move(done)](store::ApplyResult&& result) {
+    if (!result.status.ok()) {
+      done(std::move(result.status), {});
+      return;
+    }
+    auto* response = std::get_if<Response>(&result.response);
+    if (response == nullptr) {
+      // A session's first answer was to a request of another type: the client reused a sequence
+      // number.
+      done(InvalidArgument("raftkv: this session sequence was used for another kind of request"),
+           {});
+      return;
+    }
+    FillHeader(response->mutable_header());
+    done(Status::Ok(), std::move(*response));
+  });
 }
 
 template <typename Response>
