@@ -110,7 +110,11 @@ def test_ldb_finds_the_same(make_cluster, tmp_path):
     """Debian's ldb on a copy of each killed node's database: the same log entries, byte by byte,
     and the same versions of keys, sessions and records of raft_meta."""
     cluster = make_cluster(3, memtable_bytes=64 << 10).start()
-    kill_all_mid_load(cluster, 22)
+    with Overwriter(cluster.leader().client) as writer:
+        writer.wait_acked(20)
+    cluster.wait_converged()
+    cluster.stop()  # so that some state is flushed for certain
+    kill_all_mid_load(cluster.start(), 22)
     for node in cluster.nodes:
         copy = tmp_path / node.name
         shutil.copytree(node.db_dir, copy)

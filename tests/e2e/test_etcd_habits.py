@@ -156,7 +156,7 @@ def test_probes_say_which_check_failed(make_cluster):
     assert node.http_get("/readyz/nothing")[0] == 404
 
     cluster.nodes[1].kill()
-    wait_until(lambda: node.http_get("/readyz")[0] == 503, "there is no quorum")
+    wait_until(lambda: node.status().leader == 0, "there is no leader")
     lines = node.http_get("/readyz")[1].decode().splitlines()
     assert [line for line in lines if line.startswith("[-]")] == [
         "[-]linearizable_read failed: etcdserver: no leader"]

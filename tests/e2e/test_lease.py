@@ -1,6 +1,6 @@
 """Leases, through real nodes: keys that end with their lease, renewals through any member, expiry.
 
-The cluster's election timeout is 200 ms, so that the shortest TTL is 1 s. With RAFTKV_E2E_ETCD these
+The cluster's election timeout is 500 ms, so that the shortest TTL is 1 s. With RAFTKV_E2E_ETCD these
 run against etcd, which is how they know what to expect.
 """
 
@@ -31,7 +31,7 @@ def fails(expected, call, *args, **kwargs):
 @pytest.fixture(scope="module")
 def cluster():
     """Three nodes for the tests that do them no harm."""
-    cluster = Cluster(3)
+    cluster = Cluster(3, heartbeat_ms=50, election_ms=500)
     try:
         yield cluster.start()
     finally:

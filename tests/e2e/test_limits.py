@@ -71,7 +71,7 @@ def fill_log_files(client, count=40):
 @pytest.mark.deadline(240)
 def test_idle_clients_end_no_node(make_cluster, many_connections):
     """With no more descriptors than clients there are, on all members at once."""
-    cluster = make_cluster(3, memtable_bytes=MEBIBYTE, wal_bytes_max=4 * MEBIBYTE)
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, memtable_bytes=MEBIBYTE, wal_bytes_max=4 * MEBIBYTE)
     for node in cluster.nodes:
         node.open_files = (1024, 1024)
     cluster.start()

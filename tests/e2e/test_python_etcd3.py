@@ -59,7 +59,7 @@ def suite(tmp_path_factory):
 
 @pytest.mark.deadline(300)
 def test_suite(make_cluster, suite, tmp_path):
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500)
     for number, node in enumerate(cluster.nodes):
         node.name = f"pifpaf{number}"  # it looks at the names
     for node in cluster.nodes:

@@ -32,7 +32,7 @@ def leave_behind(follower, filler, writes):
 
 @pytest.mark.deadline(90)
 def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
-    cluster = make_cluster(3, **_SMALL_LOG).start()
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, **_SMALL_LOG).start()
     follower = cluster.others(cluster.leader())[0]
     rest = cluster.others(follower)
     with Filler(rest, keys=2000) as filler:

@@ -311,7 +311,7 @@ def test_silent_connections_hold_up_nobody(start, ca):
         connection.sendall(starts[number % len(starts)])
     with grpc_client(node, ca, me) as client:
         took = []
-        while time.monotonic() < begin + 5:
+        while not took or time.monotonic() < begin + 5:
             start_of_round = time.monotonic()
             greet(node, ca, me, GRPC)
             greet(node, ca, me, HTTPS)

@@ -56,7 +56,7 @@ def start_with_tls(cluster, ca):
 
 def test_members_use_tls_from_the_first_start(make_cluster, ca):
     cluster = start_with_tls(make_cluster(3, snapshot_catchup_entries=10, memtable_bytes=64 << 10,
-                                          replay_entries_max=50), ca)
+                                          replay_entries_max=50, heartbeat_ms=50, election_ms=500), ca)
     assert not any(takes_plain(node) for node in cluster.nodes)
     # A snapshot goes the same way.
     late = cluster.nodes[2]
@@ -64,6 +64,7 @@ def test_members_use_tls_from_the_first_start(make_cluster, ca):
     leader = cluster.leader(cluster.others(late))
     for i in range(300):
         leader.client.put(b"k%d" % (i % 50), b"%d" % i)
+    wait_until(lambda: leader.metric("raftkv_raft_first_index") > 100, "the log is cut")
     late.start().wait_ready()
     assert late.client.get(b"k49") == b"299"
     assert late.metric("raftkv_snapshots_installed_total") == 1

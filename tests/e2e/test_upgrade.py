@@ -113,7 +113,7 @@ def granted(leases):
 @pytest.mark.deadline(1500)
 def test_members_of_both_versions_send_each_other_snapshots(make_cluster, previous):
     cluster = make_cluster(3, snapshot_catchup_entries=10, memtable_bytes=64 << 10,
-                           replay_entries_max=50)
+                           replay_entries_max=50, heartbeat_ms=50, election_ms=500)
     for node in cluster.nodes[:2]:
         node.binary = previous
     cluster.start()
@@ -123,6 +123,8 @@ def test_members_of_both_versions_send_each_other_snapshots(make_cluster, previo
         leader = cluster.leader(others)
         for i in range(500):
             leader.client.put(b"k%d" % (i % 50), b"%d" % i)
+        last = leader.metric("raftkv_raft_last_index")
+        wait_until(lambda: leader.metric("raftkv_raft_first_index") > last - 400, "the log is cut")
         late.start().wait_ready()
         assert late.metric("raftkv_snapshots_installed_total") == 1
         assert late.client.get(b"k49") == b"499"
