@@ -2,6 +2,7 @@
 // replica comes to the same.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rocksdb/perf_context.h>
 
 #include <limits>
 #include <optional>
@@ -77,6 +78,29 @@ class LeaseTest : public testing::Test {
 
   TestNode node_;
 };
+
+TEST_F(LeaseTest, DoesNotStepOverTheKeysOfLeasesThatHaveEnded) {
+  for (int64_t id = 1; id <= 100; ++id) {
+    Grant(id);
+    Put(std::to_string(id), id);
+    if (id > 1) Revoke(id);
+  }
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  EXPECT_THAT(Keys(1), ElementsAre("1"));
+  Revoke(1);
+  EXPECT_EQ(rocksdb::get_perf_context()->internal_delete_skipped_count, 0u);
+}
+
+TEST_F(LeaseTest, FindsTheKeysOfTheLastIdsOfEachSign) {
+  for (const int64_t id : {int64_t{-1}, std::numeric_limits<int64_t>::max()}) {
+    Grant(id);
+    Put("\xff\xff", id);
+    EXPECT_THAT(Keys(id), ElementsAre("\xff\xff"));
+    Revoke(id);
+    EXPECT_THAT(Live(), IsEmpty());
+  }
+}
 
 TEST_F(LeaseTest, GrantsAndFindsByIdAndInOrder) {
   const ApplyResult granted = Grant(7, 60);

@@ -11,6 +11,7 @@
 #include "common/crc32c.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
+#include "store/tables/lease_key_iterator.h"
 
 namespace raftkv::store {
 
@@ -46,13 +47,10 @@ StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
 
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
                                       size_t bytes_max) {
-  const std::string begin = LeaseAttachmentKey(id, "");
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  const LeaseKeyIterator it(db, kv.get(), id);
   LeaseKeysRead read;
   size_t bytes = 0;
-  for (it->Seek(begin); it->Valid() && it->key().starts_with(begin); it->Next()) {
+  for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid(); it->Next()) {
     int64_t lease = 0;
     std::string_view user_key;
     const std::string_view key = it->key().ToStringView();
@@ -71,11 +69,8 @@ StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, i
 
 StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
                                   const KeySet& keys) {
-  const std::string begin = LeaseAttachmentKey(id, "");
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
-  for (it->Seek(begin); it->Valid() && it->key().starts_with(begin);) {
+  const LeaseKeyIterator it(db, kv.get(), id);
+  for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid();) {
     int64_t lease = 0;
     std::string_view key;
     RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(it->key().ToStringView(), &lease, &key));

@@ -7,6 +7,7 @@
 #include <rocksdb/options.h>
 
 #include "common/check.h"
+#include "store/tables/lease_key_iterator.h"
 #include "store/tables/lease_reader.h"
 
 namespace raftkv::store {
@@ -38,15 +39,12 @@ void LeaseTable::Move(std::string_view user_key, int64_t from, int64_t to) {
 // Merges two sorted lists: what is on disk, and what this batch changed.
 void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_view)>& take,
                             std::string_view first) const {
-  const std::string begin = LeaseAttachmentKey(id, "");
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, kv_.get()));
+  const LeaseKeyIterator it(db_, kv_.get(), id);
   it->Seek(LeaseAttachmentKey(id, first));
   auto change = changed_keys_.lower_bound({id, first});
   for (;;) {
     RAFTKV_CHECK(it->status().ok(), "reading the keys of a lease: " + it->status().ToString());
-    const bool on_disk = it->Valid() && it->key().starts_with(begin);
+    const bool on_disk = it->Valid();
     const bool changed = change != changed_keys_.end() && change->first.first == id;
     if (!on_disk && !changed) return;
     std::string_view stored;
