@@ -54,6 +54,10 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.leases_ended, 0u);
 }
 
+TEST(SimClusterTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
+  ExpectPass(3052253601, 1);
+}
+
 TEST(SimClusterTest, RandomSeeds) {
   EXPECT_GT(ExpectPass(std::random_device()(), kRandomSeeds).acknowledged, 0u);
 }

@@ -130,11 +130,11 @@ LeaseMember::Time LeaseMember::Lead() {
       return true;
     });
   }
-  if (loading_) LoadSome();
+  if (loading_ && now_ >= next_load_) LoadSome();
   if (try_again_) ServeWaiting();
   if (!keeper_.term().none() && !io_->IsReadOnly()) Propose();
   if (keeper_.term().none() || wants_quorum_ || keeper_.WantsQuorum(now_)) AskQuorum();
-  if (loading_) return now_;
+  if (loading_ && now_ >= next_load_) return now_;
   const std::optional<Time> command = keeper_.NextCommand();
   if (!command || !keeper_.HasQuorum(now_) || io_->IsReadOnly()) return next_tick_;
   return std::min(next_tick_, *command);
@@ -199,10 +199,10 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
 void LeaseMember::LoadSome() {
   const StatusOr<std::vector<store::Lease>> leases = store_->Leases(loaded_to_, kLoadSize);
   if (!leases.ok()) {
-    // Leases that can't be read don't end. Their keys stay, which is the safe side.
+    // The load must stay unfinished, or the other leases would count as gone and never end.
     LogError("can't read the leases after id {}: {}", loaded_to_.value_or(0),
              leases.status().message());
-    loading_ = false;
+    next_load_ = now_ + options_.election_timeout;
     return;
   }
   for (const store::Lease& lease : *leases) keeper_.Load(lease, now_);

@@ -128,6 +128,7 @@ class LeaseMember {
   bool try_again_ = false;  // something has happened that waiting_ may have waited for
   bool loading_ = false;
   std::optional<int64_t> loaded_to_;
+  Time next_load_{};  // after a read error, loading waits until then
   bool wants_quorum_ = false;
   bool asking_quorum_ = false;
   Time quorum_asked_{};  // the last time for which a quorum's word has come
