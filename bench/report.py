@@ -227,7 +227,7 @@ def summary(data):
 
 INTRO = """# Benchmarks
 
-This page compares raftkv with etcd. `bench/compare` measures both and writes this page from the results of one run.
+This page compares raftkv with etcd. `bench/compare` measures both and writes this page from the results.
 
 How the comparison works:
 
@@ -314,8 +314,7 @@ def write(data, docs, growth=None):
         "## Requests at a fixed rate\n",
         OPEN_LOOP,
         open_table(results), "",
-        OVERLOAD,
-        overload_table(results), "",
+        *([OVERLOAD, overload, ""] if (overload := overload_table(results)) else []),
         "## One node\n", comparison(results, "one node"), "",
         "Compared with the ceiling:\n", comparison(results, "one node", "ceiling"), "",
         *watches_part(results), AGAIN])
