@@ -56,6 +56,9 @@ void SetDurability(const EngineOptions& options, rocksdb::DBOptions* db) {
   db->paranoid_checks = true;
   // After a failed sync nobody knows what is on the disk: the process ends, it does not resume.
   db->max_bgerror_resume_count = 0;
+  // No start needs the OPTIONS file. If it can't be written, 9.10 by default reports that making or
+  // dropping a family failed, although it took effect.
+  db->fail_if_options_file_error = false;
 }
 
 void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
