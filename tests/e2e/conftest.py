@@ -4,6 +4,7 @@ import faulthandler
 import os
 import pathlib
 import re
+import resource
 import shutil
 import signal
 import sys
@@ -21,6 +22,9 @@ def pytest_configure(config):
     del config
     # ctest and people end us with SIGTERM: clean up then as on Ctrl-C.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # Some tests open thousands of connections, and the usual limit is 1,024.
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
 def pytest_collection_modifyitems(items):

@@ -1,7 +1,6 @@
 """What one client may cost a node, and with it everybody else: descriptors, memory, connections."""
 
 import contextlib
-import resource
 import socket
 import ssl
 
@@ -24,8 +23,6 @@ MEBIBYTE = 1 << 20
 @pytest.fixture
 def many_connections():
     """connect(port, count): that many sockets, which say nothing and are closed with the test."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     sockets = []
 
     def connect(port, count):
@@ -36,7 +33,6 @@ def many_connections():
     yield connect
     for each in sockets:
         each.close()
-    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def is_closed(connection):
@@ -318,3 +314,21 @@ def test_a_flood_of_tls_handshakes_changes_no_leader(make_cluster, many_connecti
         for connection in flood:
             connection.close()
     assert leader.status().raftTerm == term
+
+
+def test_a_call_ends_at_its_deadline_though_the_client_does_not_cancel_it(make_cluster):
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=2000)
+    leader = cluster.start().leader()
+    for node in cluster.others(leader):
+        node.pause()
+    put = rpc.PutRequest(key=b"a").SerializeToString()
+    with RawGrpc(leader) as connection:
+        for stream, timeout, has_request in ((1, b"1H", True), (3, b"50m", True), (5, b"50m", False)):
+            connection.send(begin(stream, b"/etcdserverpb.KV/Put", **{"grpc-timeout": timeout}))
+            if has_request:
+                connection.send(frame(DATA, prefix(len(put)) + put, stream))
+        wait_until(lambda: connection.ended == {3, 5}, "the calls with short deadlines have ended", 5)
+        assert not connection.data
+        for node in cluster.others(leader):
+            node.resume()
+        wait_until(lambda: 1 in connection.ended, "the other call has ended")

@@ -144,7 +144,11 @@ class MethodServer::Incoming final : public rpc::Stream {
 // A call with one request.
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
-  RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {}
+  RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {
+    if (const auto& timeout = stream->fields().timeout) {
+      deadline_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + *timeout, [this] { Expire(); });
+    }
+  }
 
   // Served
   void OnMessage(std::string message) override {
@@ -165,6 +169,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
     if (!has_request_) stream_->Finish(rpc::kInternalCode, "there was no request");
   }
   void OnClosed() override {
+    loop_->CancelTimer(deadline_);
     stream_ = nullptr;
     if (!method_runs_) delete this;
   }
@@ -190,6 +195,13 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   Incoming* stream_;  // null: the client has gone
 
  private:
+  // Ends the call for the client. The method goes on, so a write may still take effect.
+  void Expire() {
+    stream_->Finish(ToGrpcCode(Code::kDeadlineExceeded), "context deadline exceeded",
+                    {{kOutcomeMeta, OutcomeOf(Status(Code::kOutcomeUnknown, ""))}});
+  }
+
+  rpc::EventLoop::Timer deadline_;
   std::string_view request_;  // valid while Method::serve runs
   bool has_request_ = false;
   bool method_runs_ = false;

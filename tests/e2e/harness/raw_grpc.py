@@ -5,7 +5,7 @@ import socket
 import threading
 
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 3, 4, 6, 8
-END_HEADERS = 4
+END_STREAM, END_HEADERS = 1, 4
 
 
 def frame(kind, payload, stream=1, flags=0):
@@ -39,6 +39,7 @@ class RawGrpc:
 
     def __init__(self, node):
         self.data = bytearray()  # the payloads of all DATA frames
+        self.ended = set()  # the calls that the node has ended
         self.closed = threading.Event()
         self._pongs = threading.Semaphore(0)
         self._socket = socket.create_connection(("127.0.0.1", node.client_port))
@@ -72,6 +73,8 @@ class RawGrpc:
                 payload = file.read(int.from_bytes(head[:3], "big"))
                 if head[3] == DATA:
                     self.data += payload
+                elif head[3] == HEADERS and head[4] & END_STREAM:
+                    self.ended.add(int.from_bytes(head[5:], "big"))
                 elif head[3] == PING:
                     self._pongs.release()
         self.closed.set()
