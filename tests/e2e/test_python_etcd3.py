@@ -18,11 +18,7 @@ _SOURCE = "deb-src http://deb.debian.org/debian bookworm main\n"
 _E2E_DIR = pathlib.Path(__file__).resolve().parent
 
 # Cases that fail, and why.
-_TENACITY = "this client's locks don't work with Debian's version of tenacity"
 _FAIL_ANYWHERE = {
-    "test_lock_acquire": _TENACITY,
-    "test_lock_contended": _TENACITY,
-    "test_lock_acquire_none": _TENACITY,
     "test_user_pwd_auth": "patches a module that only its own tree has",
 }
 _FAIL_HERE = {

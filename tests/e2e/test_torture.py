@@ -176,7 +176,7 @@ def test_a_disk_without_room_is_said_before_the_nodes_meet_it(tmp_path):
 def test_a_named_fault_that_can_not_be_had_is_an_error(tmp_path):
     # Without the shim beside it, and without the right to mount.
     program = shutil.copy(BIN_DIR / "raftkv-torture", tmp_path)
-    drop = ["setpriv", "--bounding-set=-sys_admin"] if os.geteuid() == 0 else []
+    drop = ["setpriv", "--bounding-set=-sys_admin", "--inh-caps=-sys_admin"] if os.geteuid() == 0 else []
     for fault, said in (("power", "no raftkv-torture-shim.so"), ("disk", "may not mount")):
         done = subprocess.run(
             [*drop, program, "--faults", f"kill,{fault}", "--seconds", "1", "--dir",

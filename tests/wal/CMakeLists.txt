@@ -51,6 +51,8 @@ raftkv_test(wal_engine_kv_test
 raftkv_test(wal_rocksdb_facts_test
   SOURCES rocksdb_facts_test.cc
   DEPENDS wal_testing)
+set_source_files_properties(rocksdb_facts_test.cc PROPERTIES
+  COMPILE_DEFINITIONS RAFTKV_FAST=$<BOOL:${RAFTKV_FAST}>)
 
 raftkv_test(wal_log_store_test
   SOURCES log_store_test.cc

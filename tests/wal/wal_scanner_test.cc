@@ -451,6 +451,8 @@ TEST(WalScanner, ReadsCompressedAndRecycledFiles) {
     options.write_buffer_size = 64 << 10;
     if (recycle) {
       options.recycle_log_file_num = 2;
+      // In all other modes, RocksDB 7.8 silently recycles nothing.
+      options.wal_recovery_mode = rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords;
     } else {
       options.wal_compression = rocksdb::kZSTD;
     }
@@ -471,7 +473,8 @@ TEST(WalScanner, ReadsCompressedAndRecycledFiles) {
     CopyDirectory(dir.Sub("db"), dir.Sub("copy"));
     const auto scan = store::ScanWalFiles(dir.Sub("copy"));
     ASSERT_TRUE(scan.ok()) << scan.status();
-    EXPECT_EQ(scan->recovery, WalRecovery::kClean);
+    // The old content goes on in the middle of a record, which looks like a torn write.
+    EXPECT_EQ(scan->recovery == WalRecovery::kClean, !recycle);
     EXPECT_EQ(scan->files.back().records, 7u);
     // Damage in the middle is seen in these as well.
     const std::string newest = WalPaths(dir.Sub("copy")).back();

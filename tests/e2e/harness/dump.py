@@ -61,7 +61,7 @@ def ldb_scan(db_dir, family):
     records = []
     for line in done.stdout.decode().splitlines():
         if line.startswith("0x"):
-            key, value = line.split(" : ")
+            key, _, value = line.split()  # the separator depends on the version
             records.append((bytes.fromhex(key[2:]), bytes.fromhex(value[2:])))
     return records
 

@@ -93,6 +93,7 @@ class Server:
         config["postgresql"].update({
             "listen": address,
             "connect_address": address,
+            "bin_dir": str(POSTGRESQL_BIN),
             "data_dir": str(self.data_dir),
             "pgpass": str(directory / f"{self.name}.pgpass"),
             "parameters": {"unix_socket_directories": str(directory), "shared_buffers": "16MB"},
