@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "store/engine/identity_codec.h"
+#include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "tools/dump_fixture.h"
 #include "wal/entry_codec.h"
@@ -154,6 +155,24 @@ TEST_F(DumpDiffTest, SessionsThatDiffer) {
   const ProgramResult result = Diff();
   EXPECT_EQ(result.exit_code, kExitProblems);
   EXPECT_THAT(result.out, HasSubstr("only A has this record\n  where: key \"s0123456789abcdef\""));
+}
+
+TEST_F(DumpDiffTest, LeasesThatDiffer) {
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(7);
+  grant.set_ttl(60);
+  const std::vector<Entry> more = {CommandEntry(10, 2, store::CommandType::kLeaseGrant, grant)};
+  for (const std::string& path : {directory_, other_}) {
+    Change(path, [&](Node* node) {
+      node->Append(more, {Term(2), NodeId(0xa2), Index(10)});
+      node->Apply(more);
+    });
+  }
+  ASSERT_EQ(Diff().exit_code, kExitFine);
+  Change(other_, [](Node* node) { node->Remove(node->engine()->kv().get(), store::LeaseKey(7)); });
+  const ProgramResult result = Diff();
+  EXPECT_EQ(result.exit_code, kExitProblems);
+  EXPECT_THAT(result.out, HasSubstr("only A has this record"));
 }
 
 TEST_F(DumpDiffTest, WhatIsCompactedInOneIsNotCompared) {
