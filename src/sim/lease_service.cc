@@ -68,8 +68,6 @@ void LeaseService::Propose(Term term, store::CommandType type, const std::string
   replica_->Write(std::move(write));
 }
 
-std::chrono::microseconds LeaseService::ApplyBusy() {
-  return std::chrono::microseconds(10 * store_->applied().position.index.value());
-}
+std::chrono::microseconds LeaseService::LastExpiryCost() { return std::chrono::microseconds(100); }
 
 }  // namespace raftkv::sim

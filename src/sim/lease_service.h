@@ -54,8 +54,8 @@ class LeaseService final : private server::LeaseIo {
   void AskQuorum(std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
-  // Each entry costs the same here.
-  std::chrono::microseconds ApplyBusy() override;
+  // Each one costs the same here.
+  std::chrono::microseconds LastExpiryCost() override;
   bool IsReadOnly() override { return false; }
 
   const server::LeaseMemberOptions options_;

@@ -9,6 +9,7 @@
 #include <pthread.h>
 
 #include "common/check.h"
+#include "store/records/command.h"
 
 namespace raftkv::store {
 namespace {
@@ -21,6 +22,11 @@ uint64_t CpuUs() {
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
   return static_cast<uint64_t>(used.tv_sec) * 1'000'000 +
          static_cast<uint64_t>(used.tv_nsec) / 1000;
+}
+
+bool IsExpiry(const Entry& entry) {
+  return entry.kind == EntryKind::kCommand &&
+         HasCommandType(entry.bytes(), CommandType::kLeaseExpire);
 }
 
 }  // namespace
@@ -93,13 +99,16 @@ void ApplyLoop::Run() {
 void ApplyLoop::TakeBatch(ApplyBatch batch) {
   size_t waiter = 0;
   for (size_t i = 0; i < batch.entries.size(); ++i) {
+    // An expiry is applied alone, so that its cost is known and earlier writes don't wait for it.
+    const bool is_expiry = IsExpiry(batch.entries[i]);
+    if (is_expiry) ApplyPending();
     if (waiter < batch.waiters.size() && batch.waiters[waiter].first == i) {
       pending_.waiters.emplace_back(pending_.entries.size(),
                                     std::move(batch.waiters[waiter++].second));
     }
     pending_bytes_ += EntryBytes(batch.entries[i]);
     pending_.entries.push_back(std::move(batch.entries[i]));
-    if (pending_.entries.size() >= options_.batch_entries_max ||
+    if (is_expiry || pending_.entries.size() >= options_.batch_entries_max ||
         pending_bytes_ >= options_.batch_bytes_max) {
       ApplyPending();
     }
@@ -128,7 +137,9 @@ void ApplyLoop::ApplySome(size_t* applied, size_t* answered) {
   const uint64_t cpu_start = CpuUs();
   const size_t first = *applied;
   *applied = store_->ApplySome(pending_.entries, first, awaited_, &results_);
-  apply_cpu_us_.fetch_add(CpuUs() - cpu_start, std::memory_order_relaxed);
+  const uint64_t cpu_us = CpuUs() - cpu_start;
+  apply_cpu_us_.fetch_add(cpu_us, std::memory_order_relaxed);
+  if (IsExpiry(pending_.entries[first])) last_expiry_cpu_us_ = cpu_us;
   const Index last = pending_.entries[*applied - 1].index;
   // Before any callback: who hears that an entry is applied may ask for it at once.
   time_ms_.store(store_->applied().time_ms);

@@ -77,6 +77,10 @@ class ApplyLoop {
   // old versions. Applying the entries again would take about as long. Any thread.
   uint64_t apply_cpu_us() const { return apply_cpu_us_.load(std::memory_order_relaxed); }
 
+  // Returns the CPU time in microseconds that the last kLeaseExpire command took. It is set before
+  // that command's callback runs. Any thread.
+  uint64_t last_expiry_cpu_us() const { return last_expiry_cpu_us_; }
+
  private:
   struct CompactedWaiter {
     int64_t revision = 0;
@@ -104,6 +108,7 @@ class ApplyLoop {
   std::atomic<uint64_t> applied_index_;
   std::atomic<uint64_t> time_ms_;
   std::atomic<uint64_t> apply_cpu_us_{0};
+  std::atomic<uint64_t> last_expiry_cpu_us_{0};
 
   // Used by the apply thread only: entries taken from the mailbox and not yet applied, with their
   // callbacks, and the callbacks that wait for a revision.

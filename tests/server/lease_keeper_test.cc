@@ -48,7 +48,7 @@ class LeaseKeeperTest : public ::testing::Test {
   }
 
   void ApplyWhatIsDue() {
-    while (const auto expiry = keeper_.TakeExpiry(now_, microseconds(0))) {
+    while (const auto expiry = keeper_.TakeExpiry(now_)) {
       EXPECT_EQ(expiry->term, Term(3));
       for (const store::LeaseExpiry::One& one : expiry->leases) {
         EXPECT_EQ(one.granted, leases_.at(one.id).granted);
@@ -153,7 +153,7 @@ TEST_F(LeaseKeeperTest, ARenewalWaitsForTheFateOfAnExpiry) {
   EXPECT_EQ(keeper_.counts().overdue, 2u);
   keeper_.OnQuorum(now_);
   ASSERT_EQ(keeper_.Renew(2, now_), Renewal::kDone) << "nobody has decided its end yet";
-  const auto expiry = keeper_.TakeExpiry(now_, microseconds(0));
+  const auto expiry = keeper_.TakeExpiry(now_);
   ASSERT_TRUE(expiry);
   EXPECT_EQ(expiry->leases, (std::vector<store::LeaseExpiry::One>{{1, Index(1)}}));
   EXPECT_EQ(keeper_.Renew(1, now_), Renewal::kWait);
@@ -167,7 +167,7 @@ TEST_F(LeaseKeeperTest, ALeaseWhoseExpiryMayYetBeAppliedIsNotRenewed) {
   quorum_ = false;
   Pass(seconds(3));
   keeper_.OnQuorum(now_);
-  ASSERT_TRUE(keeper_.TakeExpiry(now_, microseconds(0)));
+  ASSERT_TRUE(keeper_.TakeExpiry(now_));
   keeper_.OnExpiryEnd(LeaseFate::kUnknown, now_, microseconds(0));
   EXPECT_EQ(keeper_.Renew(1, now_), Renewal::kWait);
   quorum_ = true;
@@ -193,7 +193,7 @@ TEST_F(LeaseKeeperTest, ALeaseWithTooManyKeysIsEndedAgainUntilItIsGone) {
   keeper_.OnQuorum(now_);
   EXPECT_EQ(keeper_.Renew(1, now_), Renewal::kOver);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_TRUE(keeper_.TakeExpiry(now_, microseconds(0))) << i;
+    ASSERT_TRUE(keeper_.TakeExpiry(now_)) << i;
     keeper_.OnEvent({Kind::kEnding, leases_[1]}, now_);
     keeper_.OnExpiryEnd(LeaseFate::kApplied, now_, microseconds(0));
     now_ += milliseconds(100);
@@ -276,20 +276,20 @@ TEST_F(LeaseKeeperTest, AHundredThousandThatEndAtOnceLeaveRoomForOthers) {
   microseconds busy{0};
   while (keeper_.counts().leases > 0) {
     keeper_.OnQuorum(now_);
-    const auto expiry = keeper_.TakeExpiry(now_, busy);
+    const auto expiry = keeper_.TakeExpiry(now_);
     if (!expiry) {
       ASSERT_GT(keeper_.NextCommand(), now_);
       now_ = *keeper_.NextCommand();
       continue;
     }
     const microseconds cost = expiry->leases.size() * kCost;
-    EXPECT_LE(cost, milliseconds(10)) << "other writes wait for so long";
+    EXPECT_LE(cost, milliseconds(2)) << "other writes wait for so long";
     busy += cost;
     now_ += cost + milliseconds(1);
     for (const store::LeaseExpiry::One& one : expiry->leases) {
       keeper_.OnEvent({Kind::kGone, leases_.at(one.id)}, now_);
     }
-    keeper_.OnExpiryEnd(LeaseFate::kApplied, now_, busy);
+    keeper_.OnExpiryEnd(LeaseFate::kApplied, now_, cost);
   }
   EXPECT_LT(now_ - start, seconds(10));
   EXPECT_LT(busy * 3, now_ - start) << "most of the apply thread's time belongs to others";

@@ -44,10 +44,10 @@ def test_a_million_watches_on_ten_thousand_streams(node):
 
 @pytest.mark.deadline(900)
 def test_a_million_leases_end_without_doubling_the_p99_of_puts(node):
-    with holding(node, "hold", f"--leases={MILLION}", "--seconds=100"):
+    with holding(node, "hold", f"--leases={MILLION}", "--seconds=150"):
         before = p99_of_puts_us(node)
     assert node.metric("raftkv_leases_expired_total") == 0, "this machine needs longer leases"
-    wait_until(lambda: node.metric("raftkv_leases_overdue"), "the leases end", 120, poll_s=0.2)
+    wait_until(lambda: node.metric("raftkv_leases_overdue"), "the leases end", 170, poll_s=0.2)
     begin = time.monotonic()
     during = p99_of_puts_us(node)
     wait_until(lambda: node.metric("raftkv_leases") == 0, "all have ended", 600, poll_s=0.5)

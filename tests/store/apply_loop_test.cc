@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "store/records/lease.h"
 #include "store/store_harness.h"
 
 namespace raftkv::store {
@@ -69,6 +70,22 @@ TEST(ApplyLoop, BatchesAreCutAtTheirBounds) {
   }
   EXPECT_EQ(ends, (std::vector<uint64_t>{7, 14, 20}));
   EXPECT_EQ(answered, 20);
+}
+
+TEST(ApplyLoop, AnExpiryIsAppliedAndTimedApartFromOtherWrites) {
+  TestNode node;
+  std::vector<uint64_t> ends;
+  ApplyLoop loop(&node.store(), {},
+                 [&](Index applied, uint64_t) { ends.push_back(applied.value()); });
+  ApplyBatch batch = Puts(&node, 9);
+  Entry& expiry = batch.entries[4];
+  expiry.payload = std::make_shared<const std::string>(EncodeCommand(
+      CommandType::kLeaseExpire, 1, {}, EncodeLeaseExpiry({expiry.term, {{7, Index(1)}}})));
+  loop.Submit(std::move(batch));
+  loop.Stop();
+  EXPECT_EQ(ends, (std::vector<uint64_t>{4, 5, 9}));
+  EXPECT_GT(loop.last_expiry_cpu_us(), 0u);
+  EXPECT_LT(loop.last_expiry_cpu_us(), loop.apply_cpu_us());
 }
 
 // Where answers take much memory, they are given before all that was pending is applied.

@@ -8,9 +8,7 @@
 namespace raftkv::server {
 
 // Commands that end leases may keep the apply thread busy for about a quarter of the time, and each
-// for a few milliseconds. What they cost depends on how many keys the leases have, so it is measured.
-//
-// All times are given: `now`, and `busy`, for how long the apply thread has worked since its start.
+// for one or two milliseconds. What they cost depends on how many keys the leases have, so it is measured.
 class ExpiryPace {
  public:
   using Time = std::chrono::steady_clock::time_point;
@@ -21,9 +19,8 @@ class ExpiryPace {
   // Returns when it may be proposed.
   Time next() const { return next_; }
 
-  void OnBegin(Time now, Duration busy);
-  // A command with `leases` leases was applied.
-  void OnApplied(size_t leases, Time now, Duration busy);
+  // A command with `leases` leases was applied, which took the apply thread `cost`.
+  void OnApplied(size_t leases, Time now, Duration cost);
   // One was refused, and is to be tried again.
   void OnRefused(Time now);
 
@@ -33,13 +30,6 @@ class ExpiryPace {
 
   size_t size_ = kSizeMin;
   Time next_{};
-  // The present command.
-  Time began_{};
-  Duration busy_at_begin_{};
-  // The end of the last one.
-  Time ended_{};
-  Duration busy_at_end_{};
-  double other_load_ = 0;  // the share of the time for which other writes keep the thread busy
 };
 
 }  // namespace raftkv::server

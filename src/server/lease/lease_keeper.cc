@@ -273,8 +273,7 @@ std::optional<LeaseStanding> LeaseKeeper::Find(int64_t id, Time now) {
 
 // --- Commands ---------------------------------------------------------------------------------
 
-std::optional<store::LeaseExpiry> LeaseKeeper::TakeExpiry(Time now,
-                                                          std::chrono::microseconds busy) {
+std::optional<store::LeaseExpiry> LeaseKeeper::TakeExpiry(Time now) {
   Tick(now);
   if (expiry_ || overdue_.empty() || now < pace_.next() || !HasQuorum(now)) return std::nullopt;
   store::LeaseExpiry expiry;
@@ -290,17 +289,16 @@ std::optional<store::LeaseExpiry> LeaseKeeper::TakeExpiry(Time now,
     expiry.leases.push_back({entry->id, entry->granted});
   }
   if (expiry.leases.empty()) return std::nullopt;
-  pace_.OnBegin(now, busy);
   expiry_ = expiry;
   return expiry;
 }
 
 // A lease that is still there has to be ended again, whatever the reason.
-void LeaseKeeper::OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microseconds busy) {
+void LeaseKeeper::OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microseconds cost) {
   if (!expiry_) return;
   const store::LeaseExpiry expiry = *std::exchange(expiry_, std::nullopt);
   if (fate == LeaseFate::kApplied) {
-    pace_.OnApplied(expiry.leases.size(), now, busy);
+    pace_.OnApplied(expiry.leases.size(), now, cost);
   } else {
     pace_.OnRefused(now);
   }

@@ -97,10 +97,9 @@ class LeaseKeeper {
   void Tick(Time now);
 
   // Returns leases to end now, or nothing. Propose them as kLeaseExpire, in term() only, and report
-  // the end. One such command is under way at a time. `busy` is for how long the apply thread has
-  // worked since its start (ExpiryPace).
-  std::optional<store::LeaseExpiry> TakeExpiry(Time now, std::chrono::microseconds busy);
-  void OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microseconds busy);
+  // the end. One such command is under way at a time. `cost` is how long it took to apply.
+  std::optional<store::LeaseExpiry> TakeExpiry(Time now);
+  void OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microseconds cost);
 
   // The same for rests to note, as kLeaseCheckpoint.
   std::optional<store::LeaseCheckpoint> TakeCheckpoint(Time now);

@@ -240,11 +240,11 @@ void LeaseMember::OnQuorum(Term term, Time asked, const Status& status) {
 }
 
 void LeaseMember::Propose() {
-  if (const std::optional<store::LeaseExpiry> expiry = keeper_.TakeExpiry(now_, io_->ApplyBusy())) {
+  if (const std::optional<store::LeaseExpiry> expiry = keeper_.TakeExpiry(now_)) {
     ProposeOne(store::CommandType::kLeaseExpire, store::EncodeLeaseExpiry(*expiry),
                [this, size = expiry->leases.size()](LeaseFate fate) {
                  if (fate == LeaseFate::kApplied) expired_ += size;
-                 keeper_.OnExpiryEnd(fate, now_, io_->ApplyBusy());
+                 keeper_.OnExpiryEnd(fate, now_, io_->LastExpiryCost());
                });
   }
   if (const std::optional<store::LeaseCheckpoint> checkpoint = keeper_.TakeCheckpoint(now_)) {

@@ -47,8 +47,8 @@ class LeaseIo {
   // Writes a command to the log, if this node still leads in `term`.
   virtual void Propose(Term term, store::CommandType type, const std::string& body,
                        std::function<void(const Status&)> done) = 0;
-  // Returns for how long the apply thread has worked since its start.
-  virtual std::chrono::microseconds ApplyBusy() = 0;
+  // Returns how long the apply thread worked on the last command that ended leases.
+  virtual std::chrono::microseconds LastExpiryCost() = 0;
   // Returns whether an alarm forbids changes of the data. No lease ends meanwhile.
   virtual bool IsReadOnly() = 0;
 };

@@ -131,8 +131,8 @@ void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& b
       /*internal=*/true, term);
 }
 
-std::chrono::microseconds LeaseLoop::ApplyBusy() {
-  return std::chrono::microseconds(apply_loop_->apply_cpu_us());
+std::chrono::microseconds LeaseLoop::LastExpiryCost() {
+  return std::chrono::microseconds(apply_loop_->last_expiry_cpu_us());
 }
 
 }  // namespace raftkv::server

@@ -75,7 +75,7 @@ class LeaseLoop final : private LeaseIo {
   void AskQuorum(std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
-  std::chrono::microseconds ApplyBusy() override;
+  std::chrono::microseconds LastExpiryCost() override;
   bool IsReadOnly() override { return hooks_.read_only(); }
 
   const LeaseMemberOptions options_;

@@ -147,6 +147,10 @@ uint64_t CommandRequestId(std::string_view payload) {
   return id;
 }
 
+bool HasCommandType(std::string_view payload, CommandType type) {
+  return payload.size() > 1 && static_cast<CommandType>(payload[1]) == type;
+}
+
 void StampCommandTime(std::string* payload, uint64_t time_ms) {
   RAFTKV_CHECK(payload->size() >= kCommandHeaderBytes, "not an encoded command");
   std::string bytes;

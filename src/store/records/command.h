@@ -101,6 +101,9 @@ StatusOr<Command> DecodeCommand(std::string_view payload);
 // Reads only the request id; 0 when the payload is too short.
 uint64_t CommandRequestId(std::string_view payload);
 
+// Returns whether an encoded command has this type.
+bool HasCommandType(std::string_view payload, CommandType type);
+
 // Writes the time into an encoded command, before it is proposed.
 void StampCommandTime(std::string* payload, uint64_t time_ms);
 
