@@ -9,10 +9,16 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <charconv>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <sstream>
 #include <string>
+#include <thread>
 
 #include "common/check.h"
 #include "server/process/logging.h"
@@ -153,6 +159,31 @@ TEST(StderrRelay, ACrashEndsTheProcessThoughNobodyReads) {
   });
   const int status = process.Wait();
   EXPECT_TRUE(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT) << status;
+}
+
+// Aborts on two threads, while the relay has still to copy a line.
+void AbortTwice() {
+  if (!StartStderrRelay().ok()) return;
+  std::atomic<bool> is_held{false};
+  WatchStderrRelay(
+      [&] {
+        if (is_held.exchange(true)) return;
+        // The first abort takes stderr away. The second comes while the relay is slow.
+        while (write(STDERR_FILENO, "", 0) == 0) std::this_thread::yield();
+        std::thread(std::abort).detach();
+        std::this_thread::sleep_for(std::chrono::milliseconds(20));
+      },
+      [](uint64_t) {});
+  std::fputs("an earlier line\n", stderr);
+  while (!is_held) std::this_thread::yield();
+  std::fputs("the reason\n", stderr);
+  std::abort();
+}
+
+// On a full disk, both the log writer and the apply thread abort.
+TEST(StderrRelayTwoThreadsDeathTest, ASecondAbortDoesNotCutOffTheReason) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(AbortTwice(), testing::KilledBySignal(SIGABRT), "the reason");
 }
 
 }  // namespace

@@ -84,16 +84,17 @@ void Copy(int pipe_end) {
 }
 
 // For the signals that end a process because of a fault of its own. The signal comes again, with
-// its usual effect, when this returns: it is installed with SA_RESETHAND.
+// its usual effect, when this returns.
 void OnCrash(int signal) {
   EndStderrRelay(kCrashPatience);
+  // Not earlier: a second thread that crashes meanwhile would end the process at once.
+  ::signal(signal, SIG_DFL);
   raise(signal);
 }
 
 void CatchCrashes() {
   struct sigaction action = {};
   action.sa_handler = OnCrash;
-  action.sa_flags = SA_RESETHAND;
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) {
     struct sigaction before = {};
     sigaction(signal, nullptr, &before);
