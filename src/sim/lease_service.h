@@ -54,7 +54,7 @@ class LeaseService final : private server::LeaseIo {
   void AskQuorum(std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
-  // Each one costs the same here.
+  // Returns the same cost for every expiry.
   std::chrono::microseconds LastExpiryCost() override;
   bool IsReadOnly() override { return false; }
 

@@ -474,7 +474,7 @@ TEST(WalScanner, ReadsCompressedAndRecycledFiles) {
     const auto scan = store::ScanWalFiles(dir.Sub("copy"));
     ASSERT_TRUE(scan.ok()) << scan.status();
     // The old content goes on in the middle of a record, which looks like a torn write.
-    EXPECT_EQ(scan->recovery == WalRecovery::kClean, !recycle);
+    EXPECT_EQ(scan->recovery, recycle ? WalRecovery::kTornTail : WalRecovery::kClean);
     EXPECT_EQ(scan->files.back().records, 7u);
     // Damage in the middle is seen in these as well.
     const std::string newest = WalPaths(dir.Sub("copy")).back();

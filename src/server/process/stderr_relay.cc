@@ -87,7 +87,7 @@ void Copy(int pipe_end) {
 // its usual effect, when this returns.
 void OnCrash(int signal) {
   EndStderrRelay(kCrashPatience);
-  // Not earlier: a second thread that crashes meanwhile would end the process at once.
+  // The handler stays until here, so that a second thread that crashes waits for the log too.
   ::signal(signal, SIG_DFL);
   raise(signal);
 }

@@ -56,8 +56,8 @@ void SetDurability(const EngineOptions& options, rocksdb::DBOptions* db) {
   db->paranoid_checks = true;
   // After a failed sync nobody knows what is on the disk: the process ends, it does not resume.
   db->max_bgerror_resume_count = 0;
-  // No start needs the OPTIONS file. If it can't be written, 9.10 by default reports that making or
-  // dropping a family failed, although it took effect.
+  // A node starts without the OPTIONS file. If RocksDB 9.10 can't write it, it reports by default
+  // that creating or dropping a column family failed, although the change took effect.
   db->fail_if_options_file_error = false;
 }
 
