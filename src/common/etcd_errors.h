@@ -62,7 +62,7 @@ Status ErrRoleNotGranted();        // etcdserver: role is not granted to the use
 Status ErrPermissionNotGranted();  // etcdserver: permission is not granted to the role
 Status ErrPermissionNotGiven();    // etcdserver: permission not given
 
-// For a read that began before authentication was turned on. Ours, not etcd's.
+// For a request that began before its member knew that authentication is on. Ours, not etcd's.
 Status ErrAskAgain();
 // Returns whether `status` means that the caller may not do this, or must log in first.
 bool IsRefusedByRights(const Status& status);

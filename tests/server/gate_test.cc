@@ -282,5 +282,47 @@ TEST_F(GateTest, EveryMethodLetsInWhoItShould) {
   for (const auto& [path, count] : calls) EXPECT_GT(count, 0) << path << " is not tested";
 }
 
+// A member that lags or has just restarted takes writes before it knows that authentication is on.
+TEST_F(GateTest, AWriteThatAuthenticationOvertookIsToldToTryAgainIfItHadCredentials) {
+  ASSERT_EQ(Call("/etcdserverpb.Auth/AuthDisable", "", root_), "");
+  // Holds up the node, so that all calls pass the gate before any is applied.
+  std::promise<void> held;
+  std::promise<void> go_on;
+  node_.loop().ReadBarrier([&held, until = go_on.get_future().share()](const Status&) {
+    held.set_value();
+    until.wait();
+  });
+  Await(held.get_future());
+  server::Call<etcdserverpb::AuthEnableResponse>(api_->methods(), "/etcdserverpb.Auth/AuthEnable",
+                                                 etcdserverpb::AuthEnableRequest(), {},
+                                                 [](const Status&, auto&&) {});
+  const auto put = [&](const std::string& token, const std::string& certificate_name) {
+    RequestContext context;
+    context.credentials = {token, certificate_name, ""};
+    etcdserverpb::PutRequest request;
+    request.set_key("late");
+    auto answer = std::make_shared<std::promise<Status>>();
+    server::Call<etcdserverpb::PutResponse>(
+        api_->methods(), "/etcdserverpb.KV/Put", request, context,
+        [answer](const Status& status, auto&&) { answer->set_value(status); });
+    return answer->get_future();
+  };
+  const int64_t revision = node_.store().revision();
+  std::future<Status> with_token = put(root_, "");
+  std::future<Status> with_certificate = put("", "root");
+  std::future<Status> with_neither = put("", "");
+  go_on.set_value();
+
+  EXPECT_EQ(Await(std::move(with_token)), ErrAskAgain());
+  EXPECT_EQ(Await(std::move(with_certificate)), ErrAskAgain());
+  EXPECT_EQ(Await(std::move(with_neither)), ErrUserEmpty());
+  EXPECT_EQ(node_.store().revision(), revision);
+}
+
+TEST_F(GateTest, AddingAUserWithoutANameIsNotToldToTryAgain) {
+  ASSERT_EQ(Call("/etcdserverpb.Auth/AuthDisable", "", root_), "");
+  EXPECT_EQ(Call("/etcdserverpb.Auth/UserAdd", "", root_), kNobody);
+}
+
 }  // namespace
 }  // namespace raftkv::server

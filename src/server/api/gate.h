@@ -207,12 +207,24 @@ Status Gate::Limit(RequestContext* context, Response* response) const {
   }
 }
 
+// Returns whether a write was refused because its command named no user. A member that does not yet
+// know that authentication is on ignores credentials, so this is not the fault of a client that
+// sent some. UserAdd is left out, since it has the same error for a new user without a name.
+template <typename Request>
+bool LackedUser(const Status& status) {
+  return !std::same_as<Request, etcdserverpb::AuthUserAddRequest> && !status.ok() &&
+         status == ErrUserEmpty();
+}
+
 template <typename Response, typename Request, typename Serve>
 void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
                         const Serve& serve) const {
   if (!IsRead(request, kind, call->context)) {
     serve(std::move(request), call->context,
-          [call](Status status, Response&& response) { call->Finish(status, &response); });
+          [call, ignored = call->HasCredentials()](Status status, Response&& response) {
+            if (ignored && LackedUser<Request>(status)) status = ErrAskAgain();
+            call->Finish(status, &response);
+          });
     return;
   }
   serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
@@ -251,6 +263,10 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
                     status = Decide(&call->context, *shared);
                   }
                   if (status.ok()) status = Limit(&call->context, &response);
+                }
+                if (!call->context.credentials.empty() && stamp == 0 && !is_read &&
+                    LackedUser<Request>(status)) {
+                  status = ErrAskAgain();
                 }
                 Audit(kind, call->context, keys, status);
                 call->Finish(status, &response);

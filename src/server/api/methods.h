@@ -28,6 +28,9 @@ class ServerCall {
   // Fills in context.credentials. Called only if they are needed, because it takes time. Callers
   // within this process have filled them in, or context.caller.
   virtual void ReadCredentials() {}
+  // Returns whether the client has sent credentials, without reading them. Call it before
+  // Method::serve returns.
+  virtual bool HasCredentials() const { return !context.credentials.empty(); }
   // Reads the request into `request`, which is of the method's request type. Returns false if the
   // bytes are no such message. Call it before Method::serve returns.
   virtual bool Read(google::protobuf::Message* request) = 0;

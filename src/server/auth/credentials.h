@@ -10,6 +10,9 @@ struct Credentials {
   std::string token;
   std::string certificate_name;  // the common name in the client's certificate; empty: none
   std::string address;           // where the client is, for the audit log
+
+  // Returns whether the client has sent nothing that could name a user.
+  bool empty() const { return token.empty() && certificate_name.empty(); }
 };
 
 }  // namespace raftkv::server

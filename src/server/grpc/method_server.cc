@@ -81,6 +81,9 @@ class MethodServer::Incoming final : public rpc::Stream {
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
   Credentials ReadCredentials() const { return fields_.ReadCredentials(*caller_); }
+  bool HasCredentials() const {
+    return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
+  }
 
  protected:
   void OnField(std::string_view name, std::string_view value) override {
@@ -176,6 +179,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   // ServerCall
   void ReadCredentials() override { context.credentials = stream_->ReadCredentials(); }
+  bool HasCredentials() const override { return stream_->HasCredentials(); }
   bool Read(Message* request) override {
     return request->ParseFromArray(request_.data(), static_cast<int>(request_.size()));
   }
