@@ -29,6 +29,9 @@ constexpr uint64_t kResetsAtOnce = 10'000;
 constexpr uint64_t kResetsPerSecond = 1'000;
 // Into how many more frames the headers of a call may be split.
 constexpr size_t kContinuationsMax = 32;
+// A message's buffer grows in large steps, since each step copies it. But the sender's word for its
+// size is not enough: at most this many times what has arrived is reserved.
+constexpr size_t kReserveFactor = 4;
 
 nghttp2_nv Field(std::string_view name, std::string_view value, bool is_kept = false) {
   const uint8_t flags =
@@ -247,6 +250,9 @@ void Stream::Read(std::string_view data) {
       return;
     }
     const size_t taken = std::min(message_bytes_ - arriving_.size(), data.size());
+    if (const size_t arrived = arriving_.size() + taken; arrived > arriving_.capacity()) {
+      arriving_.reserve(std::min<size_t>(message_bytes_, arrived * kReserveFactor));
+    }
     arriving_ += data.substr(0, taken);
     connection_->buffered_bytes_ += taken;
     data.remove_prefix(taken);

@@ -9,6 +9,7 @@
 #include "common/membership_codec.h"
 #include "common/mutation.h"
 #include "store/records/mvcc.h"
+#include "store/records/put_body.h"
 #include "store/records/session_limits.h"
 #include "store/tables/session_answer.h"
 
@@ -124,9 +125,29 @@ void BatchApplier::Write(const Command& command, bool answer_wanted,
                          ApplyResult* result) {
   const auto* request = ParseAllowed<Request>(command, result);
   if (request == nullptr) return;
+  const auto run = [&](Transaction& transaction, Response* response) {
+    return (transaction.*write)(*request, response);
+  };
+  Transact<Response>(answer_wanted, run, result);
+}
+
+void BatchApplier::ExecutePut(const Command& command, bool answer_wanted, ApplyResult* result) {
+  auto* request = google::protobuf::Arena::CreateMessage<etcdserverpb::PutRequest>(&arena_);
+  const std::optional<std::string_view> value = ParsePutBody(command.body, request);
+  RAFTKV_CHECK(value.has_value(), "a put command can't be parsed");
+  result->status = rights_applier_.Check(command, *request);
+  if (!result->status.ok()) return;
+  const auto run = [&](Transaction& transaction, etcdserverpb::PutResponse* response) {
+    return transaction.Put(*request, *value, response);
+  };
+  Transact<etcdserverpb::PutResponse>(answer_wanted, run, result);
+}
+
+template <typename Response, typename Function>
+void BatchApplier::Transact(bool answer_wanted, const Function& write, ApplyResult* result) {
   Transaction transaction(&writer_, applied_.compact_revision, AnswerRoom::ForWrite(answer_wanted));
   auto* response = &result->response.emplace<Response>();
-  SetStatus((transaction.*write)(*request, response), result);
+  SetStatus(write(transaction, response), result);
   if (transaction.room().given_up()) {
     result->given_up_at = response->header().revision();
     result->status = ErrAnswerTooLarge(result->given_up_at);
@@ -139,7 +160,7 @@ void BatchApplier::Write(const Command& command, bool answer_wanted,
 void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResult* result) {
   switch (command.type) {
     case CommandType::kPut:
-      Write(command, answer_wanted, &Transaction::Put, result);
+      ExecutePut(command, answer_wanted, result);
       break;
     case CommandType::kDeleteRange:
       Write(command, answer_wanted, &Transaction::DeleteRange, result);

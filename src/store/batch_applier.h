@@ -36,7 +36,7 @@ class BatchApplier {
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. Unless
   // `awaited` says that somebody waits for the answer, `result` may lack what would have to be read
-  // for it.
+  // for it. The entry must outlive this object, which refers to the value in it.
   void Apply(const Entry& entry, bool awaited, ApplyResult* result);
 
   // Whether the next entry should go into another batch, because much memory is in use: by the
@@ -62,6 +62,10 @@ class BatchApplier {
   template <typename Request, typename Response>
   void Write(const Command& command, bool answer_wanted,
              Status (Transaction::*write)(const Request&, Response*), ApplyResult* result);
+  void ExecutePut(const Command& command, bool answer_wanted, ApplyResult* result);
+  // Calls `write` with a Transaction and the response to fill in.
+  template <typename Response, typename Function>
+  void Transact(bool answer_wanted, const Function& write, ApplyResult* result);
   template <typename Request>
   const Request& Parse(const Command& command);
   // Returns the request in the command. If its user may not make it, returns null and puts the

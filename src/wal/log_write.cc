@@ -4,7 +4,7 @@ namespace raftkv::wal {
 namespace {
 
 // A larger batch gives its memory back once it is written.
-constexpr size_t kBatchBytesKept = 1 << 20;
+constexpr size_t kBatchBytesKept = 4 << 20;
 
 Status Named(const Status& status, const char* what) {
   if (status.ok()) return status;

@@ -18,7 +18,7 @@ raftkv_test(store_model_test
   DEPENDS raftkv_store_harness
   TIMEOUT 300)
 raftkv_test(store_command_test
-  SOURCES command_test.cc
+  SOURCES command_test.cc put_body_test.cc
   DEPENDS raftkv_store_harness)
 raftkv_test(store_kv_store_test
   SOURCES kv_store_test.cc

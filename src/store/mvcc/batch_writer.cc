@@ -78,8 +78,11 @@ void BatchWriter::AddToBatch(const KeyVersion& version) {
   AppendInvertedRevision(&data_key_, version.mod);
   const DataRecord data{version.tombstone, version.create_revision, version.version, version.lease,
                         version.value};
-  EncodeDataRecord(data_key_, version.mod.main, data, &record_);
-  const rocksdb::Status status = batch_->Put(kv_.get(), data_key_, record_);
+  const std::string_view value = EncodeDataRecordHead(data_key_, version.mod.main, data, &record_);
+  const rocksdb::Slice key(data_key_);
+  const rocksdb::Slice parts[] = {record_, value};
+  const rocksdb::Status status =
+      batch_->Put(kv_.get(), rocksdb::SliceParts(&key, 1), rocksdb::SliceParts(parts, 2));
   RAFTKV_CHECK(status.ok(), status.ToString());
   data_key_.resize(prefix_bytes);
 }

@@ -76,7 +76,7 @@ ReadBounds Transaction::bounds() const {
   return {writer_ ? writer_->revision() : bounds_.revision, bounds_.compact_revision};
 }
 
-Status Transaction::Put(const etcdserverpb::PutRequest& request,
+Status Transaction::Put(const etcdserverpb::PutRequest& request, std::string_view value,
                         etcdserverpb::PutResponse* response) {
   // As in etcd, the lease is looked for before the key here, and after it within a transaction.
   RAFTKV_RETURN_IF_ERROR(CheckLease(request));
@@ -85,10 +85,10 @@ Status Transaction::Put(const etcdserverpb::PutRequest& request,
     RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
     if (!previous) return ErrKeyNotFound();
   }
-  return ExecutePut(request, response);
+  return ExecutePut(request, value, response);
 }
 
-Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request,
+Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request, std::string_view value,
                                etcdserverpb::PutResponse* response) {
   std::optional<KeyVersion> previous;
   const bool answers = request.prev_kv() && room_.open();
@@ -100,7 +100,6 @@ Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request,
     ToKeyValue(*previous, response->mutable_prev_kv());
   }
 
-  std::string_view value = request.value();
   int64_t lease = request.lease();
   if (KeepsSomething(request)) {
     std::optional<KeyVersion> kept = previous;
@@ -261,7 +260,8 @@ Status Transaction::ExecuteOp(const RequestOp& op, etcdserverpb::ResponseOp* res
                        response->mutable_response_range());
     case RequestOp::kRequestPut:
       RAFTKV_CHECK(writer_ != nullptr, "a put in a read-only transaction");
-      return ExecutePut(op.request_put(), response->mutable_response_put());
+      return ExecutePut(op.request_put(), op.request_put().value(),
+                        response->mutable_response_put());
     case RequestOp::kRequestDeleteRange:
       RAFTKV_CHECK(writer_ != nullptr, "a delete in a read-only transaction");
       return DeleteRange(op.request_delete_range(), response->mutable_response_delete_range());

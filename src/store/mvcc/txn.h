@@ -31,7 +31,9 @@ class Transaction {
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
-  Status Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response);
+  // `value` takes the place of the request's, and must outlive the writer.
+  Status Put(const etcdserverpb::PutRequest& request, std::string_view value,
+             etcdserverpb::PutResponse* response);
   Status DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                      etcdserverpb::DeleteRangeResponse* response);
   Status Run(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
@@ -55,7 +57,8 @@ class Transaction {
   Status CheckLease(const etcdserverpb::PutRequest& request) const;
   Status Execute(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
   Status ExecuteOp(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp* response);
-  Status ExecutePut(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response);
+  Status ExecutePut(const etcdserverpb::PutRequest& request, std::string_view value,
+                    etcdserverpb::PutResponse* response);
   void FreeAnswers();
 
   MvccView* view_;

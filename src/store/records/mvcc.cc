@@ -252,18 +252,24 @@ Status DecodeAlarmKey(std::string_view key, NodeId* member, uint8_t* type) {
 
 void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const DataRecord& record,
                       std::string* out) {
+  out->append(EncodeDataRecordHead(data_key, mod_revision, record, out));
+}
+
+std::string_view EncodeDataRecordHead(std::string_view data_key, int64_t mod_revision,
+                                      const DataRecord& record, std::string* out) {
   BeginRecord(out);
+  std::string_view value;
   if (record.tombstone) {
     out->push_back(static_cast<char>(kTombstoneFlag));
   } else {
-    out->reserve(kRecordHeaderBytes + 1 + 3 * kVarintBytesMax + record.value.size());
     out->push_back('\0');
     AppendVarint(out, static_cast<uint64_t>(mod_revision - record.create_revision));
     AppendVarint(out, static_cast<uint64_t>(record.version));
     AppendVarint(out, static_cast<uint64_t>(record.lease));
-    out->append(record.value);
+    value = record.value;
   }
-  SealRecord(data_key, out);
+  SealRecord(data_key, out, value);
+  return value;
 }
 
 Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record) {

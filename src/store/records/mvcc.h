@@ -148,6 +148,9 @@ struct DataRecord {
 // `data_key` is the record's key; its revision must be `mod_revision`.
 void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const DataRecord& record,
                       std::string* out);
+// Does the same without copying the value. The record is `out` followed by the returned bytes.
+std::string_view EncodeDataRecordHead(std::string_view data_key, int64_t mod_revision,
+                                      const DataRecord& record, std::string* out);
 Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record);
 
 struct RevisionRecord {

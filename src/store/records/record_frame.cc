@@ -34,8 +34,8 @@ void BeginRecord(std::string* out) {
   out->append(4, '\0');
 }
 
-void SealRecord(std::string_view key, std::string* out) {
-  StoreLittleEndian(out->data() + 1, Checksum(key, *out));
+void SealRecord(std::string_view key, std::string* out, std::string_view rest) {
+  StoreLittleEndian(out->data() + 1, ExtendCrc32c(Checksum(key, *out), rest));
 }
 
 // The version comes first: a record of a newer format may have another checksum.

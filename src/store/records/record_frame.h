@@ -14,7 +14,8 @@ inline constexpr size_t kRecordHeaderBytes = 5;  // version and CRC
 
 // Starts a record in `out`, which it replaces. SealRecord fills in the CRC when the body is there.
 void BeginRecord(std::string* out);
-void SealRecord(std::string_view key, std::string* out);
+// `rest` is the end of the body, if the caller keeps that outside `out`.
+void SealRecord(std::string_view key, std::string* out, std::string_view rest = {});
 
 // Checks version and checksum, and returns the body, which points into `bytes`.
 Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view* body);
