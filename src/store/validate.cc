@@ -122,9 +122,9 @@ Status CollectWrites(const Ops& ops, WriteSet* writes) {
   return Status::Ok();
 }
 
-Status CheckOps(const TxnRequest& request, int ops_max);
+Status CheckOps(const TxnRequest& request, int ops_max, int depth);
 
-Status CheckOp(const RequestOp& op, int ops_max) {
+Status CheckOp(const RequestOp& op, int ops_max, int depth) {
   switch (op.request_case()) {
     case RequestOp::kRequestRange:
       RAFTKV_RETURN_IF_ERROR(Validate(op.request_range()));
@@ -136,7 +136,7 @@ Status CheckOp(const RequestOp& op, int ops_max) {
     case RequestOp::kRequestDeleteRange:
       return Validate(op.request_delete_range());
     case RequestOp::kRequestTxn:
-      return CheckOps(op.request_txn(), ops_max);
+      return CheckOps(op.request_txn(), ops_max, depth + 1);
     case RequestOp::REQUEST_NOT_SET:
       break;
   }
@@ -144,7 +144,11 @@ Status CheckOp(const RequestOp& op, int ops_max) {
 }
 
 // Each level of nesting takes its longest list off the budget of the levels below it.
-Status CheckOps(const TxnRequest& request, int ops_max) {
+Status CheckOps(const TxnRequest& request, int ops_max, int depth) {
+  if (depth > kTxnNestingMax) {
+    return InvalidArgument("raftkv: transactions may be nested at most " +
+                           std::to_string(kTxnNestingMax) + " levels deep");
+  }
   const int ops =
       std::max({request.compare_size(), request.success_size(), request.failure_size()});
   if (ops > ops_max) return ErrTooManyOps();
@@ -152,7 +156,7 @@ Status CheckOps(const TxnRequest& request, int ops_max) {
     if (compare.key().empty()) return ErrEmptyKey();
   }
   for (const Ops* branch : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *branch) RAFTKV_RETURN_IF_ERROR(CheckOp(op, ops_max - ops));
+    for (const RequestOp& op : *branch) RAFTKV_RETURN_IF_ERROR(CheckOp(op, ops_max - ops, depth));
   }
   return Status::Ok();
 }
@@ -217,7 +221,7 @@ Status Validate(const etcdserverpb::DeleteRangeRequest& request) {
 }
 
 Status Validate(const TxnRequest& request, int ops_max) {
-  RAFTKV_RETURN_IF_ERROR(CheckOps(request, ops_max));
+  RAFTKV_RETURN_IF_ERROR(CheckOps(request, ops_max, /*depth=*/0));
   // Each branch on its own: only one of them runs.
   for (const Ops* branch : {&request.success(), &request.failure()}) {
     WriteSet writes;

@@ -2,7 +2,6 @@
 // proposed. The rules and the error texts are etcd's.
 #pragma once
 
-#include <cstddef>
 #include <string_view>
 
 #include "common/status.h"
@@ -10,8 +9,10 @@
 
 namespace raftkv::store {
 
-inline constexpr size_t kRequestBytesMax = 1536 * 1024;  // etcd's --max-request-bytes default
-inline constexpr int kTxnOpsMax = 128;                   // etcd's --max-txn-ops default
+inline constexpr int kTxnOpsMax = 128;  // etcd's --max-txn-ops default
+// How many levels of transactions there may be within one. Each adds two levels of messages to the
+// answer, and protobuf writes at most 64 as JSON. This limit is ours, not etcd's.
+inline constexpr int kTxnNestingMax = 25;
 
 Status Validate(const etcdserverpb::RangeRequest& request);
 Status Validate(const etcdserverpb::PutRequest& request);

@@ -278,6 +278,17 @@ TEST(SessionAnswers, OneGivenUpIsKeptAsOneTooLarge) {
             EncodeSessionRecord("s", ToSessionRecord(built)));
 }
 
+// Such a request is refused now, but may be in the log of an older version.
+TEST(SessionAnswers, OneNestedBeyondProtobufsLimitIsRepeated) {
+  ApplyResult first;
+  TxnResponse* inner = &first.response.emplace<TxnResponse>();
+  for (int level = 0; level < 49; ++level) inner = inner->add_responses()->mutable_response_txn();
+  inner->add_responses()->mutable_response_range()->add_kvs()->set_key("k");
+  const SessionRecord record = ToSessionRecord(first);
+  EXPECT_EQ(std::get<TxnResponse>(FromSessionRecord(record).response).SerializeAsString(),
+            record.answer);
+}
+
 TEST(Batches, EndWhereAnswersOrChangesTakeMuchMemory) {
   TestNode node;
   Fill(&node, 40);

@@ -203,6 +203,19 @@ TEST_F(AuthStateTest, APermissionNeedsAKeyAndARealRange) {
             ErrInvalidAuthMgmt());
 }
 
+// A larger record could be neither backed up nor sent to another member.
+TEST_F(AuthStateTest, NamesAndRolesHaveASizeLimit) {
+  EXPECT_EQ(Apply(AddRole(std::string(kNameBytesMax + 1, 'r'))).code(), Code::kInvalidArgument);
+  const std::string role(kNameBytesMax, 'r');
+  Must(AddRole(role));
+  const auto grant = [&](char letter) {
+    return Apply(
+        Grant(role, authpb::Permission::READ, std::string(kGrantsBytesMax / 2, letter), ""));
+  };
+  EXPECT_EQ(grant('a'), Status::Ok());
+  EXPECT_EQ(grant('b').code(), Code::kInvalidArgument);
+}
+
 TEST_F(AuthStateTest, RightsFollowFromAllRolesAtOnce) {
   AddRootAndUser();
   Must(AddRole("s"));

@@ -226,6 +226,17 @@ TEST(Validate, NestingSharesTheBudget) {
   EXPECT_EQ(Validate(outer), ErrTooManyOps());
 }
 
+TEST(Validate, NestingHasALimit) {
+  etcdserverpb::TxnRequest outer;
+  etcdserverpb::TxnRequest* inner = &outer;
+  for (int level = 0; level < kTxnNestingMax; ++level) {
+    inner = inner->add_failure()->mutable_request_txn();
+  }
+  EXPECT_TRUE(Validate(outer).ok());
+  inner->add_success()->mutable_request_txn();
+  EXPECT_EQ(Validate(outer).code(), Code::kInvalidArgument);
+}
+
 TEST(Validate, InATransactionANegativeRevisionIsCompacted) {
   etcdserverpb::RangeRequest range;
   range.set_key("k");

@@ -2,6 +2,7 @@
 
 #include "common/random_id.h"
 #include "server/replica/member_rules.h"
+#include "store/validate.h"
 
 namespace raftkv::server {
 
@@ -27,6 +28,17 @@ void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
       store::EncodeCommand(type, NextRequestId(), {}, body, ToLog(OwnContext().caller)),
       [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
       /*internal=*/true);
+}
+
+Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {
+  // The body of these is the request itself, which has just been parsed and validated.
+  if (type == store::CommandType::kPut || type == store::CommandType::kDeleteRange ||
+      type == store::CommandType::kTxn) {
+    return Status::Ok();
+  }
+  const Status valid = store::ValidateCommand(command);
+  if (valid.code() != Code::kCorruption) return valid;
+  return InvalidArgument("raftkv: the request is malformed or nested too deeply");
 }
 
 Status RequestPath::CheckVoting() const {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -75,6 +76,8 @@ class RequestPath {
   std::optional<store::Caller> ToLog(const std::optional<store::Caller>& caller) const {
     return store_->auth_stamp() == 0 ? std::nullopt : caller;
   }
+  // Returns an error for a command that would stop every replica when it is applied.
+  static Status CheckApplicable(store::CommandType type, std::string_view command);
   uint64_t NextRequestId() { return next_request_id_.fetch_add(1, std::memory_order_relaxed); }
   template <typename Response>
   void ReadNow(std::shared_ptr<Reading<Response>> reading);
@@ -103,10 +106,15 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     done(ErrRequestTooLarge(), {});
     return;
   }
-  // The body is the end of a command, so it can be written in place. That saves a copy of the value.
+  // The body is the end of a command, so it can be written in place. That saves a copy of the
+  // value.
   std::string command =
       store::EncodeCommand(type, NextRequestId(), context.session, "", ToLog(context.caller));
   request.AppendToString(&command);
+  if (Status status = CheckApplicable(type, command); !status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
   raft_loop_->Write(std::move(command), [this,
                                          done = std::move(done)](store::ApplyResult&& result) {
     if (!result.status.ok()) {

@@ -19,8 +19,27 @@ bool IsValid(const Permission& permission) {
 // With a zero byte, programs in C would take one name for another.
 Status CheckName(const std::string& name, const Status& if_empty) {
   if (name.empty()) return if_empty;
+  if (name.size() > kNameBytesMax) {
+    return InvalidArgument("raftkv: a name may have at most " + std::to_string(kNameBytesMax) +
+                           " bytes");
+  }
   if (name.find('\0') == std::string::npos) return Status::Ok();
   return InvalidArgument("raftkv: a name can't contain a zero byte");
+}
+
+size_t BytesOf(const std::string& role) { return role.size(); }
+size_t BytesOf(const Permissions::value_type& permission) {
+  return permission.first.first.size() + permission.first.second.size();
+}
+
+template <typename Grants>
+Status CheckSize(const Grants& grants) {
+  constexpr size_t kBytesAroundEach = 16;
+  size_t bytes = 0;
+  for (const auto& grant : grants) bytes += kBytesAroundEach + BytesOf(grant);
+  if (bytes <= kGrantsBytesMax) return Status::Ok();
+  return InvalidArgument("raftkv: what is granted to one user or role may take at most " +
+                         std::to_string(kGrantsBytesMax >> 20) + " MiB");
 }
 
 }  // namespace
@@ -150,6 +169,7 @@ Status AuthState::GrantRole(const std::string& name, const std::string& role) {
   if (before->roles.contains(role)) return Status::Ok();
   User user = *before;
   user.roles.insert(role);
+  RAFTKV_RETURN_IF_ERROR(CheckSize(user.roles));
   Store(name, std::move(user));
   return Status::Ok();
 }
@@ -200,6 +220,7 @@ Status AuthState::GrantPermission(const etcdserverpb::AuthRoleGrantPermissionReq
   }
   Permissions permissions = *role->second;
   permissions[key] = request.perm().permtype();
+  RAFTKV_RETURN_IF_ERROR(CheckSize(permissions));
   Store(request.name(), std::move(permissions));
   return Status::Ok();
 }

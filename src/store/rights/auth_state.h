@@ -29,6 +29,12 @@ struct Rights {
   KeySet writes;
 };
 
+// The longest name of a user or a role.
+inline constexpr size_t kNameBytesMax = 1024;
+// The most that the permissions of one role, or the role names of one user, may take together. Each
+// is one record, which must fit into a chunk of a snapshot.
+inline constexpr size_t kGrantsBytesMax = 8 << 20;
+
 using RoleNames = std::set<std::string, std::less<>>;
 
 struct User {

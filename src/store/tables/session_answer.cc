@@ -1,5 +1,7 @@
 #include "store/tables/session_answer.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <string_view>
 #include <type_traits>
 
@@ -19,7 +21,11 @@ constexpr AnswerKind kKinds[] = {
 
 template <typename Response>
 void ParseInto(const SessionRecord& record, ApplyResult* result) {
-  RAFTKV_CHECK(result->response.emplace<Response>().ParseFromString(record.answer),
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(record.answer.data()),
+                                            static_cast<int>(record.answer.size()));
+  // Version 0.1.0 took any request that protobuf could parse, and its answer is nested deeper.
+  in.SetRecursionLimit(2 * in.GetDefaultRecursionLimit());
+  RAFTKV_CHECK(result->response.emplace<Response>().ParseFromCodedStream(&in),
                "a session's answer is not the message it should be");
 }
 

@@ -11,7 +11,7 @@ namespace raftkv::tools::dump {
 namespace {
 
 // Of keys and values in one transaction; with what is around them it is still a request that etcd
-// takes (store::kRequestBytesMax).
+// takes (--max-request-bytes).
 constexpr size_t kBatchBytesMax = 1 << 20;
 
 // Somebody else changes the same keys all the time if it takes more.
