@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <ctime>
 
 #include "tls/pem.h"
@@ -75,7 +76,10 @@ std::string CommonName(const X509* certificate) {
 std::chrono::system_clock::time_point Expiry(const X509* certificate) {
   std::tm end{};
   if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return {};
-  return std::chrono::system_clock::from_time_t(timegm(&end));
+  // The clock ends in the year 2262, but 9999 is the usual way to say "never" (RFC 5280, 4.1.2.5).
+  constexpr std::time_t kYear2223 = 8'000'000'000;
+  return std::chrono::system_clock::from_time_t(
+      std::clamp<std::time_t>(timegm(&end), 0, kYear2223));
 }
 
 std::vector<std::string> Hosts(const X509* certificate) {

@@ -42,7 +42,7 @@ std::vector<std::string> Hosts(const X509* certificate);
 // Returns the subject's common name, or "" if it has none.
 std::string CommonName(const X509* certificate);
 
-// Returns when the certificate expires.
+// Returns when the certificate expires, but no time after the year 2223.
 std::chrono::system_clock::time_point Expiry(const X509* certificate);
 
 // Returns whether a server may use the certificate: it names at least one host, and its extended

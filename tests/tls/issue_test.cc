@@ -94,6 +94,12 @@ TEST(Issue, ACertificateIsValidForClocksBehindAndEndsInTime) {
   EXPECT_EQ(judge(hours(49)), X509_V_ERR_CERT_HAS_EXPIRED);
 }
 
+TEST(Issue, ACertificateThatNeverEndsHasNotExpired) {
+  const X509Ptr certificate = Parse(Authority::Make("test CA", days(1)).value().certificate);
+  ASSERT_EQ(ASN1_TIME_set_string(X509_getm_notAfter(certificate.get()), "99991231235959Z"), 1);
+  EXPECT_GT(Expiry(certificate.get()), system_clock::now() + days(100 * 365));
+}
+
 TEST(Issue, NoCertificateOutlivesItsAuthority) {
   const Authority authority = NewAuthority();
   const X509Ptr certificate =
