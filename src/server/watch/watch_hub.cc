@@ -10,6 +10,8 @@ namespace raftkv::server {
 
 // Past changes that are being read for some watches.
 struct HistoryRead {
+  explicit HistoryRead(uint64_t seed) : index(seed) {}
+
   WatchIndex index;
   std::vector<Watch*> watches;
   // Watches that were cancelled meanwhile. The index still points to them.
@@ -38,7 +40,12 @@ WatchedKeys KeysOfWatch(const Watch& watch) {
 }  // namespace
 
 WatchHub::WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io, Rng rng)
-    : options_(options), io_(io), rng_(rng), head_(revision), recent_first_(revision + 1) {}
+    : options_(options),
+      io_(io),
+      rng_(rng),
+      live_(rng_.Next()),
+      head_(revision),
+      recent_first_(revision + 1) {}
 
 WatchHub::~WatchHub() = default;
 
@@ -402,7 +409,7 @@ void WatchHub::WaitForRead(Watch* watch) {
 // Makes watches live that have missed nothing, or only what the recent changes hold. The others
 // wait for a read.
 void WatchHub::Resume(const std::vector<Watch*>& watches) {
-  WatchIndex index;
+  WatchIndex index(rng_.Next());
   std::vector<Watch*> joining;
   // What is compacted may still be in memory, but not the versions that it replaced.
   const int64_t remembered = std::max(recent_first_, io_->CompactRevision());
@@ -433,7 +440,7 @@ void WatchHub::Resume(const std::vector<Watch*>& watches) {
 
 void WatchHub::BeginReads() {
   while (!behind_.empty() && reads_.size() < options_.reads_max) {
-    auto read = std::make_unique<HistoryRead>();
+    auto read = std::make_unique<HistoryRead>(rng_.Next());
     store::HistoryRequest request;
     request.from = behind_.begin()->first;
     // One read serves all watches that it may come to, since it goes through every change.

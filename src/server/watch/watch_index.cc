@@ -19,7 +19,7 @@ std::string_view WatchedKeys::range_end() const {
   return kind == Kind::kFrom ? std::string_view("\0", 1) : std::string_view(end);
 }
 
-WatchIndex::WatchIndex() = default;
+WatchIndex::WatchIndex(uint64_t seed) : priorities_(seed) {}
 WatchIndex::~WatchIndex() = default;
 
 void WatchIndex::Add(WatchedKeys keys, Watch* watch) {
@@ -89,8 +89,7 @@ Watchers* WatchIndex::Insert(Tree* tree, WatchedKeys* keys) {
     node->keys = std::move(*keys);
     node->watchers.key = &node->keys.key;
     node->watchers.range = &node->keys;
-    random_ = random_ * 1664525 + 1013904223;
-    node->priority = random_;
+    node->priority = static_cast<uint32_t>(priorities_.Next());
     node->Update();
     return &node->watchers;
   }

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "common/rng.h"
+
 namespace raftkv::server {
 
 struct Watch;
@@ -48,7 +50,8 @@ struct Watchers {
 // priorities (a treap), in which each node knows the highest end below it.
 class WatchIndex {
  public:
-  WatchIndex();
+  // Clients must not be able to guess `seed`, or they could unbalance the tree.
+  explicit WatchIndex(uint64_t seed);
   ~WatchIndex();
   WatchIndex(const WatchIndex&) = delete;
   WatchIndex& operator=(const WatchIndex&) = delete;
@@ -105,7 +108,7 @@ class WatchIndex {
   Tree root_;
   size_t size_ = 0;
   uint64_t last_number_ = 0;
-  uint32_t random_ = 1;
+  Rng priorities_;
 };
 
 }  // namespace raftkv::server
