@@ -112,6 +112,11 @@ Status ErrAskAgain() {
           "raftkv: authentication was turned on during this request; try again"};
 }
 
+Status ErrCatchingUp() {
+  return {Code::kUnavailable,
+          "raftkv: this member is still catching up with the cluster; try again, or ask another"};
+}
+
 bool IsRefusedByRights(const Status& status) {
   return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
          status == ErrUserEmpty() || status == ErrAuthOldRevision();

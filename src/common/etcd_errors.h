@@ -64,6 +64,8 @@ Status ErrPermissionNotGiven();    // etcdserver: permission not given
 
 // For a request that began before its member knew that authentication is on. Ours, not etcd's.
 Status ErrAskAgain();
+// For a member that has just started or joined, and can't check rights yet. Ours, not etcd's.
+Status ErrCatchingUp();
 // Returns whether `status` means that the caller may not do this, or must log in first.
 bool IsRefusedByRights(const Status& status);
 

@@ -66,14 +66,14 @@ std::vector<std::pair<std::string, std::string>> LogStore::BootstrapRecords(
           {std::string(kLogStartKey), EncodeLogStart(start)}};
 }
 
-StatusOr<RecoveredLog> LogStore::Recover(const std::stop_token& stop) {
+StatusOr<RecoveredLog> LogStore::Recover(const std::stop_token& stop, const OnCommand& on_command) {
   RecoveredLog log;
   RAFTKV_ASSIGN_OR_RETURN(const std::string hard_state, ReadMeta(engine_, kHardStateKey));
   RAFTKV_ASSIGN_OR_RETURN(log.hard_state, DecodeHardState(hard_state));
   RAFTKV_ASSIGN_OR_RETURN(log.membership, BaseMembership());
   RAFTKV_ASSIGN_OR_RETURN(const std::string log_start, ReadMeta(engine_, kLogStartKey));
   RAFTKV_ASSIGN_OR_RETURN(log.before_first, DecodeLogStart(log_start));
-  RAFTKV_RETURN_IF_ERROR(RecoverEntries(stop, &log));
+  RAFTKV_RETURN_IF_ERROR(RecoverEntries(stop, on_command, &log));
 
   // The writer puts entries and hard state of one task into one batch, hard state never behind.
   const Term last_term = EndOf(log).term;
@@ -102,7 +102,8 @@ StatusOr<Membership> LogStore::BaseMembership() const {
 
 // One pass, nothing kept but the runs of terms. Starting at the durable first index: what lies
 // below was cut off, and may or may not have been deleted yet.
-Status LogStore::RecoverEntries(const std::stop_token& stop, RecoveredLog* log) const {
+Status LogStore::RecoverEntries(const std::stop_token& stop, const OnCommand& on_command,
+                                RecoveredLog* log) const {
   log->first = log->before_first.index + 1;
   log->last = log->before_first.index;
   Term last_term = log->before_first.term;
@@ -142,6 +143,7 @@ Status LogStore::RecoverEntries(const std::stop_token& stop, RecoveredLog* log) 
         return Refusal(Name(*index) + " holds a configuration that is malformed");
       log->configs.push_back({*index, std::move(*membership)});
     }
+    if (entry->kind == EntryKind::kCommand && on_command) on_command(*index, entry->payload);
     last_term = entry->term;
     log->last = *index;
     log->bytes += entry->payload.size();

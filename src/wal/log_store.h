@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -59,8 +61,10 @@ class LogStore : public raft::LogReader {
   //   - the hard state is not older than the last entry's term.
   //
   // Any violation is kCorruption with a message that names the index and says what to do.
-  // kCancelled after `stop`.
-  StatusOr<RecoveredLog> Recover(const std::stop_token& stop = {});
+  // kCancelled after `stop`. `on_command` is called for each entry with a command, in order.
+  using OnCommand = std::function<void(Index, std::string_view command)>;
+  StatusOr<RecoveredLog> Recover(const std::stop_token& stop = {},
+                                 const OnCommand& on_command = nullptr);
 
   // Reads the configuration at the log's start, but not the log.
   StatusOr<Membership> BaseMembership() const;
@@ -96,7 +100,8 @@ class LogStore : public raft::LogReader {
   Status DeleteLeftovers();
 
  private:
-  Status RecoverEntries(const std::stop_token& stop, RecoveredLog* log) const;
+  Status RecoverEntries(const std::stop_token& stop, const OnCommand& on_command,
+                        RecoveredLog* log) const;
   StatusOr<Index> FindLeftovers(Index first) const;
   Status Install(const raft::AppendTask& task, rocksdb::WriteBatch* batch);
   Status MoveStart(const LogPosition& before_first, const Membership& membership,

@@ -145,6 +145,25 @@ def test_a_late_member_refuses_reads_without_login(make_cluster):
 # --- Members that die, come and go ----------------------------------------------------------------
 
 
+def test_a_restarted_member_lets_nobody_in_before_it_has_replayed_the_rights(make_cluster):
+    """Alone, it can't learn that the last entry of its log is committed: authentication is on."""
+    cluster = make_cluster(3, **CALM, bcrypt_cost=4).start()
+    cluster.leader().client.put(b"aa", b"secret")
+    u = secure(cluster)
+    for node in cluster.nodes:
+        node.kill()
+    alone = cluster.nodes[0].start()
+    wait_until(lambda: alone.metric("raftkv_applied_index"), "it has replayed what it can")
+    stranger = alone.client.with_metadata()
+    wait_until(lambda: outcome(call, stranger, "Maintenance/Status") in (OK, NOBODY), "it answers")
+    assert outcome(stranger.range, b"aa", serializable=True, timeout_s=1) != OK
+    for node in cluster.others(alone):
+        node.start()
+    cluster.wait_ready()
+    assert outcome(stranger.get, b"aa", serializable=True) == NOBODY
+    assert alone.client.with_metadata(*u).get(b"aa", serializable=True) == b"secret"
+
+
 def state_of(node):
     """Returns the users, roles and rights that this node knows."""
     auth = Auth(node.client)

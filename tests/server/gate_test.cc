@@ -14,6 +14,7 @@
 #include "common/etcd_errors.h"
 #include "server/api/local_stream.h"
 #include "server/api/node_api.h"
+#include "server/eventually.h"
 #include "server/loop_node.h"
 
 namespace raftkv::server {
@@ -147,12 +148,10 @@ class GateTest : public RaftLoopTest {
     std::promise<std::string> first;
     std::promise<void> end;
     std::atomic_flag answered;
-    std::atomic<bool> has_answer = false;
     const auto stream = LocalStream::Start(
         api_->local_events(), *FindMethod(api_->methods(), path), context,
         [&](const std::string& answer) {
           if (answered.test_and_set()) return;
-          has_answer = true;
           etcdserverpb::WatchResponse watch;
           const bool is_watch =
               type == "etcdserverpb.WatchRequest" && watch.ParseFromString(answer);
@@ -164,8 +163,7 @@ class GateTest : public RaftLoopTest {
         });
     stream->Send(*message);
     std::string answer = Await(first.get_future());
-    if (has_answer) stream->Next();
-    stream->Cancel();
+    stream->Cancel();  // must end the call although its answer was not taken
     Await(end.get_future());
     return answer;
   }
@@ -282,41 +280,75 @@ TEST_F(GateTest, EveryMethodLetsInWhoItShould) {
   for (const auto& [path, count] : calls) EXPECT_GT(count, 0) << path << " is not tested";
 }
 
-// A member that lags or has just restarted takes writes before it knows that authentication is on.
-TEST_F(GateTest, AWriteThatAuthenticationOvertookIsToldToTryAgainIfItHadCredentials) {
-  ASSERT_EQ(Call("/etcdserverpb.Auth/AuthDisable", "", root_), "");
-  // Holds up the node, so that all calls pass the gate before any is applied.
-  std::promise<void> held;
-  std::promise<void> go_on;
-  node_.loop().ReadBarrier([&held, until = go_on.get_future().share()](const Status&) {
-    held.set_value();
-    until.wait();
-  });
-  Await(held.get_future());
-  server::Call<etcdserverpb::AuthEnableResponse>(api_->methods(), "/etcdserverpb.Auth/AuthEnable",
-                                                 etcdserverpb::AuthEnableRequest(), {},
-                                                 [](const Status&, auto&&) {});
-  const auto put = [&](const std::string& token, const std::string& certificate_name) {
+// A member that lags takes calls before it knows that authentication is on.
+class OvertakenCallTest : public GateTest {
+ protected:
+  // Holds up the node, so that calls reach the gate before AuthEnable is applied.
+  OvertakenCallTest() {
+    EXPECT_EQ(Call("/etcdserverpb.Auth/AuthDisable", "", root_), "");
+    node_.apply_loop().WhenCompacted(0, [this, until = go_on_.get_future().share()](bool) {
+      held_.set_value();
+      until.wait();
+    });
+    Await(held_.get_future());
+    const Index before = node_.loop().status().commit;
+    Begin<etcdserverpb::AuthEnableResponse>("/etcdserverpb.Auth/AuthEnable",
+                                            etcdserverpb::AuthEnableRequest(), {});
+    EXPECT_TRUE(Eventually([&] { return node_.loop().status().commit > before; }));
+  }
+
+  template <typename Response, typename Request>
+  std::future<Status> Begin(const char* path, const Request& request, Credentials credentials) {
     RequestContext context;
-    context.credentials = {token, certificate_name, ""};
+    context.credentials = std::move(credentials);
+    auto answer = std::make_shared<std::promise<Status>>();
+    server::Call<Response>(api_->methods(), path, request, context,
+                           [answer](const Status& status, auto&&) { answer->set_value(status); });
+    return answer->get_future();
+  }
+
+  std::promise<void> held_;
+  std::promise<void> go_on_;
+};
+
+TEST_F(OvertakenCallTest, AWriteIsToldToTryAgainIfItHadCredentials) {
+  const auto put = [&](Credentials credentials) {
     etcdserverpb::PutRequest request;
     request.set_key("late");
-    auto answer = std::make_shared<std::promise<Status>>();
-    server::Call<etcdserverpb::PutResponse>(
-        api_->methods(), "/etcdserverpb.KV/Put", request, context,
-        [answer](const Status& status, auto&&) { answer->set_value(status); });
-    return answer->get_future();
+    return Begin<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", request, credentials);
   };
+  v3lockpb::UnlockRequest unlock;
+  unlock.set_key("k");
+  etcdserverpb::AuthUserAddRequest user_add;
+  user_add.set_name("late");
+  user_add.mutable_options()->set_no_password(true);
   const int64_t revision = node_.store().revision();
-  std::future<Status> with_token = put(root_, "");
-  std::future<Status> with_certificate = put("", "root");
-  std::future<Status> with_neither = put("", "");
-  go_on.set_value();
+  std::future<Status> with_credentials[] = {
+      put({.token = root_}), put({.certificate_name = "root"}),
+      Begin<v3lockpb::UnlockResponse>("/v3lockpb.Lock/Unlock", unlock, {.token = root_}),
+      Begin<etcdserverpb::AuthUserAddResponse>("/etcdserverpb.Auth/UserAdd", user_add,
+                                               {.token = root_})};
+  std::future<Status> without = put({});
+  go_on_.set_value();
 
-  EXPECT_EQ(Await(std::move(with_token)), ErrAskAgain());
-  EXPECT_EQ(Await(std::move(with_certificate)), ErrAskAgain());
-  EXPECT_EQ(Await(std::move(with_neither)), ErrUserEmpty());
+  for (auto& answer : with_credentials) EXPECT_EQ(Await(std::move(answer)), ErrAskAgain());
+  EXPECT_EQ(Await(std::move(without)), ErrUserEmpty());
   EXPECT_EQ(node_.store().revision(), revision);
+}
+
+TEST_F(OvertakenCallTest, NobodyChangesMembersOrTheLeaderWithoutALogin) {
+  etcdserverpb::MemberAddRequest add;
+  add.add_peerurls("http://127.0.0.1:1");
+  add.set_islearner(true);
+  etcdserverpb::MoveLeaderRequest move;
+  move.set_targetid(1);
+  std::future<Status> answers[] = {
+      Begin<etcdserverpb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", add, {}),
+      Begin<etcdserverpb::MoveLeaderResponse>("/etcdserverpb.Maintenance/MoveLeader", move, {})};
+  go_on_.set_value();
+
+  for (auto& answer : answers) EXPECT_EQ(Await(std::move(answer)), ErrUserEmpty());
+  EXPECT_TRUE(node_.loop().status().membership->learners.empty());
 }
 
 TEST_F(GateTest, AddingAUserWithoutANameIsNotToldToTryAgain) {

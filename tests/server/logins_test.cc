@@ -114,6 +114,12 @@ TEST_F(LoginsTest, EveryWrongLoginCostsOneComparison) {
   }
 }
 
+TEST_F(LoginsTest, ANameThatNoUserCanHaveDoesNotWaitInMemory) {
+  const std::string name(store::kNameBytesMax + 1, 'u');
+  EXPECT_EQ(LogIn(1, name, "secret")[0].status(), ErrAuthFailed());
+  EXPECT_EQ(logins_->comparisons(), 0u);
+}
+
 TEST_F(LoginsTest, TheTokenNamesThePasswordThatWasGiven) {
   const std::string token = LogIn(1, "u", "secret")[0].value();
   const uint64_t credential = state_.FindUser("u")->credential;

@@ -3,6 +3,7 @@
 // Every method needs an entry for its request here, or gate.h does not compile.
 #pragma once
 
+#include <concepts>
 #include <string_view>
 
 #include "common/etcd_errors.h"
@@ -186,5 +187,24 @@ template <>
 struct Right<raftkvpb::OverviewRequest> : AnyUser {};
 template <>
 struct Right<raftkvpb::LogRequest> : RootOnly {};
+
+// --- How recent the rights must be ------------------------------------------------------------
+
+template <typename Request, typename... Requests>
+constexpr bool kIsOneOf = (std::same_as<Request, Requests> || ...);
+
+// These calls change the cluster, but have no command that is checked when it is applied. So the
+// member catches up with the cluster before it checks them.
+template <typename Request>
+constexpr bool kNeedsLatestRights =
+    kIsOneOf<Request, etcdserverpb::MemberAddRequest, etcdserverpb::MemberRemoveRequest,
+             etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberPromoteRequest,
+             etcdserverpb::MoveLeaderRequest>;
+
+// These calls only tell how members are doing. Operators need them most while one catches up, so it
+// serves them by whatever rights it knows.
+template <typename Request>
+constexpr bool kTellsOnlyStatus = kIsOneOf<Request, etcdserverpb::StatusRequest,
+                                           raftkvpb::ReportRequest, raftkvpb::OverviewRequest>;
 
 }  // namespace raftkv::server

@@ -33,6 +33,12 @@ std::string KeysOf(const etcdserverpb::TxnRequest& request) {
   return text;
 }
 
+Status ExcuseIgnoredCredentials(Status status) {
+  // Only the text is compared, because the services Lock and Election change the code.
+  if (status.ok() || status.message() != ErrUserEmpty().message()) return status;
+  return ErrAskAgain();
+}
+
 StatusOr<const store::User*> Gate::FindAsker(const store::AuthState& state,
                                              RequestContext* context) const {
   if (!context->caller) {
@@ -70,12 +76,19 @@ std::string Gate::TokenFor(const RequestContext& context) const {
 
 void Gate::CatchUp(std::function<void(const Status&)> then) const {
   if (const Status status = parts_.path->CheckVoting(); !status.ok()) {
-    then(Status::Ok());  // learners can't catch up; they use the rights they know
+    // The entry that has_replayed_rights waits for may have been overwritten.
+    if (!KnowsRights()) {
+      parts_.path->Barrier([this](const Status& caught_up) {
+        if (caught_up.ok()) knows_rights_ = true;
+      });
+    }
+    then(Status::Ok());
     return;
   }
   // Checking a token may take too long for the event loop, on which the barrier ends.
-  parts_.path->Barrier([readers = parts_.readers, then = std::move(then)](const Status& status) {
-    readers->Post([then, status] { then(status); });
+  parts_.path->Barrier([this, then = std::move(then)](const Status& status) {
+    if (status.ok()) knows_rights_ = true;
+    parts_.readers->Post([then, status] { then(status); });
   });
 }
 

@@ -1,14 +1,18 @@
 // Checks whether a client may make a call.
 //
 // All calls pass the gate, whichever protocol they came by, and so do the calls that one service
-// makes to another for a client. While authentication is off, this costs one atomic read.
+// makes to another for a client. While authentication is off, this costs two atomic reads.
 //
 // The rights that a member knows may be old: it lags behind, or they change during the call. So a
 // member catches up with the cluster and checks again before it refuses a call. If rights have
 // changed during a read, it checks again before it answers. And a write is checked again when it is
 // applied (store/rights_applier.h).
+//
+// A member that has just started or joined goes through old states of the rights, perhaps without
+// authentication. It lets nobody in until it is past them.
 #pragma once
 
+#include <atomic>
 #include <concepts>
 #include <functional>
 #include <memory>
@@ -44,12 +48,16 @@ class Gate {
     AuditLog* audit = nullptr;      // null: there is none
     WorkerPool* readers = nullptr;  // does what would take too long for the event loop
     int txn_ops_max = 0;
+    // Returns whether the member has applied all changes of rights from before its start.
+    std::function<bool()> has_replayed_rights;
   };
   // All parts must outlive it.
   explicit Gate(const Parts& parts) : parts_(parts) {}
 
-  // Returns whether calls need no check: authentication is off, and there is no audit log.
-  bool is_open() const { return parts_.store->auth_stamp() == 0 && parts_.audit == nullptr; }
+  // Returns whether anybody may do anything, because authentication is known to be off.
+  bool lets_all_in() const { return KnowsRights() && parts_.store->auth_stamp() == 0; }
+  // Returns whether calls need neither a check nor a line in the audit log.
+  bool is_open() const { return lets_all_in() && parts_.audit == nullptr; }
 
   // Checks and serves a call that has one request. Either finishes it with an error, or gives
   // `serve` the request, its context and a Done<Response> for the answer.
@@ -71,7 +79,7 @@ class Gate {
   StatusOr<std::shared_ptr<const store::Rights>> RightsOf(RequestContext* context) const;
 
   // Calls `then` on another thread when this member has applied everything that was committed
-  // before this call. Learners can't find that out, and call `then` at once.
+  // before this call. Learners may be far behind, so they don't wait, and call `then` at once.
   void CatchUp(std::function<void(const Status&)> then) const;
 
   // Identifies the caller when a stream opens. The stream then stays logged in even if its token
@@ -89,6 +97,13 @@ class Gate {
              const Status& result) const;
 
  private:
+  bool KnowsRights() const {
+    if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
+    return knows_rights_;
+  }
+  // Returns the error for a call that comes before KnowsRights.
+  template <typename Request>
+  Status TooEarlyFor(const Request& request) const;
   template <typename Response, typename Request, typename Serve>
   void PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
                     const Serve& serve) const;
@@ -104,6 +119,7 @@ class Gate {
   Status Limit(RequestContext* context, Response* response) const;
 
   const Parts parts_;
+  mutable std::atomic<bool> knows_rights_{false};
 };
 
 // Returns the keys, the user or the role that a request is about, for the audit log.
@@ -171,7 +187,21 @@ Status Gate::DecideBy(const store::AuthState& state, RequestContext* context,
 }
 
 template <typename Request>
+Status Gate::TooEarlyFor(const Request& request) const {
+  if constexpr (requires { request.serializable(); }) {
+    if (request.serializable()) return ErrCatchingUp();
+  }
+  // A learner would refuse most other calls later, too.
+  const Status voting = parts_.path->CheckVoting();
+  return voting.ok() ? ErrCatchingUp() : voting;
+}
+
+template <typename Request>
 Status Gate::Decide(RequestContext* context, const Request& request) const {
+  if constexpr (Right<Request>::kNeedsUser && !kTellsOnlyStatus<Request>) {
+    const bool is_own = context->caller && context->caller->is_member();
+    if (!is_own && !KnowsRights()) return TooEarlyFor(request);
+  }
   if (parts_.store->auth_stamp() == 0) return Status::Ok();
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
   if (!state->enabled()) return Status::Ok();
@@ -184,8 +214,8 @@ Status Gate::Decide(RequestContext* context, const Request& request) const {
 template <typename Request>
 void Gate::Admit(RequestContext* context, std::shared_ptr<const Request> request,
                  std::function<void(const Status&)> then) const {
-  if (const Status status = Decide(context, *request); status.ok()) {
-    then(status);
+  if (!kNeedsLatestRights<Request> && Decide(context, *request).ok()) {
+    then(Status::Ok());
     return;
   }
   CatchUp([this, context, request = std::move(request), then = std::move(then)](
@@ -207,24 +237,28 @@ Status Gate::Limit(RequestContext* context, Response* response) const {
   }
 }
 
-// Returns whether a write was refused because its command named no user. A member that does not yet
-// know that authentication is on ignores credentials, so this is not the fault of a client that
-// sent some. UserAdd is left out, since it has the same error for a new user without a name.
+// Returns whether the request gets ErrUserEmpty by its own fault, whoever sends it.
 template <typename Request>
-bool LackedUser(const Status& status) {
-  return !std::same_as<Request, etcdserverpb::AuthUserAddRequest> && !status.ok() &&
-         status == ErrUserEmpty();
+bool AddsNamelessUser(const Request& /*request*/) {
+  return false;
 }
+inline bool AddsNamelessUser(const etcdserverpb::AuthUserAddRequest& request) {
+  return request.name().empty();
+}
+
+// Returns the answer to a write whose credentials were ignored, because the member did not yet know
+// that authentication is on. It is not the client's fault that its command named no user.
+Status ExcuseIgnoredCredentials(Status status);
 
 template <typename Response, typename Request, typename Serve>
 void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
                         const Serve& serve) const {
   if (!IsRead(request, kind, call->context)) {
-    serve(std::move(request), call->context,
-          [call, ignored = call->HasCredentials()](Status status, Response&& response) {
-            if (ignored && LackedUser<Request>(status)) status = ErrAskAgain();
-            call->Finish(status, &response);
-          });
+    const bool ignored = call->HasCredentials() && !AddsNamelessUser(request);
+    serve(std::move(request), call->context, [call, ignored](Status status, Response&& response) {
+      if (ignored) status = ExcuseIgnoredCredentials(std::move(status));
+      call->Finish(status, &response);
+    });
     return;
   }
   serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
@@ -237,7 +271,7 @@ void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
 
 template <typename Response, typename Request, typename Serve>
 void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const {
-  if (is_open()) {
+  if (!kNeedsLatestRights<Request> && is_open()) {
     PassUnjudged<Response>(call, kind, std::move(request), serve);
     return;
   }
@@ -255,19 +289,19 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
           return;
         }
         const bool is_read = IsRead(*shared, kind, call->context);
+        const bool ignored = !is_read && !call->context.caller &&
+                             !call->context.credentials.empty() && !AddsNamelessUser(*shared);
         // A read keeps its request, since it is checked again if rights change meanwhile.
-        serve(is_read ? *shared : std::move(*shared), call->context,
-              [this, call, kind, shared, stamp, keys, is_read](Status status, Response&& response) {
+        serve(is_read && Right<Request>::kNeedsUser ? *shared : std::move(*shared), call->context,
+              [this, call, kind, shared, stamp, keys, is_read, ignored](Status status,
+                                                                        Response&& response) {
                 if (status.ok() && is_read) {
                   if (parts_.store->auth_stamp() != stamp) {
                     status = Decide(&call->context, *shared);
                   }
                   if (status.ok()) status = Limit(&call->context, &response);
                 }
-                if (!call->context.credentials.empty() && stamp == 0 && !is_read &&
-                    LackedUser<Request>(status)) {
-                  status = ErrAskAgain();
-                }
+                if (ignored) status = ExcuseIgnoredCredentials(std::move(status));
                 Audit(kind, call->context, keys, status);
                 call->Finish(status, &response);
               });

@@ -182,7 +182,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
 }
 
 void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
-  if (parts_.store->auth_stamp() == 0) {
+  if (parts_.gate->lets_all_in()) {
     parts_.leases->Renew(id, std::move(done));
     return;
   }

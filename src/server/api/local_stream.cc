@@ -67,9 +67,23 @@ void LocalStream::Send(const google::protobuf::Message& request) {
   Post(Event::kRead);
 }
 
+void LocalStream::Next() {
+  {
+    std::lock_guard lock(mutex_);
+    if (!std::exchange(writing_, false)) return;
+  }
+  Post(Event::kWritten);
+}
+
 void LocalStream::Cancel() {
   Post(Event::kCancelled);
-  EndRequests();  // as with gRPC, a read under way ends too
+  {
+    std::lock_guard lock(mutex_);
+    cancelled_ = true;
+  }
+  // As with gRPC, a read or a write under way ends too.
+  EndRequests();
+  Next();
 }
 
 void LocalStream::EndRequests() {
@@ -100,7 +114,19 @@ bool LocalStream::Parse(google::protobuf::Message* request) {
   return request->ParseFromString(request_);
 }
 
-void LocalStream::StartWrite(EncodedMessage message) { on_answer_(Join(std::move(message))); }
+void LocalStream::StartWrite(EncodedMessage message) {
+  bool cancelled = false;
+  {
+    std::lock_guard lock(mutex_);
+    writing_ = true;
+    cancelled = cancelled_;
+  }
+  if (cancelled) {
+    Next();
+  } else {
+    on_answer_(Join(std::move(message)));
+  }
+}
 
 void LocalStream::OnFinish(const Status& status) {
   on_end_(status);

@@ -34,7 +34,7 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   // Says that no more requests follow.
   void EndRequests();
   // Lets the next answer come.
-  void Next() { Post(Event::kWritten); }
+  void Next();
   // Ends the call as if the client had gone away. `OnEnd` follows.
   void Cancel();
 
@@ -64,9 +64,11 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   std::mutex mutex_;
   std::deque<Event> events_;
   bool telling_ = false;
-  std::deque<std::string> requests_;   // that the method has not read
-  bool reading_ = false;               // the method waits for one
-  bool sent_all_ = false;              // no more will come
+  std::deque<std::string> requests_;  // that the method has not read
+  bool reading_ = false;              // the method waits for one
+  bool sent_all_ = false;             // no more will come
+  bool writing_ = false;              // the method waits until its answer is taken
+  bool cancelled_ = false;
   std::string request_;                // that the method reads now
   std::shared_ptr<LocalStream> self_;  // until the call has ended
 };

@@ -95,7 +95,12 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
             parts.raft_loop, parts.event_loop, parts.readers),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
-             static_cast<int>(options.max_txn_ops)}),
+             static_cast<int>(options.max_txn_ops),
+             // A member that joins knows the rights of that time once it has applied its own entry.
+             [this, parts, self = options.id] {
+               return parts.store->applied().position.index >= parts.last_rights_change &&
+                      cluster_.AppliedConfiguration().Contains(self);
+             }}),
       kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.readers,
           static_cast<int>(options.max_txn_ops)),
       cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,

@@ -37,6 +37,7 @@ class NodeApi {
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
+    Index last_rights_change = {};  // see Recovered
   };
   // All parts must outlive it. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);

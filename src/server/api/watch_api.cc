@@ -178,7 +178,11 @@ void WatchApi::HandleRequest(Requested&& item) {
       });
       return;
     }
-    if (!refused.ok() && !item.caught_up->ok()) refused = *item.caught_up;
+    if (!refused.ok() && !item.caught_up->ok()) {
+      // Clients would give up a refused watch. After this code they try again.
+      hub_.Close(client, {Code::kUnavailable, item.caught_up->message()});
+      return;
+    }
     parts_.gate->Audit({"/etcdserverpb.Watch/Watch"}, client->context, KeysOf(create), refused);
   }
   hub_.OnRequest(client, item.request, refused);

@@ -272,7 +272,8 @@ StatusOr<Jwt::Claims> Jwt::Open(const std::string& token) const {
   };
   // A token must not choose how it is checked: "none" is a method too.
   const json fields = parse(*header);
-  if (!fields.is_object() || fields.value("alg", json()) != key_->method() ||
+  // Nothing of it is copied, because that takes stack for each level of nesting.
+  if (!fields.contains("alg") || fields["alg"] != key_->method() ||
       !key_->IsSignatureOf(*signature, std::string_view(token).substr(0, second))) {
     return ErrInvalidAuthToken();
   }

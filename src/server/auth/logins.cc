@@ -17,6 +17,8 @@ namespace {
 constexpr size_t kWorkers = 2;
 // About a minute of work: clients that wait longer have given up.
 constexpr size_t kPasswordsWaitingMax = 2000;
+// Logins with the same password share a comparison, but each takes memory.
+constexpr size_t kLoginsWaitingMax = 50'000;
 constexpr size_t kRightMax = 10'000;
 
 std::string RandomKey() {
@@ -121,11 +123,13 @@ void Logins::Compare(const std::string& password, const std::string& hash, Verdi
   const std::string question = HmacSha256(own_key_, hash + '\0' + password);
   {
     std::unique_lock lock(mutex_);
-    if (right_.contains(question)) {
+    const bool is_known = right_.contains(question);
+    if (is_known || pending_verdicts_ == kLoginsWaitingMax) {
       lock.unlock();
-      verdict(Status::Ok());
+      verdict(is_known ? Status::Ok() : ErrTooManyRequests());
       return;
     }
+    ++pending_verdicts_;
     std::vector<Verdict>& others = pending_[question];
     others.push_back(std::move(verdict));
     if (others.size() > 1) return;
@@ -148,6 +152,7 @@ void Logins::Conclude(const std::string& question, const Status& status) {
   {
     std::lock_guard lock(mutex_);
     verdicts = std::move(pending_.extract(question).mapped());
+    pending_verdicts_ -= verdicts.size();
     if (right_.size() >= kRightMax) right_.clear();
     if (status.ok()) right_.insert(question);
   }
@@ -156,9 +161,9 @@ void Logins::Conclude(const std::string& question, const Status& status) {
 
 void Logins::LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
                    const std::string& password, Done<std::string> done) {
-  // Refused at once, so that large passwords don't take memory while they wait. This does not tell
+  // Refused at once, so that large requests don't take memory while they wait. This does not tell
   // whether the user exists.
-  if (WouldBeCut(password)) {
+  if (WouldBeCut(password) || name.size() > store::kNameBytesMax) {
     done(ErrAuthFailed());
     return;
   }

@@ -83,6 +83,7 @@ class Logins {
   std::mutex mutex_;
   std::unordered_set<std::string> right_;                // questions whose password was right
   std::map<std::string, std::vector<Verdict>> pending_;  // who waits for each comparison
+  size_t pending_verdicts_ = 0;                          // in all of pending_
 
   WorkerPool workers_;  // last: it uses all of the above
 };

@@ -42,7 +42,8 @@ struct MethodServer::CallFields {
     constexpr std::string_view kBearer = "Bearer ";
     if (first.starts_with(kBearer)) first.remove_prefix(kBearer.size());
     credentials.token = first;
-    credentials.certificate_name = caller.certificate_name;
+    // A member that passes a call on shows its own certificate, which is not the user's.
+    if (!forwarded) credentials.certificate_name = caller.certificate_name;
     credentials.address = caller.address;
     return credentials;
   }

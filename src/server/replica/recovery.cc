@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/log.h"
+#include "store/records/command.h"
 
 namespace raftkv::server {
 
@@ -16,7 +17,12 @@ raft::PersistentState Recovered::StartingState() const {
 StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& options) {
   Recovered recovered;
   recovered.log_store = std::make_unique<wal::LogStore>(engine);
-  RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop));
+  const auto note_rights = [&recovered](Index index, std::string_view command) {
+    if (store::HasCommandType(command, store::CommandType::kAuth)) {
+      recovered.last_rights_change = index;
+    }
+  };
+  RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_rights));
   RAFTKV_ASSIGN_OR_RETURN(
       const std::optional<wal::FenceRecord> fence,
       wal::Fence::Read(options.fence_path, options.cluster, options.node, options.env));
