@@ -60,6 +60,7 @@ struct Heartbeat {
   uint64_t read_round = 0;  // echoed; a quorum of echoes confirms the reads of this round (6.4)
   LogPosition counted;
   uint64_t heard_run = 0;
+  Index held_by_all = {};  // see Core::held_by_all
 };
 
 struct HeartbeatResponse {

@@ -58,9 +58,13 @@ void Core::MeasureRound(Progress& progress) {
 }
 
 void Core::BroadcastHeartbeat() {
+  held_by_all_ = log_.commit();
+  for (const auto& [peer, progress] : peers_) {
+    held_by_all_ = std::min(held_by_all_, progress.match());
+  }
   for (const auto& [peer, progress] : peers_) {
     Send(peer, Heartbeat{std::min(progress.match(), log_.commit()), leader_reads_.round(),
-                         progress.counted(), progress.run()});
+                         progress.counted(), progress.run(), held_by_all_});
   }
 }
 
@@ -259,6 +263,7 @@ bool Core::WillNeverCommit(LogPosition position) const {
 }
 
 void Core::Handle(NodeId from, Term, Heartbeat& heartbeat) {
+  held_by_all_ = heartbeat.held_by_all;
   if (!Follow(from)) return;
   acknowledged_.OnLeaderSays(term(), heartbeat.counted, heartbeat.heard_run == options_.run,
                              log_.last_position());

@@ -19,7 +19,7 @@ namespace raftkv::server {
 namespace {
 
 constexpr size_t kReaderThreads = 2;
-// What a leader keeps of the log while every follower is up to date. It learns that one stops or falls
+// What a member keeps of the log while all others are up to date. It learns that one stops or falls
 // behind before so much is written.
 constexpr uint64_t kIdleLogTailBytes = 16 << 20;
 // How much a start may have to read of the WAL, beside what it replays.
@@ -45,7 +45,8 @@ void App::StartThreads() {
       [this](const std::string& reason) { OnRemoved(reason); }, peer_certificates_.to_show.get());
   readers_ = std::make_unique<WorkerPool>(kReaderThreads);
   background_ = std::make_unique<WorkerPool>(1);
-  defragmenter_ = std::make_unique<Defragmenter>(engine_.get(), options_.defrag_rate_bytes);
+  defragmenter_ = std::make_unique<Defragmenter>(engine_.get(), options_.defrag_rate_bytes,
+                                                 options_.free_space_reserve_bytes);
   StartRaftLoop();
   MakeLeaseLoop();
   StartSnapshotSender();
@@ -73,6 +74,7 @@ void App::StartThreads() {
   parts.dialer = client_certificates_.dialer;
   parts.logins = logins_.get();
   parts.audit = audit_.get();
+  parts.last_rights_change = recovered_.last_rights_change;
   parts.metrics = [this] { return metrics_.Collect(MetricSources()); };
   api_ =
       std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(), recovered_.log.membership);
@@ -244,9 +246,8 @@ void App::StartUpkeep() {
   hooks.log_first = [this] { return raft_loop_->status().first; };
   hooks.first_needed = [this] {
     const RaftStatus status = raft_loop_->status();
-    // Only the leader knows how far the others are. Another member may have to lead with one that is
-    // behind, and keeps what --snapshot-catchup-bytes allows.
-    if (status.role != raft::Role::kLeader) return status.first;
+    // A follower may become the leader of a member that is behind.
+    if (status.role != raft::Role::kLeader) return std::max(status.first, status.held_by_all + 1);
     return FirstNeeded(status.peers, status.first);
   };
   hooks.flush = [this] { return engine_->FlushKv(); };

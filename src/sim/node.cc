@@ -504,7 +504,8 @@ void SimNode::FlushKv() {
   // As Defragmenter::CollectIfDue, for the little that a run writes.
   constexpr uint64_t kGrowthMin = 100'000;
   if (!process_->collector) {
-    process_->collector = std::make_unique<store::BlobCollector>(engine, kGrowthMin);
+    process_->collector = std::make_unique<store::BlobCollector>(
+        engine, store::BlobCollectorOptions{.growth_min = kGrowthMin});
   }
   std::atomic<bool> canceled{false};
   if (process_->collector->IsDue()) OrFail(process_->collector->Collect(&canceled));

@@ -17,10 +17,10 @@ def applied(node):
 
 @pytest.mark.deadline(120)
 def test_the_log_serves_a_follower_that_was_away(make_cluster):
-    """The leader keeps more of its log than the 16 MiB that it has for followers in step."""
+    """Members keep more of their log than the 16 MiB that they have while all are in step."""
     cluster = make_cluster(3, **_FREQUENT_CUTS).start()
     leader = cluster.leader()
-    follower = cluster.others(leader)[0]
+    follower, other = cluster.others(leader)
     with Filler([leader], keys=50, value_bytes=_VALUE_BYTES) as filler:
         filler.wait(300)
         follower.kill()
@@ -29,13 +29,18 @@ def test_the_log_serves_a_follower_that_was_away(make_cluster):
         filler.wait(800)  # 48 MB
         wait_until(lambda: leader.metric("raftkv_log_cuts_total") > cuts, "the log was cut", 30)
         assert first_index(leader) <= last + 1
+        assert first_index(other) <= last + 1, "it may become the leader"
     follower.start().wait_ready()
     wait_until(lambda: applied(follower) > last + 800, "the follower has caught up", 60)
     assert follower.metric("raftkv_snapshots_installed_total") == 0
     # It is in step again, so the log gets short.
     with Filler([leader], keys=50, value_bytes=_VALUE_BYTES) as filler:
         filler.wait(300)
-        wait_until(lambda: first_index(leader) > last + 300, "what it needed is cut off", 30)
+        wait_until(lambda: all(first_index(node) > last + 300 for node in cluster.nodes),
+                   "what it needed is cut off", 30)
+        for node in cluster.nodes:
+            wait_until(lambda: (applied(node) - first_index(node)) * _VALUE_BYTES < 64 << 20,
+                       f"{node.name} keeps less than half of --snapshot-catchup-bytes", 30)
     cluster.assert_same_contents()
     filler.check(cluster, follower)
 

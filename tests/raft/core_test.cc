@@ -104,6 +104,25 @@ TEST_F(CoreTest, AppendsBelowTheCommitIndexAreKnownToMatch) {
   EXPECT_EQ(core().log().last_position(), Pos(4, 3));
 }
 
+TEST_F(CoreTest, HeartbeatsSayWhatTheSlowestMemberHas) {
+  Make({1, 1, 1});
+  Lead();
+  const auto told = [&] {
+    core().Tick();
+    return std::get<Heartbeat>(node_->Collect().send.at(0).body).held_by_all;
+  };
+  Step(2, 2, AppendResponse{.match = Index(4)});
+  Sent();
+  EXPECT_TRUE(told().none()) << "node 3 has not answered";
+  Step(3, 2, AppendResponse{.match = Index(4)});
+  Sent();
+  EXPECT_EQ(told(), Index(4));
+
+  Make({1, 1, 1});
+  Step(2, 1, Heartbeat{.held_by_all = Index(2)});
+  EXPECT_EQ(core().held_by_all(), Index(2));
+}
+
 TEST_F(CoreTest, TwoAppendsInOneOutputAreAcknowledgedTogether) {
   Make({1});
   Step(2, 1, AppendRequest{Pos(1, 1), Index(0), {At(2, 1)}});

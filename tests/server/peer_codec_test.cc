@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "server/peer_node.h"
 
 namespace raftkv::server {
@@ -85,6 +87,19 @@ TEST(PeerCodec, ABatchHoldsItsMessagesWhateverTheirSize) {
   }
 }
 
+TEST(PeerCodec, ForwardedCommandsArriveWhateverTheirSize) {
+  std::vector<std::string> commands;
+  for (const size_t size : {0, 1, 127, 128, 300'000, 5}) {
+    commands.emplace_back(size, static_cast<char>('a' + commands.size()));
+  }
+  EncodedMessage sent;
+  EncodeForward(commands, &sent);
+  peer::v1::FrameBatch batch;
+  ASSERT_TRUE(batch.ParseFromString(Join(sent)));
+  ASSERT_EQ(batch.frames_size(), 1);
+  EXPECT_TRUE(std::ranges::equal(batch.frames(0).forward().payloads(), commands));
+}
+
 // What tells a restarted follower, and one that lost entries.
 TEST(PeerCodec, RunsAndWhatCountsAreCarried) {
   const LogPosition counted{Index(9), Term(4)};
@@ -92,7 +107,8 @@ TEST(PeerCodec, RunsAndWhatCountsAreCarried) {
   auto received = RoundTrip(Make(append));
   EXPECT_EQ(std::get<raft::AppendRequest>(received->body).counted, counted);
   EXPECT_EQ(std::get<raft::AppendRequest>(received->body).heard_run, 5u);
-  received = RoundTrip(Make(raft::Heartbeat{Index(3), 1, counted, 6}));
+  received = RoundTrip(Make(raft::Heartbeat{Index(3), 1, counted, 6, Index(2)}));
+  EXPECT_EQ(std::get<raft::Heartbeat>(received->body).held_by_all, Index(2));
   EXPECT_EQ(std::get<raft::Heartbeat>(received->body).counted, counted);
   EXPECT_EQ(std::get<raft::Heartbeat>(received->body).heard_run, 6u);
   received = RoundTrip(Make(raft::AppendResponse{.match = Index(3), .run = 77}));

@@ -148,7 +148,7 @@ TEST_F(BlobFileTest, CollectionFreesWhatIsNotInUse) {
   constexpr uint64_t kRounds = 40;
   constexpr uint64_t kValues = 20;
   constexpr uint64_t kGrowthMin = 300'000;
-  store::BlobCollector collector(engine_.get(), kGrowthMin);
+  store::BlobCollector collector(engine_.get(), {.growth_min = kGrowthMin});
   std::atomic<bool> canceled{false};
   const auto key = [](uint64_t round, uint64_t i) {
     return "d" + std::to_string(i) + "/" + std::to_string(1000 + round);
@@ -188,7 +188,9 @@ TEST_F(BlobFileTest, MovingAllLeavesOnlyWhatIsInUse) {
   for (int i = 0; i < 3; ++i) Delete(std::to_string(i));
   ASSERT_TRUE(engine_->FlushKv().ok());
   ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
-  EXPECT_GT(BlobBytes(), 10 * store::kLargeValueBytes);
+  store::BlobCollector without_room(engine_.get(), {.reserve_bytes = fs::space(file).capacity});
+  ASSERT_TRUE(without_room.MoveAll(&canceled).ok());
+  EXPECT_GT(BlobBytes(), 10 * store::kLargeValueBytes) << "moving would use up the reserve";
   ASSERT_TRUE(collector.MoveAll(&canceled).ok());
   EXPECT_LT(BlobBytes(), 8 * store::kLargeValueBytes);
   EXPECT_EQ(Get("9"), LargeValue(9));

@@ -53,6 +53,7 @@ struct BodyEncoder {
     auto* out = frame->mutable_heartbeat();
     out->set_commit(m.commit.value());
     out->set_read_round(m.read_round);
+    out->set_held_by_all(m.held_by_all.value());
     Encode(m.counted, out->mutable_counted());
     out->set_heard_run(m.heard_run);
   }
@@ -108,8 +109,8 @@ class BatchWriter {
   std::string piece_;  // of what follows a large payload
 };
 
-// The first byte of a field that has a length.
-constexpr uint8_t Tag(int field) { return static_cast<uint8_t>(field << 3 | 2); }
+// Returns the number that begins a field with a length. It takes one byte for fields below 16.
+constexpr uint32_t Tag(int field) { return static_cast<uint32_t>(field << 3 | 2); }
 
 size_t VarintSize(uint64_t value) { return CodedOutputStream::VarintSize64(value); }
 size_t SizeWithLength(size_t size) { return 1 + VarintSize(size) + size; }
@@ -191,6 +192,22 @@ void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch) {
   out.Add(frame.SerializeAsString());
 }
 
+void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch) {
+  size_t bytes = 0;
+  for (const std::string& command : commands) bytes += SizeWithLength(command.size());
+  BatchWriter out(batch);
+  out.AddVarint(Tag(peer::v1::FrameBatch::kFramesFieldNumber));
+  constexpr uint32_t kForwardTag = Tag(peer::v1::Frame::kForwardFieldNumber);
+  out.AddVarint(VarintSize(kForwardTag) + VarintSize(bytes) + bytes);
+  out.AddVarint(kForwardTag);
+  out.AddVarint(bytes);
+  for (std::string& command : commands) {
+    out.AddVarint(Tag(peer::v1::Forward::kPayloadsFieldNumber));
+    out.AddVarint(command.size());
+    out.AddPayload(std::make_shared<const std::string>(std::move(command)));
+  }
+}
+
 // Protobuf would copy each payload, once for each follower. In its encoding the fields of a message
 // may come in any order, and the parts of one that comes twice are put together: so the entries are
 // added as a second append_request.
@@ -241,7 +258,7 @@ StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* f
     case Frame::kHeartbeat: {
       const auto& in = frame->heartbeat();
       message.body = raft::Heartbeat{Index(in.commit()), in.read_round(), Decode(in.counted()),
-                                     in.heard_run()};
+                                     in.heard_run(), Index(in.held_by_all())};
       return message;
     }
     case Frame::kHeartbeatResponse: {

@@ -195,27 +195,25 @@ void Transport::Send(std::span<const raft::Message> messages) {
   }
 }
 
-bool Transport::SendFrame(NodeId to, const peer::v1::Frame& frame, bool need_stream) {
+bool Transport::SendEncoded(NodeId to, const EncodedMessage& frame, bool need_stream) {
   std::shared_ptr<PeerLink> link;
   {
     std::lock_guard lock(mutex_);
     link = LinkTo(to);
   }
-  if (!link) return false;
-  EncodedMessage batch;
-  EncodeFrame(frame, &batch);
-  return link->Send(batch, /*frames=*/1, need_stream);
+  return link != nullptr && link->Send(frame, /*frames=*/1, need_stream);
 }
 
 void Transport::SendFrame(NodeId to, const peer::v1::Frame& frame) {
-  SendFrame(to, frame, /*need_stream=*/false);
+  EncodedMessage batch;
+  EncodeFrame(frame, &batch);
+  SendEncoded(to, batch, /*need_stream=*/false);
 }
 
 bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
-  peer::v1::Frame frame;
-  auto* forward = frame.mutable_forward();
-  for (std::string& payload : payloads) forward->add_payloads(std::move(payload));
-  return SendFrame(leader, frame, /*need_stream=*/true);
+  EncodedMessage batch;
+  EncodeForward(std::move(payloads), &batch);
+  return SendEncoded(leader, batch, /*need_stream=*/true);
 }
 
 void Transport::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,

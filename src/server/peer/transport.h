@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "common/encoded_message.h"
 #include "common/membership.h"
 #include "common/types.h"
 #include "raft.pb.h"
@@ -94,7 +95,7 @@ class Transport {
     uint64_t last_use = 0;  // for links to contacts: when it was last used
   };
 
-  bool SendFrame(NodeId to, const peer::v1::Frame& frame, bool need_stream);
+  bool SendEncoded(NodeId to, const EncodedMessage& frame, bool need_stream);
 
   // The caller of these must hold mutex_.
   std::shared_ptr<PeerLink> LinkTo(NodeId id);

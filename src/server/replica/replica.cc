@@ -142,10 +142,14 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       if (store::FeatureLevelOf(command) > level) break;
       bytes += command.size();
       store::StampCommandTime(&command, time_ms);
-      payloads.push_back(std::make_shared<const std::string>(command));
+      payloads.push_back(std::make_shared<const std::string>(std::move(command)));
     }
     const StatusOr<LogPosition> first = core_->Propose(payloads);
-    if (!first.ok() && first.status().code() != Code::kResourceExhausted) return;  // parked
+    if (!first.ok() && first.status().code() != Code::kResourceExhausted) {
+      // The writes are parked, and need their commands again.
+      for (size_t i = 0; i < payloads.size(); ++i) waiting_writes_[i].command = *payloads[i];
+      return;
+    }
     for (size_t i = 0; i < payloads.size(); ++i) {
       ReplicaWrite& write = waiting_writes_.front();
       if (first.ok()) {
@@ -343,6 +347,7 @@ ReplicaStatus Replica::status() const {
   status.first = core_->first_index();
   status.last = core_->last_index();
   status.durable = core_->durable_index();
+  status.held_by_all = core_->held_by_all();
   status.leader_changes = leader_changes_;
   status.proposals = proposals_;
   status.proposals_failed = proposals_failed_;

@@ -42,6 +42,7 @@ struct ReplicaStatus {
   Index first;
   Index last;
   Index durable;
+  Index held_by_all;              // raft::Core::held_by_all
   uint64_t leader_changes = 0;    // how often a new leader became known
   uint64_t proposals = 0;         // entries this node proposed as leader
   uint64_t proposals_failed = 0;  // client writes that ended without an applied entry

@@ -20,8 +20,11 @@ bool IsReady(const std::shared_future<Status>& future) {
 
 }  // namespace
 
-Defragmenter::Defragmenter(store::Engine* engine, uint64_t rate_bytes)
-    : engine_(engine), rate_bytes_(rate_bytes), collector_(engine) {}
+Defragmenter::Defragmenter(store::Engine* engine, uint64_t rate_bytes, uint64_t reserve_bytes)
+    : engine_(engine),
+      rate_bytes_(rate_bytes),
+      collector_options_{.reserve_bytes = reserve_bytes},
+      collector_(engine, collector_options_) {}
 
 Defragmenter::~Defragmenter() { Stop(); }
 
@@ -92,7 +95,7 @@ Status Defragmenter::Rewrite() {
   RAFTKV_RETURN_IF_ERROR(Compact(kv, from, nullptr));
   // By now it is known which large values are not in use.
   std::lock_guard moving(moving_);
-  RAFTKV_RETURN_IF_ERROR(store::BlobCollector(engine_).MoveAll(&stopped_));
+  RAFTKV_RETURN_IF_ERROR(store::BlobCollector(engine_, collector_options_).MoveAll(&stopped_));
   if (stopped_) return ErrStopped();
   LogInfo("defragmented pieces={} disk_bytes={}..{} seconds={:.3f}", pieces.size() + 1, before,
           engine_->DiskBytes(), std::chrono::duration<double>(Clock::now() - begin).count());

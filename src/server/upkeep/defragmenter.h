@@ -22,8 +22,9 @@ namespace raftkv::server {
 class Defragmenter {
  public:
   // `engine` must outlive this object. It rewrites at most `rate_bytes` of tables a second; 0 means
-  // no limit. Large values are moved without one, if it frees enough.
-  Defragmenter(store::Engine* engine, uint64_t rate_bytes);
+  // no limit. Large values are moved without one, if that frees enough and leaves `reserve_bytes`
+  // of the disk free.
+  Defragmenter(store::Engine* engine, uint64_t rate_bytes, uint64_t reserve_bytes);
   ~Defragmenter();
 
   // Waits for the current run, or starts one, and returns its result. `give_up` is called
@@ -44,6 +45,7 @@ class Defragmenter {
 
   store::Engine* const engine_;
   const uint64_t rate_bytes_;
+  const store::BlobCollectorOptions collector_options_;
 
   // Held while large values are moved. Each move checks for free space only when it begins.
   std::mutex moving_;

@@ -51,8 +51,8 @@ std::optional<BlobPrefix> ChooseBlobPrefix(const rocksdb::ColumnFamilyMetaData& 
   return chosen;
 }
 
-BlobCollector::BlobCollector(Engine* engine, uint64_t growth_min)
-    : engine_(engine), growth_min_(growth_min) {}
+BlobCollector::BlobCollector(Engine* engine, const BlobCollectorOptions& options)
+    : engine_(engine), options_(options) {}
 
 uint64_t BlobCollector::BlobBytes(const FamilyHandle& kv) const {
   return engine_->IntProperty(kv.get(), "rocksdb.live-blob-file-size");
@@ -69,7 +69,7 @@ bool BlobCollector::IsDue() {
   }
   collected_ = std::min(collected_, bytes);
   const uint64_t growth = bytes - collected_;
-  if (growth < std::max(growth_min_, collected_)) return false;
+  if (growth < std::max(options_.growth_min, collected_)) return false;
   return growth >= collected_ + BytesOfReferringTables(MetadataOf(engine_, kv));
 }
 
@@ -100,7 +100,8 @@ Status BlobCollector::MoveAll(std::atomic<bool>* canceled) {
 
 bool BlobCollector::HasSpaceToMove(const rocksdb::ColumnFamilyMetaData& kv, size_t files) const {
   // A disk that is full ends the node, and other replicas are as full at the same time.
-  constexpr uint64_t kLeftFree = 1 << 30;
+  constexpr uint64_t kForWritesMeanwhile = 768 << 20;
+  const uint64_t left_free = options_.reserve_bytes + kForWritesMeanwhile;
   uint64_t in_use = 0;
   for (size_t i = 0; i < files; ++i) {
     const rocksdb::BlobMetaData& file = kv.blob_files[i];
@@ -109,11 +110,11 @@ bool BlobCollector::HasSpaceToMove(const rocksdb::ColumnFamilyMetaData& kv, size
   uint64_t free_bytes = 0;
   const rocksdb::Status known =
       engine_->db()->GetEnv()->GetFreeSpace(engine_->db()->GetName(), &free_bytes);
-  if (!known.ok() || free_bytes >= in_use + kLeftFree) return true;
+  if (!known.ok() || free_bytes >= in_use + left_free) return true;
   LogWarning(
       "large values that are no longer in use stay on the disk, because moving the others needs {} "
       "bytes more than are free; make room",
-      in_use + kLeftFree - free_bytes);
+      in_use + left_free - free_bytes);
   return false;
 }
 

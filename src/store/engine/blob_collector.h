@@ -30,13 +30,18 @@ struct BlobPrefix {
 };
 std::optional<BlobPrefix> ChooseBlobPrefix(const rocksdb::ColumnFamilyMetaData& kv);
 
+struct BlobCollectorOptions {
+  uint64_t growth_min = 128 << 20;  // in bytes; see BlobCollector
+  uint64_t reserve_bytes = 0;  // values are not moved if that could leave less of the disk free
+};
+
 // Not thread-safe.
 class BlobCollector {
  public:
   // Collects once the blob files have grown by `growth_min` bytes, and by as much as they and the
   // tables that refer to them took after the last collection. Up to half of that may still have been
   // garbage, so the files can take four times what is in use, and once more while it is moved.
-  explicit BlobCollector(Engine* engine, uint64_t growth_min = 128 << 20);
+  explicit BlobCollector(Engine* engine, const BlobCollectorOptions& options = {});
 
   // Whether there is something to do. Costs next to nothing, so it can be asked after every flush.
   bool IsDue();
@@ -57,7 +62,7 @@ class BlobCollector {
   Status Compact(const FamilyHandle& kv, size_t files, bool move, std::atomic<bool>* canceled);
 
   Engine* const engine_;
-  const uint64_t growth_min_;
+  const BlobCollectorOptions options_;
   std::string family_;      // that the next is of; a snapshot brings another
   uint64_t collected_ = 0;  // bytes of blob files after the last collection
 };
