@@ -170,6 +170,12 @@ TEST_F(LeaseKeeperTest, ALeaseWhoseExpiryMayYetBeAppliedIsNotRenewed) {
   ASSERT_TRUE(keeper_.TakeExpiry(now_));
   keeper_.OnExpiryEnd(LeaseFate::kUnknown, now_, microseconds(0));
   EXPECT_EQ(keeper_.Renew(1, now_), Renewal::kWait);
+
+  now_ = std::max(now_, keeper_.NextCommand().value());
+  keeper_.OnQuorum(now_);
+  ASSERT_TRUE(keeper_.TakeExpiry(now_));
+  keeper_.OnExpiryEnd(LeaseFate::kRefused, now_, microseconds(0));
+  EXPECT_EQ(keeper_.Renew(1, now_), Renewal::kWait) << "the first command is still in the log";
   quorum_ = true;
   Pass(seconds(1));
   EXPECT_TRUE(gone_.contains(1)) << "it is proposed again";
@@ -227,6 +233,15 @@ TEST_F(LeaseKeeperTest, ANewLeaderGivesTheFullTtlAndAnElectionTimeout) {
 }
 
 // --- Long leases ------------------------------------------------------------------------------
+
+TEST_F(LeaseKeeperTest, ARenewalAtANewLeaderDoesNotShortenTheLease) {
+  Grant(1, 5);
+  ChangeLeader();
+  const auto changed = now_;
+  ASSERT_EQ(keeper_.Renew(1, now_), Renewal::kDone);
+  Pass(seconds(8));
+  EXPECT_GE(GoneAfter(1, changed), seconds(6));
+}
 
 TEST_F(LeaseKeeperTest, ALongLeaseEndsThoughLeadersChange) {
   Grant(1, 3600);

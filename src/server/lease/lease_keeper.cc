@@ -252,7 +252,8 @@ LeaseKeeper::Renewal LeaseKeeper::Renew(int64_t id, Time now) {
     entry->clearing = true;
     return Renewal::kWait;
   }
-  entry->deadline = lived + TtlMs(*entry);
+  // The time that Load has added stays: the former leader may confirm another renewal that late.
+  entry->deadline = std::max(entry->deadline, lived + TtlMs(*entry));
   if (entry->overdue) {
     entry->overdue = false;
     --overdue_count_;
@@ -305,8 +306,10 @@ void LeaseKeeper::OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microsecond
   for (const store::LeaseExpiry::One& one : expiry.leases) {
     Entry* const entry = Look(one.id, one.granted);
     if (entry == nullptr) continue;
-    // Where the command may yet be applied, the lease can't be renewed any more.
-    if (fate != LeaseFate::kUnknown) entry->condemned = false;
+    // While this command or an earlier one may yet be applied, the lease can't be renewed. A
+    // refusal says nothing about earlier ones.
+    if (fate != LeaseFate::kRefused) entry->in_doubt = fate == LeaseFate::kUnknown;
+    entry->condemned = entry->in_doubt;
     AddOverdue(entry);
   }
 }

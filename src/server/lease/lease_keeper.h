@@ -124,6 +124,7 @@ class LeaseKeeper {
     uint64_t ttl_s : 40 = 0;
     bool overdue : 1 = false;       // it waits in overdue_
     bool condemned : 1 = false;     // a command that ends it may be in the log
+    bool in_doubt : 1 = false;      // such a command has timed out, and may yet be applied
     bool ending : 1 = false;        // applied as over; what is left of its keys must go
     bool checkpointed : 1 = false;  // the log may know a rest, which a renewal must take back
     bool clearing : 1 = false;      // it waits in clears_, or in a command
