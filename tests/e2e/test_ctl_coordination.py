@@ -146,9 +146,10 @@ def test_a_waiter_that_is_interrupted_leaves_no_key(cluster):
 
 
 def test_a_lock_is_lost_without_the_cluster(make_cluster, tmp_path):
+    """The command's own child must end too."""
     (node,) = make_cluster(1).start().nodes
     with Ctl([node], "lock", "--ttl=2", "name", "--", "sh", "-c",
-             f"echo $$ > {tmp_path}/pid; exec sleep 600") as lock:
+             f"sleep 30 >&- 2>&- & echo $! > {tmp_path}/pid; wait") as lock:
         pid_file = tmp_path / "pid"
         wait_until(lambda: pid_file.exists() and pid_file.read_text(), "it runs")
         node.kill()
@@ -156,6 +157,16 @@ def test_a_lock_is_lost_without_the_cluster(make_cluster, tmp_path):
         assert "lost: the lease ran out" in "".join(lock.err)
         with pytest.raises(ProcessLookupError):
             os.kill(int(pid_file.read_text()), 0)
+
+
+def test_a_lost_lock_is_noticed_while_a_renewal_hangs(make_cluster):
+    """Each renewal tries for 3 s, and the last one begins just before the lease ends."""
+    (node,) = make_cluster(1).start().nodes
+    with Ctl([node], "lock", "--ttl=10", "name", "--", "sh", "-c",
+             "trap 'echo ended; exit' TERM; echo runs; sleep 30 & wait") as lock:
+        lock.prints("runs")
+        node.kill()
+        wait_until(lambda: "ended\n" in lock.out, "the command is ended within the TTL", 11.5)
 
 
 def test_elections(cluster):

@@ -2,21 +2,30 @@
 
 #include <signal.h>
 #include <spawn.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <condition_variable>
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <functional>
+#include <map>
 #include <mutex>
+#include <sstream>
 #include <string_view>
 #include <thread>
+
+#include "common/stop.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
-constexpr auto kPatience = std::chrono::seconds(5);
+constexpr std::chrono::milliseconds kPatience = std::chrono::seconds(5);
+constexpr std::chrono::milliseconds kKillEvery{100};
 
 std::vector<char*> Pointers(std::vector<std::string>* strings) {
   std::vector<char*> out;
@@ -38,14 +47,41 @@ std::vector<std::string> Environment(const std::vector<std::string>& variables) 
   return out;
 }
 
-// Ends a process on request. The process must not be reaped while this lives, so that its id can't
-// be another's.
+// Returns the ids of all processes, by those of their parents.
+std::multimap<pid_t, pid_t> ProcessesByParent() {
+  std::multimap<pid_t, pid_t> children;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it("/proc", error), end; it != end;
+       it.increment(error)) {
+    const pid_t pid = std::atoi(it->path().filename().c_str());
+    std::string stat;
+    if (pid <= 0 || !std::getline(std::ifstream(it->path() / "stat"), stat, '\0')) continue;
+    // It reads "PID (NAME) STATE PARENT ...", and the name may hold any characters.
+    std::istringstream fields(stat.substr(stat.rfind(')') + 1));
+    char state = 0;
+    if (pid_t parent = 0; fields >> state >> parent) children.emplace(parent, pid);
+  }
+  return children;
+}
+
+// A process group would be simpler, but its members could no longer read from the terminal.
+void SignalDescendants(int signal) {
+  std::multimap<pid_t, pid_t> children = ProcessesByParent();
+  for (std::vector<pid_t> parents{getpid()}; !parents.empty();) {
+    const pid_t parent = parents.back();
+    parents.pop_back();
+    while (const auto child = children.extract(parent)) {
+      kill(child.mapped(), signal);
+      parents.push_back(child.mapped());
+    }
+  }
+}
+
+// Ends all descendants of this process on request.
 class Ender {
  public:
-  Ender(pid_t pid, const std::stop_token& stop)
-      : pid_(pid),
-        thread_([this](const std::stop_token& ended) { Run(ended); }),
-        on_stop_(stop, [this] {
+  explicit Ender(const std::stop_token& stop)
+      : thread_([this](const std::stop_token& ended) { Run(ended); }), on_stop_(stop, [this] {
           {
             std::lock_guard lock(mutex_);
             asked_ = true;
@@ -57,12 +93,13 @@ class Ender {
   void Run(const std::stop_token& ended) {
     std::unique_lock lock(mutex_);
     if (!wake_.wait(lock, ended, [this] { return asked_; })) return;
-    kill(pid_, SIGTERM);
-    wake_.wait_for(lock, ended, kPatience, [] { return false; });
-    if (!ended.stop_requested()) kill(pid_, SIGKILL);
+    SignalDescendants(SIGTERM);
+    // This is repeated, because a process may start another just before it is killed.
+    for (auto pause = kPatience; !WaitForStop(ended, pause); pause = kKillEvery) {
+      SignalDescendants(SIGKILL);
+    }
   }
 
-  const pid_t pid_;
   std::mutex mutex_;
   std::condition_variable_any wake_;
   bool asked_ = false;
@@ -84,6 +121,8 @@ StatusOr<int> RunChild(const std::vector<std::string>& command,
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  // What the program leaves behind becomes a child of this process, which can then end it.
+  if (stop.stop_possible()) prctl(PR_SET_CHILD_SUBREAPER, 1);
   pid_t pid = 0;
   const int error = posix_spawnp(&pid, words[0].c_str(), nullptr, &attributes,
                                  Pointers(&words).data(), Pointers(&environment).data());
@@ -91,14 +130,15 @@ StatusOr<int> RunChild(const std::vector<std::string>& command,
   if (error != 0) {
     return Status(Code::kIoError, "can't run " + words[0] + ": " + std::strerror(error));
   }
-  {
-    const Ender ender(pid, stop);
-    siginfo_t info;
-    while (waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR) {
-    }
-  }
+  const Ender ender(stop);
   int status = 0;
-  while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+  for (bool runs = true; runs || stop.stop_requested();) {
+    int its_status = 0;
+    const pid_t ended = waitpid(-1, &its_status, 0);
+    if (ended < 0 && errno != EINTR) break;  // no child is left
+    if (ended != pid) continue;
+    status = its_status;
+    runs = false;
   }
   return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }

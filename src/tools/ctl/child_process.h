@@ -11,7 +11,9 @@ namespace raftkv::tools::ctl {
 
 // Runs `command` with this process's input, output and environment, to which `variables`
 // ("NAME=value") are added, and returns its exit code; 128 + N if signal N ended it.
-// When a stop is requested, the program gets SIGTERM, and SIGKILL if it still runs 5 s later.
+// When a stop is requested, the program and all that it has started get SIGTERM, and SIGKILL if they
+// still run 5 s later; the function returns when all have ended. This process must have no other
+// children.
 StatusOr<int> RunChild(const std::vector<std::string>& command,
                        const std::vector<std::string>& variables, const std::stop_token& stop = {});
 

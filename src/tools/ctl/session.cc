@@ -43,8 +43,11 @@ StatusOr<std::unique_ptr<Session>> Session::Start(Client* client, int64_t ttl_s)
 Session::Session(Client* client, const etcdserverpb::LeaseGrantResponse& grant, Time granted)
     : client_(client),
       lease_(grant.id()),
-      renewing_([this, ttl = std::chrono::seconds(grant.ttl()),
-                 granted](const std::stop_token& stop) { Renew(stop, ttl, granted); }) {}
+      ends_(granted + std::chrono::seconds(grant.ttl())),
+      renewing_([this, ttl = std::chrono::seconds(grant.ttl())](const std::stop_token& stop) {
+        Renew(stop, ttl);
+      }),
+      waiting_([this](const std::stop_token& stop) { WaitForEnd(stop); }) {}
 
 Session::~Session() {
   renewing_.request_stop();
@@ -56,26 +59,32 @@ Session::~Session() {
   client_->Read(Bind<Lease>(&Lease::Stub::LeaseRevoke, request, &response));
 }
 
-void Session::Renew(const std::stop_token& stop, std::chrono::seconds ttl, Time renewed) {
+void Session::Renew(const std::stop_token& stop, std::chrono::seconds ttl) {
   const milliseconds interval = duration_cast<milliseconds>(ttl) / 3;
   ClientOptions options = client_->options();
   // Two attempts fit in before the lease may be gone; and whoever ends the session waits for one.
   options.command_timeout = std::min<milliseconds>(interval, std::chrono::seconds(5));
   Client client(options, Clock::Real());
   milliseconds pause = interval;
-  while (!WaitForStop(stop, pause)) {
+  while (!WaitForStop(stop, pause) && !lost_.stop_requested()) {
     const Time sent = steady_clock::now();
     etcdserverpb::LeaseKeepAliveResponse response;
     const bool answered = RenewLease(&client, lease_, &response).verdict == Verdict::kDone;
-    if (answered && response.ttl() > 0) renewed = sent;
-    if ((answered && response.ttl() <= 0) || steady_clock::now() >= renewed + ttl) {
+    if (answered && response.ttl() <= 0) {
       lost_.request_stop();
       return;
     }
-    const auto next =
-        answered ? sent + interval : std::min(sent + milliseconds(500), renewed + ttl);
+    if (answered) ends_ = sent + ttl;
+    const Time next = sent + (answered ? interval : milliseconds(500));
     pause = std::max(milliseconds(0), duration_cast<milliseconds>(next - steady_clock::now()));
   }
+}
+
+void Session::WaitForEnd(const std::stop_token& stop) {
+  while (steady_clock::now() < ends_.load()) {
+    if (WaitForStop(stop, ends_.load() - steady_clock::now())) return;
+  }
+  lost_.request_stop();
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,6 +1,7 @@
 // A lease that is renewed in the background, and with it whatever hangs on it: a lock, a candidacy.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -35,12 +36,16 @@ class Session {
   using Time = std::chrono::steady_clock::time_point;
 
   Session(Client* client, const etcdserverpb::LeaseGrantResponse& grant, Time granted);
-  void Renew(const std::stop_token& stop, std::chrono::seconds ttl, Time renewed);
+  void Renew(const std::stop_token& stop, std::chrono::seconds ttl);
+  // Has a thread of its own, because a renewal may hang beyond the end of the lease.
+  void WaitForEnd(const std::stop_token& stop);
 
   Client* const client_;
   const int64_t lease_;
   std::stop_source lost_;
+  std::atomic<Time> ends_;  // the lease lasts at least until then
   std::jthread renewing_;
+  std::jthread waiting_;
 };
 
 }  // namespace raftkv::tools::ctl
