@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include <filesystem>
+#include <fstream>
 #include <set>
 
 #include <gmock/gmock.h>
@@ -55,6 +56,15 @@ class CtlCertsTest : public testing::Test {
   std::string scratch_;
   std::string directory_;
 };
+
+TEST_F(CtlCertsTest, AKeyThatWasMadeElsewhereIsNotReplaced) {
+  MustRun({"create", "--client", "root"});
+  std::ofstream(directory_ + "/n1.key") << "somebody's key";
+  const ProgramResult result = Certs({"create", "--member", "n1=10.0.0.1"});
+  EXPECT_NE(result.exit_code, 0);
+  EXPECT_THAT(result.err, HasSubstr("n1.key was not made by raftkvctl"));
+  EXPECT_EQ(Read("n1.key"), "somebody's key");
+}
 
 TEST_F(CtlCertsTest, OneCommandMakesWhatAClusterNeeds) {
   const ProgramResult result = Certs({"create", "--member", "n1=N1.example.com,10.0.0.1",

@@ -201,6 +201,13 @@ StatusOr<bool> CertificateDirectory::Provide(const tls::CertificateRequest& requ
   const auto held = std::find_if(all.begin(), all.end(), [&](const HeldCertificate& each) {
     return FileNameOf(each.role, each.name) == file_name;
   });
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Issued> issued, ReadIssued());
+  const bool is_ours = std::ranges::find(issued, file_name, &Issued::file_name) != issued.end();
+  for (const std::string& path : {In(file_name + ".key"), In(file_name + ".crt")}) {
+    if (is_ours || !IsThere(path)) continue;
+    return Status(Code::kFailedPrecondition,
+                  path + " was not made by raftkvctl and would be replaced; move it away first");
+  }
   const bool has_key = held != all.end() && !held->revoked && IsThere(In(file_name + ".key"));
   // Check this before loading the authority's key, which may be kept elsewhere while nothing has
   // to be signed.
