@@ -1,5 +1,6 @@
 #include "server/grpc/method_server.h"
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -325,6 +326,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   // StreamCall. The loop's thread does what other threads ask for.
   void Serve(Handler* handler) override { handler_ = handler; }
   void StartRead() override {
+    if (finishing_) return;
     if (!loop_->IsThisThread()) {
       loop_->Post([this] {
         reading_ = true;
@@ -340,6 +342,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   }
   bool Parse(Message* request) override { return request->ParseFromString(request_); }
   void StartWrite(EncodedMessage message) override {
+    if (finishing_) return;
     loop_->Post([this, message = std::move(message)] {
       writing_ = true;
       if (stream_ != nullptr) {
@@ -350,6 +353,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     });
   }
   void OnFinish(const Status& status) override {
+    finishing_ = true;
     // Never at once: the caller may still use the call.
     loop_->Post([this, status] {
       finished_ = true;
@@ -411,6 +415,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   bool telling_ = false;
   bool writing_ = false;
   bool left_ = false;
+  // The task that finishes the call is posted. One that is posted after it may find the call gone.
+  std::atomic<bool> finishing_{false};
   bool finished_ = false;
 };
 

@@ -39,6 +39,13 @@ void SetFile(const FileDescriptor* file, const std::string& asked, ServerReflect
   AddFile(file, &seen, out->mutable_file_descriptor_response());
 }
 
+const FileDescriptor* FileWith(const std::string& symbol) {
+  // Protobuf looks up the part before each dot, which takes minutes for a megabyte of dots.
+  constexpr size_t kSymbolBytesMax = 256;
+  if (symbol.size() > kSymbolBytesMax) return nullptr;
+  return DescriptorPool::generated_pool()->FindFileContainingSymbol(symbol);
+}
+
 }  // namespace
 
 // One client: a request, its answer, and so on until the client ends it.
@@ -94,8 +101,8 @@ ServerReflectionResponse ReflectionService::Answer(const ServerReflectionRequest
               &response);
       break;
     case ServerReflectionRequest::kFileContainingSymbol:
-      SetFile(pool->FindFileContainingSymbol(request.file_containing_symbol()),
-              request.file_containing_symbol(), &response);
+      SetFile(FileWith(request.file_containing_symbol()), request.file_containing_symbol(),
+              &response);
       break;
     case ServerReflectionRequest::kListServices:
       for (const std::string& name : services_) {

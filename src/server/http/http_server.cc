@@ -372,8 +372,8 @@ bool HttpServer::HasPlace(HttpWait wait) {
 
 void HttpServer::StartAnswer(Connection* connection) {
   const HttpRequest& whole = connection->reader.request();
-  if (const HttpWait wait = handler_->WaitsFor(whole); !whole.body.empty() && IsStream(wait)) {
-    // Until now it counted as one with a body.
+  if (const HttpWait wait = handler_->WaitsFor(whole); wait != connection->wait && IsStream(wait)) {
+    // Until now it counted as one with a body, even if that has turned out to be empty.
     connection->admitted = false;
     connection->wait = wait;
     if (!HasPlace(connection->wait)) return Refuse(connection, handler_->TooMany(connection->wait));
@@ -394,6 +394,9 @@ void HttpServer::StartAnswer(Connection* connection) {
 void HttpServer::StartStream(Connection* connection) {
   connection->close = true;
   connection->input = std::string();  // nothing that follows is answered
+  // An earlier answer on this connection has set them.
+  connection->has_head = false;
+  connection->has_piece = false;
   // The first piece may take long too, such as that of a lock: its client may leave before.
   connection->Enter(Connection::State::kListening, times_.heartbeat);
   // Heartbeats to a machine that has vanished would be repeated for a quarter of an hour.

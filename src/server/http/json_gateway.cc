@@ -113,7 +113,30 @@ std::string ToJson(const Message& message) {
   return text;
 }
 
+// Returns whether objects and lists are nested deeper than in any request. Protobuf has no limit
+// for lists, and needs time for each level at each element.
+bool IsTooDeep(std::string_view text) {
+  constexpr int kDepthMax = 128;
+  int depth = 0;
+  char quote = 0;  // that began the string we are in; protobuf takes both kinds
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (quote != 0) {
+      if (c == '\\') ++i;
+      if (c == quote) quote = 0;
+    } else if (c == '"' || c == '\'') {
+      quote = c;
+    } else if (c == '[' || c == '{') {
+      if (++depth > kDepthMax) return true;
+    } else if (c == ']' || c == '}') {
+      --depth;
+    }
+  }
+  return false;
+}
+
 Status ParseJson(const std::string& text, Message* message) {
+  if (IsTooDeep(text)) return InvalidArgument("raftkv: the request is nested too deeply");
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   const auto status = google::protobuf::util::JsonStringToMessage(text, message, options);
@@ -122,16 +145,25 @@ Status ParseJson(const std::string& text, Message* message) {
 
 // Cuts a body into its JSON values, which need nothing between them.
 StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
+  // They are parsed on the thread that serves all HTTP connections, and each takes time.
+  constexpr size_t kValuesMax = 1000;
   std::vector<std::string> values;
   std::istringstream in(body);
+  const auto position = [&in] { return in.rdbuf()->pubseekoff(0, std::ios::cur, std::ios::in); };
   while (in >> std::ws && in.peek() != std::istringstream::traits_type::eof()) {
-    nlohmann::json value;
+    if (values.size() == kValuesMax) {
+      return InvalidArgument("raftkv: a body may hold at most " + std::to_string(kValuesMax) +
+                             " requests");
+    }
+    const auto begin = position();
     try {
+      nlohmann::json value;
       in >> value;
-    } catch (const nlohmann::json::parse_error& error) {
+    } catch (const nlohmann::json::exception& error) {
       return InvalidArgument(error.what());
     }
-    values.push_back(value.dump());
+    // The value is not written anew, because that takes stack for each level of nesting.
+    values.push_back(body.substr(begin, position() - begin));
   }
   return values;
 }
@@ -272,7 +304,7 @@ constexpr char kStreamHead[] =
 
 // Turns the answers and the end of a call into pieces of an HTTP answer, one at a time. The call
 // and the connection hold it, and each may end first.
-class GatewayAnswers {
+class GatewayAnswers : public std::enable_shared_from_this<GatewayAnswers> {
  public:
   // `in_lines`: any number of messages may come.
   GatewayAnswers(HttpStream::OnPiece on_piece, bool in_lines)
@@ -331,7 +363,8 @@ class GatewayAnswers {
   void SendNext() {
     if (sending_ || pieces_.empty() || on_piece_ == nullptr) return;
     sending_ = true;
-    on_piece_(std::move(pieces_.front()));
+    // The piece is made on another thread, perhaps after the call and the connection have ended.
+    on_piece_([self = shared_from_this(), make = std::move(pieces_.front())] { return make(); });
     pieces_.pop_front();
   }
 
@@ -462,6 +495,9 @@ HttpWait JsonGateway::WaitsFor(const HttpRequest& head) const {
 }
 
 std::string JsonGateway::Answer(const HttpRequest& request, bool close) const {
+  if (request.method == "HEAD") {
+    return Reply(Find(PathOf(request)) == nullptr ? 404 : 405, /*body=*/"", close);
+  }
   const Method* const method = Find(PathOf(request));
   if (IsUnimplemented(PathOf(request))) {
     return ErrorReply({Code::kUnimplemented, "raftkv does not have this call"}, close);

@@ -30,3 +30,8 @@ def message(file, name):
     """The class of a message, e.g. message("rpc.proto", "etcdserverpb.WatchRequest")."""
     factory = _factory(file)
     return factory.GetPrototype(factory.pool.FindMessageTypeByName(name))
+
+
+def services(file):
+    """Returns the descriptors of a file's services."""
+    return _factory(file).pool.FindFileByName(file).services_by_name.values()
