@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "common/etcd_errors.h"
+#include "server/eventually.h"
 #include "server/loop_node.h"
 
 namespace raftkv::server {
@@ -87,6 +88,30 @@ TEST_F(RaftLoopTest, AConfirmedReadExpires) {
   node.Hear(NodeId(2), Term(5), raft::ReadIndexResponse{token, Index(100)});
   EXPECT_EQ(Await(std::move(read)), ErrTimeout());
   EXPECT_EQ(node.loop().status().reads, 1u) << "it was confirmed";
+}
+
+// A follower's loop is not woken for every write and apply that ends, and here no tick wakes it.
+TEST_F(RaftLoopTest, AFollowerWakesUpForWhatItWaitsFor) {
+  options_.tick = std::chrono::hours(1);
+  SilentPeer leader(NodeId(2));
+  LoopNode node(dir_, 3, options_, {{2, leader.port()}});
+  const auto append = [&](LogPosition previous, Index commit) {
+    const Entry entry{previous.index + 1, Term(5), EntryKind::kNoop, nullptr};
+    node.Hear(NodeId(2), Term(5), raft::AppendRequest{previous, commit, {entry}});
+  };
+  append({}, /*commit=*/Index(1));
+  ASSERT_TRUE(Eventually([&] { return node.store().applied().position.index == Index(1); }))
+      << "it waits for its disk";
+
+  auto read = node.Read();
+  uint64_t token = 0;
+  ASSERT_TRUE(leader.WaitFor([&token](const auto& frame) {
+    token = frame.read_index_request().token();
+    return frame.has_read_index_request();
+  }));
+  node.Hear(NodeId(2), Term(5), raft::ReadIndexResponse{token, Index(2)});
+  append({Index(1), Term(5)}, /*commit=*/Index(2));
+  EXPECT_EQ(Await(std::move(read)), Status::Ok()) << "it waits for the apply thread";
 }
 
 // All that waited for a leader would be more than a link takes at once.

@@ -79,6 +79,13 @@ bool RaftLoop::Post(Mail&& mail) {
   return true;
 }
 
+// The flag is read after the push, and TakeTurn looks into the mailbox after it has set the flag. So
+// one of the two sees the other.
+void RaftLoop::PostCompletion(Mail&& mail) {
+  if (!mailbox_.TryPush(std::move(mail)) || !awaits_completions_) return;
+  if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
+}
+
 bool RaftLoop::Admit(size_t bytes, bool internal) {
   const size_t requests = inflight_.fetch_add(1, std::memory_order_relaxed);
   const size_t total = inflight_bytes_.fetch_add(bytes, std::memory_order_relaxed);
@@ -164,9 +171,9 @@ void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
   Post(PeerInput{from, std::move(batch)});
 }
 
-void RaftLoop::OnAppended(raft::AppendSeq seq) { Post(Appended{seq}); }
+void RaftLoop::OnAppended(raft::AppendSeq seq) { PostCompletion(Appended{seq}); }
 
-void RaftLoop::OnApplied(Index index) { Post(Applied{index}); }
+void RaftLoop::OnApplied(Index index) { PostCompletion(Applied{index}); }
 
 RaftStatus RaftLoop::status() const {
   std::lock_guard lock(status_mutex_);
@@ -185,6 +192,7 @@ RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
     for (Mail& item : mail_) Handle(std::move(item));
     mail_.clear();
     replica_.Work(now, WallClockMs());
+    awaits_completions_ = replica_.AwaitsCompletions();
     PublishStatus();
   }
   // What the turn itself has put there woke nobody.

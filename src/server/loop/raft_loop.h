@@ -176,6 +176,8 @@ class RaftLoop final : private ReplicaIo {
 
   // Thread-safe. Post returns false and leaves `mail` untouched if the loop has stopped.
   bool Post(Mail&& mail);
+  // Does the same for Appended and Applied, but lets the loop sleep unless it waits for them.
+  void PostCompletion(Mail&& mail);
   // Returns false if too many requests are in progress. Each admitted request must end with Depart.
   bool Admit(size_t bytes, bool internal);
   void Depart(size_t bytes);
@@ -215,6 +217,7 @@ class RaftLoop final : private ReplicaIo {
   Mailbox<Mail> mailbox_;
   std::atomic<uint64_t> term_{0};
   std::atomic<bool> has_leader_{false};
+  std::atomic<bool> awaits_completions_{true};  // Replica::AwaitsCompletions after the last turn
   std::atomic<uint64_t> bytes_applied_{0};
   std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<size_t> inflight_{0};

@@ -38,6 +38,8 @@ class MemberChanges {
   // Fails all changes with `status`, because the node stops.
   void FailAll(const Status& status);
 
+  // Returns whether no change waits for its result.
+  bool idle() const { return waiting_.empty() && !under_way_ && unapplied_.empty(); }
   // Returns whether the removal of this node is committed.
   bool RemovedForGood() const;
 

@@ -51,6 +51,11 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   AnswerReads();
 }
 
+bool Replica::AwaitsCompletions() const {
+  return core_->role() != raft::Role::kFollower || core_->log().applying() < core_->commit() ||
+         core_->log().Installing() || !confirmed_reads_.empty() || !member_changes_.idle();
+}
+
 void Replica::CatchUpTicks(Time now) {
   if (now < next_tick_) return;
   // After a long pause of the process one tick is enough: the others did not happen to it, and a

@@ -122,6 +122,10 @@ class Replica {
   // Returns the time at which Work must be called at the latest.
   Time NextDeadline() const { return std::min(next_tick_, commit_news_due_.value_or(next_tick_)); }
 
+  // Returns whether anything waits for OnAppended or OnApplied. If not, these may come as late as
+  // the next input. That is the usual case on a follower, whose log writer acknowledges by itself.
+  bool AwaitsCompletions() const;
+
   // Fails all waiting requests because the process is stopping: with ErrStopped, or with
   // kOutcomeUnknown for writes that may be in a log.
   void FailEverything();
