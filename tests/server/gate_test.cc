@@ -36,32 +36,17 @@ struct Expectation {
 constexpr char kNobody[] = "user name is empty";
 constexpr char kDenied[] = "permission denied";
 
-// Node 1, with authentication on, a user without rights, a lease that holds a key of root's, and an
-// election that is won.
-class GateTest : public RaftLoopTest {
+// Node 1 with its whole API.
+class WholeApiTest : public RaftLoopTest {
  protected:
-  GateTest()
+  WholeApiTest()
       : node_(dir_, /*voters=*/1, options_),
         readers_(1),
         logins_(std::in_place, CheapLogins()),
         api_(std::in_place, Options(), PartsOf(), Work(), Membership()) {
     node_.loop().SetFeatureLevel(store::kFeatureLevel);
-    for (const auto& [path, request] : std::initializer_list<std::pair<std::string, std::string>>{
-             {"KV/Put", "key: 'old' value: '1'"},
-             {"Auth/UserAdd", "name: 'root' password: 'r'"},
-             {"Auth/UserGrantRole", "user: 'root' role: 'root'"},
-             {"Auth/UserAdd", "name: 'u' password: 'p'"},
-             {"Auth/RoleAdd", "name: 'r'"},
-             {"Lease/LeaseGrant", "ID: 5 TTL: 6000"},
-             {"KV/Put", "key: 'k' lease: 5"},
-             {"KV/Put", "key: 'e/7' value: 'the leader'"},
-             {"Auth/AuthEnable", ""}}) {
-      EXPECT_EQ(Call("/etcdserverpb." + path, request, {}), "");
-    }
-    root_ = LogIn("root", "r");
-    user_ = LogIn("u", "p");
   }
-  ~GateTest() override {
+  ~WholeApiTest() override {
     api_->StopStreams();
     api_->Stop();
     readers_.Stop();
@@ -182,7 +167,44 @@ class GateTest : public RaftLoopTest {
   std::optional<Logins> logins_;
   std::optional<NodeApi> api_;
   std::string response_;  // to the last Call, as text
-  std::string root_;      // tokens
+};
+
+// Otherwise no lease would end, and no lock become free, until that member is removed.
+TEST_F(WholeApiTest, AnOldMemberDoesNotStopLeasesThatAreInUse) {
+  etcdserverpb::Member old;
+  old.set_id(1);
+  std::promise<void> published;
+  node_.loop().Write(
+      store::EncodeCommand(store::CommandType::kMemberAttributes, 1, {}, old.SerializeAsString()),
+      [&published](store::ApplyResult&&) { published.set_value(); });
+  Await(published.get_future());
+  EXPECT_EQ(api_->cluster().FeatureLevel(), 1u);
+  ASSERT_EQ(Call("/etcdserverpb.Lease/LeaseGrant", "TTL: 60", ""), "");
+  EXPECT_EQ(api_->cluster().FeatureLevel(), store::kFeatureLevelOfLeases);
+}
+
+// Node 1, with authentication on, a user without rights, a lease that holds a key of root's, and an
+// election that is won.
+class GateTest : public WholeApiTest {
+ protected:
+  GateTest() {
+    for (const auto& [path, request] : std::initializer_list<std::pair<std::string, std::string>>{
+             {"KV/Put", "key: 'old' value: '1'"},
+             {"Auth/UserAdd", "name: 'root' password: 'r'"},
+             {"Auth/UserGrantRole", "user: 'root' role: 'root'"},
+             {"Auth/UserAdd", "name: 'u' password: 'p'"},
+             {"Auth/RoleAdd", "name: 'r'"},
+             {"Lease/LeaseGrant", "ID: 5 TTL: 6000"},
+             {"KV/Put", "key: 'k' lease: 5"},
+             {"KV/Put", "key: 'e/7' value: 'the leader'"},
+             {"Auth/AuthEnable", ""}}) {
+      EXPECT_EQ(Call("/etcdserverpb." + path, request, {}), "");
+    }
+    root_ = LogIn("root", "r");
+    user_ = LogIn("u", "p");
+  }
+
+  std::string root_;  // tokens
   std::string user_;
 };
 

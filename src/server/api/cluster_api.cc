@@ -198,10 +198,12 @@ uint32_t ClusterApi::FeatureLevel() const {
     if (!members.contains(NodeId(member.id()))) continue;
     level = std::min(level, std::max<uint32_t>(member.feature_level(), 1));
   }
-  // Once there were users, every write may name its user. A member that can't read such writes has
-  // stopped, and must not hold up the others.
-  constexpr uint32_t kLevelOfAuth = 4;
-  return store_->applied().auth_revision > 1 ? std::max(level, kLevelOfAuth) : level;
+  // Once there were leases, they must be able to end. Once there were users, every write may name
+  // its user. A member that can't apply such commands has stopped, and must not hold up the others.
+  const store::AppliedRecord applied = store_->applied();
+  if (applied.leases_granted > 0) level = std::max(level, store::kFeatureLevelOfLeases);
+  if (applied.auth_revision > 1) level = std::max(level, store::kFeatureLevelOfAuth);
+  return level;
 }
 
 void ClusterApi::PublishAttributes() {

@@ -96,8 +96,8 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (!IsKnownType(type)) return kFeatureLevel + 1;
   const bool has_caller =
       payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
-  if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return 4;
-  return type <= static_cast<uint8_t>(CommandType::kSessionLimits) ? 1 : 3;
+  if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;
+  return type <= static_cast<uint8_t>(CommandType::kSessionLimits) ? 1 : kFeatureLevelOfLeases;
 }
 
 StatusOr<Command> DecodeCommand(std::string_view payload) {

@@ -49,6 +49,8 @@ std::string_view CommandTypeName(CommandType type);
 //   2  the same; members publish their level.
 //   3  leases: all types up to kLeaseCheckpoint.
 //   4  kAuth, and commands that name their user.
+inline constexpr uint32_t kFeatureLevelOfLeases = 3;
+inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevel = 4;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
