@@ -288,6 +288,7 @@ def test_watches_beyond_the_limit_are_refused(make_cluster):
         assert "--max-watches" in stream.next().cancel_reason
         stream.cancel(first.watch_id)
         assert stream.next().canceled
+        assert stream.create(b"c" * 512).canceled, "one with a long key counts as two"
         assert not stream.create(b"c").canceled
 
 

@@ -145,6 +145,27 @@ def test_a_waiter_that_asks_again_is_not_harmed_by_its_first_call(cluster, clien
 
 
 @raftkv_only  # etcd answers only when the owner has gone
+def test_a_waiter_that_asked_twice_and_gives_up_leaves_the_queue(client, locks, name):
+    locks.Lock(name=name, lease=grant(client))
+    lease = grant(client)
+    first = locks.start("Lock", name=name, lease=lease)
+    queued(client, name, 2)
+    with pytest.raises(RpcFailed):
+        locks.Lock(timeout_s=1, name=name, lease=lease)
+    first.cancel()
+    queued(client, name, 1)
+
+
+@raftkv_only
+def test_a_waiter_that_gets_no_watch_is_told_so(make_cluster, name):
+    client = make_cluster(1, max_watches=1).start().nodes[0].client
+    locks = Service(client, "v3lockpb.Lock")
+    locks.Lock(name=name, lease=grant(client))
+    with pytest.raises(RpcFailed) as error:
+        locks.Lock(name=name, lease=grant(client))
+    assert error.value.code == Code.UNAVAILABLE and "--max-watches" in error.value.text
+
+
 def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
     locks.Lock(name=name, lease=grant(client))
     lease = grant(client)

@@ -55,8 +55,10 @@ void ChangeWaiter::OnAnswer(const std::string& message) {
     stream->Next();
     return;
   }
+  // One that was refused would be refused again at once.
+  const bool refused = response.created() && response.canceled();
+  End(refused ? Status(Code::kUnavailable, response.cancel_reason()) : Status::Ok());
   stream->Cancel();
-  End(Status::Ok());
 }
 
 void ChangeWaiter::End(const Status& status) {

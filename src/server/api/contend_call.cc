@@ -173,7 +173,20 @@ void ContendCall::OnLeft() {
   compare->set_target(Compare::MOD);
   compare->set_result(Compare::EQUAL);
   compare->set_mod_revision(written_);  // no other call has taken the key over
-  request.add_success()->mutable_request_delete_range()->set_key(place_.key);
+  etcdserverpb::RequestOp* deletion = request.add_success();
+  if (joined_) {
+    // Another call may have been told that the key owns the lock, unless an older key is there.
+    TxnRequest* if_waiting = deletion->mutable_request_txn();
+    const RangeRequest queue = OldestIn(claim_.name);
+    Compare* none_is_older = if_waiting->add_compare();
+    none_is_older->set_key(queue.key());
+    none_is_older->set_range_end(queue.range_end());
+    none_is_older->set_target(Compare::CREATE);
+    none_is_older->set_result(Compare::GREATER);
+    none_is_older->set_create_revision(place_.created - 1);
+    deletion = if_waiting->add_failure();
+  }
+  deletion->mutable_request_delete_range()->set_key(place_.key);
   parts_->Txn(std::move(request), Context(),
               [this, self = shared_from_this()](const Status&, TxnResponse&&) {
                 call()->Finish({Code::kCancelled, "the client has gone"});

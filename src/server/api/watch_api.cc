@@ -179,8 +179,8 @@ void WatchApi::HandleRequest(Requested&& item) {
       return;
     }
     if (!refused.ok() && !item.caught_up->ok()) {
-      // Clients would give up a refused watch. After this code they try again.
-      hub_.Close(client, {Code::kUnavailable, item.caught_up->message()});
+      // Clients give up after a refusal, and after "no leader". After this they try again.
+      hub_.Close(client, ErrCatchingUp());
       return;
     }
     parts_.gate->Audit({"/etcdserverpb.Watch/Watch"}, client->context, KeysOf(create), refused);

@@ -29,9 +29,9 @@ class HealthService::Watcher final : public StreamCall::Handler,
 
   // Sends the status, unless the client knows it.
   void Tell() {
-    const Response::ServingStatus status = health_->StatusOf(service_);
+    // Read under the lock, so that an older status can't replace a newer one.
     std::lock_guard lock(mutex_);
-    wanted_ = status;
+    wanted_ = health_->StatusOf(service_);
     WriteIfDue();
   }
 

@@ -320,6 +320,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
       End();
     } else {
       Leave();
+      OnSent();  // a write under way ends too
     }
   }
 
@@ -393,7 +394,6 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     requests_end_ = true;
     TellRead();
     handler_->OnCancelled();
-    if (stream_ == nullptr) OnSent();
   }
 
   void End() {

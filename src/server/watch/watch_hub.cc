@@ -20,6 +20,15 @@ struct HistoryRead {
 
 namespace {
 
+// A watch counts once more against the limit for each so many bytes of its keys.
+constexpr size_t kKeyBytesPerWatch = 512;
+
+bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> changes) {
+  return std::ranges::any_of(changes, [&watch](const store::Change* change) {
+    return !(change->version.tombstone ? watch.no_deletes : watch.no_puts);
+  });
+}
+
 // Returns an error as Go's gRPC prints it. Clients recognize refused watches by this text.
 std::string AsGoPrints(const Status& status) {
   const char* code = "Unknown";
@@ -136,6 +145,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   response.mutable_header()->set_revision(revision);
 
   WatchedKeys keys = WatchedKeys::Of(request.key(), request.range_end());
+  const auto weight =
+      static_cast<uint32_t>(1 + (keys.key.size() + keys.end.size()) / kKeyBytesPerWatch);
   std::string refusal;
   if (!refused.ok()) {
     refusal = AsGoPrints(refused);
@@ -147,7 +158,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
              (request.watch_id() != 0 && stream->watches.contains(request.watch_id()))) {
     // Clients take -1 for a refusal, so no watch can have it.
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
-  } else if (watches_ >= options_.watches_max) {
+  } else if (weight_ + weight > options_.watches_max) {
     refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
   }
   if (!refusal.empty()) {
@@ -165,6 +176,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   }
   Watch& watch = stream->watches[id];
   ++watches_;
+  weight_ += weight;
+  watch.weight = weight;
   watch.stream = stream;
   watch.id = id;
   watch.next = request.start_revision() > 0 ? request.start_revision() : revision + 1;
@@ -227,6 +240,7 @@ void WatchHub::Remove(Watch* watch) {
     case Watch::Place::kReading: {
       // The thread that reads is using the index that the watch is in.
       HistoryRead* const read = watch->read;
+      weight_ -= watch->weight;
       auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
       read->removed.push_back(std::move(node));
       --watches_;
@@ -238,6 +252,7 @@ void WatchHub::Remove(Watch* watch) {
 
 void WatchHub::Forget(Watch* watch) {
   --watches_;
+  weight_ -= watch->weight;
   watch->stream->watches.erase(watch->id);
 }
 
@@ -355,14 +370,16 @@ void WatchHub::Deliver(const Watchers& watchers, std::span<const store::Change* 
   EventEncoder encoder(changes, find_replaced, &memory_);
   for (Watch* watch = watchers.first; watch != nullptr; watch = watch->next_alike) {
     if (watch->stream == nullptr || watch->held || watch->next > revision) continue;
+    if (!WantsAnyOf(*watch, changes)) continue;
+    // Before the events are encoded: a full stream may have thousands of different ranges.
+    if (!watch->stream->HasRoom()) {
+      Hold(watch, revision, /*needs_disk=*/false);
+      continue;
+    }
     bool missed = false;
     const SharedEvents& events = encoder.For(*watch, &missed);
     if (missed) {
       Hold(watch, revision, /*needs_disk=*/true);
-    } else if (events == nullptr) {
-      continue;  // filtered out
-    } else if (!watch->stream->HasRoom()) {
-      Hold(watch, revision, /*needs_disk=*/false);
     } else {
       watch->stream->AddEvents(*watch, revision, events);
       watch->had_events = true;

@@ -57,7 +57,7 @@ class WatchIo {
 
 struct WatchHubOptions {
   WatchLimits limits;
-  size_t watches_max = SIZE_MAX;  // more are refused
+  size_t watches_max = SIZE_MAX;  // more are refused; one with long keys counts as several
   // How often watches that want it hear that they have missed nothing. Up to a tenth is added, so
   // that not all streams are due together.
   std::chrono::milliseconds progress_interval{600'000};
@@ -176,6 +176,7 @@ class WatchHub {
   std::vector<WatchStream*> touched_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
+  size_t weight_ = 0;  // of all watches
   size_t blocked_ = 0;
   uint64_t events_ = 0;
 
