@@ -18,6 +18,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -65,10 +66,9 @@ class Gate {
   void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
 
   // Checks a call, and gives `then` OK or the error, at once or later on another thread. Sets the
-  // caller in `context`, which must live until then.
-  template <typename Request>
-  void Admit(RequestContext* context, std::shared_ptr<const Request> request,
-             std::function<void(const Status&)> then) const;
+  // caller in `context`. Both that and what `request` points to must live until then.
+  template <typename RequestPointer, typename Then>
+  void Admit(RequestContext* context, RequestPointer request, Then then) const;
 
   // Checks a call by the rights that this member knows now, without catching up first.
   template <typename Request>
@@ -97,6 +97,21 @@ class Gate {
              const Status& result) const;
 
  private:
+  // Holds what the gate needs until a checked call is answered.
+  template <typename Request>
+  struct CheckedCall {
+    ServerCall* call;
+    CallKind kind;
+    Request request;
+    uint64_t stamp = 0;     // KvStore::auth_stamp() before the check
+    std::string keys = {};  // for the audit log
+    bool is_read = false;
+    bool ignored_credentials = false;
+  };
+
+  // Answers the call and deletes `checked`.
+  template <typename Request, typename Response>
+  void Finish(CheckedCall<Request>* checked, Status status, Response* response) const;
   bool KnowsRights() const {
     if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
     return knows_rights_;
@@ -211,9 +226,9 @@ Status Gate::Decide(RequestContext* context, const Request& request) const {
   return invalid.ok() ? refusal : invalid;
 }
 
-template <typename Request>
-void Gate::Admit(RequestContext* context, std::shared_ptr<const Request> request,
-                 std::function<void(const Status&)> then) const {
+template <typename RequestPointer, typename Then>
+void Gate::Admit(RequestContext* context, RequestPointer request, Then then) const {
+  using Request = std::remove_cvref_t<decltype(*request)>;
   if (!kNeedsLatestRights<Request> && Decide(context, *request).ok()) {
     then(Status::Ok());
     return;
@@ -276,36 +291,40 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
     return;
   }
   call->ReadCredentials();
-  const auto shared = std::make_shared<Request>(std::move(request));
-  const std::string keys = parts_.audit == nullptr ? "" : KeysOf(*shared);
-  // Read before the check, so that no later change of rights is missed.
-  const uint64_t stamp = parts_.store->auth_stamp();
-  Admit<Request>(
-      &call->context, shared,
-      [this, call, kind, shared, stamp, keys, serve](const Status& admitted) {
-        if (!admitted.ok()) {
-          Audit(kind, call->context, keys, admitted);
-          call->Finish(admitted, nullptr);
-          return;
-        }
-        const bool is_read = IsRead(*shared, kind, call->context);
-        const bool ignored = !is_read && !call->context.caller &&
-                             !call->context.credentials.empty() && !AddsNamelessUser(*shared);
-        // A read keeps its request, since it is checked again if rights change meanwhile.
-        serve(is_read && Right<Request>::kNeedsUser ? *shared : std::move(*shared), call->context,
-              [this, call, kind, shared, stamp, keys, is_read, ignored](Status status,
-                                                                        Response&& response) {
-                if (status.ok() && is_read) {
-                  if (parts_.store->auth_stamp() != stamp) {
-                    status = Decide(&call->context, *shared);
-                  }
-                  if (status.ok()) status = Limit(&call->context, &response);
-                }
-                if (ignored) status = ExcuseIgnoredCredentials(std::move(status));
-                Audit(kind, call->context, keys, status);
-                call->Finish(status, &response);
-              });
-      });
+  // A plain pointer, so that the callback fits into std::function without an allocation.
+  auto* checked =
+      new CheckedCall<Request>{call, kind, std::move(request), parts_.store->auth_stamp()};
+  if (parts_.audit != nullptr) checked->keys = KeysOf(checked->request);
+  Admit(&call->context, &checked->request, [this, checked, serve](const Status& admitted) {
+    if (!admitted.ok()) {
+      Finish<Request, Response>(checked, admitted, nullptr);
+      return;
+    }
+    const RequestContext& context = checked->call->context;
+    checked->is_read = IsRead(checked->request, checked->kind, context);
+    checked->ignored_credentials = !checked->is_read && !context.caller &&
+                                   !context.credentials.empty() &&
+                                   !AddsNamelessUser(checked->request);
+    // A read keeps its request, since it is checked again if rights change meanwhile.
+    const bool keeps_request = checked->is_read && Right<Request>::kNeedsUser;
+    serve(keeps_request ? checked->request : std::move(checked->request), context,
+          [this, checked](Status status, Response&& response) {
+            Finish(checked, std::move(status), &response);
+          });
+  });
+}
+
+template <typename Request, typename Response>
+void Gate::Finish(CheckedCall<Request>* checked, Status status, Response* response) const {
+  const std::unique_ptr<CheckedCall<Request>> owner(checked);
+  RequestContext* const context = &checked->call->context;
+  if (status.ok() && checked->is_read) {
+    if (parts_.store->auth_stamp() != checked->stamp) status = Decide(context, checked->request);
+    if (status.ok()) status = Limit(context, response);
+  }
+  if (checked->ignored_credentials) status = ExcuseIgnoredCredentials(std::move(status));
+  Audit(checked->kind, *context, std::move(checked->keys), status);
+  checked->call->Finish(status, response);
 }
 
 }  // namespace raftkv::server

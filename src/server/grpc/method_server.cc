@@ -35,14 +35,13 @@ struct MethodServer::CallFields {
   bool requires_leader = false;
   bool forwarded = false;
 
-  Credentials ReadCredentials(const rpc::Caller& caller) const {
+  // Moves the token out, so it can be called only once.
+  Credentials TakeCredentials(const rpc::Caller& caller) {
     Credentials credentials;
     // Of several tokens the first counts, as in etcd.
-    std::string_view first;
-    if (const auto& sent = token ? token : authorization) first = *sent;
+    if (auto& sent = token ? token : authorization) credentials.token = std::move(*sent);
     constexpr std::string_view kBearer = "Bearer ";
-    if (first.starts_with(kBearer)) first.remove_prefix(kBearer.size());
-    credentials.token = first;
+    if (credentials.token.starts_with(kBearer)) credentials.token.erase(0, kBearer.size());
     // A member that passes a call on shows its own certificate, which is not the user's.
     if (!forwarded) credentials.certificate_name = caller.certificate_name;
     credentials.address = caller.address;
@@ -82,7 +81,7 @@ class MethodServer::Incoming final : public rpc::Stream {
 
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
-  Credentials ReadCredentials() const { return fields_.ReadCredentials(*caller_); }
+  Credentials TakeCredentials() { return fields_.TakeCredentials(*caller_); }
   bool HasCredentials() const {
     return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
   }
@@ -180,7 +179,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   }
 
   // ServerCall
-  void ReadCredentials() override { context.credentials = stream_->ReadCredentials(); }
+  void ReadCredentials() override { context.credentials = stream_->TakeCredentials(); }
   bool HasCredentials() const override { return stream_->HasCredentials(); }
   bool Read(Message* request) override {
     return request->ParseFromArray(request_.data(), static_cast<int>(request_.size()));
@@ -295,7 +294,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
       const auto left = context.deadline - std::chrono::system_clock::now();
       timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] { Leave(); });
     }
-    context.credentials = stream_->ReadCredentials();
+    context.credentials = stream_->TakeCredentials();
     method.serve_stream(this);
   }
 
