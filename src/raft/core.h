@@ -252,8 +252,8 @@ class Core {
   NodeId vote() const { return hard_state_.vote; }
   NodeId leader() const { return leader_; }
   Index commit() const { return log_.commit(); }
-  // Returns the index up to which every member had the log at the last heartbeat, or none if that is
-  // not known. It is only a hint for CutLog: a member that needs earlier entries gets a snapshot.
+  // Returns the index up to which every member had the log at the last heartbeat, or none if that
+  // is not known. It is a hint for CutLog: a member that needs earlier entries gets a snapshot.
   Index held_by_all() const { return held_by_all_; }
   Index applied() const { return log_.applied(); }
   // Whether this node leads and the state machine has applied all that was in the log at its

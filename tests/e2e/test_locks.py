@@ -144,7 +144,7 @@ def test_a_waiter_that_asks_again_is_not_harmed_by_its_first_call(cluster, clien
     assert client.get(key) == b""
 
 
-@raftkv_only  # etcd answers only when the owner has gone
+@raftkv_only
 def test_a_waiter_that_asked_twice_and_gives_up_leaves_the_queue(client, locks, name):
     locks.Lock(name=name, lease=grant(client))
     lease = grant(client)
@@ -166,6 +166,7 @@ def test_a_waiter_that_gets_no_watch_is_told_so(make_cluster, name):
     assert error.value.code == Code.UNAVAILABLE and "--max-watches" in error.value.text
 
 
+@raftkv_only  # etcd answers only when the owner has gone
 def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
     locks.Lock(name=name, lease=grant(client))
     lease = grant(client)

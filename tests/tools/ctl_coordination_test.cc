@@ -206,6 +206,14 @@ TEST(RunChild, TellsHowTheProgramEnded) {
   EXPECT_THAT(RunChild({"/no/such/program"}, {}).status().message(), HasSubstr("can't run /no"));
 }
 
+TEST(RunChild, AStopSparesAChildThatWasThereBefore) {
+  FILE* const earlier = popen("exec cat", "w");
+  std::stop_source stop;
+  stop.request_stop();
+  EXPECT_EQ(RunChild({"sleep", "600"}, {}, stop.get_token()).value(), 128 + 15);
+  EXPECT_EQ(pclose(earlier), 0);
+}
+
 TEST(RunChild, AStopEndsTheProgram) {
   std::stop_source stop;
   stop.request_stop();

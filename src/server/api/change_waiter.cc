@@ -55,7 +55,7 @@ void ChangeWaiter::OnAnswer(const std::string& message) {
     stream->Next();
     return;
   }
-  // One that was refused would be refused again at once.
+  // A refused watch is an error, because trying again would spin.
   const bool refused = response.created() && response.canceled();
   End(refused ? Status(Code::kUnavailable, response.cancel_reason()) : Status::Ok());
   stream->Cancel();

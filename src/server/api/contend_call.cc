@@ -175,7 +175,8 @@ void ContendCall::OnLeft() {
   compare->set_mod_revision(written_);  // no other call has taken the key over
   etcdserverpb::RequestOp* deletion = request.add_success();
   if (joined_) {
-    // Another call may have been told that the key owns the lock, unless an older key is there.
+    // The key is deleted only if an older one exists. Otherwise another call of the same client may
+    // already have been given the lock.
     TxnRequest* if_waiting = deletion->mutable_request_txn();
     const RangeRequest queue = OldestIn(claim_.name);
     Compare* none_is_older = if_waiting->add_compare();

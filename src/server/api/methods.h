@@ -25,8 +25,8 @@ class ServerCall {
  public:
   virtual ~ServerCall() = default;
 
-  // Fills in context.credentials. Called at most once, and only if they are needed, because it takes time. Callers
-  // within this process have filled them in, or context.caller.
+  // Fills in context.credentials. Called at most once, and only if they are needed, because it
+  // takes time. Callers within this process have filled them in, or context.caller.
   virtual void ReadCredentials() {}
   // Returns whether the client has sent credentials, without reading them. Call it before
   // Method::serve returns.

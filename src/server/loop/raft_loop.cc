@@ -79,8 +79,8 @@ bool RaftLoop::Post(Mail&& mail) {
   return true;
 }
 
-// The flag is read after the push, and TakeTurn looks into the mailbox after it has set the flag. So
-// one of the two sees the other.
+// The flag is read after the push, and TakeTurn looks into the mailbox after it has set the flag.
+// So one of the two sees the other.
 void RaftLoop::PostCompletion(Mail&& mail) {
   if (!mailbox_.TryPush(std::move(mail)) || !awaits_completions_) return;
   if (rpc::EventLoop* const loop = event_loop_) loop->Wake();

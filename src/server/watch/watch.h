@@ -32,7 +32,7 @@ struct Watch {
   Watch* next_alike = nullptr;
   std::unique_ptr<WatchedKeys> keys;  // while it is in no index
   HistoryRead* read = nullptr;
-  uint32_t weight = 1;  // as how many it counts against WatchHubOptions::watches_max
+  uint32_t weight = 1;  // how many watches it counts as; see WatchHubOptions::watches_max
   Place place = Place::kLive;
   bool wants_replaced : 1 = false;  // events carry what the key held before (prev_kv)
   bool wants_progress : 1 = false;

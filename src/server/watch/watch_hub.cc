@@ -20,7 +20,7 @@ struct HistoryRead {
 
 namespace {
 
-// A watch counts once more against the limit for each so many bytes of its keys.
+// Every so many bytes of a watch's keys count as one more watch.
 constexpr size_t kKeyBytesPerWatch = 512;
 
 bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> changes) {

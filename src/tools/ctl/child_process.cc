@@ -15,9 +15,11 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <sstream>
 #include <string_view>
 #include <thread>
+#include <utility>
 
 #include "common/stop.h"
 
@@ -64,24 +66,30 @@ std::multimap<pid_t, pid_t> ProcessesByParent() {
   return children;
 }
 
-// A process group would be simpler, but its members could no longer read from the terminal.
-void SignalDescendants(int signal) {
+// Returns the descendants of this process, without those in `others` and their descendants. A
+// process group would be simpler, but its members could no longer read from the terminal.
+std::set<pid_t> Descendants(const std::set<pid_t>& others) {
   std::multimap<pid_t, pid_t> children = ProcessesByParent();
+  std::set<pid_t> found;
   for (std::vector<pid_t> parents{getpid()}; !parents.empty();) {
     const pid_t parent = parents.back();
     parents.pop_back();
     while (const auto child = children.extract(parent)) {
-      kill(child.mapped(), signal);
+      if (others.contains(child.mapped())) continue;
+      found.insert(child.mapped());
       parents.push_back(child.mapped());
     }
   }
+  return found;
 }
 
-// Ends all descendants of this process on request.
+// Ends the descendants of this process on request, except for `others`.
 class Ender {
  public:
-  explicit Ender(const std::stop_token& stop)
-      : thread_([this](const std::stop_token& ended) { Run(ended); }), on_stop_(stop, [this] {
+  Ender(std::set<pid_t> others, const std::stop_token& stop)
+      : others_(std::move(others)),
+        thread_([this](const std::stop_token& ended) { Run(ended); }),
+        on_stop_(stop, [this] {
           {
             std::lock_guard lock(mutex_);
             asked_ = true;
@@ -93,13 +101,18 @@ class Ender {
   void Run(const std::stop_token& ended) {
     std::unique_lock lock(mutex_);
     if (!wake_.wait(lock, ended, [this] { return asked_; })) return;
-    SignalDescendants(SIGTERM);
+    Signal(SIGTERM);
     // This is repeated, because a process may start another just before it is killed.
     for (auto pause = kPatience; !WaitForStop(ended, pause); pause = kKillEvery) {
-      SignalDescendants(SIGKILL);
+      Signal(SIGKILL);
     }
   }
 
+  void Signal(int signal) const {
+    for (const pid_t pid : Descendants(others_)) kill(pid, signal);
+  }
+
+  const std::set<pid_t> others_;
   std::mutex mutex_;
   std::condition_variable_any wake_;
   bool asked_ = false;
@@ -121,8 +134,12 @@ StatusOr<int> RunChild(const std::vector<std::string>& command,
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-  // What the program leaves behind becomes a child of this process, which can then end it.
-  if (stop.stop_possible()) prctl(PR_SET_CHILD_SUBREAPER, 1);
+  std::set<pid_t> others;
+  if (stop.stop_possible()) {
+    others = Descendants({});  // a shell may have left us children, as in `2> >(tee log)`
+    // What the program leaves behind becomes a child of this process, which can then end it.
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+  }
   pid_t pid = 0;
   const int error = posix_spawnp(&pid, words[0].c_str(), nullptr, &attributes,
                                  Pointers(&words).data(), Pointers(&environment).data());
@@ -130,9 +147,9 @@ StatusOr<int> RunChild(const std::vector<std::string>& command,
   if (error != 0) {
     return Status(Code::kIoError, "can't run " + words[0] + ": " + std::strerror(error));
   }
-  const Ender ender(stop);
+  const Ender ender(others, stop);
   int status = 0;
-  for (bool runs = true; runs || stop.stop_requested();) {
+  for (bool runs = true; runs || (stop.stop_requested() && !Descendants(others).empty());) {
     int its_status = 0;
     const pid_t ended = waitpid(-1, &its_status, 0);
     if (ended < 0 && errno != EINTR) break;  // no child is left

@@ -33,9 +33,12 @@ StatusOr<std::unique_ptr<Session>> Session::Start(Client* client, int64_t ttl_s)
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(ttl_s);
   etcdserverpb::LeaseGrantResponse response;
-  const Time sent = steady_clock::now();
+  Time sent;  // of the last attempt
   // May be sent again: a lease whose answer was lost ends by itself, since nobody renews it.
-  const CallResult result = client->Read(Bind<Lease>(&Lease::Stub::LeaseGrant, request, &response));
+  const CallResult result = client->Read([&](const auto& channel, grpc::ClientContext* context) {
+    sent = steady_clock::now();
+    return Bind<Lease>(&Lease::Stub::LeaseGrant, request, &response)(channel, context);
+  });
   if (result.verdict != Verdict::kDone) return Status(Code::kUnavailable, result.error);
   return std::unique_ptr<Session>(new Session(client, response, sent));
 }
@@ -65,8 +68,8 @@ void Session::Renew(const std::stop_token& stop, std::chrono::seconds ttl) {
   // Two attempts fit in before the lease may be gone; and whoever ends the session waits for one.
   options.command_timeout = std::min<milliseconds>(interval, std::chrono::seconds(5));
   Client client(options, Clock::Real());
-  milliseconds pause = interval;
-  while (!WaitForStop(stop, pause) && !lost_.stop_requested()) {
+  Time next = ends_.load() - ttl + interval;
+  while (!WaitForStop(stop, next - steady_clock::now()) && !lost_.stop_requested()) {
     const Time sent = steady_clock::now();
     etcdserverpb::LeaseKeepAliveResponse response;
     const bool answered = RenewLease(&client, lease_, &response).verdict == Verdict::kDone;
@@ -75,8 +78,7 @@ void Session::Renew(const std::stop_token& stop, std::chrono::seconds ttl) {
       return;
     }
     if (answered) ends_ = sent + ttl;
-    const Time next = sent + (answered ? interval : milliseconds(500));
-    pause = std::max(milliseconds(0), duration_cast<milliseconds>(next - steady_clock::now()));
+    next = sent + (answered ? interval : milliseconds(500));
   }
 }
 
