@@ -29,8 +29,8 @@ constexpr uint64_t kResetsAtOnce = 10'000;
 constexpr uint64_t kResetsPerSecond = 1'000;
 // Into how many more frames the headers of a call may be split.
 constexpr size_t kContinuationsMax = 32;
-// A message's buffer grows in large steps, since each step copies it. But the sender's word for its
-// size is not enough: at most this many times what has arrived is reserved.
+// A message's buffer grows in large steps, since each step copies it. But the announced size may be a
+// lie, so at most this many times what has arrived is reserved.
 constexpr size_t kReserveFactor = 4;
 
 nghttp2_nv Field(std::string_view name, std::string_view value, bool is_kept = false) {

@@ -76,7 +76,8 @@ std::string Gate::TokenFor(const RequestContext& context) const {
 
 void Gate::CatchUp(std::function<void(const Status&)> then) const {
   if (const Status status = parts_.path->CheckVoting(); !status.ok()) {
-    // The entry that has_replayed_rights waits for may have been overwritten.
+    // A new leader may have overwritten the entry that has_replayed_rights waits for. So a learner
+    // catches up in the background, which opens the gate for later calls.
     if (!KnowsRights()) {
       parts_.path->Barrier([this](const Status& caught_up) {
         if (caught_up.ok()) knows_rights_ = true;

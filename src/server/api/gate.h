@@ -116,7 +116,7 @@ class Gate {
     if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
     return knows_rights_;
   }
-  // Returns the error for a call that comes before KnowsRights.
+  // Returns the error for a call that arrives while this member is still replaying the rights.
   template <typename Request>
   Status TooEarlyFor(const Request& request) const;
   template <typename Response, typename Request, typename Serve>
@@ -252,7 +252,7 @@ Status Gate::Limit(RequestContext* context, Response* response) const {
   }
 }
 
-// Returns whether the request gets ErrUserEmpty by its own fault, whoever sends it.
+// Returns whether the request adds a user without a name. That fails with ErrUserEmpty too.
 template <typename Request>
 bool AddsNamelessUser(const Request& /*request*/) {
   return false;

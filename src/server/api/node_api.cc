@@ -96,7 +96,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
             parts.raft_loop, parts.event_loop, parts.readers),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
              static_cast<int>(options.max_txn_ops),
-             // A member that joins knows the rights of that time once it has applied its own entry.
+             // A new member must also have applied the entry that added it to the cluster.
              [this, parts, self = options.id] {
                return parts.store->applied().position.index >= parts.last_rights_change &&
                       cluster_.AppliedConfiguration().Contains(self);

@@ -179,7 +179,7 @@ void WatchApi::HandleRequest(Requested&& item) {
       return;
     }
     if (!refused.ok() && !item.caught_up->ok()) {
-      // Clients give up after a refusal, and after "no leader". After this they try again.
+      // Clients retry after this error, but not after a refused watch or "no leader".
       hub_.Close(client, ErrCatchingUp());
       return;
     }

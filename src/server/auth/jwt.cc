@@ -272,7 +272,7 @@ StatusOr<Jwt::Claims> Jwt::Open(const std::string& token) const {
   };
   // A token must not choose how it is checked: "none" is a method too.
   const json fields = parse(*header);
-  // Nothing of it is copied, because that takes stack for each level of nesting.
+  // The header's values are not copied: copying deeply nested JSON could overflow the stack.
   if (!fields.contains("alg") || fields["alg"] != key_->method() ||
       !key_->IsSignatureOf(*signature, std::string_view(token).substr(0, second))) {
     return ErrInvalidAuthToken();

@@ -414,7 +414,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   bool telling_ = false;
   bool writing_ = false;
   bool left_ = false;
-  // The task that finishes the call is posted. One that is posted after it may find the call gone.
+  // Finish has been called. No more tasks may be posted: they could run after the call is deleted.
   std::atomic<bool> finishing_{false};
   bool finished_ = false;
 };

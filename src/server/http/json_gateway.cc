@@ -145,7 +145,7 @@ Status ParseJson(const std::string& text, Message* message) {
 
 // Cuts a body into its JSON values, which need nothing between them.
 StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
-  // They are parsed on the thread that serves all HTTP connections, and each takes time.
+  // The values are parsed on the thread that serves all HTTP connections, so there is a limit.
   constexpr size_t kValuesMax = 1000;
   std::vector<std::string> values;
   std::istringstream in(body);
@@ -162,7 +162,7 @@ StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
     } catch (const nlohmann::json::exception& error) {
       return InvalidArgument(error.what());
     }
-    // The value is not written anew, because that takes stack for each level of nesting.
+    // The original text is kept, because dump() overflows the stack on deeply nested values.
     values.push_back(body.substr(begin, position() - begin));
   }
   return values;

@@ -252,7 +252,7 @@ LeaseKeeper::Renewal LeaseKeeper::Renew(int64_t id, Time now) {
     entry->clearing = true;
     return Renewal::kWait;
   }
-  // The time that Load has added stays: the former leader may confirm another renewal that late.
+  // A renewal keeps the grace period from Load, in which the former leader may still renew too.
   entry->deadline = std::max(entry->deadline, lived + TtlMs(*entry));
   if (entry->overdue) {
     entry->overdue = false;

@@ -31,8 +31,8 @@ struct Recovered {
   std::unique_ptr<store::KvStore> kv_store;
   wal::RecoveredLog log;
   wal::StartVerdict verdict;
-  Index
-      last_rights_change;  // the last entry in the log about users or roles; none if there is none
+  // The index of the last log entry that changes users or roles, if the log has one.
+  Index last_rights_change;
 
   // Returns the state from which the core starts. Call it after BeginRun.
   raft::PersistentState StartingState() const;

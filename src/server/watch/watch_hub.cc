@@ -371,7 +371,7 @@ void WatchHub::Deliver(const Watchers& watchers, std::span<const store::Change* 
   for (Watch* watch = watchers.first; watch != nullptr; watch = watch->next_alike) {
     if (watch->stream == nullptr || watch->held || watch->next > revision) continue;
     if (!WantsAnyOf(*watch, changes)) continue;
-    // Before the events are encoded: a full stream may have thousands of different ranges.
+    // Room is checked before encoding, because a full stream may watch thousands of ranges.
     if (!watch->stream->HasRoom()) {
       Hold(watch, revision, /*needs_disk=*/false);
       continue;
