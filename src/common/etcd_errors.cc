@@ -6,7 +6,7 @@
 namespace raftkv {
 namespace {
 
-// raftkvctl goes by it too.
+// Begins each error that says that the write was applied. raftkvctl matches this text too.
 constexpr std::string_view kApplied = "raftkv: the write was applied once, at revision ";
 
 std::string AppliedAt(int64_t revision) {
@@ -15,7 +15,7 @@ std::string AppliedAt(int64_t revision) {
 
 }  // namespace
 
-// Codes are those of etcd's gRPC errors; the edge maps them one to one.
+// Codes are those of etcd's gRPC errors; the server maps them one to one.
 
 Status ErrEmptyKey() { return {Code::kInvalidArgument, "etcdserver: key is not provided"}; }
 Status ErrKeyNotFound() { return {Code::kInvalidArgument, "etcdserver: key not found"}; }

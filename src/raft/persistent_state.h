@@ -28,7 +28,7 @@ struct PersistentState {
   LogPosition before_first;    // the entry just before `first`, cut off by a snapshot; 0 if none
   std::vector<TermRun> terms;  // of entries first..last
   LogPosition applied;         // the state machine's position
-  AckBounds acknowledged;      // what was known of it outside the log
+  AckBounds acknowledged;      // what this node acknowledged, as recorded outside the log
 };
 
 }  // namespace raftkv::raft

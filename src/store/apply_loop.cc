@@ -16,7 +16,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// Of the calling thread.
+// Returns the CPU time that the calling thread has used, in microseconds.
 uint64_t CpuUs() {
   timespec used{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);

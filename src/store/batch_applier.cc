@@ -284,7 +284,7 @@ void BatchApplier::ChangeAlarms(const etcdserverpb::AlarmRequest& request,
     const Alarm alarm{NodeId(request.memberid()), static_cast<uint8_t>(type)};
     if (cluster_->alarms.insert(alarm).second) {
       const std::string key = AlarmKey(alarm.member, alarm.type);
-      Put(key, EncodeAlarmRecord(key));
+      Put(key, EncodeEmptyRecord(key));
       cluster_changed_ = true;
     }
     answer(alarm);

@@ -22,6 +22,7 @@
 #include "store/mvcc/txn.h"
 #include "store/records/mvcc.h"
 #include "store/tables/auth_reader.h"
+#include "store/tables/bounded_iterator.h"
 #include "store/tables/lease_reader.h"
 #include "store/validate.h"
 
@@ -302,9 +303,9 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
   return response;
 }
 
-// A get of a key's newest version, where the apply thread remembers which that is: one record is
-// looked up, and no iterator made that searches every level. False where that is no answer, for
-// whatever reason: the search then says which.
+// Answers a get of a key's newest version, if the apply thread remembers which version that is.
+// This looks up one record, and needs no iterator that searches every level. Returns false if it
+// can't answer, for whatever reason; the caller then searches.
 //
 // The revision is read first: whatever was written up to it had been stored by then, so that what
 // is remembered is the newest version at that revision, unless it is newer still.
@@ -458,15 +459,9 @@ std::vector<etcdserverpb::Member> KvStore::Members() const {
 
 StatusOr<std::vector<etcdserverpb::Member>> KvStore::ReadMembers(Engine* engine,
                                                                  const FamilyHandle& kv) {
-  const std::string begin(1, kMemberKind);
-  const std::string end(1, kMemberKind + 1);
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  options.iterate_upper_bound = &upper_bound;
-  std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
+  const BoundedIterator it(engine->db(), kv.get(), std::string(1, kMemberKind + 1));
   std::vector<etcdserverpb::Member> members;
-  for (it->Seek(begin); it->Valid(); it->Next()) {
+  for (it->Seek(std::string(1, kMemberKind)); it->Valid(); it->Next()) {
     RAFTKV_ASSIGN_OR_RETURN(
         const std::string_view bytes,
         DecodeMemberRecord(it->key().ToStringView(), it->value().ToStringView()));

@@ -50,7 +50,7 @@ class KvStore {
   AppliedRecord applied() const;
   int64_t revision() const;
   int64_t compact_revision() const;
-  // The applied record on disk, which is what a crash now would leave (DESIGN fact 2).
+  // Returns the applied record on disk, which is what a crash now would leave.
   StatusOr<AppliedRecord> DurableApplied() const;
 
   // Applies entries in order, starting at position `first`, and writes them in one RocksDB batch
@@ -122,8 +122,8 @@ class KvStore {
     uint32_t hash = 0;
     int64_t revision = 0;
     int64_t compact_revision = 0;
-    // Of the leases and the keys attached to them, as of the applied index `leases_index`: they have
-    // no revisions.
+    // The hash of the leases, their keys, and the users and roles. These have no revisions, so it
+    // is as of the applied index `leases_index`.
     uint32_t leases_hash = 0;
     Index leases_index;
   };
@@ -160,9 +160,9 @@ class KvStore {
   StatusOr<std::vector<std::string>> LeaseKeys(int64_t id) const;
   // Returns whether the lease has a key that is not in `keys`.
   StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;
-  // Sets who is told what happens to leases: on the apply thread, in order, when the changes can be
-  // read and before anybody gets an answer to them. It must not wait. Call this before the first
-  // Apply.
+  // Sets a function that the apply thread calls with what happened to leases: in order, when the
+  // changes can be read, and before any client is answered. It must not block. Call this before the
+  // first Apply.
   void SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer);
 
   // The attributes that members published (name, client URLs), by node id. Open has already read

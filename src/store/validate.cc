@@ -45,7 +45,6 @@ class WriteSet {
     return after != deleted_ranges_.begin() && key < std::prev(after)->second;
   }
 
-  bool Puts(std::string_view key) const { return puts_.contains(key); }
   const std::set<std::string_view>& puts() const { return puts_; }
 
   void TakeDeletesOf(WriteSet* other) {
@@ -116,8 +115,7 @@ Status CollectWrites(const Ops& ops, WriteSet* writes) {
   for (const RequestOp& op : ops) {
     if (!op.has_request_put()) continue;
     const std::string_view key = op.request_put().key();
-    if (writes->Puts(key) || writes->Deletes(key)) return ErrDuplicateKey();
-    writes->AddPut(key);
+    if (writes->Deletes(key) || !writes->AddPut(key)) return ErrDuplicateKey();
   }
   return Status::Ok();
 }

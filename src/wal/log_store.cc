@@ -27,16 +27,14 @@ Status Refusal(const std::string& what) { return Status(Code::kCorruption, what 
 // A record of raft_meta that Bootstrap wrote, so that it is always there.
 StatusOr<std::string> ReadMeta(store::Engine* engine, std::string_view key) {
   std::string record;
-  const rocksdb::Status status = engine->db()->Get(rocksdb::ReadOptions(), engine->raft_meta(),
-                                                   rocksdb::Slice(key.data(), key.size()), &record);
+  const rocksdb::Status status =
+      engine->db()->Get(rocksdb::ReadOptions(), engine->raft_meta(), key, &record);
   if (status.IsNotFound()) {
     return Refusal("the record " + std::string(key) + " is missing from raft_meta");
   }
   if (!status.ok()) return store::FromRocksDb(status, "reading " + std::string(key));
   return record;
 }
-
-rocksdb::Slice AsSlice(std::string_view view) { return {view.data(), view.size()}; }
 
 }  // namespace
 
@@ -243,8 +241,7 @@ Status LogStore::AddToBatch(const raft::AppendTask& task, rocksdb::WriteBatch* b
   if (!task.hard_state) return Status::Ok();
   RAFTKV_CHECK(hard_state_.commit <= last_, "the commit index is past the log's end");
   return store::FromRocksDb(
-      batch->Put(engine_->raft_meta(), rocksdb::Slice(kHardStateKey.data(), kHardStateKey.size()),
-                 EncodeHardState(hard_state_)),
+      batch->Put(engine_->raft_meta(), kHardStateKey, EncodeHardState(hard_state_)),
       "adding the hard state to a batch");
 }
 
@@ -297,10 +294,10 @@ Status LogStore::Install(const raft::AppendTask& task, rocksdb::WriteBatch* batc
 Status LogStore::MoveStart(const LogPosition& before_first, const Membership& membership,
                            rocksdb::WriteBatch* batch) {
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
-      batch->Put(engine_->raft_meta(), AsSlice(kLogStartKey), EncodeLogStart(before_first)),
+      batch->Put(engine_->raft_meta(), kLogStartKey, EncodeLogStart(before_first)),
       "adding the log's start to a batch"));
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
-      batch->Put(engine_->raft_meta(), AsSlice(kMembershipKey), EncodeMembershipRecord(membership)),
+      batch->Put(engine_->raft_meta(), kMembershipKey, EncodeMembershipRecord(membership)),
       "adding the membership to a batch"));
   first_ = before_first.index + 1;
   return Status::Ok();

@@ -93,7 +93,7 @@ class LogStore : public raft::LogReader {
   Index deleted_to() const { return deleted_to_; }
   // Whether there are entries below the log's start that are not deleted.
   bool HasCutEntries() const { return deleted_to_ < first_; }
-  // The same, or tables that hold only deleted entries.
+  // Whether there are such entries, or tables that hold only deleted entries.
   bool HasLeftovers() const { return HasCutEntries() || has_whole_tables_; }
   // Deletes a bounded part of them. Call this only once the batch that moved the start is on disk.
   // Deletions that a crash undoes are repeated after the next start.

@@ -17,8 +17,8 @@ namespace raftkv::wal {
 // Makes the tasks durable, in order, by one batch and one sync. `sync` calls DB::SyncWAL. It is not
 // called when there is nothing to write, because tasks that only carry messages promise what is
 // already on disk. `fence` may be null. After an error the process must end (see LogWriter); the
-// message says what failed. `batch` is only memory to work in: whoever writes often keeps it, so
-// that it need not grow anew each time. It keeps no more than about a MiB between two calls.
+// message says what failed. `batch` is scratch memory, which the caller may keep so that it need
+// not grow again for each write. It keeps at most about 4 MiB between two calls.
 Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
                   std::span<const raft::AppendTask> tasks, rocksdb::WriteBatch* batch,
                   const std::function<rocksdb::Status()>& sync);

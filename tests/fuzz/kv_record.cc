@@ -56,10 +56,8 @@ FUZZ_TARGET(kv_record) {
   store::RevisionRecord revision;
   (void)store::DecodeRevisionRecord(key, record, &revision);
   (void)store::DecodeSessionRecord(key, record);
-  (void)store::DecodeSessionTimeRecord(key, record);
+  (void)store::DecodeEmptyRecord(key, record);
   (void)store::DecodeMemberRecord(key, record);
-  (void)store::DecodeAlarmRecord(key, record);
-  (void)store::DecodeLeaseAttachmentRecord(key, record);
   if (const auto lease = store::DecodeLeaseRecord(key, record); lease.ok()) {
     const auto again = store::DecodeLeaseRecord(key, store::EncodeLeaseRecord(key, *lease));
     Require(again.ok() && *again == *lease, "a lease changed when it was encoded");

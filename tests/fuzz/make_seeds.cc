@@ -214,16 +214,16 @@ std::map<std::string, std::pair<std::string, std::string>> KvRecords() {
                    store::EncodeSessionRecord(session_key, {"user", 3, 1000, Status::Ok(),
                                                             store::AnswerKind::kPut, "answer"})};
   const std::string time_key = store::SessionTimeKey(1000, "client");
-  kv["session_time"] = {time_key, store::EncodeSessionTimeRecord(time_key)};
+  kv["session_time"] = {time_key, store::EncodeEmptyRecord(time_key)};
   const std::string member_key = store::MemberKey(NodeId(2));
   kv["member"] = {member_key, store::EncodeMemberRecord(member_key, "\x12\x02n1")};
   const std::string alarm_key = store::AlarmKey(NodeId(2), 1);
-  kv["alarm"] = {alarm_key, store::EncodeAlarmRecord(alarm_key)};
+  kv["alarm"] = {alarm_key, store::EncodeEmptyRecord(alarm_key)};
   const std::string lease_key = store::LeaseKey(-3);
   kv["lease"] = {lease_key, store::EncodeLeaseRecord(
                                 lease_key, {.id = -3, .ttl_s = 600, .granted = Index(5)})};
   const std::string attachment_key = store::LeaseAttachmentKey(-3, "key");
-  kv["lease_attachment"] = {attachment_key, store::EncodeLeaseAttachmentRecord(attachment_key)};
+  kv["lease_attachment"] = {attachment_key, store::EncodeEmptyRecord(attachment_key)};
   kv["applied"] = {store::AppliedKey(), store::EncodeAppliedRecord(SomeApplied())};
   kv["config"] = {store::ConfigKey(), store::EncodeConfigRecord(SomeMembership())};
   return kv;

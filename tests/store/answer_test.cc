@@ -203,7 +203,6 @@ TEST(TooLarge, TheErrorSaysThatTheWriteWasApplied) {
   EXPECT_FALSE(SaysApplied(ErrTooManyRequests()));
 }
 
-// What a session keeps is replicated: it must not depend on who waits for the answer.
 TEST(TooLarge, AReadIsRefused) {
   TestNode node;
   Fill(&node, 10);
@@ -226,6 +225,7 @@ TEST(TooLarge, SoIsATransactionThatReads) {
   EXPECT_EQ(node.store().ReadOnlyTxn(txn, 21 * kMiB)->responses_size(), 2);
 }
 
+// What a session keeps is replicated: it must not depend on who waits for the answer.
 TEST(SessionAnswers, AreTheSameWithAndWithoutAWaiter) {
   TestNode waiting;
   TestNode follower;

@@ -187,6 +187,7 @@ TEST(ApplyLoop, StopAppliesWhatWasSubmittedAndFailsTheRest) {
   loop->Stop();
   loop->Stop();
   EXPECT_EQ(answered, 50);
+  EXPECT_EQ(loop->queue_depth(), 0u);
   EXPECT_FALSE(uncompacted.get());
   EXPECT_EQ(node.store().applied().position.index, Index(500));
   EXPECT_FALSE(Compacted(loop.get(), 3).get());
@@ -206,17 +207,6 @@ TEST(ApplyLoop, AnUnfinishedCompactionDoesNotHoldUpTheEnd) {
   loop->Stop();
   const bool compacted = waiter.get();
   EXPECT_EQ(compacted, node.store().applied().compacted_to == 1'001);
-}
-
-TEST(ApplyLoop, ReportsHowFarItGot) {
-  TestNode node;
-  std::atomic<uint64_t> last = 0;
-  ApplyLoop loop(&node.store(), {}, [&](Index applied, uint64_t) { last = applied.value(); });
-  auto batch = Puts(&node, 5);
-  loop.Submit(std::move(batch));
-  loop.Stop();
-  EXPECT_EQ(last.load(), 5u);
-  EXPECT_EQ(loop.queue_depth(), 0u);
 }
 
 }  // namespace

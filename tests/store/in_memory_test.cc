@@ -17,12 +17,6 @@ etcdserverpb::RangeRequest GetOf(const std::string& key, int64_t revision = 0) {
   return request;
 }
 
-void Flip(TestNode* node, const std::string& key) {
-  std::string bytes = node->RawContent().at(key);
-  bytes.back() = static_cast<char>(bytes.back() ^ 1);
-  node->WriteRaw(key, bytes);
-}
-
 TEST(InMemory, ABlockThatIsNotInTheCacheHasNoAnswerUntilSomebodyReadIt) {
   TestNode node;
   node.Put("a", "1");
@@ -72,7 +66,7 @@ TEST(InMemory, WhatCantBeReadIsRefusedAsEver) {
   }
   EXPECT_EQ(node.store().GetInMemory(GetOf("a", 3))->status(), ErrCompacted());
   EXPECT_EQ(node.store().GetInMemory(GetOf("a", 7))->status(), ErrFutureRevision());
-  Flip(&node, DataKey("a", {6, 0}));
+  node.Damage(DataKey("a", {6, 0}));
   EXPECT_EQ(node.store().GetInMemory(GetOf("a"))->status(), node.Get("a").status());
   EXPECT_EQ(node.Get("a").status().code(), Code::kCorruption);
 }

@@ -52,18 +52,14 @@ TEST(Open, RefusesANewerFormat) {
   std::string bytes = node.RawContent().at(AppliedKey());
   bytes[0] = 5;
   node.WriteRaw(AppliedKey(), bytes);
-  ASSERT_TRUE(node.engine().FlushKv().ok());
-  node.Close();
-  EXPECT_THAT(node.TryOpen().message(), HasSubstr("format version 5"));
+  EXPECT_THAT(node.TryRestart().message(), HasSubstr("format version 5"));
 }
 
 TEST(Open, RefusesDataWithoutAnAppliedRecord) {
   TestNode node;
   node.Put("a", "1");
   node.WriteRaw(AppliedKey(), std::nullopt);
-  ASSERT_TRUE(node.engine().FlushKv().ok());
-  node.Close();
-  EXPECT_EQ(node.TryOpen().code(), Code::kCorruption);
+  EXPECT_EQ(node.TryRestart().code(), Code::kCorruption);
 }
 
 // What could only be if the record and the data were not written together.
@@ -75,9 +71,7 @@ TEST(Open, RefusesARecordThatContradictsTheData) {
     AppliedRecord record = node.store().applied();
     record.revision += off;
     node.WriteRaw(AppliedKey(), EncodeAppliedRecord(record));
-    ASSERT_TRUE(node.engine().FlushKv().ok());
-    node.Close();
-    const Status status = node.TryOpen();
+    const Status status = node.TryRestart();
     EXPECT_EQ(status.code(), Code::kCorruption);
     EXPECT_THAT(status.message(), HasSubstr("revision index"));
   }
@@ -223,17 +217,11 @@ TEST(ApplyDeathTest, AnEntryThatCantBeDecodedAborts) {
   EXPECT_DEATH(node.store().Apply(std::span(&entry, 1), &results), "can't be parsed");
 }
 
-void Flip(TestNode* node, const std::string& key) {
-  std::string bytes = node->RawContent().at(key);
-  bytes.back() = static_cast<char>(bytes.back() ^ 1);
-  node->WriteRaw(key, bytes);
-}
-
 TEST(Damage, ReadsReportARecordThatFailsItsChecksum) {
   TestNode node;
   node.Put("a", "1");
   node.Put("b", "2");
-  Flip(&node, DataKey("b", {3, 0}));
+  node.Damage(DataKey("b", {3, 0}));
   EXPECT_TRUE(node.Get("a").ok());
   EXPECT_EQ(node.Get("b").status().code(), Code::kCorruption);
   EXPECT_THAT(node.Get("b").status().message(), HasSubstr("\"db"));
@@ -253,7 +241,7 @@ TEST(Damage, ReadsReportARecordThatFailsItsChecksum) {
 TEST(DamageDeathTest, ApplyingOnTopOfDamageAborts) {
   TestNode node;
   node.Put("a", "1");
-  Flip(&node, DataKey("a", {2, 0}));
+  node.Damage(DataKey("a", {2, 0}));
   node.Restart();  // until then the version that was written is remembered
   EXPECT_DEATH(node.Put("a", "2"), "checksum is wrong");
 }
@@ -261,7 +249,7 @@ TEST(DamageDeathTest, ApplyingOnTopOfDamageAborts) {
 TEST(Damage, ARememberedVersionIsNotReadAgain) {
   TestNode node;
   node.Put("a", "1");
-  Flip(&node, DataKey("a", {2, 0}));
+  node.Damage(DataKey("a", {2, 0}));
   node.Put("a", "2");
   const auto found = node.Get("a");
   ASSERT_TRUE(found.ok());
@@ -274,14 +262,14 @@ TEST(DamageDeathTest, CompactingADamagedIndexAborts) {
   node.Put("a", "1");
   node.Put("a", "2");
   node.Compact(3);
-  Flip(&node, RevisionKey({2, 0}));
+  node.Damage(RevisionKey({2, 0}));
   EXPECT_DEATH(node.CompactAll(), "checksum is wrong");
 }
 
 TEST(DamageDeathTest, ADamagedSessionAborts) {
   TestNode node;
   node.Apply(CommandType::kPut, PutOf("a", "1"), {"c", 1});
-  Flip(&node, SessionKey("c"));
+  node.Damage(SessionKey("c"));
   EXPECT_DEATH(node.Apply(CommandType::kPut, PutOf("a", "1"), {"c", 1}), "checksum is wrong");
 }
 
@@ -300,10 +288,8 @@ TEST(Members, ArePublishedAndKept) {
   EXPECT_EQ(members[1].name(), "n2");
   EXPECT_EQ(node.store().revision(), 1) << "attributes are no change of keys";
 
-  Flip(&node, MemberKey(NodeId(2)));
-  ASSERT_TRUE(node.engine().FlushKv().ok());
-  node.Close();
-  EXPECT_EQ(node.TryOpen().code(), Code::kCorruption);
+  node.Damage(MemberKey(NodeId(2)));
+  EXPECT_EQ(node.TryRestart().code(), Code::kCorruption);
 }
 
 TEST(Sessions, AnAnswerTooLargeToKeepIsRefusedWithItsRevision) {

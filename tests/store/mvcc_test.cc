@@ -281,7 +281,7 @@ std::vector<Sealed> AllRecords() {
        EncodeSessionRecord(SessionKey("client"), {.sequence = 5, .answer = "xyz"}),
        [](std::string_view k, std::string_view v) { return DecodeSessionRecord(k, v).status(); }});
   all.push_back({"session time", SessionTimeKey(5, "client"),
-                 EncodeSessionTimeRecord(SessionTimeKey(5, "client")), DecodeSessionTimeRecord});
+                 EncodeEmptyRecord(SessionTimeKey(5, "client")), DecodeEmptyRecord});
   all.push_back(
       {"member", MemberKey(NodeId(1)), EncodeMemberRecord(MemberKey(NodeId(1)), "pb"),
        [](std::string_view k, std::string_view v) { return DecodeMemberRecord(k, v).status(); }});
@@ -290,8 +290,7 @@ std::vector<Sealed> AllRecords() {
        EncodeLeaseRecord(LeaseKey(-3), {.id = -3, .ttl_s = 600, .granted = Index(5)}),
        [](std::string_view k, std::string_view v) { return DecodeLeaseRecord(k, v).status(); }});
   all.push_back({"lease attachment", LeaseAttachmentKey(-3, "key"),
-                 EncodeLeaseAttachmentRecord(LeaseAttachmentKey(-3, "key")),
-                 DecodeLeaseAttachmentRecord});
+                 EncodeEmptyRecord(LeaseAttachmentKey(-3, "key")), DecodeEmptyRecord});
   return all;
 }
 

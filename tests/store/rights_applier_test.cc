@@ -322,9 +322,7 @@ TEST_F(RightsApplierTest, AStateThatLacksARecordIsRefused) {
     TestNode node;
     node.store().SwitchTo(Stage(&node, ChunksOf(&node_, 5)));
     node.WriteRaw(key, std::nullopt);
-    ASSERT_TRUE(node.engine().FlushKv().ok());
-    node.Close();
-    EXPECT_EQ(node.TryOpen().code(), Code::kCorruption) << key;
+    EXPECT_EQ(node.TryRestart().code(), Code::kCorruption) << key;
   }
 }
 

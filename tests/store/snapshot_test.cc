@@ -30,20 +30,13 @@ void Fill(TestNode* node, int puts = 60) {
   node->ApplyPending();
 }
 
-std::vector<std::string> DropDirectoryAndStage(TestNode* to,
-                                               const std::vector<std::string>& chunks) {
-  const uint64_t id = Stage(to, chunks);
-  to->store().SwitchTo(id);
-  return chunks;
-}
-
 TEST(Snapshot, CarriesTheStateAsItIs) {
   TestNode from;
   Fill(&from);
   const auto chunks = ChunksOf(&from, kId);
   ASSERT_GT(chunks.size(), 5u);
   TestNode to;
-  DropDirectoryAndStage(&to, chunks);
+  to.store().SwitchTo(Stage(&to, chunks));
   EXPECT_TRUE(to.RawContent() == from.RawContent());
   EXPECT_EQ(to.store().applied(), from.store().applied());
   EXPECT_EQ(to.GetRange("k", "l")->SerializeAsString(),
@@ -70,7 +63,7 @@ TEST(Snapshot, IsOfItsAppliedPositionWhateverIsWrittenMeanwhile) {
     from.Put("key1", "meanwhile");
   }
   TestNode to;
-  DropDirectoryAndStage(&to, chunks);
+  to.store().SwitchTo(Stage(&to, chunks));
   EXPECT_TRUE(to.RawContent() == content);
 }
 
@@ -99,9 +92,7 @@ TEST(Snapshot, RewindGivesTheSameBytesAgain) {
 TEST(Snapshot, ADamagedRecordIsNotSent) {
   TestNode from;
   from.Put("a", "value");
-  std::string record = from.RawContent().at(DataKey("a", {2, 0}));
-  record.back() ^= 1;
-  from.WriteRaw(DataKey("a", {2, 0}), record);
+  from.Damage(DataKey("a", {2, 0}));
   const TempDir dir;
   auto source = SnapshotSource::Open(CheckpointOf(&from, dir.path() + "/c"), {}, kId).value();
   std::string chunk;

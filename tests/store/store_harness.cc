@@ -85,10 +85,16 @@ void TestNode::Crash() {
   MustOpen();
 }
 
-void TestNode::Restart() {
+Status TestNode::TryRestart() {
   const Status status = engine_->FlushKv();
   RAFTKV_CHECK(status.ok(), status.ToString());
-  Crash();
+  Close();
+  return TryOpen();
+}
+
+void TestNode::Restart() {
+  const Status status = TryRestart();
+  RAFTKV_CHECK(status.ok(), status.ToString());
 }
 
 Index TestNode::Append(CommandType type, const google::protobuf::MessageLite& request,
@@ -218,6 +224,12 @@ size_t TestNode::CountKind(char kind) {
   size_t count = 0;
   for (const auto& [key, value] : RawContent()) count += key[0] == kind ? 1 : 0;
   return count;
+}
+
+void TestNode::Damage(const std::string& key) {
+  std::string bytes = RawContent().at(key);
+  bytes.back() = static_cast<char>(bytes.back() ^ 1);
+  WriteRaw(key, bytes);
 }
 
 void TestNode::WriteRaw(const std::string& key, const std::optional<std::string>& value) {

@@ -85,6 +85,8 @@ class TestNode {
   // Applies the log from the applied position on, with nobody waiting, as a node does.
   void Replay(size_t batch = 0);
   Status TryOpen();
+  // Like Restart, but returns why the store can't be opened.
+  Status TryRestart();
   void Close();
 
   const std::vector<Entry>& log() const { return log_; }
@@ -97,6 +99,8 @@ class TestNode {
   // How many keys of a kind (mvcc.h) kv holds.
   size_t CountKind(char kind);
   void WriteRaw(const std::string& key, const std::optional<std::string>& value);
+  // Flips a bit of the record under `key`.
+  void Damage(const std::string& key);
 
  private:
   void MustOpen();

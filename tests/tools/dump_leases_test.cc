@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "store/records/lease.h"
+#include "store/records/mvcc.h"
 #include "tools/dump_verify_fixture.h"
 
 namespace raftkv::tools::dump {
@@ -93,7 +94,7 @@ TEST_F(DumpLeasesTest, AKeyThatIsNotListedUnderItsLease) {
 TEST_F(DumpLeasesTest, AKeyListedUnderALeaseThatItDoesNotHave) {
   MakeNodeWithLeases();
   const std::string key = store::LeaseAttachmentKey(-3, "l1");
-  node_->Add(Kv(), key, store::EncodeLeaseAttachmentRecord(key));
+  node_->Add(Kv(), key, store::EncodeEmptyRecord(key));
   ExpectProblem("leases", "the key is listed under lease -000000000000003, which it does not have");
 }
 

@@ -291,7 +291,7 @@ TEST_F(DumpVerifyTest, ARemovedMembersAlarm) {
   MakeNode();
   AppendAndApply({Config(10, 2)});
   const std::string key = store::AlarmKey(NodeId(0xa2), 1);
-  node_->Add(Kv(), key, store::EncodeAlarmRecord(key));
+  node_->Add(Kv(), key, store::EncodeEmptyRecord(key));
   ExpectProblem("cluster", "member a2 was removed, but its alarm is still there");
 }
 

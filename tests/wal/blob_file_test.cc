@@ -39,14 +39,10 @@ class BlobFileTest : public ::testing::Test {
   }
 
   void Put(const std::string& key, const std::string& value) {
-    rocksdb::WriteOptions write;
-    write.disableWAL = true;
-    ASSERT_TRUE(engine_->db()->Put(write, engine_->kv().get(), key, value).ok());
+    ASSERT_TRUE(engine_->db()->Put(NoWal(), engine_->kv().get(), key, value).ok());
   }
   void Delete(const std::string& key) {
-    rocksdb::WriteOptions write;
-    write.disableWAL = true;
-    ASSERT_TRUE(engine_->db()->Delete(write, engine_->kv().get(), key).ok());
+    ASSERT_TRUE(engine_->db()->Delete(NoWal(), engine_->kv().get(), key).ok());
   }
   static std::string Get(store::Engine* engine, const std::string& key) {
     std::string value;

@@ -32,9 +32,7 @@ class EngineKvTest : public ::testing::Test {
   }
 
   void PutKv(const std::string& key, const std::string& value) {
-    rocksdb::WriteOptions write;
-    write.disableWAL = true;
-    ASSERT_TRUE(engine_->db()->Put(write, engine_->kv().get(), key, value).ok());
+    ASSERT_TRUE(engine_->db()->Put(NoWal(), engine_->kv().get(), key, value).ok());
   }
   static std::string Get(Engine* engine, const std::string& key) {
     std::string value;

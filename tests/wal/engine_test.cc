@@ -22,12 +22,6 @@ namespace fs = std::filesystem;
 using store::DirectoryLock;
 using store::Engine;
 
-rocksdb::WriteOptions NoWal() {
-  rocksdb::WriteOptions write;
-  write.disableWAL = true;
-  return write;
-}
-
 // Opens twice: what is refused must be refused on every try.
 void ExpectRefused(const std::string& path, Code code, const std::string& says) {
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -230,7 +224,6 @@ TEST(Engine, ClosingFlushesNothingAndFlushAllLeavesNothingToReplay) {
   EXPECT_EQ(value, "kept");
 }
 
-// DESIGN fact 9: it sees what is in the WAL only, and leaves every byte and time stamp as it was.
 // What raft_meta and raft_log hold in memory would keep every WAL file, and a start reads them all.
 TEST(Engine, FlushingKvAndThenTheLogFreesTheWal) {
   TempDir dir;
@@ -257,6 +250,7 @@ TEST(Engine, FlushingKvAndThenTheLogFreesTheWal) {
   EXPECT_LT(wal_bytes(), 100u);
 }
 
+// It sees what is in the WAL only, and leaves every byte and time stamp as it was.
 TEST(Engine, ReadOnlyChangesNothingAndSeesTheWal) {
   TempDir dir;
   const std::string path = dir.Sub("db");

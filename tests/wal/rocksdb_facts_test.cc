@@ -1,5 +1,5 @@
-// What we believe about RocksDB and build on (DESIGN section 4). A new version of the library that
-// breaks one of these must fail here, not in a data directory.
+// What we believe about RocksDB and build on. A new version of the library that breaks one of these
+// must fail here, not in a data directory.
 #include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
@@ -24,12 +24,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using store::Engine;
-
-rocksdb::WriteOptions NoWal() {
-  rocksdb::WriteOptions write;
-  write.disableWAL = true;
-  return write;
-}
 
 class RocksDbFacts : public ::testing::Test {
  protected:

@@ -55,6 +55,12 @@ store::NodeIdentity TestIdentity() {
   return identity;
 }
 
+rocksdb::WriteOptions NoWal() {
+  rocksdb::WriteOptions write;
+  write.disableWAL = true;
+  return write;
+}
+
 Status BootstrapNode(const std::string& path, rocksdb::Env* env) {
   Membership membership;
   membership.voters = {NodeId(1), NodeId(2), NodeId(3)};

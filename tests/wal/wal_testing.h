@@ -33,6 +33,8 @@ class TempDir {
 // Small buffers, so that tests are quick and flushes can be provoked.
 store::EngineOptions TestOptions(const std::string& path);
 store::NodeIdentity TestIdentity();
+// Returns the options with which the apply thread writes to kv.
+rocksdb::WriteOptions NoWal();
 
 // Bootstraps node 1 of three at `path`, with the log's first records.
 Status BootstrapNode(const std::string& path, rocksdb::Env* env = nullptr);

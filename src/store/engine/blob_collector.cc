@@ -24,32 +24,36 @@ rocksdb::ColumnFamilyMetaData MetadataOf(Engine* engine, const FamilyHandle& kv)
   return metadata;
 }
 
-}  // namespace
-
-std::optional<BlobPrefix> ChooseBlobPrefix(const rocksdb::ColumnFamilyMetaData& kv) {
+// Returns how many of the oldest blob files are worth emptying, by moving their values in use to a
+// new file. At least half of their bytes must be garbage, and the garbage must be no smaller than
+// the tables that refer to them, which have to be rewritten.
+size_t BlobFilesToMove(const rocksdb::ColumnFamilyMetaData& kv) {
   std::map<uint64_t, uint64_t> tables;  // by the oldest blob file that they refer to: bytes
   for (const rocksdb::LevelMetaData& level : kv.levels) {
     for (const rocksdb::SstFileMetaData& table : level.files) {
       tables[table.oldest_blob_file_number] += table.size;
     }
   }
-  std::optional<BlobPrefix> chosen;
-  BlobPrefix prefix;
+  size_t chosen = 0;
+  size_t files = 0;
+  uint64_t garbage_bytes = 0;
   uint64_t blob_bytes = 0;
   uint64_t table_bytes = 0;
   auto table = tables.upper_bound(0);  // 0: refers to none
   for (const rocksdb::BlobMetaData& file : kv.blob_files) {
-    ++prefix.files;
-    prefix.garbage_bytes += file.garbage_blob_bytes;
+    ++files;
+    garbage_bytes += file.garbage_blob_bytes;
     blob_bytes += file.total_blob_bytes;
     for (; table != tables.end() && table->first <= file.blob_file_number; ++table) {
       table_bytes += table->second;
     }
     const uint64_t worth = std::max({uint64_t{1}, blob_bytes - blob_bytes / 2, table_bytes});
-    if (prefix.garbage_bytes >= worth) chosen = prefix;
+    if (garbage_bytes >= worth) chosen = files;
   }
   return chosen;
 }
+
+}  // namespace
 
 BlobCollector::BlobCollector(Engine* engine, const BlobCollectorOptions& options)
     : engine_(engine), options_(options) {}
@@ -77,12 +81,12 @@ Status BlobCollector::Collect(std::atomic<bool>* canceled) {
   const FamilyHandle kv = engine_->kv();
   const uint64_t before = BlobBytes(kv);
   RAFTKV_RETURN_IF_ERROR(Compact(kv, SIZE_MAX, /*move=*/false, canceled));
-  const std::optional<BlobPrefix> prefix = ChooseBlobPrefix(MetadataOf(engine_, kv));
-  if (prefix) RAFTKV_RETURN_IF_ERROR(Compact(kv, prefix->files, /*move=*/true, canceled));
+  const size_t files = BlobFilesToMove(MetadataOf(engine_, kv));
+  if (files > 0) RAFTKV_RETURN_IF_ERROR(Compact(kv, files, /*move=*/true, canceled));
   if (*canceled) return Status::Ok();
   collected_ = BlobBytes(kv);
   LogInfo("collected large values that are not in use, blob_bytes={}..{} moved_files={}", before,
-          collected_, prefix ? prefix->files : 0);
+          collected_, files);
   return Status::Ok();
 }
 

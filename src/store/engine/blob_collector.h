@@ -21,15 +21,6 @@
 
 namespace raftkv::store {
 
-// The oldest blob files, as far as it is worth moving what is in use there to a new one: at least
-// half of them is garbage, and no less than what the tables take that refer to them, which must be
-// rewritten.
-struct BlobPrefix {
-  size_t files = 0;
-  uint64_t garbage_bytes = 0;
-};
-std::optional<BlobPrefix> ChooseBlobPrefix(const rocksdb::ColumnFamilyMetaData& kv);
-
 struct BlobCollectorOptions {
   uint64_t growth_min = 128 << 20;  // in bytes; see BlobCollector
   uint64_t reserve_bytes = 0;  // values are not moved if that could leave less of the disk free
@@ -63,7 +54,7 @@ class BlobCollector {
 
   Engine* const engine_;
   const BlobCollectorOptions options_;
-  std::string family_;      // that the next is of; a snapshot brings another
+  std::string family_;      // the family that collected_ is about; a snapshot brings another
   uint64_t collected_ = 0;  // bytes of blob files after the last collection
 };
 

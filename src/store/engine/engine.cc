@@ -71,8 +71,8 @@ bool IsAccessProblem(const rocksdb::Status& status) {
   return status.IsIOError() && !status.IsPathNotFound();
 }
 
-// The column families that may be the applied state, of a directory that has no others than it
-// should.
+// Returns the column families that may be the applied state. Refuses a database whose other
+// families are not exactly ours.
 StatusOr<std::vector<std::string>> FindKvFamilies(const EngineOptions& options,
                                                   const rocksdb::DBOptions& db_options) {
   std::vector<std::string> found;
@@ -110,7 +110,7 @@ Status OpenFailed(const std::string& path, const rocksdb::Status& status) {
                                        "; " + kDamagedAdvice);
 }
 
-// Reads the identity; what makes it unusable is its codec's to say.
+// Reads the identity. DecodeIdentity decides whether it is usable.
 StatusOr<NodeIdentity> ReadIdentity(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* raft_meta,
                                     const std::string& path) {
   std::string record;
@@ -260,8 +260,8 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
                             const std::vector<std::string>& kv_families, Access access) {
   rocksdb::DBOptions with_listener = db_options;
   with_listener.listeners.push_back(std::make_shared<BackgroundErrorLog>());
-  // Who only looks leaves no trace, and an environment of a test's own is spared a file that is no
-  // part of the data.
+  // A read-only open must change nothing, and a test's own environment should hold only data. So
+  // neither gets RocksDB's LOG file.
   const bool keep_log = access == Access::kWrite && options.env == nullptr;
   with_listener.info_log = keep_log ? OpenInfoLog(options.path) : NoInfoLog();
   with_listener.info_log_level = rocksdb::InfoLogLevel::INFO_LEVEL;

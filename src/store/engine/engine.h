@@ -118,8 +118,8 @@ class Engine {
   // flush leaves one, and RocksDB by itself never merges tables whose keys do not overlap. Called
   // at the start, once the log is verified. Reads and writes go on meanwhile.
   Status MergeSmallLogTables();
-  // Flushes every column family that uses the WAL, and syncs, so that a start after a clean stop
-  // has nothing to replay. Called once, as the last step of a clean stop.
+  // Flushes every column family and syncs the WAL, so that the next start has nothing to replay.
+  // This is the last step of a clean stop.
   Status FlushAll();
 
   // --- Replacing the whole applied state, to install a snapshot ---
@@ -149,8 +149,7 @@ class Engine {
   Status MakeCheckpoint(const std::string& path);
 
   // The value of `key` in kv as of the last flush. Reads with ReadTier kPersistedTier, which is
-  // right only for a column family that is written without WAL (DESIGN fact 2). kNotFound before
-  // the first flush.
+  // right only for a column family that is written without WAL. kNotFound before the first flush.
   StatusOr<std::string> GetFlushedKv(const std::string& key) const;
 
   // A RocksDB integer property of one column family, or 0.

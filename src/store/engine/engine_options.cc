@@ -125,23 +125,7 @@ void SetBlobFiles(const std::shared_ptr<rocksdb::Cache>& cache,
   family->blob_cache = cache;
 }
 
-}  // namespace
-
-rocksdb::DBOptions DatabaseOptions(const EngineOptions& options) {
-  rocksdb::DBOptions db;
-  db.env = options.env != nullptr ? options.env : DefaultEnv();
-  // With CURRENT lost, a second try with create_if_missing succeeded, on an empty database.
-  db.create_if_missing = false;
-  db.create_missing_column_families = false;
-  SetDurability(options, &db);
-  SetResources(options, &db);
-  return db;
-}
-
-uint64_t NewestVersionsBytes(const EngineOptions& options) { return options.block_cache_bytes / 8; }
-
-rocksdb::ColumnFamilyOptions RaftMetaFamilyOptions(const EngineOptions&,
-                                                   const std::shared_ptr<rocksdb::Cache>& cache) {
+rocksdb::ColumnFamilyOptions RaftMetaFamilyOptions(const std::shared_ptr<rocksdb::Cache>& cache) {
   // A handful of records, one of them overwritten by every vote and now and then for the commit
   // hint.
   rocksdb::ColumnFamilyOptions family;
@@ -216,6 +200,21 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   return family;
 }
 
+}  // namespace
+
+rocksdb::DBOptions DatabaseOptions(const EngineOptions& options) {
+  rocksdb::DBOptions db;
+  db.env = options.env != nullptr ? options.env : DefaultEnv();
+  // With CURRENT lost, a second try with create_if_missing succeeded, on an empty database.
+  db.create_if_missing = false;
+  db.create_missing_column_families = false;
+  SetDurability(options, &db);
+  SetResources(options, &db);
+  return db;
+}
+
+uint64_t NewestVersionsBytes(const EngineOptions& options) { return options.block_cache_bytes / 8; }
+
 std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
     const EngineOptions& options, const std::vector<std::string>& kv_families) {
   // Half of the cache is kept for indexes and filters: scans do not push them out.
@@ -227,7 +226,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
   unused.table_factory.reset(rocksdb::NewBlockBasedTableFactory(no_cache));
   std::vector<rocksdb::ColumnFamilyDescriptor> families{
       {rocksdb::kDefaultColumnFamilyName, unused},
-      {kRaftMetaFamily, RaftMetaFamilyOptions(options, cache)},
+      {kRaftMetaFamily, RaftMetaFamilyOptions(cache)},
       {kRaftLogFamily, RaftLogFamilyOptions(options, cache)}};
   const rocksdb::ColumnFamilyOptions kv = KvFamilyOptions(options, cache);
   for (const std::string& name : kv_families) families.emplace_back(name, kv);

@@ -37,19 +37,11 @@ rocksdb::DBOptions DatabaseOptions(const EngineOptions& options);
 // (newest_versions.h).
 uint64_t NewestVersionsBytes(const EngineOptions& options);
 
-// The options of each column family. All three share `cache`, so that one number bounds the memory
-// of blocks, indexes and filters. Comparators are RocksDB's own, so that ldb and read-only opening
-// work without our code. A prefix extractor for kv belongs in KvFamilyOptions: a program without it
-// still reads the files, only without the filter.
-rocksdb::ColumnFamilyOptions RaftMetaFamilyOptions(const EngineOptions& options,
-                                                   const std::shared_ptr<rocksdb::Cache>& cache);
-rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
-                                                  const std::shared_ptr<rocksdb::Cache>& cache);
-rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
-                                             const std::shared_ptr<rocksdb::Cache>& cache);
-
-// All column families in the order that Engine expects: RocksDB's obligatory "default" (unused),
-// raft_meta, raft_log, and those named in `kv_families`.
+// Returns all column families in the order that Engine expects: RocksDB's obligatory "default"
+// (unused), raft_meta, raft_log, and those named in `kv_families`. They share one cache, so that
+// one number bounds the memory of blocks, indexes and filters. Comparators are RocksDB's own, so
+// that ldb and read-only opening work without our code. Only kv has a prefix extractor: a program
+// without it still reads the files, only without the filter.
 std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
     const EngineOptions& options, const std::vector<std::string>& kv_families);
 

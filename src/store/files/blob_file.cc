@@ -1,12 +1,12 @@
 #include "store/files/blob_file.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <utility>
 
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "store/files/engine_files.h"
 #include "store/files/rocksdb_status.h"
 #include "store/files/wal_format.h"
 
@@ -136,8 +136,6 @@ Status ScanRecord(BlobFileBytes* file, BlobFileScan* scan) {
   return Status::Ok();
 }
 
-rocksdb::Env* BlobEnv(rocksdb::Env* env) { return env != nullptr ? env : rocksdb::Env::Default(); }
-
 StatusOr<uint64_t> BlobFileSize(const std::string& path, rocksdb::Env* env) {
   uint64_t size = 0;
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->GetFileSize(path, &size), "looking for the file"));
@@ -163,17 +161,10 @@ Status ScanRecords(const std::string& path, rocksdb::Env* env, uint64_t values,
 
 }  // namespace
 
-uint64_t BlobFileNumber(std::string_view name) {
-  constexpr std::string_view kSuffix = ".blob";
-  if (!name.ends_with(kSuffix)) return 0;
-  const char* const end = name.data() + name.size() - kSuffix.size();
-  uint64_t number = 0;
-  const auto [parsed_to, error] = std::from_chars(name.data(), end, number);
-  return error == std::errc() && parsed_to == end ? number : 0;
-}
+uint64_t BlobFileNumber(std::string_view name) { return FileNumber(name, ".blob"); }
 
-StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path, rocksdb::Env* env) {
-  env = BlobEnv(env);
+StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path) {
+  rocksdb::Env* const env = rocksdb::Env::Default();
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t size, BlobFileSize(path, env));
   std::unique_ptr<rocksdb::RandomAccessFile> file;
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->NewRandomAccessFile(path, &file, rocksdb::EnvOptions()),
@@ -195,13 +186,13 @@ StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path, rocksdb::Env*
   return frame;
 }
 
-BlobFileScan ScanBlobFile(const std::string& path, rocksdb::Env* env) {
+BlobFileScan ScanBlobFile(const std::string& path) {
   BlobFileScan scan;
-  const StatusOr<BlobFileFrame> frame = ReadBlobFileFrame(path, env);
+  const StatusOr<BlobFileFrame> frame = ReadBlobFileFrame(path);
   scan.status = frame.status();
   if (!frame.ok()) return scan;
   scan.family_id = frame->family_id;
-  scan.status = ScanRecords(path, BlobEnv(env), frame->values, &scan);
+  scan.status = ScanRecords(path, rocksdb::Env::Default(), frame->values, &scan);
   return scan;
 }
 

@@ -35,12 +35,13 @@ inline constexpr uint64_t kBlobRecordHeaderBytes = 32;
 // that of a blob file.
 uint64_t BlobFileNumber(std::string_view name);
 
-// What its header and footer say. Where they are damaged RocksDB reads nothing of the file.
+// Holds what the header and the footer of a blob file say. If they are damaged, RocksDB reads
+// nothing of the file.
 struct BlobFileFrame {
   uint32_t family_id = 0;
   uint64_t values = 0;
 };
-StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path, rocksdb::Env* env = nullptr);
+StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path);
 
 struct BlobFileScan {
   uint32_t family_id = 0;
@@ -52,6 +53,6 @@ struct BlobFileScan {
 };
 
 // Reads a blob file from beginning to end and checks every checksum.
-BlobFileScan ScanBlobFile(const std::string& path, rocksdb::Env* env = nullptr);
+BlobFileScan ScanBlobFile(const std::string& path);
 
 }  // namespace raftkv::store

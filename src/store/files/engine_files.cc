@@ -134,14 +134,15 @@ Status RenameNew(const std::string& from, const std::string& to, rocksdb::Env* e
   return SyncDirectory(parent.empty() ? "." : parent.string(), env);
 }
 
-uint64_t WalNumber(const std::string& name) {
-  constexpr std::string_view kSuffix = ".log";
-  if (!name.ends_with(kSuffix)) return 0;
-  const char* const end = name.data() + name.size() - kSuffix.size();
+uint64_t FileNumber(std::string_view name, std::string_view suffix) {
+  if (!name.ends_with(suffix)) return 0;
+  const char* const end = name.data() + name.size() - suffix.size();
   uint64_t number = 0;
   const auto [parsed_to, error] = std::from_chars(name.data(), end, number);
   return error == std::errc() && parsed_to == end ? number : 0;
 }
+
+uint64_t WalNumber(const std::string& name) { return FileNumber(name, ".log"); }
 
 StatusOr<std::vector<WalFile>> WalFiles(const std::string& db_path, rocksdb::Env* env) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> names, List(db_path, &FileSystemOf(env)));

@@ -42,6 +42,8 @@ struct WalFile {
 // The WAL files in a database directory, oldest first.
 StatusOr<std::vector<WalFile>> WalFiles(const std::string& db_path, rocksdb::Env* env = nullptr);
 
+// Returns the number in a name such as 000012.log, or 0 if `name` is not a number and `suffix`.
+uint64_t FileNumber(std::string_view name, std::string_view suffix);
 // Returns the number of the WAL file called `name`, or 0 if `name` is not that of a WAL file.
 uint64_t WalNumber(const std::string& name);
 

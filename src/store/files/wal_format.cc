@@ -29,7 +29,7 @@ struct Header {
   size_t end() const { return bytes + payload_bytes; }
 };
 
-// Needs kChunkHeaderBytes at `p`.
+// Needs kWalChunkHeaderBytes at `p`.
 Header ParseHeader(const char* p) {
   Header header;
   header.crc = Unmask(LoadLittleEndian32(p));

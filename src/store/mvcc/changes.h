@@ -64,8 +64,9 @@ class Changes {
 class ChangeObserver {
  public:
   virtual ~ChangeObserver() = default;
-  // Returns whether to report changes now. Any change of the answer must come before a look at the
-  // store's revision, for what is not reported to be readable then. Apply thread.
+  // Returns whether to report changes now. An observer must begin to return true before it reads
+  // the store's revision, so that it can read from the store whatever was not reported. Apply
+  // thread.
   virtual bool WantsChanges() const = 0;
   // Reports new revisions, in order, when they can be read and before any client is answered.
   // Incomplete when they came with a snapshot, or were begun before WantsChanges said yes. Apply

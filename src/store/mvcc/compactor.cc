@@ -1,12 +1,9 @@
 #include "store/mvcc/compactor.h"
 
 #include <algorithm>
-#include <memory>
-
-#include <rocksdb/iterator.h>
-#include <rocksdb/options.h>
 
 #include "common/check.h"
+#include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
 
@@ -18,12 +15,7 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
     target_ = applied->compact_revision;
     next_ = {std::max<int64_t>(applied->compacted_to, 1), 0};
   }
-  const std::string end = RevisionKey({target_ + 1, 0});
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  options.iterate_upper_bound = &upper_bound;
-  std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, kv_.get()));
+  const BoundedIterator it(db_, kv_.get(), RevisionKey({target_ + 1, 0}));
   it->Seek(RevisionKey(next_));
   for (size_t i = 0; i < entries_max && it->Valid(); ++i, it->Next()) {
     const std::string_view key(it->key().data(), it->key().size());

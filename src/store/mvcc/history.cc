@@ -3,11 +3,11 @@
 #include <string>
 #include <utility>
 
-#include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 
 #include "common/mutation.h"
 #include "store/files/rocksdb_status.h"
+#include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
 
@@ -37,13 +37,7 @@ StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
 StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const FamilyHandle& kv,
                                                      const rocksdb::Snapshot* snapshot,
                                                      const HistoryRequest& request, int64_t to) {
-  const std::string end = RevisionKey({to + 1, 0});
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  options.total_order_seek = true;
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  const BoundedIterator it(db, kv.get(), RevisionKey({to + 1, 0}), snapshot);
   rocksdb::ReadOptions point;
   point.snapshot = snapshot;
   rocksdb::PinnableSlice bytes;

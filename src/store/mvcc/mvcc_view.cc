@@ -8,8 +8,6 @@
 namespace raftkv::store {
 namespace {
 
-rocksdb::Slice Slice(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
-
 // With the prefix extractor (kv_prefix.h) a seek may skip memtables and files whose bloom filter
 // says that they hold no version of the key. Without one these options mean nothing.
 rocksdb::ReadOptions PointOptions() {
@@ -50,20 +48,21 @@ Status DecodeAt(const rocksdb::Iterator& it, const Revision& revision, KeyVersio
   return Status::Ok();
 }
 
-}  // namespace
-
-KeyRange KeyRange::Of(std::string_view key, std::string_view range_end) {
-  // gRPC can't tell an empty end from none, so etcd writes "to the end" as one zero byte.
-  const bool unbounded = range_end == std::string_view("\0", 1);
-  return {key, unbounded ? std::string_view() : range_end, range_end.empty(), unbounded};
-}
-
+// Returns the exclusive upper bound of `range` among the data keys.
 std::string DataUpperBound(const KeyRange& range) {
   if (range.unbounded) return std::string(1, kDataKind + 1);
   std::string bound = DataPrefix(range.single ? range.key : range.end);
   // Prefixes end with 01, and no key continues one: 02 is behind every version of the key.
   if (range.single) bound.back() = '\x02';
   return bound;
+}
+
+}  // namespace
+
+KeyRange KeyRange::Of(std::string_view key, std::string_view range_end) {
+  // gRPC can't tell an empty end from none, so etcd writes "to the end" as one zero byte.
+  const bool unbounded = range_end == std::string_view("\0", 1);
+  return {key, unbounded ? std::string_view() : range_end, range_end.empty(), unbounded};
 }
 
 MvccView MvccView::ForKey(rocksdb::DB* db, FamilyHandle kv) {
@@ -150,7 +149,7 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
     return FromRocksDb(status, "kv: read a key");
   }
   missed_ = false;
-  if (it->key().size() != target_.size() || !it->key().starts_with(Slice(DataPrefixOf(target_)))) {
+  if (it->key().size() != target_.size() || !it->key().starts_with(DataPrefixOf(target_))) {
     return Status::Ok();
   }
   KeyVersion version;

@@ -30,9 +30,6 @@ struct KeyRange {
   static KeyRange Of(std::string_view key, std::string_view range_end);
 };
 
-// Returns the exclusive upper bound of `range` among the data keys.
-std::string DataUpperBound(const KeyRange& range);
-
 // One consistent view; not thread-safe. What it sees of RocksDB is fixed when the view is made,
 // except for ForApply. It holds the column family, which stays readable even if it is replaced
 // meanwhile.

@@ -270,7 +270,7 @@ Status Transaction::ExecuteOp(const RequestOp& op, etcdserverpb::ResponseOp* res
       response->mutable_response_txn()->mutable_header();
       return Execute(op.request_txn(), response->mutable_response_txn());
     case RequestOp::REQUEST_NOT_SET:
-      break;  // the edge refuses it; here it does nothing
+      break;  // Validate refuses it; here it does nothing
   }
   return Status::Ok();
 }

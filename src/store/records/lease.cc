@@ -158,17 +158,4 @@ StatusOr<Lease> DecodeLeaseRecord(std::string_view key, std::string_view bytes) 
   return lease;
 }
 
-std::string EncodeLeaseAttachmentRecord(std::string_view key) {
-  std::string out;
-  BeginRecord(&out);
-  SealRecord(key, &out);
-  return out;
-}
-
-Status DecodeLeaseAttachmentRecord(std::string_view key, std::string_view bytes) {
-  std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
-  return body.empty() ? Status::Ok() : BadRecord(key, "is malformed");
-}
-
 }  // namespace raftkv::store

@@ -102,7 +102,4 @@ Status DecodeLeaseAttachmentKey(std::string_view key, int64_t* id, std::string_v
 std::string EncodeLeaseRecord(std::string_view key, const Lease& lease);
 StatusOr<Lease> DecodeLeaseRecord(std::string_view key, std::string_view bytes);
 
-std::string EncodeLeaseAttachmentRecord(std::string_view key);
-Status DecodeLeaseAttachmentRecord(std::string_view key, std::string_view bytes);
-
 }  // namespace raftkv::store

@@ -448,14 +448,14 @@ StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::s
   return record;
 }
 
-std::string EncodeSessionTimeRecord(std::string_view key) {
+std::string EncodeEmptyRecord(std::string_view key) {
   std::string out;
   BeginRecord(&out);
   SealRecord(key, &out);
   return out;
 }
 
-Status DecodeSessionTimeRecord(std::string_view key, std::string_view bytes) {
+Status DecodeEmptyRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;
   RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
   return body.empty() ? Status::Ok() : BadRecord(key, "is malformed");
@@ -491,12 +491,6 @@ StatusOr<Membership> DecodeConfigRecord(std::string_view bytes) {
     return BadRecord(ConfigKey(), "holds no configuration: " + membership.status().message());
   }
   return membership;
-}
-
-std::string EncodeAlarmRecord(std::string_view key) { return EncodeSessionTimeRecord(key); }
-
-Status DecodeAlarmRecord(std::string_view key, std::string_view bytes) {
-  return DecodeSessionTimeRecord(key, bytes);
 }
 
 Status CheckRecord(std::string_view key, std::string_view bytes) {

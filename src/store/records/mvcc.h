@@ -193,8 +193,10 @@ struct SessionRecord {
 std::string EncodeSessionRecord(std::string_view session_key, const SessionRecord& record);
 StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::string_view bytes);
 
-std::string EncodeSessionTimeRecord(std::string_view key);
-Status DecodeSessionTimeRecord(std::string_view key, std::string_view bytes);
+// Encodes a record without a body, whose key says everything: a key attached to a lease, an alarm,
+// or the time of a session.
+std::string EncodeEmptyRecord(std::string_view key);
+Status DecodeEmptyRecord(std::string_view key, std::string_view bytes);
 
 // `member` is etcdserverpb.Member, serialized.
 std::string EncodeMemberRecord(std::string_view key, std::string_view member);
@@ -202,9 +204,6 @@ StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_
 
 std::string EncodeConfigRecord(const Membership& membership);
 StatusOr<Membership> DecodeConfigRecord(std::string_view bytes);
-
-std::string EncodeAlarmRecord(std::string_view key);
-Status DecodeAlarmRecord(std::string_view key, std::string_view bytes);
 
 // Checks what every record must satisfy: a known version and a right checksum.
 Status CheckRecord(std::string_view key, std::string_view bytes);

@@ -42,6 +42,23 @@ std::string RestoredAuth(std::string_view key, std::string_view record, ClusterI
   return EncodeAuthRecord(key, head);
 }
 
+// Returns the applied record of the restored state. kInvalidArgument when the bump is negative or
+// too large.
+StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const RestoreOptions& options) {
+  if (options.revision_bump < 0 || options.revision_bump > INT64_MAX / 2 - before.revision) {
+    return Status(Code::kInvalidArgument, "the revision can't be raised by " +
+                                              std::to_string(options.revision_bump) + " from " +
+                                              std::to_string(before.revision));
+  }
+  AppliedRecord after = before;
+  if (options.drop_auth) after.auth_revision = AppliedRecord().auth_revision;
+  after.position = kRestoredPosition;
+  after.revision += options.revision_bump;
+  if (options.revision_bump > 0) after.bumped_to = after.revision;
+  if (options.mark_compacted) after.compact_revision = after.revision;
+  return after;
+}
+
 // Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.
 Status Build(const AppliedRecord& before, const RestoreOptions& options,
              const std::function<Status(SnapshotSink*)>& fill) {
@@ -83,21 +100,6 @@ Status CheckIsNew(const RestoreOptions& options) {
 }
 
 }  // namespace
-
-StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const RestoreOptions& options) {
-  if (options.revision_bump < 0 || options.revision_bump > INT64_MAX / 2 - before.revision) {
-    return Status(Code::kInvalidArgument, "the revision can't be raised by " +
-                                              std::to_string(options.revision_bump) + " from " +
-                                              std::to_string(before.revision));
-  }
-  AppliedRecord after = before;
-  if (options.drop_auth) after.auth_revision = AppliedRecord().auth_revision;
-  after.position = kRestoredPosition;
-  after.revision += options.revision_bump;
-  if (options.revision_bump > 0) after.bumped_to = after.revision;
-  if (options.mark_compacted) after.compact_revision = after.revision;
-  return after;
-}
 
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));

@@ -47,8 +47,4 @@ StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const Restor
 // flushed there.
 StatusOr<SnapshotHeader> RestoreFrom(SnapshotSource* source, const RestoreOptions& options);
 
-// Returns the applied record of the restored state. kInvalidArgument when the bump is negative or
-// too large.
-StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const RestoreOptions& options);
-
 }  // namespace raftkv::store

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include <openssl/types.h>
+
 namespace raftkv::store {
 
 inline constexpr size_t kSha256Bytes = 32;
@@ -13,17 +15,16 @@ inline constexpr size_t kSha256Bytes = 32;
 class Sha256 {
  public:
   Sha256();
-  ~Sha256();
-  Sha256(Sha256&&) noexcept;
-  Sha256& operator=(Sha256&&) noexcept;
 
   void Update(std::string_view bytes);
   // The digest of everything so far, as raw bytes. More may follow.
   std::string Digest() const;
 
  private:
-  class Context;
-  std::unique_ptr<Context> context_;
+  using Context = std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)>;
+  static Context NewContext();
+
+  Context context_;
 };
 
 }  // namespace raftkv::store

@@ -103,7 +103,7 @@ Status SnapshotCheck::CheckOne(std::string_view key, std::string_view record) {
     int64_t lease = 0;
     std::string_view user_key;
     Status status = DecodeLeaseAttachmentKey(key, &lease, &user_key);
-    if (status.ok()) status = DecodeLeaseAttachmentRecord(key, record);
+    if (status.ok()) status = DecodeEmptyRecord(key, record);
     if (!status.ok()) return BadSnapshot(status.message());
   }
   return Status::Ok();

@@ -11,8 +11,11 @@
 #include <vector>
 
 #include <rocksdb/env.h>
+#include <rocksdb/options.h>
+#include <rocksdb/sst_file_writer.h>
 
 #include "common/status.h"
+#include "store/snapshot/snapshot_check.h"
 #include "store/snapshot/snapshot_format.h"
 
 namespace raftkv::store {
@@ -30,26 +33,35 @@ class SnapshotSink {
   // it, the first chunk says which snapshot it is (used for files). `env` is as in EngineOptions.
   SnapshotSink(std::string directory, std::optional<uint64_t> id, Filter filter = nullptr,
                rocksdb::Env* env = nullptr);
-  ~SnapshotSink();
 
   // Takes the chunk numbered next_chunk(). kInvalidArgument, with what is wrong, for a chunk that
   // is damaged, out of order, or of another snapshot; it is ignored, and the right one may still
   // come. kFailedPrecondition for a newer version. kIoError when the records can't be written.
   Status Add(std::string_view chunk);
-  uint64_t next_chunk() const;
-  bool has_trailer() const;
+  uint64_t next_chunk() const { return check_.next_chunk(); }
+  bool has_trailer() const { return check_.has_trailer(); }
   // The header; valid once chunk 0 was taken. Its applied record is the one received, whatever the
   // filter makes of it.
-  const SnapshotHeader& header() const;
-  uint64_t bytes() const;
+  const SnapshotHeader& header() const { return check_.header(); }
+  uint64_t bytes() const { return bytes_; }
 
   // Checks that everything has arrived and agrees with the trailer; kCorruption otherwise. Returns
   // the tables, synced and in order of their keys.
   StatusOr<std::vector<std::string>> Finish();
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  Status Write(std::string_view key, std::string_view record);
+  Status CloseTable();
+
+  const std::string directory_;
+  const Filter filter_;
+  rocksdb::Env* const env_;
+  const rocksdb::Options table_options_;
+  SnapshotCheck check_;
+  std::unique_ptr<rocksdb::SstFileWriter> table_;  // null: none is open
+  std::vector<std::string> tables_;
+  uint64_t bytes_ = 0;
+  Status broken_;  // a write failed: nothing more can be taken
 };
 
 }  // namespace raftkv::store

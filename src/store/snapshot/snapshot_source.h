@@ -9,11 +9,12 @@
 
 #include "common/status.h"
 #include "store/engine/engine.h"
+#include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
 
 namespace raftkv::store {
 
-// Not thread-safe. Holds one chunk in memory, and eight bytes and a key for each chunk read.
+// Not thread-safe. Holds one chunk in memory, and a key for each chunk read.
 class SnapshotSource {
  public:
   // `checkpoint` is an engine opened read-only on a copy made by Engine::MakeCheckpoint.
@@ -22,7 +23,6 @@ class SnapshotSource {
   // applied.
   static StatusOr<std::unique_ptr<SnapshotSource>> Open(std::unique_ptr<Engine> checkpoint,
                                                         const Membership& membership, uint64_t id);
-  ~SnapshotSource();
 
   const SnapshotHeader& header() const { return header_; }
 
@@ -35,12 +35,22 @@ class SnapshotSource {
   uint64_t next_chunk() const { return next_chunk_; }
 
  private:
-  class Impl;
-  explicit SnapshotSource(std::unique_ptr<Impl> impl);
+  SnapshotSource(std::unique_ptr<Engine> engine, SnapshotHeader header);
 
-  std::unique_ptr<Impl> impl_;
-  SnapshotHeader header_;
+  StatusOr<std::string> Read(uint64_t number);
+  StatusOr<std::string> ReadBody(uint64_t* records);
+  std::string Trailer(uint64_t number);
+
+  std::unique_ptr<Engine> engine_;  // declared before kv_ and it_, which must be destroyed first
+  FamilyHandle kv_;
+  const SnapshotHeader header_;
   uint64_t next_chunk_ = 0;
+  std::unique_ptr<rocksdb::Iterator> it_;  // null: to be put at next_key_
+  std::string next_key_;                   // where the next chunk of records begins
+  std::vector<std::string> starts_;        // for each chunk read: where the one after it begins
+  std::optional<uint64_t> trailer_;        // its number, once it is known
+  Sha256 digest_;
+  uint64_t records_ = 0;
 };
 
 }  // namespace raftkv::store

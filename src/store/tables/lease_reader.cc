@@ -11,7 +11,6 @@
 #include "common/crc32c.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
-#include "store/tables/lease_key_iterator.h"
 
 namespace raftkv::store {
 
@@ -29,12 +28,7 @@ StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
                                         std::optional<int64_t> after, size_t max) {
   std::vector<Lease> leases;
   if (after == std::numeric_limits<int64_t>::max()) return leases;
-  const std::string end(1, kLeaseKind + 1);
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  options.iterate_upper_bound = &upper_bound;
-  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  const BoundedIterator it(db, kv.get(), std::string(1, kLeaseKind + 1));
   it->Seek(after ? LeaseKey(*after + 1) : std::string(1, kLeaseKind));
   for (; leases.size() < max && it->Valid(); it->Next()) {
     RAFTKV_ASSIGN_OR_RETURN(
@@ -45,9 +39,14 @@ StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
   return leases;
 }
 
+BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, int64_t id) {
+  return BoundedIterator(
+      db, kv, id == INT64_MAX ? std::string(1, kLeaseKeyKind + 1) : LeaseAttachmentKey(id + 1, ""));
+}
+
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
                                       size_t bytes_max) {
-  const LeaseKeyIterator it(db, kv.get(), id);
+  const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
   LeaseKeysRead read;
   size_t bytes = 0;
   for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid(); it->Next()) {
@@ -55,7 +54,7 @@ StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, i
     std::string_view user_key;
     const std::string_view key = it->key().ToStringView();
     RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(key, &lease, &user_key));
-    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentRecord(key, it->value().ToStringView()));
+    RAFTKV_RETURN_IF_ERROR(DecodeEmptyRecord(key, it->value().ToStringView()));
     bytes += sizeof(std::string) + user_key.size();
     if (bytes > bytes_max) {
       read.more = true;
@@ -69,7 +68,7 @@ StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, i
 
 StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
                                   const KeySet& keys) {
-  const LeaseKeyIterator it(db, kv.get(), id);
+  const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
   for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid();) {
     int64_t lease = 0;
     std::string_view key;

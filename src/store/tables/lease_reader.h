@@ -15,6 +15,7 @@
 #include "store/engine/engine.h"
 #include "store/records/lease.h"
 #include "store/rights/key_set.h"
+#include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
 
@@ -24,6 +25,11 @@ StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv
 // Up to `max` leases by ascending id, from the first one whose id is above `after`.
 StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
                                         std::optional<int64_t> after, size_t max);
+
+// Returns an iterator that ends after the last key attached to the lease. Seek it to a
+// LeaseAttachmentKey of the lease. Without that bound, RocksDB would step over the deleted records
+// of all following leases, and ending many leases would take quadratic time.
+BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, int64_t id);
 
 struct LeaseKeysRead {
   std::vector<std::string> keys;

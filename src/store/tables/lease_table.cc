@@ -7,7 +7,7 @@
 #include <rocksdb/options.h>
 
 #include "common/check.h"
-#include "store/tables/lease_key_iterator.h"
+#include "store/records/mvcc.h"
 #include "store/tables/lease_reader.h"
 
 namespace raftkv::store {
@@ -39,7 +39,7 @@ void LeaseTable::Move(std::string_view user_key, int64_t from, int64_t to) {
 // Merges two sorted lists: what is on disk, and what this batch changed.
 void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_view)>& take,
                             std::string_view first) const {
-  const LeaseKeyIterator it(db_, kv_.get(), id);
+  const BoundedIterator it = LeaseKeyIterator(db_, kv_.get(), id);
   it->Seek(LeaseAttachmentKey(id, first));
   auto change = changed_keys_.lower_bound({id, first});
   for (;;) {
@@ -52,7 +52,7 @@ void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_vie
       int64_t lease = 0;
       const std::string_view key = it->key().ToStringView();
       Status status = DecodeLeaseAttachmentKey(key, &lease, &stored);
-      if (status.ok()) status = DecodeLeaseAttachmentRecord(key, it->value().ToStringView());
+      if (status.ok()) status = DecodeEmptyRecord(key, it->value().ToStringView());
       RAFTKV_CHECK(status.ok(), status.ToString());
     }
     if (changed && (!on_disk || change->first.second <= stored)) {
@@ -94,7 +94,7 @@ void LeaseTable::Flush(rocksdb::WriteBatch* batch) {
   }
   for (const auto& [attachment, exists] : changed_keys_) {
     const std::string key = LeaseAttachmentKey(attachment.first, attachment.second);
-    CheckWritten(exists ? batch->Put(kv_.get(), key, EncodeLeaseAttachmentRecord(key))
+    CheckWritten(exists ? batch->Put(kv_.get(), key, EncodeEmptyRecord(key))
                         : batch->Delete(kv_.get(), key));
   }
   changed_.clear();

@@ -24,7 +24,7 @@ class LeaseTable {
   LeaseTable(rocksdb::DB* db, FamilyHandle kv) : db_(db), kv_(std::move(kv)) {}
 
   std::optional<Lease> Find(int64_t id) const;
-  // Whether keys may be attached to it: it exists, and is not ending.
+  // Returns whether keys may be attached to the lease: it exists, and is not ending.
   bool Takes(int64_t id) const;
 
   // Adds or replaces a lease.

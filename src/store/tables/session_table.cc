@@ -1,14 +1,13 @@
 #include "store/tables/session_table.h"
 
-#include <memory>
 #include <utility>
 
-#include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
+#include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
 namespace {
@@ -74,7 +73,7 @@ void SessionTable::Flush(rocksdb::WriteBatch* batch) {
                    : batch->Delete(kv_.get(), key));
   }
   for (const auto& [key, exists] : changed_times_) {
-    CheckOk(exists ? batch->Put(kv_.get(), key, EncodeSessionTimeRecord(key))
+    CheckOk(exists ? batch->Put(kv_.get(), key, EncodeEmptyRecord(key))
                    : batch->Delete(kv_.get(), key));
   }
   changed_.clear();
@@ -130,17 +129,12 @@ std::string SessionTable::OldestTimeKey() {
     oldest = it->first;
     break;
   }
-  const std::string end(1, kSessionTimeKind + 1);
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  options.iterate_upper_bound = &upper_bound;
-  std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, kv_.get()));
+  const BoundedIterator it(db_, kv_.get(), std::string(1, kSessionTimeKind + 1));
   for (it->Seek(floor_); it->Valid(); it->Next()) {
     const std::string key = it->key().ToString();
     auto change = changed_times_.find(key);
     if (change != changed_times_.end() && !change->second) continue;  // removed by this batch
-    CheckOk(DecodeSessionTimeRecord(key, {it->value().data(), it->value().size()}));
+    CheckOk(DecodeEmptyRecord(key, {it->value().data(), it->value().size()}));
     return oldest.empty() || key < oldest ? key : oldest;
   }
   CheckOk(it->status());

@@ -37,7 +37,7 @@ void LeaseCheck::AddAttachment(std::string_view key, std::string_view record) {
   int64_t lease = 0;
   std::string_view user_key;
   Status status = store::DecodeLeaseAttachmentKey(key, &lease, &user_key);
-  if (status.ok()) status = store::DecodeLeaseAttachmentRecord(key, record);
+  if (status.ok()) status = store::DecodeEmptyRecord(key, record);
   if (second_pass_) {
     if (comparison_.IsSuspect(key)) suspects_[std::string(key)].second = true;
     return;

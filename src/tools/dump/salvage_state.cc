@@ -282,8 +282,7 @@ class SalvagedState::Builder {
           PutIndex(newer, same_key ? version.revision : store::Revision(), &writer));
       if (!same_key && data.lease != 0) {
         const std::string attachment = store::LeaseAttachmentKey(data.lease, version.user_key);
-        RAFTKV_RETURN_IF_ERROR(
-            writer.Put(attachment, store::EncodeLeaseAttachmentRecord(attachment)));
+        RAFTKV_RETURN_IF_ERROR(writer.Put(attachment, store::EncodeEmptyRecord(attachment)));
         without_record.insert(data.lease);
       }
       newer = std::move(version);

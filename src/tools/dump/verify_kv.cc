@@ -75,7 +75,7 @@ class SessionCheck {
     uint64_t second_ms = 0;
     std::string_view client;
     Status status = store::DecodeSessionTimeKey(key, &second_ms, &client);
-    if (status.ok()) status = store::DecodeSessionTimeRecord(key, bytes);
+    if (status.ok()) status = store::DecodeEmptyRecord(key, bytes);
     if (!status.ok()) {
       if (!second_pass_) {
         Problem(key, status.message(), "the next session that expires aborts the node");
@@ -324,7 +324,7 @@ class KvVerifier {
     NodeId id;
     uint8_t type = 0;
     Status status = store::DecodeAlarmKey(key, &id, &type);
-    if (status.ok()) status = store::DecodeAlarmRecord(key, record);
+    if (status.ok()) status = store::DecodeEmptyRecord(key, record);
     if (!status.ok()) Problem(kCluster, key, status.message(), "a node refuses to start on it");
     alarms_.insert(id);
   }
