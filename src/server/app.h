@@ -80,9 +80,9 @@ class App {
 
   // app_threads.cc
   void StartThreads();
-  void StartRaftLoop();
+  void MakeRaftLoop();
   void MakeLeaseLoop();
-  void StartUpkeep();
+  void MakeUpkeep();
   void MakeReplicaCheck();
   void MakeSessionLimitsRequest();
   void MakeAutoCompactor();
@@ -146,9 +146,9 @@ class App {
   std::unique_ptr<ClientApi> client_api_;
   std::unique_ptr<HttpApi> http_api_;
 
-  // Set by Start once the edges exist: callbacks may come before.
+  // Set by Start once the servers exist: callbacks may come before.
   std::atomic<ClientApi*> serving_{nullptr};
-  // What a start has to apply again, and since when; for the log and the metric.
+  // The entries that this start replays, and when it began; for the log and the metric.
   Index replay_from_;
   Index replay_to_;
   RaftLoop::Clock::time_point replay_start_;

@@ -47,7 +47,7 @@ void App::StartThreads() {
   background_ = std::make_unique<WorkerPool>(1);
   defragmenter_ = std::make_unique<Defragmenter>(engine_.get(), options_.defrag_rate_bytes,
                                                  options_.free_space_reserve_bytes);
-  StartRaftLoop();
+  MakeRaftLoop();
   MakeLeaseLoop();
   StartSnapshotSender();
   log_writer_ = std::make_unique<wal::LogWriter>(
@@ -80,11 +80,10 @@ void App::StartThreads() {
       std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(), recovered_.log.membership);
   lease_loop_->Start();
   MakeSessionLimitsRequest();
-  StartUpkeep();
+  MakeUpkeep();
 }
 
-// Made here and started last.
-void App::StartRaftLoop() {
+void App::MakeRaftLoop() {
   raft::Options raft_options;
   raft_options.id = options_.id;
   raft_options.run = recovered_.fence->run();
@@ -222,7 +221,7 @@ void App::MakeAutoCompactor() {
   auto_compactor_ = std::make_unique<AutoCompactor>(options_.auto_compaction, std::move(hooks));
 }
 
-void App::StartUpkeep() {
+void App::MakeUpkeep() {
   MakeReplicaCheck();
   MakeAutoCompactor();
   UpkeepOptions options;

@@ -62,7 +62,7 @@ int Main(int argc, char** argv, StopSignals* signals) {
   }
   if (parsed->exit_now) {
     std::fputs(parsed->output.c_str(), stdout);
-    return parsed->exit_code;
+    return 0;
   }
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
   for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);

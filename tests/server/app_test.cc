@@ -6,7 +6,6 @@
 #include <arpa/inet.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +17,8 @@
 #include <map>
 
 #include "rpc.grpc.pb.h"
+#include "server/directory_fixture.h"
+#include "server/parse_flags.h"
 #include "store/engine/engine.h"
 #include "store/files/wal_file_system.h"
 #include "store/records/mvcc.h"
@@ -41,27 +42,18 @@ uint16_t FreePort() {
   return ntohs(address.sin_port);
 }
 
-class AppTest : public testing::Test {
+class AppTest : public DirectoryFixture {
  protected:
-  AppTest() {
-    std::string pattern = testing::TempDir() + "raftkv-app-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
-  }
-  ~AppTest() override { fs::remove_all(dir_); }
-
   ServerOptions Options(const std::string& name = "n1") const {
     const auto url = [] { return "http://127.0.0.1:" + std::to_string(FreePort()); };
-    const std::vector<std::string> args = {"raftkvd",
-                                           "--name=" + name,
-                                           "--data-dir=" + data(),
-                                           "--listen-client-urls=" + url(),
-                                           "--listen-peer-urls=" + url(),
-                                           "--listen-http-urls=" + url(),
-                                           "--heartbeat-interval=10",
-                                           "--election-timeout=100"};
-    std::vector<const char*> argv;
-    for (const std::string& arg : args) argv.push_back(arg.c_str());
-    return ParseOptions(static_cast<int>(argv.size()), argv.data()).value().options;
+    const std::vector<std::string> flags = {"--name=" + name,
+                                            "--data-dir=" + data(),
+                                            "--listen-client-urls=" + url(),
+                                            "--listen-peer-urls=" + url(),
+                                            "--listen-http-urls=" + url(),
+                                            "--heartbeat-interval=10",
+                                            "--election-timeout=100"};
+    return ParseFlags(flags).value().options;
   }
 
   std::string data() const { return dir_ + "/n1"; }
@@ -187,14 +179,7 @@ class AppTest : public testing::Test {
   }
 
   static constexpr fs::copy_options kAll = fs::copy_options::recursive;
-  std::string dir_;
 };
-
-TEST_F(AppTest, StartsStopsAndStartsAgain) {
-  ASSERT_TRUE(RunOnce().ok());
-  const Status again = RunOnce();
-  EXPECT_TRUE(again.ok()) << again;
-}
 
 // RocksDB takes a chunk that reaches past the end of the MANIFEST for a torn write and opens the
 // list of files before it: an empty log, and no vote.

@@ -14,21 +14,15 @@
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "server/directory_fixture.h"
 
 namespace raftkv::server {
 namespace {
 
 using nlohmann::json;
 
-class AuditLogTest : public testing::Test {
+class AuditLogTest : public DirectoryFixture {
  protected:
-  AuditLogTest() {
-    std::string pattern = testing::TempDir() + "raftkv-audit-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
-    path_ = dir_ + "/audit";
-  }
-  ~AuditLogTest() override { std::filesystem::remove_all(dir_); }
-
   std::unique_ptr<AuditLog> Open() {
     return AuditLog::Open(path_, AuditLevel::kWrite, NodeId(7)).value();
   }
@@ -50,8 +44,7 @@ class AuditLogTest : public testing::Test {
     return keys;
   }
 
-  std::string dir_;
-  std::string path_;
+  std::string path_ = dir_ + "/audit";
 };
 
 TEST_F(AuditLogTest, ALineSaysWhoDidWhat) {

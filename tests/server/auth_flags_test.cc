@@ -4,26 +4,13 @@
 #include <vector>
 
 #include "server/config/options.h"
+#include "server/parse_flags.h"
 
 namespace raftkv::server {
 namespace {
 
-StatusOr<ParsedOptions> ParseAuth(const std::vector<std::string>& flags) {
-  std::vector<const char*> args{"raftkvd"};
-  for (const std::string& flag : flags) args.push_back(flag.c_str());
-  return ParseOptions(static_cast<int>(args.size()), args.data());
-}
-
-void ExpectNoAuth(const std::string& flag, const std::string& part) {
-  const auto parsed = ParseAuth({flag});
-  ASSERT_FALSE(parsed.ok()) << flag;
-  EXPECT_EQ(parsed.status().code(), Code::kInvalidArgument);
-  EXPECT_NE(parsed.status().message().find(part), std::string::npos)
-      << "no '" << part << "' in: " << parsed.status();
-}
-
 TEST(AuthFlags, DefaultsAreThoseOfEtcd) {
-  const auto parsed = ParseAuth({});
+  const auto parsed = ParseFlags({});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   const AuthOptions& auth = parsed->options.auth;
   EXPECT_EQ(auth.token_ttl, std::chrono::seconds(300));
@@ -34,8 +21,8 @@ TEST(AuthFlags, DefaultsAreThoseOfEtcd) {
 }
 
 TEST(AuthFlags, AreTaken) {
-  const auto parsed = ParseAuth({"--auth-token=simple", "--auth-token-ttl=7", "--bcrypt-cost=4",
-                                 "--audit-log=/tmp/a", "--audit-level=all"});
+  const auto parsed = ParseFlags({"--auth-token=simple", "--auth-token-ttl=7", "--bcrypt-cost=4",
+                                  "--audit-log=/tmp/a", "--audit-level=all"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   const AuthOptions& auth = parsed->options.auth;
   EXPECT_EQ(auth.token_ttl, std::chrono::seconds(7));
@@ -46,29 +33,29 @@ TEST(AuthFlags, AreTaken) {
 
 TEST(AuthFlags, JsonWebTokensHaveAllInOneFlag) {
   const auto parsed =
-      ParseAuth({"--auth-token=jwt,pub-key=p,priv-key=k,sign-method=RS256,ttl=10m"});
+      ParseFlags({"--auth-token=jwt,pub-key=p,priv-key=k,sign-method=RS256,ttl=10m"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   const JwtOptions& jwt = parsed->options.auth.jwt.value();
   EXPECT_EQ(jwt.sign_method, "RS256");
   EXPECT_EQ(jwt.private_key_file, "k");
   EXPECT_EQ(jwt.public_key_file, "p");
   EXPECT_EQ(jwt.ttl, std::chrono::seconds(600));
-  const auto usual = ParseAuth({"--auth-token=jwt,sign-method=HS256,priv-key=k"});
+  const auto usual = ParseFlags({"--auth-token=jwt,sign-method=HS256,priv-key=k"});
   ASSERT_TRUE(usual.ok()) << usual.status();
   EXPECT_EQ(usual->options.auth.jwt->ttl, std::chrono::seconds(300)) << "not --auth-token-ttl";
 }
 
 TEST(AuthFlags, BadInputSaysWhatToDo) {
-  ExpectNoAuth("--auth-token=jwt", "sign-method=");
-  ExpectNoAuth("--auth-token=jwt,sign-method=RS256,key=k", "'key=k' is not one of");
-  ExpectNoAuth("--auth-token=jwt,sign-method=RS256,ttl=10", "ttl: ");
-  ExpectNoAuth("--auth-token=jwt,sign-method=RS256,ttl=0s", "ttl: ");
-  ExpectNoAuth("--auth-token=jwt,sign-method", "sign-method=");
-  ExpectNoAuth("--auth-token=simply", "'simple', or begin with 'jwt,'");
-  ExpectNoAuth("--auth-token-ttl=0", "auth-token-ttl");
-  ExpectNoAuth("--bcrypt-cost=3", "bcrypt-cost");
-  ExpectNoAuth("--bcrypt-cost=32", "bcrypt-cost");
-  ExpectNoAuth("--audit-level=some", "audit-level");
+  ExpectBadFlags({"--auth-token=jwt"}, "sign-method=");
+  ExpectBadFlags({"--auth-token=jwt,sign-method=RS256,key=k"}, "'key=k' is not one of");
+  ExpectBadFlags({"--auth-token=jwt,sign-method=RS256,ttl=10"}, "ttl: ");
+  ExpectBadFlags({"--auth-token=jwt,sign-method=RS256,ttl=0s"}, "ttl: ");
+  ExpectBadFlags({"--auth-token=jwt,sign-method"}, "sign-method=");
+  ExpectBadFlags({"--auth-token=simply"}, "'simple', or begin with 'jwt,'");
+  ExpectBadFlags({"--auth-token-ttl=0"}, "auth-token-ttl");
+  ExpectBadFlags({"--bcrypt-cost=3"}, "bcrypt-cost");
+  ExpectBadFlags({"--bcrypt-cost=32"}, "bcrypt-cost");
+  ExpectBadFlags({"--audit-level=some"}, "audit-level");
 }
 
 }  // namespace

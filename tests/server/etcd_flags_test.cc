@@ -8,22 +8,10 @@
 #include <vector>
 
 #include "server/config/options.h"
+#include "server/parse_flags.h"
 
 namespace raftkv::server {
 namespace {
-
-StatusOr<ParsedOptions> Start(std::vector<const char*> flags,
-                              std::vector<const char*> variables = {}) {
-  flags.insert(flags.begin(), "raftkvd");
-  variables.push_back(nullptr);
-  return ParseOptions(static_cast<int>(flags.size()), flags.data(), variables.data());
-}
-
-void ExpectNotStarted(std::vector<const char*> flags, const std::string& part) {
-  const auto parsed = Start(std::move(flags));
-  ASSERT_FALSE(parsed.ok()) << "expected a refusal that mentions: " << part;
-  EXPECT_NE(parsed.status().message().find(part), std::string::npos) << parsed.status();
-}
 
 bool HasNote(const ParsedOptions& parsed, const std::string& part) {
   for (const auto* lines : {&parsed.notes, &parsed.warnings}) {
@@ -35,7 +23,7 @@ bool HasNote(const ParsedOptions& parsed, const std::string& part) {
 }
 
 TEST(EtcdFlags, TheTutorialsClusterStarts) {
-  const auto parsed = Start(
+  const auto parsed = ParseFlags(
       {"--name", "infra1", "--listen-client-urls", "http://127.0.0.1:2379",
        "--advertise-client-urls", "http://127.0.0.1:2379", "--listen-peer-urls",
        "http://127.0.0.1:12380", "--initial-advertise-peer-urls", "http://127.0.0.1:12380",
@@ -49,7 +37,7 @@ TEST(EtcdFlags, TheTutorialsClusterStarts) {
 }
 
 TEST(EtcdFlags, KubernetesManifestStarts) {
-  const auto parsed = Start(
+  const auto parsed = ParseFlags(
       {"--advertise-client-urls=http://10.0.0.1:2379", "--data-dir=/var/lib/etcd",
        "--experimental-initial-corrupt-check=true", "--feature-gates=InitialCorruptCheck=true",
        "--experimental-watch-progress-notify-interval=5s", "--snapshot-count=10000",
@@ -62,39 +50,39 @@ TEST(EtcdFlags, KubernetesManifestStarts) {
 }
 
 TEST(EtcdFlags, OneDashIsAsGoodAsTwo) {
-  const auto parsed = Start({"-name", "n1", "-data-dir=/tmp/x"});
+  const auto parsed = ParseFlags({"-name", "n1", "-data-dir=/tmp/x"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "n1");
   EXPECT_EQ(parsed->options.data_dir, "/tmp/x");
 }
 
 TEST(EtcdFlags, WhatWouldMisleadIsRefused) {
-  ExpectNotStarted({"--enable-v2"}, "no v2 API");
-  ExpectNotStarted({"--enable-v2=true"}, "no v2 API");
-  ExpectNotStarted({"--wal-dir=/fast"}, "--data-dir");
-  ExpectNotStarted({"--auto-tls"}, "raftkvctl certs");
-  ExpectNotStarted({"--discovery=https://discovery.etcd.io/x"}, "--initial-cluster");
-  ExpectNotStarted({"--force-new-cluster"}, "snapshot restore");
-  ExpectNotStarted({"--peer-skip-client-san-verification"}, "raftkvctl certs");
-  ExpectNotStarted({"--log-outputs=/var/log/etcd.log"}, "stderr");
-  ExpectNotStarted({"--enable-grpc-gateway=false"}, "can't be switched off");
-  EXPECT_TRUE(Start({"--enable-v2=false", "--proxy=off", "--auto-tls=false"}).ok());
+  ExpectBadFlags({"--enable-v2"}, "no v2 API");
+  ExpectBadFlags({"--enable-v2=true"}, "no v2 API");
+  ExpectBadFlags({"--wal-dir=/fast"}, "--data-dir");
+  ExpectBadFlags({"--auto-tls"}, "raftkvctl certs");
+  ExpectBadFlags({"--discovery=https://discovery.etcd.io/x"}, "--initial-cluster");
+  ExpectBadFlags({"--force-new-cluster"}, "snapshot restore");
+  ExpectBadFlags({"--peer-skip-client-san-verification"}, "raftkvctl certs");
+  ExpectBadFlags({"--log-outputs=/var/log/etcd.log"}, "stderr");
+  ExpectBadFlags({"--enable-grpc-gateway=false"}, "can't be switched off");
+  EXPECT_TRUE(ParseFlags({"--enable-v2=false", "--proxy=off", "--auto-tls=false"}).ok());
 }
 
 TEST(EtcdFlags, SwitchesAreWrittenInAnyWayThatGoTakes) {
-  EXPECT_TRUE(Start({"--enable-v2=False", "--auto-tls=0", "--enable-grpc-gateway=True"}).ok());
-  ExpectNotStarted({"--enable-v2=T"}, "no v2 API");
+  EXPECT_TRUE(ParseFlags({"--enable-v2=False", "--auto-tls=0", "--enable-grpc-gateway=True"}).ok());
+  ExpectBadFlags({"--enable-v2=T"}, "no v2 API");
 }
 
 // The library would take the next flag for the value.
 TEST(EtcdFlags, AFlagWithoutItsValueIsRefused) {
-  ExpectNotStarted({"--initial-cluster-token=", "--data-dir=/var/lib/kv"},
-                   "--initial-cluster-token= has no value");
+  ExpectBadFlags({"--initial-cluster-token=", "--data-dir=/var/lib/kv"},
+                 "--initial-cluster-token= has no value");
 }
 
 TEST(EtcdFlags, HistoryIsKeptAsTheyAsk) {
-  const auto kept = [](std::vector<const char*> flags) {
-    const auto parsed = Start(std::move(flags));
+  const auto kept = [](const std::vector<std::string>& flags) {
+    const auto parsed = ParseFlags(flags);
     EXPECT_TRUE(parsed.ok()) << parsed.status();
     return parsed.ok() ? parsed->options.auto_compaction : AutoCompaction{};
   };
@@ -105,23 +93,24 @@ TEST(EtcdFlags, HistoryIsKeptAsTheyAsk) {
       kept({"--auto-compaction-mode=revision", "--auto-compaction-retention=1000"});
   EXPECT_EQ(revisions.revisions, 1000u);
   EXPECT_EQ(revisions.period_ms, 0u);
-  ExpectNotStarted({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"},
-                   "number of revisions");
-  ExpectNotStarted({"--auto-compaction-retention=soon"}, "duration");
-  ExpectNotStarted({"--auto-compaction-retention=5000000"}, "--auto-compaction-mode=revision");
+  ExpectBadFlags({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"},
+                 "number of revisions");
+  ExpectBadFlags({"--auto-compaction-retention=soon"}, "duration");
+  ExpectBadFlags({"--auto-compaction-retention=5000000"}, "--auto-compaction-mode=revision");
 }
 
 TEST(EtcdFlags, MembersAreComparedAsOftenAsTheyAsk) {
-  const auto parsed = Start({"--experimental-corrupt-check-time=2m"});
+  const auto parsed = ParseFlags({"--experimental-corrupt-check-time=2m"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.corrupt_check_time_s, 120u);
-  EXPECT_EQ(Start({"--corrupt-check-time=0s"})->options.corrupt_check_time_s, 0u);
-  ExpectNotStarted({"--corrupt-check-time=1h", "--corrupt-check-time-s=60"}, "give one");
+  EXPECT_EQ(ParseFlags({"--corrupt-check-time=0s"})->options.corrupt_check_time_s, 0u);
+  ExpectBadFlags({"--corrupt-check-time=1h", "--corrupt-check-time-s=60"}, "give one");
 }
 
 TEST(EtcdEnvironment, SetsFlagsThatTheCommandLineDoesNot) {
-  const auto parsed = Start({"--name=flag"}, {"ETCD_NAME=variable", "ETCD_DATA_DIR=/var/lib/etcd",
-                                              "ETCD_HEARTBEAT_INTERVAL=", "HOME=/root"});
+  const auto parsed =
+      ParseFlags({"--name=flag"}, {"ETCD_NAME=variable", "ETCD_DATA_DIR=/var/lib/etcd",
+                                   "ETCD_HEARTBEAT_INTERVAL=", "HOME=/root"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "flag");
   EXPECT_EQ(parsed->options.data_dir, "/var/lib/etcd");
@@ -130,32 +119,32 @@ TEST(EtcdEnvironment, SetsFlagsThatTheCommandLineDoesNot) {
 }
 
 TEST(EtcdEnvironment, CountsUnderAnOptionsOtherNamesToo) {
-  const auto parsed = Start({"--watch-progress-notify-interval=5s"},
-                            {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL=9s"});
+  const auto parsed = ParseFlags({"--watch-progress-notify-interval=5s"},
+                                 {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL=9s"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.watch_progress_interval_ms, 5000u);
 }
 
 // Kubernetes gives such variables to the containers beside a service called etcd.
 TEST(EtcdEnvironment, IsNotTakenForAFlagsValue) {
-  EXPECT_FALSE(Start({"--initial-cluster-token"}, {"ETCD_DATA_DIR=/var/lib/kv"}).ok());
+  EXPECT_FALSE(ParseFlags({"--initial-cluster-token"}, {"ETCD_DATA_DIR=/var/lib/kv"}).ok());
 }
 
 // Images often say in it which etcd they hold.
 TEST(EtcdEnvironment, AVersionIsNoSetting) {
-  const auto parsed = Start({}, {"ETCD_VERSION=v3.5.9"});
+  const auto parsed = ParseFlags({}, {"ETCD_VERSION=v3.5.9"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_FALSE(parsed->exit_now);
 }
 
 TEST(EtcdEnvironment, NamesWhatItDoesNotKnow) {
-  const auto parsed = Start({}, {"ETCD_PORT=tcp://10.0.0.1:2379"});
+  const auto parsed = ParseFlags({}, {"ETCD_PORT=tcp://10.0.0.1:2379"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_TRUE(HasNote(*parsed, "ETCD_PORT"));
 }
 
 TEST(EtcdEnvironment, IsNamedWhereAValueIsWrong) {
-  const auto parsed = Start({}, {"ETCD_HEARTBEAT_INTERVAL=often"});
+  const auto parsed = ParseFlags({}, {"ETCD_HEARTBEAT_INTERVAL=often"});
   ASSERT_FALSE(parsed.ok());
   EXPECT_NE(parsed.status().message().find("ETCD_HEARTBEAT_INTERVAL"), std::string::npos);
 }
@@ -165,12 +154,12 @@ TEST(EtcdEnvironment, DoesNotMixWithAConfigFile) {
   const std::string path = testing::TempDir() + "/etcd_environment.toml";
   std::ofstream(path) << "heartbeat-interval = 50\n";
   const std::string flag = "--config-file=" + path;
-  const auto parsed = Start({flag.c_str()}, {"ETCD_NAME=variable"});
+  const auto parsed = ParseFlags({flag}, {"ETCD_NAME=variable"});
   std::filesystem::remove(path);
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "default");
   EXPECT_EQ(parsed->options.heartbeat_interval_ms, 50u);
-  const auto missing = Start({}, {"ETCD_CONFIG_FILE=/nonexistent", "ETCD_NAME=variable"});
+  const auto missing = ParseFlags({}, {"ETCD_CONFIG_FILE=/nonexistent", "ETCD_NAME=variable"});
   ASSERT_FALSE(missing.ok());
   EXPECT_NE(missing.status().message().find("/nonexistent"), std::string::npos);
 }

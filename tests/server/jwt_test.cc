@@ -15,6 +15,7 @@
 
 #include "common/etcd_errors.h"
 #include "server/auth/base64url.h"
+#include "server/directory_fixture.h"
 #include "tls/pem.h"
 
 namespace raftkv::server {
@@ -25,14 +26,9 @@ using testing::HasSubstr;
 
 constexpr char kSecret[] = "a secret that two sides know";
 
-class JwtTest : public testing::Test {
+class JwtTest : public DirectoryFixture {
  protected:
-  JwtTest() {
-    std::string pattern = testing::TempDir() + "raftkv-jwt-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
-    std::ofstream(dir_ + "/secret") << kSecret;
-  }
-  ~JwtTest() override { std::filesystem::remove_all(dir_); }
+  JwtTest() { std::ofstream(dir_ + "/secret") << kSecret; }
 
   // Makes a key in the files NAME and NAME.pub. `detail`: the curve, or the number of bits.
   void MakeKey(const std::string& name, int type, int detail = 0) {
@@ -73,7 +69,6 @@ class JwtTest : public testing::Test {
 
   static constexpr seconds kTtl{300};
   const Jwt::Clock::time_point now_{seconds(1'800'000'000)};
-  std::string dir_;
 };
 
 TEST_F(JwtTest, EveryMethodMakesTokensThatItsPublicKeyChecks) {

@@ -4,13 +4,13 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
-#include <filesystem>
 #include <fstream>
 #include <future>
 #include <string>
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "server/directory_fixture.h"
 #include "store/rights_changes.h"
 
 namespace raftkv::server {
@@ -47,7 +47,7 @@ TEST(Password, HashesFromEtcdAreTaken) {
   EXPECT_FALSE(IsPassword("another password", hash));
 }
 
-class LoginsTest : public testing::Test {
+class LoginsTest : public DirectoryFixture {
  protected:
   LoginsTest() { Open({}); }
 
@@ -159,10 +159,8 @@ TEST_F(LoginsTest, AfterStopThereIsAnAnswerToo) {
 }
 
 TEST_F(LoginsTest, JsonWebTokensEndWithTheAuthRevision) {
-  std::string pattern = testing::TempDir() + "raftkv-logins-XXXXXX";
-  const std::string dir = mkdtemp(pattern.data());
-  std::ofstream(dir + "/secret") << "secret";
-  const JwtOptions jwt{"HS256", dir + "/secret", "", std::chrono::seconds(300)};
+  std::ofstream(dir_ + "/secret") << "secret";
+  const JwtOptions jwt{"HS256", dir_ + "/secret", "", std::chrono::seconds(300)};
   Open({}, Jwt::Open(jwt).value());
   const std::string token = LogIn(1, "u", "secret")[0].value();
   EXPECT_EQ(Identify(token).value(), (Caller{"u", state_.FindUser("u")->credential}));
@@ -175,7 +173,6 @@ TEST_F(LoginsTest, JsonWebTokensEndWithTheAuthRevision) {
   const std::string newer =
       Jwt::Open(jwt).value()->Make({"u", state_.revision() + 1}, Logins::Clock::now()).value();
   EXPECT_EQ(Identify(newer).value(), (Caller{"u", state_.FindUser("u")->credential}));
-  std::filesystem::remove_all(dir);
 }
 
 }  // namespace

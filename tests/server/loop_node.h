@@ -3,7 +3,6 @@
 #pragma once
 
 #include <gtest/gtest.h>
-#include <stdlib.h>
 
 #include <algorithm>
 #include <chrono>
@@ -18,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/directory_fixture.h"
 #include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
 #include "server/peer_node.h"
@@ -134,6 +134,13 @@ class LoopNode {
     return promise->get_future();
   }
 
+  // Returns the value of a key, which must exist in the applied state.
+  std::string ValueOf(const std::string& key) {
+    etcdserverpb::RangeRequest range;
+    range.set_key(key);
+    return kv_store_->Range(range).value().kvs(0).value();
+  }
+
   // What `from` says in `term`.
   void Hear(NodeId from, Term term, raft::MessageBody body) {
     loop_->OnPeerBatch(from, Received({from, NodeId(1), term, std::move(body)}));
@@ -172,6 +179,27 @@ T Await(std::future<T> future) {
   return future.get();
 }
 
+// Puts a key, and holds up the apply thread in the callback of that put until Open is called.
+class ApplyGate {
+ public:
+  explicit ApplyGate(LoopNode* node) {
+    etcdserverpb::PutRequest put;
+    put.set_key("gate");
+    node->loop().Write(
+        store::EncodeCommand(store::CommandType::kPut, 1, {}, put.SerializeAsString()),
+        [this](store::ApplyResult&&) {
+          held_.set_value();
+          open_.get_future().wait();
+        });
+    Await(held_.get_future());
+  }
+  void Open() { open_.set_value(); }
+
+ private:
+  std::promise<void> held_;
+  std::promise<void> open_;
+};
+
 // A member that takes streams and answers nothing.
 class SilentPeer {
  public:
@@ -202,17 +230,13 @@ class SilentPeer {
   ListeningPeer peer_;
 };
 
-class RaftLoopTest : public testing::Test {
+class RaftLoopTest : public DirectoryFixture {
  protected:
   RaftLoopTest() {
-    std::string pattern = testing::TempDir() + "raftkv-loop-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
     options_.tick = milliseconds(5);
     options_.request_timeout = seconds(30);
   }
-  ~RaftLoopTest() override { std::filesystem::remove_all(dir_); }
 
-  std::string dir_;
   RaftLoopOptions options_;
 };
 

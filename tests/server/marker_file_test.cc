@@ -1,30 +1,23 @@
 #include "server/process/marker_file.h"
 
 #include <gtest/gtest.h>
-#include <stdlib.h>
 
 #include <filesystem>
 #include <fstream>
+
+#include "server/directory_fixture.h"
 
 namespace raftkv::server {
 namespace {
 
 namespace fs = std::filesystem;
 
-class MarkerFileTest : public testing::Test {
+class MarkerFileTest : public DirectoryFixture {
  protected:
-  MarkerFileTest() {
-    std::string pattern = testing::TempDir() + "raftkv-marker-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
-  }
-  ~MarkerFileTest() override { fs::remove_all(dir_); }
-
   std::string Read(const std::string& name) const {
     std::ifstream in(dir_ + "/" + name);
     return {std::istreambuf_iterator<char>(in), {}};
   }
-
-  std::string dir_;
 };
 
 TEST_F(MarkerFileTest, WritesReplacesAndLeavesNothingBeside) {

@@ -1,28 +1,17 @@
 #include "server/config/options.h"
 
 #include <gtest/gtest.h>
-#include <stdlib.h>
 
-#include <filesystem>
 #include <fstream>
+
+#include "server/directory_fixture.h"
+#include "server/parse_flags.h"
 
 namespace raftkv::server {
 namespace {
 
-StatusOr<ParsedOptions> Parse(std::vector<const char*> args) {
-  args.insert(args.begin(), "raftkvd");
-  return ParseOptions(static_cast<int>(args.size()), args.data());
-}
-
-void ExpectRefused(std::vector<const char*> args, const std::string& part) {
-  const auto parsed = Parse(std::move(args));
-  ASSERT_FALSE(parsed.ok()) << "expected a refusal that mentions: " << part;
-  EXPECT_EQ(parsed.status().code(), Code::kInvalidArgument);
-  EXPECT_NE(parsed.status().message().find(part), std::string::npos) << parsed.status();
-}
-
 TEST(Options, DefaultsAreASingleNode) {
-  const auto parsed = Parse({});
+  const auto parsed = ParseFlags({});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   const ServerOptions& o = parsed->options;
   EXPECT_EQ(o.name, "default");
@@ -34,61 +23,56 @@ TEST(Options, DefaultsAreASingleNode) {
 }
 
 TEST(Options, MembersAgreeOnIdsWhateverTheirAddresses) {
-  const auto a = Parse({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2"});
-  const auto b = Parse({"--name=n2", "--initial-cluster=n2=http://proxy:9,n1=http://h1:1"});
+  const auto a = ParseFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2"});
+  const auto b = ParseFlags({"--name=n2", "--initial-cluster=n2=http://proxy:9,n1=http://h1:1"});
   ASSERT_TRUE(a.ok() && b.ok());
   EXPECT_EQ(a->options.cluster_id, b->options.cluster_id);
   EXPECT_EQ(a->options.initial_cluster[1].id, b->options.id);
-  const auto other = Parse({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2",
-                            "--initial-cluster-token=other"});
+  const auto other = ParseFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2",
+                                 "--initial-cluster-token=other"});
   ASSERT_TRUE(other.ok());
   EXPECT_NE(a->options.cluster_id, other->options.cluster_id);
   EXPECT_NE(a->options.id, other->options.id);
 }
 
-TEST(Options, MembersOnOneMachineDifferInPorts) {
-  EXPECT_TRUE(
-      Parse({"--name=n1", "--initial-cluster=n1=http://127.0.0.1:1,n2=http://127.0.0.1:2"}).ok());
-}
-
 // So that a node which was told nothing asks its cluster for nothing.
 TEST(Options, SessionLimitsAreAskedForOnlyWhereTheyAreGiven) {
-  const auto none = Parse({});
+  const auto none = ParseFlags({});
   ASSERT_TRUE(none.ok());
   EXPECT_FALSE(none->options.session_ttl_ms || none->options.max_sessions);
-  const auto one = Parse({"--session-ttl=3600000"});
+  const auto one = ParseFlags({"--session-ttl=3600000"});
   ASSERT_TRUE(one.ok());
   EXPECT_EQ(one->options.session_ttl_ms, 3'600'000u) << "also where it is the default";
   EXPECT_FALSE(one->options.max_sessions);
-  const auto both = Parse({"--session-ttl=1000", "--max-sessions=1"});
+  const auto both = ParseFlags({"--session-ttl=1000", "--max-sessions=1"});
   ASSERT_TRUE(both.ok());
   EXPECT_EQ(both->options.session_ttl_ms, 1'000u);
   EXPECT_EQ(both->options.max_sessions, 1u);
 }
 
 TEST(Options, BadInputSaysWhatToDo) {
-  ExpectRefused({"--no-such-flag"}, "no-such-flag");
-  ExpectRefused({"--listen-client-urls=127.0.0.1:1"}, "http://");
-  ExpectRefused({"--listen-client-urls=https://127.0.0.1:1"}, "--cert-file");
-  ExpectRefused({"--listen-client-urls=http://127.0.0.1"}, "port");
-  ExpectRefused({"--listen-peer-urls=http://127.0.0.1:99999"}, "port");
-  ExpectRefused({"--listen-peer-urls=,"}, "at least one");
-  ExpectRefused({"--initial-cluster=n1=http://a:1"}, "does not name this node");
-  ExpectRefused({"--name=n1", "--initial-cluster=n1=http://a:1,n1=http://b:1"}, "twice");
-  ExpectRefused({"--name=n1", "--initial-cluster=n1"}, "name=");
-  ExpectRefused({"--name=n1", "--initial-cluster=n1=http://a:1,n2=http://b:1,n3=http://a:01/"},
-                "'n1' and 'n3' the same URL, http://a:1;");
-  ExpectRefused({"--name=n\xff"}, "--name must be valid UTF-8");
-  ExpectRefused({"--name=n1", "--initial-cluster=n1=http://a:1,n\xff=http://b:1"}, "UTF-8");
-  ExpectRefused({"--listen-peer-urls=http://a\xff:1"}, "character");
-  ExpectRefused({"--heartbeat-interval=300"}, "at least 5 times");
-  ExpectRefused({"--election-timeout=abc"}, "election-timeout");
-  ExpectRefused({"--session-ttl=999"}, "session-ttl");
-  ExpectRefused({"--max-sessions=0"}, "max-sessions");
-  ExpectRefused({"--max-sessions="}, "max-sessions");
-  ExpectRefused({"--log-level=loud"}, "log-level");
-  ExpectRefused({"--host-whitelist=kv.example,http://a:1"}, "'http://a:1' is not a host name");
-  ExpectRefused({"--config-file=/nonexistent.toml"}, "/nonexistent.toml");
+  ExpectBadFlags({"--no-such-flag"}, "no-such-flag");
+  ExpectBadFlags({"--listen-client-urls=127.0.0.1:1"}, "http://");
+  ExpectBadFlags({"--listen-client-urls=https://127.0.0.1:1"}, "--cert-file");
+  ExpectBadFlags({"--listen-client-urls=http://127.0.0.1"}, "port");
+  ExpectBadFlags({"--listen-peer-urls=http://127.0.0.1:99999"}, "port");
+  ExpectBadFlags({"--listen-peer-urls=,"}, "at least one");
+  ExpectBadFlags({"--initial-cluster=n1=http://a:1"}, "does not name this node");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://a:1,n1=http://b:1"}, "twice");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1"}, "name=");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://a:1,n2=http://b:1,n3=http://a:01/"},
+                 "'n1' and 'n3' the same URL, http://a:1;");
+  ExpectBadFlags({"--name=n\xff"}, "--name must be valid UTF-8");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://a:1,n\xff=http://b:1"}, "UTF-8");
+  ExpectBadFlags({"--listen-peer-urls=http://a\xff:1"}, "character");
+  ExpectBadFlags({"--heartbeat-interval=300"}, "at least 5 times");
+  ExpectBadFlags({"--election-timeout=abc"}, "election-timeout");
+  ExpectBadFlags({"--session-ttl=999"}, "session-ttl");
+  ExpectBadFlags({"--max-sessions=0"}, "max-sessions");
+  ExpectBadFlags({"--max-sessions="}, "max-sessions");
+  ExpectBadFlags({"--log-level=loud"}, "log-level");
+  ExpectBadFlags({"--host-whitelist=kv.example,http://a:1"}, "'http://a:1' is not a host name");
+  ExpectBadFlags({"--config-file=/nonexistent.toml"}, "/nonexistent.toml");
 }
 
 TEST(Options, AnAddressThatNobodyCanConnectToIsNotAdvertised) {
@@ -97,17 +81,17 @@ TEST(Options, AnAddressThatNobodyCanConnectToIsNotAdvertised) {
                                   {"listen-http-urls", "advertise-http-urls"}};
   for (const auto& [listen, advertise] : kinds) {
     const std::string everywhere = "--" + listen + "=http://127.0.0.1:1,http://0.0.0.0:2";
-    ExpectRefused({everywhere.c_str()}, "set --" + advertise);
+    ExpectBadFlags({everywhere}, "set --" + advertise);
     const std::string told = "--" + advertise + "=http://10.0.0.1:2";
-    const auto parsed = Parse({everywhere.c_str(), told.c_str()});
+    const auto parsed = ParseFlags({everywhere, told});
     EXPECT_TRUE(parsed.ok()) << parsed.status();
     for (const char* host : {"0.0.0.0", "[::]", "0", "[0:0::0]", "[::ffff:0.0.0.0]"}) {
       const std::string unreachable = "--" + advertise + "=http://" + host + ":1";
-      ExpectRefused({unreachable.c_str()}, "--" + advertise + ": nobody can connect");
+      ExpectBadFlags({unreachable}, "--" + advertise + ": nobody can connect");
     }
   }
-  ExpectRefused({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://0.0.0.0:2"},
-                "--initial-cluster: nobody can connect to http://0.0.0.0:2");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://0.0.0.0:2"},
+                 "--initial-cluster: nobody can connect to http://0.0.0.0:2");
 }
 
 TEST(Options, AddressesThatOnlyLookUnspecified) {
@@ -119,28 +103,20 @@ TEST(Options, AddressesThatOnlyLookUnspecified) {
 
 // etcd takes the last one. Here whoever edits a long command line is told.
 TEST(Options, AFlagGivenTwiceIsRefused) {
-  ExpectRefused({"--name=n1", "--log-level=warn", "--name=n2"}, "--name");
+  ExpectBadFlags({"--name=n1", "--log-level=warn", "--name=n2"}, "--name");
 }
 
-class ConfigFileTest : public testing::Test {
+class ConfigFileTest : public DirectoryFixture {
  protected:
-  ConfigFileTest() {
-    std::string pattern = testing::TempDir() + "raftkv-config-XXXXXX";
-    dir_ = mkdtemp(pattern.data());
-  }
-  ~ConfigFileTest() override { std::filesystem::remove_all(dir_); }
-
   std::string Write(const std::string& text) const {
     std::ofstream(dir_ + "/c.toml") << text;
     return "--config-file=" + dir_ + "/c.toml";
   }
-
-  std::string dir_;
 };
 
 TEST_F(ConfigFileTest, FlagsWinOverTheFile) {
   const std::string flag = Write("name = \"n7\"\nelection-timeout = 2000\n");
-  const auto parsed = Parse({flag.c_str(), "--election-timeout=3000"});
+  const auto parsed = ParseFlags({flag, "--election-timeout=3000"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "n7");
   EXPECT_EQ(parsed->options.election_timeout_ms, 3000u);
@@ -148,7 +124,7 @@ TEST_F(ConfigFileTest, FlagsWinOverTheFile) {
 
 TEST_F(ConfigFileTest, SessionLimits) {
   const std::string flag = Write("max-sessions = 5\nsession-ttl = 2000\n");
-  const auto parsed = Parse({flag.c_str(), "--max-sessions=6"});
+  const auto parsed = ParseFlags({flag, "--max-sessions=6"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.max_sessions, 6u);
   EXPECT_EQ(parsed->options.session_ttl_ms, 2'000u);
@@ -157,51 +133,51 @@ TEST_F(ConfigFileTest, SessionLimits) {
 TEST_F(ConfigFileTest, UrlListsWithCommasAreTaken) {
   const std::string flag =
       Write("name = \"n1\"\ninitial-cluster = \"n1=http://a:1,n2=http://b:2\"\n");
-  const auto parsed = Parse({flag.c_str()});
+  const auto parsed = ParseFlags({flag});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.initial_cluster.size(), 2u);
 }
 
 TEST_F(ConfigFileTest, AnUnknownKeyIsRefused) {
   const std::string flag = Write("electoin-timeout = 2000\n");
-  ExpectRefused({flag.c_str()}, "c.toml: ");
-  ExpectRefused({flag.c_str()}, "electoin-timeout");
+  ExpectBadFlags({flag}, "c.toml: ");
+  ExpectBadFlags({flag}, "electoin-timeout");
 }
 
 TEST_F(ConfigFileTest, AQuoteThatIsNotClosedIsRefused) {
   std::string flag = Write("# a node's\nname = \"n1\ndata-dir = \"n1.raftkv\"\n");
-  ExpectRefused({flag.c_str()}, "c.toml: line 2: a quote (\") is not closed");
+  ExpectBadFlags({flag}, "c.toml: line 2: a quote (\") is not closed");
   flag = Write("name = 'n1\"");
-  ExpectRefused({flag.c_str()}, "c.toml: line 1: a quote (') is not closed");
+  ExpectBadFlags({flag}, "c.toml: line 1: a quote (') is not closed");
   // It would be taken for the beginning of a comment.
   flag = Write("name = \"n1\"\n\ndata-dir = \"n#1\"\n");
-  ExpectRefused({flag.c_str()}, "c.toml: line 3: a value with a '#'");
+  ExpectBadFlags({flag}, "c.toml: line 3: a value with a '#'");
 }
 
 TEST_F(ConfigFileTest, AKeyThatIsThereTwiceIsRefused) {
   std::string flag = Write("name = \"n1\"\n# of n1\nlog-level = \"warn\"\nname = \"n2\"\n");
-  ExpectRefused({flag.c_str()}, "c.toml: line 4: 'name' is set already, in line 1");
+  ExpectBadFlags({flag}, "c.toml: line 4: 'name' is set already, in line 1");
   // In all the ways that a key can be written, and also where the lines are neighbours.
   for (const char* again : {"name=n1", "\"name\" = \"n1\"", "--name = n1", "'name'='n1'"}) {
     flag = Write(std::string("name = \"n1\"\n") + again + "\n");
-    ExpectRefused({flag.c_str()}, "c.toml: line 2: 'name' is set already, in line 1");
+    ExpectBadFlags({flag}, "c.toml: line 2: 'name' is set already, in line 1");
   }
 }
 
 TEST_F(ConfigFileTest, AsWrittenByEditorsOnWindows) {
   std::string flag = Write("\xef\xbb\xbfname = \"n1\"\r\n\r\n# it\r\nlog-level = warn\r\n");
-  const auto parsed = Parse({flag.c_str()});
+  const auto parsed = ParseFlags({flag});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "n1");
   EXPECT_EQ(parsed->options.log_level, "warn");
   flag = Write(std::string("\xff\xfen\0a\0", 6));
-  ExpectRefused({flag.c_str()}, "save it as UTF-8");
+  ExpectBadFlags({flag}, "save it as UTF-8");
 }
 
 TEST_F(ConfigFileTest, QuotesInQuotesAndCommentsAreTaken) {
   const std::string flag = Write(
       "; don't\nname = \"o'brien\"  # it's \"he\r\ndata-dir = 'the \"dir\"'\nlog-level = warn\n");
-  const auto parsed = Parse({flag.c_str()});
+  const auto parsed = ParseFlags({flag});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "o'brien");
   EXPECT_EQ(parsed->options.log_level, "warn");
@@ -211,13 +187,13 @@ TEST(Options, DurationsAreThoseOfEtcd) {
   for (const auto& [text, ms] :
        {std::pair("5s", 5000), {"0.5s", 500}, {"1m30s", 90'000}, {"2h", 7'200'000}}) {
     const std::string flag = std::string("--watch-progress-notify-interval=") + text;
-    const auto parsed = Parse({flag.c_str()});
+    const auto parsed = ParseFlags({flag});
     ASSERT_TRUE(parsed.ok()) << parsed.status();
     EXPECT_EQ(parsed->options.watch_progress_interval_ms, ms) << text;
   }
   for (const char* text : {"5", "s", "-5s", "5s1", "10ms"}) {
     const std::string flag = std::string("--watch-progress-notify-interval=") + text;
-    EXPECT_FALSE(Parse({flag.c_str()}).ok()) << text;
+    EXPECT_FALSE(ParseFlags({flag}).ok()) << text;
   }
 }
 

@@ -39,16 +39,15 @@ class ListeningPeer {
   ListeningPeer(ClusterId cluster, NodeId self, PeerHandlers handlers, int port = 0,
                 Reads reads = Reads::kOnEventLoop)
       : service_(cluster, self, std::move(handlers)) {
-    up_ = service_
-              .Listen({{"127.0.0.1", static_cast<uint16_t>(port)}},
-                      reads == Reads::kOnEventLoop ? loop_.get() : nullptr, &connections_)
-              .ok();
-    if (!up_) return;
+    const Status listening =
+        service_.Listen({{"127.0.0.1", static_cast<uint16_t>(port)}},
+                        reads == Reads::kOnEventLoop ? loop_.get() : nullptr, &connections_);
+    EXPECT_TRUE(listening.ok()) << listening;
+    if (!listening.ok()) return;
     port_ = service_.ports().at(0);
     service_.Start();
   }
 
-  bool up() const { return up_; }
   int port() const { return port_; }
   Url url() const { return {"127.0.0.1", static_cast<uint16_t>(port_)}; }
   PeerService* service() { return &service_; }
@@ -58,7 +57,6 @@ class ListeningPeer {
   RunningLoop loop_;
   ConnectionLimit connections_{"peer", 1024};
   PeerService service_;
-  bool up_ = false;
   int port_ = 0;
 };
 

@@ -65,9 +65,7 @@ TEST_F(SnapshotReadyTest, OneThatIsTakenIsTheStateFromThenOn) {
   EXPECT_TRUE(Offer(&node_, meta));
   EXPECT_TRUE(ReachesIndex(&node_, meta.last.index));
   EXPECT_EQ(node_.store().revision(), ahead_.store().revision());
-  etcdserverpb::RangeRequest range;
-  range.set_key("c");
-  EXPECT_EQ(node_.store().Range(range).value().kvs(0).value(), "v");
+  EXPECT_EQ(node_.ValueOf("c"), "v");
   EXPECT_EQ(node_.store().applied().position, meta.last);
 }
 
@@ -179,19 +177,10 @@ TEST_F(RaftLoopTest, AChangeThatIsNotAppliedInTimeIsUnknown) {
   options_.request_timeout = seconds(1);
   LoopNode node(dir_, 1, options_);
   ASSERT_TRUE(node.PutsAtLast()) << "it does not lead";
-  // Whoever hears first of the next put holds up the apply thread.
-  std::promise<void> held_up;
-  std::promise<void> go_on;
-  node.loop().Write(store::EncodeCommand(store::CommandType::kPut, 7, {},
-                                         etcdserverpb::PutRequest().SerializeAsString()),
-                    [&](store::ApplyResult&&) {
-                      held_up.set_value();
-                      go_on.get_future().wait();
-                    });
-  Await(held_up.get_future());
+  ApplyGate gate(&node);
   auto change = node.Change(Add(7));
   const bool answered = change.wait_for(kPatience) == std::future_status::ready;
-  go_on.set_value();
+  gate.Open();
   ASSERT_TRUE(answered) << "it waits for the apply thread";
   EXPECT_EQ(change.get().status().code(), Code::kOutcomeUnknown);
 }

@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include <set>
-#include <thread>
 
 #include "common/etcd_errors.h"
 #include "server/eventually.h"
@@ -20,9 +19,7 @@ TEST_F(RaftLoopTest, AloneItElectsItselfAppliesAndReads) {
   const store::ApplyResult first = Await(node.Put("k", "v1"));
   ASSERT_TRUE(first.status.ok()) << first.status;
   EXPECT_TRUE(Await(node.Read()).ok());
-  etcdserverpb::RangeRequest range;
-  range.set_key("k");
-  EXPECT_EQ(node.store().Range(range).value().kvs(0).value(), "v1");
+  EXPECT_EQ(node.ValueOf("k"), "v1");
   EXPECT_EQ(node.loop().status().role, raft::Role::kLeader);
 }
 
@@ -73,6 +70,16 @@ TEST_F(RaftLoopTest, AForwardedWriteThatIsNeverAnsweredIsUnknown) {
   EXPECT_EQ(Await(std::move(put)).status.code(), Code::kOutcomeUnknown);
 }
 
+// Waits until the leader is asked for a read index, and returns the token of that request.
+uint64_t AwaitReadToken(SilentPeer* leader) {
+  uint64_t token = 0;
+  EXPECT_TRUE(leader->WaitFor([&token](const auto& frame) {
+    token = frame.read_index_request().token();
+    return frame.has_read_index_request();
+  }));
+  return token;
+}
+
 // The leader says what a read has to wait for, and then this node hears no more.
 TEST_F(RaftLoopTest, AConfirmedReadExpires) {
   options_.request_timeout = seconds(1);
@@ -80,11 +87,7 @@ TEST_F(RaftLoopTest, AConfirmedReadExpires) {
   LoopNode node(dir_, 3, options_, {{2, leader.port()}});
   node.Hear(NodeId(2), Term(5), raft::Heartbeat{});
   auto read = node.Read();
-  uint64_t token = 0;
-  ASSERT_TRUE(leader.WaitFor([&token](const auto& frame) {
-    token = frame.read_index_request().token();
-    return frame.has_read_index_request();
-  }));
+  const uint64_t token = AwaitReadToken(&leader);
   node.Hear(NodeId(2), Term(5), raft::ReadIndexResponse{token, Index(100)});
   EXPECT_EQ(Await(std::move(read)), ErrTimeout());
   EXPECT_EQ(node.loop().status().reads, 1u) << "it was confirmed";
@@ -104,11 +107,7 @@ TEST_F(RaftLoopTest, AFollowerWakesUpForWhatItWaitsFor) {
       << "it waits for its disk";
 
   auto read = node.Read();
-  uint64_t token = 0;
-  ASSERT_TRUE(leader.WaitFor([&token](const auto& frame) {
-    token = frame.read_index_request().token();
-    return frame.has_read_index_request();
-  }));
+  const uint64_t token = AwaitReadToken(&leader);
   node.Hear(NodeId(2), Term(5), raft::ReadIndexResponse{token, Index(2)});
   append({Index(1), Term(5)}, /*commit=*/Index(2));
   EXPECT_EQ(Await(std::move(read)), Status::Ok()) << "it waits for the apply thread";
@@ -214,62 +213,33 @@ TEST_F(RaftLoopTest, AWriteThatSomeMemberCouldNotApplyIsRefused) {
   EXPECT_TRUE(Await(node.Put("k", "3")).status.ok());
 }
 
-// Holds up the apply thread once the write that it gates is applied, until it is opened.
-class Gate {
- public:
-  explicit Gate(LoopNode* node) {
-    etcdserverpb::PutRequest put;
-    put.set_key("gate");
-    node->loop().Write(
-        store::EncodeCommand(store::CommandType::kPut, 1, {}, put.SerializeAsString()),
-        [this](store::ApplyResult&&) {
-          held_.set_value();
-          open_.get_future().wait();
-        });
-    Await(held_.get_future());
-  }
-  void Open() { open_.set_value(); }
-
- private:
-  std::promise<void> held_;
-  std::promise<void> open_;
-};
-
 // Starts a put, and returns when it is committed.
 std::future<store::ApplyResult> Commit(LoopNode* node) {
   const Index before = node->store().applied().position.index;
   auto put = node->Put("k", "v2");
-  const auto deadline = RaftLoop::Clock::now() + kPatience;
-  while (node->loop().status().commit <= before && RaftLoop::Clock::now() < deadline) {
-    std::this_thread::yield();
-  }
+  EXPECT_TRUE(Eventually([&] { return node->loop().status().commit > before; }));
   return put;
 }
 
 TEST_F(RaftLoopTest, AReadWaitsUntilWhatIsCommittedIsApplied) {
   LoopNode node(dir_, 1, options_);
   ASSERT_TRUE(Await(node.Put("k", "v1")).status.ok());
-  Gate gate(&node);
+  ApplyGate gate(&node);
   auto behind = Commit(&node);
   auto read = node.Read();
   EXPECT_EQ(read.wait_for(milliseconds(100)), std::future_status::timeout);
   gate.Open();
   EXPECT_TRUE(Await(std::move(read)).ok());
-  etcdserverpb::RangeRequest range;
-  range.set_key("k");
-  EXPECT_EQ(node.store().Range(range).value().kvs(0).value(), "v2");
+  EXPECT_EQ(node.ValueOf("k"), "v2");
   EXPECT_TRUE(Await(std::move(behind)).status.ok());
 }
 
 TEST_F(RaftLoopTest, AReadThatWaitsForApplyIsRefusedAtTheStop) {
   LoopNode node(dir_, 1, options_);
-  Gate gate(&node);
+  ApplyGate gate(&node);
   auto behind = Commit(&node);
   auto read = node.Read();
-  const auto deadline = RaftLoop::Clock::now() + kPatience;
-  while (node.loop().status().reads == 0 && RaftLoop::Clock::now() < deadline) {
-    std::this_thread::yield();
-  }
+  EXPECT_TRUE(Eventually([&] { return node.loop().status().reads > 0; }));
   node.loop().Stop();
   EXPECT_EQ(Await(std::move(read)), ErrStopped());
   gate.Open();

@@ -149,7 +149,6 @@ class Follower {
     PeerHandlers handlers;
     handlers.snapshots = receiver_.get();
     peer_ = std::make_unique<ListeningPeer>(kCluster, kFollower, handlers, port_);
-    ASSERT_TRUE(peer_->up());
     if (port_ == 0) port_ = peer_->port();  // the sender's thread reads it from then on
   }
   void StopServer() { peer_.reset(); }

@@ -4,31 +4,15 @@
 #include <vector>
 
 #include "server/config/options.h"
+#include "server/parse_flags.h"
 
 namespace raftkv::server {
 namespace {
 
 using Arguments = std::vector<std::string>;
 
-StatusOr<ParsedOptions> ParseTls(const Arguments& flags) {
-  std::vector<const char*> args{"raftkvd"};
-  for (const std::string& flag : flags) args.push_back(flag.c_str());
-  return ParseOptions(static_cast<int>(args.size()), args.data());
-}
-
-// Expects a refusal whose message has all of `parts`.
-void ExpectNoTls(const Arguments& flags, const std::vector<std::string>& parts) {
-  const auto parsed = ParseTls(flags);
-  ASSERT_FALSE(parsed.ok()) << flags.front();
-  EXPECT_EQ(parsed.status().code(), Code::kInvalidArgument);
-  for (const std::string& part : parts) {
-    EXPECT_NE(parsed.status().message().find(part), std::string::npos)
-        << "no '" << part << "' in: " << parsed.status();
-  }
-}
-
 TEST(TlsFlags, EachPortHasItsOwn) {
-  const auto parsed = ParseTls(
+  const auto parsed = ParseFlags(
       {"--listen-client-urls=https://127.0.0.1:1", "--cert-file=c", "--key-file=k",
        "--client-cert-file=cc", "--client-key-file=ck", "--trusted-ca-file=ca",
        "--client-cert-auth", "--client-crl-file=crl", "--client-cert-allowed-hostname=a,b",
@@ -48,43 +32,48 @@ TEST(TlsFlags, EachPortHasItsOwn) {
 }
 
 TEST(TlsFlags, HttpsNeedsACertificateAndItsKey) {
-  ExpectNoTls({"--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2"},
-              {"https://127.0.0.1:2", "--cert-file", "--key-file", "raftkvctl certs"});
-  ExpectNoTls({"--listen-http-urls=https://127.0.0.1:1"}, {"--listen-http-urls", "--cert-file"});
-  ExpectNoTls({"--listen-peer-urls=https://127.0.0.1:1", "--cert-file=c", "--key-file=k"},
-              {"--listen-peer-urls", "--peer-cert-file", "--peer-key-file"});
-  ExpectNoTls({"--cert-file=c"}, {"set --key-file too"});
-  ExpectNoTls({"--peer-client-key-file=c"}, {"set --peer-client-cert-file too"});
-  EXPECT_TRUE(ParseTls({"--cert-file=c", "--key-file=k"}).ok()) << "http:// stays without TLS";
+  for (const char* part : {"https://127.0.0.1:2", "--cert-file", "--key-file", "raftkvctl certs"}) {
+    ExpectBadFlags({"--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2"}, part);
+  }
+  for (const char* part : {"--listen-http-urls", "--cert-file"}) {
+    ExpectBadFlags({"--listen-http-urls=https://127.0.0.1:1"}, part);
+  }
+  for (const char* part : {"--listen-peer-urls", "--peer-cert-file", "--peer-key-file"}) {
+    ExpectBadFlags({"--listen-peer-urls=https://127.0.0.1:1", "--cert-file=c", "--key-file=k"},
+                   part);
+  }
+  ExpectBadFlags({"--cert-file=c"}, "set --key-file too");
+  ExpectBadFlags({"--peer-client-key-file=c"}, "set --peer-client-cert-file too");
+  EXPECT_TRUE(ParseFlags({"--cert-file=c", "--key-file=k"}).ok()) << "http:// stays without TLS";
 }
 
 // Whoever gives one of these believes that it keeps somebody out.
 TEST(TlsFlags, OnesThatWouldDoNothingAreRefused) {
   const std::string cert = "--cert-file=c";
   const std::string key = "--key-file=k";
-  ExpectNoTls({"--client-cert-auth", cert, key}, {"--client-cert-auth needs --trusted-ca-file"});
-  ExpectNoTls({"--client-crl-file=c", cert, key}, {"--client-crl-file needs --trusted-ca-file"});
-  ExpectNoTls({"--client-cert-allowed-hostname=a", cert, key}, {"needs --trusted-ca-file"});
-  ExpectNoTls({"--peer-cert-allowed-cn=a", "--peer-cert-file=c", "--peer-key-file=k"},
-              {"--peer-cert-allowed-cn needs --peer-trusted-ca-file"});
-  ExpectNoTls({"--trusted-ca-file=ca"}, {"--trusted-ca-file needs --cert-file and --key-file"});
-  ExpectNoTls({"--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"},
-              {"exclude each other"});
+  ExpectBadFlags({"--client-cert-auth", cert, key}, "--client-cert-auth needs --trusted-ca-file");
+  ExpectBadFlags({"--client-crl-file=c", cert, key}, "--client-crl-file needs --trusted-ca-file");
+  ExpectBadFlags({"--client-cert-allowed-hostname=a", cert, key}, "needs --trusted-ca-file");
+  ExpectBadFlags({"--peer-cert-allowed-cn=a", "--peer-cert-file=c", "--peer-key-file=k"},
+                 "--peer-cert-allowed-cn needs --peer-trusted-ca-file");
+  ExpectBadFlags({"--trusted-ca-file=ca"}, "--trusted-ca-file needs --cert-file and --key-file");
+  ExpectBadFlags({"--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"},
+                 "exclude each other");
 }
 
 TEST(TlsFlags, Versions) {
-  const auto usual = ParseTls({});
+  const auto usual = ParseFlags({});
   ASSERT_TRUE(usual.ok());
   EXPECT_FALSE(usual->options.needs_tls_1_3);
-  const auto newest = ParseTls({"--tls-min-version=TLS1.3", "--tls-max-version=TLS1.3"});
+  const auto newest = ParseFlags({"--tls-min-version=TLS1.3", "--tls-max-version=TLS1.3"});
   ASSERT_TRUE(newest.ok()) << newest.status();
   EXPECT_TRUE(newest->options.needs_tls_1_3);
-  ExpectNoTls({"--tls-min-version=TLS1.1"}, {"tls-min-version"});
-  ExpectNoTls({"--tls-max-version=TLS1.2"}, {"can't be switched off"});
-  const auto suites = ParseTls({"--cipher-suites=A,B"});
+  ExpectBadFlags({"--tls-min-version=TLS1.1"}, "tls-min-version");
+  ExpectBadFlags({"--tls-max-version=TLS1.2"}, "can't be switched off");
+  const auto suites = ParseFlags({"--cipher-suites=A,B"});
   ASSERT_TRUE(suites.ok());
   EXPECT_EQ(suites->options.cipher_suites, (Arguments{"A", "B"}));
-  ExpectNoTls({"--cipher-suites=A", "--tls-min-version=TLS1.3"}, {"remove one"});
+  ExpectBadFlags({"--cipher-suites=A", "--tls-min-version=TLS1.3"}, "remove one");
 }
 
 }  // namespace

@@ -62,7 +62,6 @@ class Receiver {
   explicit Receiver(ClusterId cluster, int port = 0, NodeId self = kPeerB, Reads reads = {})
       : reads_(reads), peer_(cluster, self, Handlers(), port, reads) {}
 
-  bool up() const { return peer_.up(); }
   Url url() const { return peer_.url(); }
   PeerService* service() { return peer_.service(); }
   int port() const { return peer_.port(); }
@@ -110,7 +109,6 @@ class TransportTest : public testing::TestWithParam<Reads> {
 
 TEST_P(TransportTest, ArrivesInOrderWithTheSendersName) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   constexpr uint64_t kMessages = 500;
   for (uint64_t i = 1; i <= kMessages; ++i) a.Send(Beat(i));
@@ -124,7 +122,6 @@ TEST_P(TransportTest, ArrivesInOrderWithTheSendersName) {
 
 TEST_P(TransportTest, AnotherClusterIsRefused) {
   Receiver b(ClusterId(78), 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   for (int i = 0; i < 5; ++i) {
     a.Send(Beat(1));
@@ -135,7 +132,6 @@ TEST_P(TransportTest, AnotherClusterIsRefused) {
 // B's address in the hands of a node that means another one by it.
 TEST_P(TransportTest, StreamsForAnotherNodeAreRefused) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   const NodeId other(3);
   std::vector<MemberOptions> members = Members(b.port());
   members[1].id = other;
@@ -149,14 +145,12 @@ TEST_P(TransportTest, StreamsForAnotherNodeAreRefused) {
 
 TEST_P(TransportTest, ReconnectsAfterThePeerRestarted) {
   auto b = std::make_unique<Receiver>(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b->up());
   const int port = b->port();
   Transport a(kCluster, kPeerA, Members(port), loop_.get());
   a.Send(Beat(1));
   ASSERT_TRUE(b->inbox.WaitFor(1));
   b = nullptr;
   b = std::make_unique<Receiver>(kCluster, port, kPeerB, GetParam());
-  ASSERT_TRUE(b->up());
   // As a leader would: repeat until one arrives.
   bool arrived = false;
   for (int i = 0; i < 200 && !arrived; ++i) {
@@ -168,7 +162,6 @@ TEST_P(TransportTest, ReconnectsAfterThePeerRestarted) {
 
 TEST_P(TransportTest, ForwardIsRefusedWithoutAConnection) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   // Nothing was ever sent: whether B is there is not known, so the write must not be given away.
   EXPECT_FALSE(a.Forward(kPeerB, {"x"}));
@@ -205,12 +198,11 @@ Membership MembersAt(std::map<NodeId, std::string> urls) {
 
 TEST_P(TransportTest, AMemberThatWasAddedIsReachedAndAFormerOneStillAnswered) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   Transport a(kCluster, kPeerA, {}, loop_.get());
   a.Send(Beat(1));
-  EXPECT_TRUE(a.Links().empty());
+  EXPECT_FALSE(a.AddressOf(kPeerB));
   a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, b.url().ToString()}}));
-  ASSERT_EQ(a.Links().size(), 1u);
+  EXPECT_FALSE(a.AddressOf(kPeerA)) << "no link to itself";
   EXPECT_EQ(a.AddressOf(kPeerB), b.url());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(2)[0], &b.inbox, 1));
   EXPECT_EQ(b.inbox.frames()[0].heartbeat().read_round(), 2u);
@@ -218,22 +210,22 @@ TEST_P(TransportTest, AMemberThatWasAddedIsReachedAndAFormerOneStillAnswered) {
   Membership without_b = MembersAt({{kPeerA, "http://127.0.0.1:1"}});
   without_b.removed = {kPeerB};
   a.SetMembers(without_b);
-  EXPECT_FALSE(a.Links().at(0).member);
+  EXPECT_EQ(a.LinkedContacts(), std::set<NodeId>{kPeerB});
   ASSERT_TRUE(SendUntilHeard(&a, Beat(3)[0], &b.inbox, b.inbox.frames().size() + 1));
 }
 
 TEST_P(TransportTest, AMemberIsFollowedToItsNewAddressAndAnUnchangedOneKeepsItsStream) {
   Receiver before(kCluster, 0, kPeerB, GetParam());
   Receiver after(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(before.up() && after.up());
   Transport a(kCluster, kPeerA, Members(before.port()), loop_.get());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &before.inbox, 1));
-  ASSERT_TRUE(Eventually([&] { return a.Links()[0].connected; }));
+  const auto has_stream = [&] { return a.Forward(kPeerB, {"x"}); };
+  ASSERT_TRUE(Eventually(has_stream));
   // No URL of its own: the one of --initial-cluster, where it is connected.
   Membership same;
   same.voters = {kPeerA, kPeerB};
   a.SetMembers(same);
-  EXPECT_TRUE(a.Links()[0].connected);
+  EXPECT_TRUE(has_stream());
   a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, after.url().ToString()}}));
   ASSERT_TRUE(SendUntilHeard(&a, Beat(2)[0], &after.inbox, 1));
   EXPECT_EQ(after.inbox.frames()[0].heartbeat().read_round(), 2u);
@@ -242,7 +234,6 @@ TEST_P(TransportTest, AMemberIsFollowedToItsNewAddressAndAnUnchangedOneKeepsItsS
 TEST_P(TransportTest, ANodeThatIsNoMemberIsHeardAndAnswered) {
   Receiver at_b(kCluster, 0, kPeerB, GetParam());
   Receiver at_a(kCluster, 0, kPeerA, GetParam());
-  ASSERT_TRUE(at_b.up() && at_a.up());
   // B knows of no member at all, as a node that joins.
   Transport b(kCluster, kPeerB, {}, loop_.get());
   at_b.contact_for = &b;
@@ -252,7 +243,7 @@ TEST_P(TransportTest, ANodeThatIsNoMemberIsHeardAndAnswered) {
   const raft::Message answer{kPeerB, kPeerA, Term(3), raft::HeartbeatResponse{1}};
   ASSERT_TRUE(SendUntilHeard(&b, answer, &at_a.inbox, 1));
   EXPECT_EQ(at_a.inbox.from(0), kPeerB);
-  EXPECT_FALSE(b.Links().at(0).member);
+  EXPECT_EQ(b.LinkedContacts(), std::set<NodeId>{kPeerA});
 }
 
 // Who only contacted us is answered, but a crowd of them costs no more than a few links: those used
@@ -265,7 +256,7 @@ TEST_P(TransportTest, LinksToContactsAreFewAndTheLeastUsedGoes) {
   };
   const auto linked = [&] {
     std::set<uint64_t> ids;
-    for (const LinkStatus& link : a.Links()) ids.insert(link.id.value());
+    for (const NodeId id : a.LinkedContacts()) ids.insert(id.value());
     return ids;
   };
   for (uint64_t id = 10; id < 10 + kLinksMax; ++id) {
@@ -281,7 +272,8 @@ TEST_P(TransportTest, LinksToContactsAreFewAndTheLeastUsedGoes) {
   // Members are no contacts: they don't count, and are not closed for one.
   a.SetMembers(MembersAt({{kPeerA, "http://127.0.0.1:1"}, {kPeerB, "http://127.0.0.1:1"}}));
   answer(11);
-  EXPECT_EQ(linked(), (std::set<uint64_t>{2, 10, 11, 13, 14, 15, 16, 17, 30})) << "12 went";
+  EXPECT_EQ(linked(), (std::set<uint64_t>{10, 11, 13, 14, 15, 16, 17, 30})) << "12 went";
+  EXPECT_TRUE(a.AddressOf(kPeerB)) << "the member keeps its link";
 }
 
 // Where Transport reports that this node was removed.
@@ -305,7 +297,6 @@ struct RemovedReport {
 
 TEST_P(TransportTest, ARemovedMemberIsCutOffAndLearnsWhy) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   RemovedReport report;
   Transport a(kCluster, kPeerA, Members(b.port()), loop_.get(), "", report.Callback());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &b.inbox, 1));
@@ -323,7 +314,6 @@ TEST_P(TransportTest, ARemovedMemberIsCutOffAndLearnsWhy) {
 
 TEST_P(TransportTest, ARemovedMemberThatComesBackIsRefused) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
-  ASSERT_TRUE(b.up());
   Membership without_a;
   without_a.voters = {kPeerB};
   without_a.removed = {kPeerA};
@@ -347,7 +337,6 @@ TEST_P(TransportTest, StopsAmongOpenStreams) {
       }
     };
     auto peer = std::make_unique<ListeningPeer>(ClusterId(1), NodeId(2), handlers, 0, GetParam());
-    ASSERT_TRUE(peer->up());
     std::vector<std::unique_ptr<Transport>> senders;
     for (uint64_t id = 10; id < 30; ++id) {
       const std::vector<MemberOptions> members = {{"b", NodeId(2), peer->url()}};
@@ -372,7 +361,6 @@ INSTANTIATE_TEST_SUITE_P(Streams, TransportTest,
 
 TEST(PeerHash, AnswersAndErrorsCross) {
   Receiver b(kCluster);
-  ASSERT_TRUE(b.up());
   HashKvQuestion question{kCluster, kPeerA, kPeerB, b.url(), 7};
   const auto answer = AskHashKv(question);
   ASSERT_TRUE(answer.ok()) << answer.status();

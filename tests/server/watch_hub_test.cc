@@ -127,10 +127,8 @@ class HubNode : public WatchIo, public store::ChangeObserver {
 
 class WatchHubTest : public testing::Test {
  protected:
-  WatchHubTest() { Open(&client_); }
-
-  void Open(FakeClient* client) {
-    node_.hub.Open(client, false);
+  WatchHubTest() {
+    node_.hub.Open(&client_, false);
     node_.hub.Work();
   }
   void Settle() { node_.Settle({&client_}); }

@@ -16,7 +16,7 @@ class Alarms {
   // `store` must outlive it.
   Alarms(NodeId self, const store::KvStore* store) : self_(self), store_(store) { Refresh(); }
 
-  // Takes up alarms that were applied since the last call. Cheap; call it often.
+  // Reads the alarms from the store again. Cheap; call it often.
   void Refresh();
   // Returns whether `member` has raised an alarm of this type, as of the applied state.
   bool Has(NodeId member, etcdserverpb::AlarmType type) const;

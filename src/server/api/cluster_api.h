@@ -56,7 +56,7 @@ class ClusterApi {
   void PublishAttributes();
 
  private:
-  // Carries out `change` here if this node leads. Else the leader is asked to by `method`.
+  // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
   template <typename Request, typename Response>
   void Change(const char* method, const Request& request, const RequestContext& context,
               ConfigChange change, Done<Response> done);

@@ -1,9 +1,9 @@
 // A call that waits until its client is the first in a queue: for a lock, or to be elected.
 //
-// Who queues up for NAME has a key NAME/LEASE, with the id of its lease in hexadecimal, as all of
-// etcd's clients do it, so that they may queue up with each other. The client with the oldest key
-// owns the lock or leads, until its key is deleted or its lease ends. Each waits for the next older
-// key alone: when that goes, only one client has to look.
+// A client that waits for NAME has the key NAME/LEASE, with the id of its lease in hexadecimal.
+// etcd's clients do the same, so they can share a queue with these calls. The client with the
+// oldest key owns the lock or leads, until its key is deleted or its lease ends. Each client
+// watches only the next older key, so a deletion wakes only one of them.
 #pragma once
 
 #include <cstdint>

@@ -4,11 +4,11 @@
 
 namespace raftkv::server {
 
-// Counts looks for a leader that found none. One object serves all streams of a service. Not
+// Counts the checks in a row that found no leader. One object serves all streams of a service. Not
 // thread-safe.
 class LeaderLoss {
  public:
-  // Call it once in each election timeout. Returns true when this look and the two before it found
+  // Call it once in each election timeout. Returns true when this check and the two before it found
   // no leader: end the streams that want one, with ErrNoLeader. It then counts anew.
   bool Tick(bool has_leader) {
     misses_ = has_leader ? 0 : misses_ + 1;

@@ -16,12 +16,6 @@ namespace {
 constexpr int kIdTries = 3;
 constexpr size_t kPageSize = 10'000;
 
-uint64_t NowMs() {
-  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  return static_cast<uint64_t>(std::max<int64_t>(ms, 0));
-}
-
 }  // namespace
 
 int64_t LeaseIds::Next(uint64_t wall_ms) {
@@ -60,7 +54,7 @@ void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestConte
 
 void LeaseApi::GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
                            int tries, Done<etcdserverpb::LeaseGrantResponse> done) {
-  request.set_id(ids_.Next(NowMs()));
+  request.set_id(ids_.Next(WallClockMs()));
   // A session keeps the first answer to a request, so that another try would only repeat it.
   if (context.session.present()) tries = 1;
   Done<etcdserverpb::LeaseGrantResponse> when_granted =

@@ -51,7 +51,7 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   LocalStream(WorkerPool* events, OnAnswer on_answer, OnEnd on_end)
       : pool_(events), on_answer_(std::move(on_answer)), on_end_(std::move(on_end)) {}
 
-  // Has the method's handler told, one event at a time, and never within a call of the method's.
+  // Queues an event for the method's handler, which gets them one at a time on the pool's thread.
   void Post(Event event);
   void TellAll();
   void Tell(Event event);

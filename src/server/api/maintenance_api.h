@@ -28,7 +28,7 @@ class Bound {
  public:
   explicit Bound(int max) : max_(max) {}
 
-  // Returns false, and there is nothing to leave, when so many are.
+  // Returns false if the limit is reached. Otherwise Leave must follow.
   bool Enter() {
     if (count_.fetch_add(1) < max_) return true;
     Leave();

@@ -1,4 +1,4 @@
-// What the calls of Lock and Election have in common that wait for keys to change.
+// The base class of those calls of Lock and Election that wait for keys to change.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@
 
 namespace raftkv::server {
 
-// What Lock and Election are built on. All must outlive the calls.
+// The parts of the node that Lock and Election use. All must outlive the calls.
 struct QueueParts {
   const RequestPath* path = nullptr;
   const Gate* gate = nullptr;

@@ -39,7 +39,7 @@ class WatchApi final : private store::ChangeObserver, private WatchIo {
     WorkerPool* readers = nullptr;
   };
   // All parts must outlive it. Streams whose clients want a leader end when none was known at three
-  // looks, an `election_timeout` apart.
+  // checks, an `election_timeout` apart.
   WatchApi(const Parts& parts, const WatchHubOptions& options,
            std::chrono::milliseconds election_timeout);
   // Ends the thread. All calls must have ended.

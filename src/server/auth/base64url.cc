@@ -6,12 +6,17 @@
 
 namespace raftkv::server {
 
-std::string ToBase64Url(std::string_view bytes) {
+std::string ToBase64(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
   const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
                                    reinterpret_cast<const unsigned char*>(bytes.data()),
                                    static_cast<int>(bytes.size()));
   text.resize(static_cast<size_t>(size));
+  return text;
+}
+
+std::string ToBase64Url(std::string_view bytes) {
+  std::string text = ToBase64(bytes);
   text.erase(std::ranges::find(text, '='), text.end());
   std::ranges::replace(text, '+', '-');
   std::ranges::replace(text, '/', '_');

@@ -8,6 +8,9 @@
 
 namespace raftkv::server {
 
+// Encodes with the standard alphabet and with padding instead, for JSON.
+std::string ToBase64(std::string_view bytes);
+
 std::string ToBase64Url(std::string_view bytes);
 // Returns nullopt for a text that ToBase64Url would never return.
 std::optional<std::string> FromBase64Url(std::string_view text);

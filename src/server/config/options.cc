@@ -376,7 +376,7 @@ Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
   }
   o->join_existing = raw.initial_cluster_state == "existing";
   o->id = DeriveNodeId(o->initial_cluster_token, o->name);
-  o->cluster_id = DeriveClusterId(o->initial_cluster_token, o->initial_cluster);
+  o->cluster_id = DeriveClusterId(o->initial_cluster_token, names);
   return Status::Ok();
 }
 
@@ -458,12 +458,6 @@ std::vector<std::string> WithTwoDashes(std::vector<std::string> arguments) {
 }
 
 }  // namespace
-
-ClusterId DeriveClusterId(const std::string& token, const std::vector<MemberOptions>& members) {
-  std::set<std::string> names;
-  for (const MemberOptions& member : members) names.insert(member.name);
-  return raftkv::DeriveClusterId(token, names);
-}
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables) {

@@ -16,11 +16,6 @@
 
 namespace raftkv::server {
 
-using raftkv::DeriveNodeId;
-using raftkv::NewMemberId;
-using raftkv::ParseUrl;
-using raftkv::Url;
-
 // One member of --initial-cluster.
 struct MemberOptions {
   std::string name;
@@ -96,14 +91,10 @@ struct ServerOptions {
   uint64_t RequestTimeoutMs() const { return 5000 + 2ull * election_timeout_ms; }
 };
 
-// Returns the cluster's id: see common/identity.h.
-ClusterId DeriveClusterId(const std::string& token, const std::vector<MemberOptions>& members);
-
 // The result of reading the command line.
 struct ParsedOptions {
   ServerOptions options;
-  bool exit_now = false;  // --help or --version: print `output` and exit with `exit_code`
-  int exit_code = 0;
+  bool exit_now = false;  // --help or --version: print `output` and exit
   std::string output;
   std::vector<std::string> warnings;  // for the log
   // For the log: flags that have no effect, and flags set by the environment.

@@ -109,11 +109,8 @@ class KeyHandlers {
   const Methods* const methods_;
 };
 
-StatusOr<std::string> KeyOf(const Target& target) {
-  std::string key = target.path.substr(std::min(target.path.size(), sizeof(kKeyPrefix) - 1));
-  if (key.empty()) return Status(Code::kInvalidArgument, "the key is missing: /v1/kv/{key}");
-  return key;
-}
+// Returns the key in a path that begins with kKeyPrefix.
+std::string KeyOf(const Target& target) { return target.path.substr(sizeof(kKeyPrefix) - 1); }
 
 void KeyHandlers::Get(const httplib::Request& request, httplib::Response& response) const {
   const StatusOr<Target> target = ParseTarget(request.target);
@@ -122,8 +119,7 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
     status = List(*target, CallerOf(request), response);
   } else if (target->path.starts_with(kKeyPrefix)) {
-    const StatusOr<std::string> key = KeyOf(*target);
-    status = key.ok() ? GetKey(*target, *key, CallerOf(request), response) : key.status();
+    status = GetKey(*target, KeyOf(*target), CallerOf(request), response);
   } else {
     return SendError(response, {404, "not_found", "no such path; see /v1/kv/{key}"});
   }
@@ -196,14 +192,14 @@ void KeyHandlers::Write(const httplib::Request& request, httplib::Response& resp
   if (!target->path.starts_with(kKeyPrefix)) {
     return SendError(response, {404, "not_found", "no such path; see /v1/kv/{key}"});
   }
-  const StatusOr<std::string> key = KeyOf(*target);
-  if (!key.ok()) return SendError(response, key.status());
+  const std::string key = KeyOf(*target);
+  if (key.empty()) return SendError(response, InvalidArgument("the key is missing: /v1/kv/{key}"));
   std::string value;
   content([&value](const char* data, size_t size) {
     value.append(data, size);
     return true;
   });
-  const Status status = WriteKey(request, *target, *key, std::move(value), response);
+  const Status status = WriteKey(request, *target, key, std::move(value), response);
   if (status.ok()) return;
   if (status == ErrRequestTooLarge()) {
     return SendError(response, {413, "request_too_large", status.message()});
@@ -274,7 +270,7 @@ Status KeyHandlers::PutKey(etcdserverpb::PutRequest put, const RequestContext& c
   return Status::Ok();
 }
 
-// Creates or updates, each only where that is what it is.
+// Puts the key only if it exists, or only if it does not.
 Status KeyHandlers::PutIf(bool exists, etcdserverpb::PutRequest put, const RequestContext& context,
                           httplib::Response& response) const {
   etcdserverpb::TxnRequest txn;

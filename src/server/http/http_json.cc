@@ -1,30 +1,12 @@
 #include "server/http/http_json.h"
 
 #include "common/etcd_errors.h"
+#include "server/auth/base64url.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
 
 using nlohmann::json;
-
-namespace {
-
-std::string Base64(const std::string& bytes) {
-  constexpr char kDigits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    uint32_t group = 0;
-    for (size_t j = 0; j < 3; ++j) {
-      group = (group << 8) | (i + j < bytes.size() ? static_cast<unsigned char>(bytes[i + j]) : 0);
-    }
-    for (size_t j = 0; j < 4; ++j) {
-      out.push_back(i + j <= bytes.size() ? kDigits[(group >> (18 - 6 * j)) & 63] : '=');
-    }
-  }
-  return out;
-}
-
-}  // namespace
 
 std::string ErrorJson(const HttpRefusal& error) {
   const json body{{"error", {{"code", error.code}, {"message", error.message}}}};
@@ -40,13 +22,13 @@ HttpRefusal RefusalOf(const Status& status) {
 }
 
 json KeyJson(const mvccpb::KeyValue& kv, bool with_value) {
-  json item{{"key", Base64(kv.key())},
+  json item{{"key", ToBase64(kv.key())},
             {"create_revision", kv.create_revision()},
             {"mod_revision", kv.mod_revision()},
             {"version", kv.version()}};
   // Text, because JavaScript's numbers don't hold so many digits.
   if (kv.lease() != 0) item["lease"] = std::to_string(kv.lease());
-  if (with_value) item["value"] = Base64(kv.value());
+  if (with_value) item["value"] = ToBase64(kv.value());
   return item;
 }
 

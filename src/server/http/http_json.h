@@ -13,7 +13,7 @@ namespace raftkv::server {
 // `{"error":{"code":...,"message":...}}`, on one line.
 std::string ErrorJson(const HttpRefusal& error);
 
-// How HTTP reports `status`, which is an error.
+// Converts an error to its HTTP form.
 HttpRefusal RefusalOf(const Status& status);
 
 // A key with its revisions; key and value are base64, as in etcd's JSON.

@@ -29,7 +29,7 @@ class HttpLibrary : public httplib::Server {
   void Process(httplib::Stream& stream, bool close, const Setup& setup);
 };
 
-// As for HttpRequest.
+// Returns what the client has sent to say who it is, like CredentialsOf for an HttpRequest.
 Credentials CredentialsOf(const httplib::Request& request);
 
 }  // namespace raftkv::server

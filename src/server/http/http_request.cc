@@ -8,14 +8,6 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t";
 
-std::string Lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
-
 // RFC 9110, 5.6.2: what names of methods and headers are made of.
 bool IsToken(std::string_view text) {
   constexpr std::string_view kMarks = "!#$%&'*+-.^_`|~";
@@ -50,6 +42,14 @@ bool HasToken(std::string_view list, std::string_view token) {
 }
 
 }  // namespace
+
+std::string Lower(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) {
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  return lower;
+}
 
 const std::string* HttpRequest::Header(std::string_view name) const {
   for (const auto& [own, value] : headers) {

@@ -13,6 +13,9 @@
 
 namespace raftkv::server {
 
+// Returns `text` with its ASCII letters in lower case.
+std::string Lower(std::string_view text);
+
 struct HttpRequest {
   std::string method;
   std::string target;  // path and query, as they came

@@ -60,21 +60,21 @@ class HttpHandler {
 
   virtual HttpWait WaitsFor(const HttpRequest& head) const = 0;
 
-  // Looks at a request before its body is read; nothing when it may go on. Must not wait.
+  // Returns why a request is refused before its body is read, or nothing. Must not wait.
   virtual std::optional<HttpRefusal> Check(const HttpRequest& head) const = 0;
 
   // Returns header lines to add to every answer to the request, even a refusal. Each ends with
   // "\r\n". Must not wait.
   virtual std::string HeadersFor(const HttpRequest& /*head*/) const { return ""; }
 
-  // Why no more requests are taken that wait for the same. Must not wait.
+  // Returns the error for a request beyond the limit of its kind. Must not wait.
   virtual HttpRefusal TooMany(HttpWait wait) const = 0;
 
-  // The body that tells a request's client why it was refused. Must not wait.
+  // Returns the body that tells a client why its request was refused. Must not wait.
   virtual std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const;
 
-  // The whole answer as it is sent; it tells the client whether the connection closes behind it.
-  // May wait.
+  // Returns the whole answer as it is sent. It tells the client whether the connection closes
+  // after it. May wait.
   virtual std::string Answer(const HttpRequest& request, bool close) const = 0;
 
   // Begins an answer that is a stream. Must not wait.

@@ -18,16 +18,16 @@ struct Target {
   std::map<std::string, std::string> query;  // of a repeated parameter the last one
 };
 
-// `raw` as it came. kInvalidArgument when its percent-encoding is malformed.
+// Decodes a request's target. Returns kInvalidArgument if its percent-encoding is malformed.
 StatusOr<Target> ParseTarget(std::string_view raw);
 
 // --- Query parameters. kInvalidArgument says which one is wrong. ---
 Status RefuseUnknownParameters(const Target& target, std::initializer_list<std::string_view> known);
-// Empty when it is absent.
+// Returns "" if the parameter is absent.
 std::string TextParameter(const Target& target, const std::string& name);
-// From 0 up. `fallback` when it is absent.
+// Returns a number from 0 up, or `fallback` if the parameter is absent.
 StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback);
-// False when it is absent.
+// Returns false if the parameter is absent.
 StatusOr<bool> BoolParameter(const Target& target, const std::string& name);
 
 // A whole number from 0 up; nothing for any other text, or for more than an int64_t holds.

@@ -82,6 +82,13 @@ std::string Messages(const etcdserverpb::WatchResponse& response, bool keys_only
   return text + "]}\n\n";
 }
 
+// Returns the end of a watch that failed: an event, or an HTTP error if no head was sent yet.
+HttpStream::Piece LastPiece(const HttpRefusal& reason, bool has_head) {
+  if (has_head) return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
+  return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
+          /*is_last=*/true};
+}
+
 HttpStream::Piece PieceOf(const std::string& message, const WatchQuery& query) {
   etcdserverpb::WatchResponse response;
   const bool is_valid = response.ParseFromString(message);
@@ -93,11 +100,7 @@ HttpStream::Piece PieceOf(const std::string& message, const WatchQuery& query) {
     const HttpRefusal reason{is_known ? 403 : 401,
                              is_known ? "permission_denied" : "unauthenticated",
                              response.cancel_reason()};
-    if (response.created()) {
-      return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
-              /*is_last=*/true};
-    }
-    return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
+    return LastPiece(reason, /*has_head=*/!response.created());
   }
   if (response.canceled()) {
     // The client has missed events. If it comes back by itself, it is refused.
@@ -203,14 +206,7 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
 
   // The functions below need the mutex.
   void SendEnd() {
-    const HttpRefusal reason = RefusalOf(*end_);
-    Send([reason, has_head = has_head_]() -> HttpStream::Piece {
-      if (!has_head) {
-        return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
-                /*is_last=*/true};
-      }
-      return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
-    });
+    Send([reason = RefusalOf(*end_), has_head = has_head_] { return LastPiece(reason, has_head); });
   }
   void Send(std::function<HttpStream::Piece()> make) {
     sending_ = true;

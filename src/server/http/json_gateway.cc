@@ -96,12 +96,6 @@ std::string_view CallOf(std::string_view path) {
   return "";
 }
 
-// Returns whether etcd serves this path but raftkv does not implement the call.
-bool IsUnimplemented(std::string_view path) {
-  const std::string_view call = CallOf(path);
-  return call == "maintenance/downgrade";
-}
-
 // --- JSON ---------------------------------------------------------------------------------------
 
 std::string ToJson(const Message& message) {
@@ -187,8 +181,6 @@ int HttpStatusOf(const Status& status) {
       return 408;
     case grpc::StatusCode::DEADLINE_EXCEEDED:
       return 504;
-    case grpc::StatusCode::DATA_LOSS:
-      return 500;
     default:
       return ToHttpStatus(status.code());
   }
@@ -499,7 +491,7 @@ std::string JsonGateway::Answer(const HttpRequest& request, bool close) const {
     return Reply(Find(PathOf(request)) == nullptr ? 404 : 405, /*body=*/"", close);
   }
   const Method* const method = Find(PathOf(request));
-  if (IsUnimplemented(PathOf(request))) {
+  if (CallOf(PathOf(request)) == "maintenance/downgrade") {
     return ErrorReply({Code::kUnimplemented, "raftkv does not have this call"}, close);
   }
   if (method == nullptr) {

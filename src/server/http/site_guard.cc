@@ -4,15 +4,10 @@
 
 #include <algorithm>
 
+#include "server/http/http_request.h"
+
 namespace raftkv::server {
 namespace {
-
-std::string Lower(std::string text) {
-  for (char& c : text) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return text;
-}
 
 // A name without its port, in lower case, and without the dot that ends a full name. An IPv6
 // address comes without its brackets.

@@ -131,7 +131,7 @@ class LeaseMember {
   Time next_load_{};  // after a read error, loading waits until then
   bool wants_quorum_ = false;
   bool asking_quorum_ = false;
-  Time quorum_asked_{};  // the last time for which a quorum's word has come
+  Time quorum_asked_{};  // when the last quorum check that succeeded began
   Time next_tick_{};
   Time next_expiry_{};  // when to look for questions whose time is up
   std::map<NodeId, std::vector<LeaseAnswer>> answers_;  // to send at the end of the turn

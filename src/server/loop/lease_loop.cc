@@ -99,7 +99,7 @@ void LeaseLoop::SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>
     question->set_id(one.id);
     question->set_renew(one.renew);
   }
-  transport_->SendFrame(leader, std::move(frame));
+  transport_->SendFrame(leader, frame);
 }
 
 void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) {
@@ -112,7 +112,7 @@ void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) 
     answer->set_ttl_s(one.standing.ttl_s);
     answer->set_rest_s(one.standing.rest_s);
   }
-  transport_->SendFrame(to, std::move(frame));
+  transport_->SendFrame(to, frame);
 }
 
 void LeaseLoop::AskQuorum(std::function<void(const Status&)> done) {

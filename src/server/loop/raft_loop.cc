@@ -14,11 +14,10 @@ namespace {
 
 using Refused = peer::v1::ForwardRefused;
 
-uint64_t WallClockMs() {
-  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  return static_cast<uint64_t>(std::max<int64_t>(ms, 0));
-}
+// The maximum size of the commands of all client requests in progress. More are refused.
+constexpr size_t kInflightBytesMax = 256u << 20;
+// The maximum number of unread batches from peers. More are dropped.
+constexpr size_t kPeerBatchesMax = 4096;
 
 Refused::Reason ToWire(ForwardRefusal reason) {
   switch (reason) {
@@ -39,6 +38,12 @@ ForwardRefusal FromWire(Refused::Reason reason) {
 
 }  // namespace
 
+uint64_t WallClockMs() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
+  return static_cast<uint64_t>(std::max<int64_t>(ms, 0));
+}
+
 RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
                    Transport* transport, store::ApplyLoop* apply_loop, RaftLoopHooks hooks)
     : options_(options),
@@ -47,7 +52,7 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
       votes_(core->membership().IsVoter(core->id())),
-      replica_({options.tick, options.commit_news_delay}, std::move(core), this) {}
+      replica_({.tick = options.tick}, std::move(core), this) {}
 
 RaftLoop::~RaftLoop() { Stop(); }
 
@@ -90,7 +95,7 @@ bool RaftLoop::Admit(size_t bytes, bool internal) {
   const size_t requests = inflight_.fetch_add(1, std::memory_order_relaxed);
   const size_t total = inflight_bytes_.fetch_add(bytes, std::memory_order_relaxed);
   if (internal) return true;
-  if (requests < options_.inflight_max && total < options_.inflight_bytes_max) return true;
+  if (requests < options_.inflight_max && total < kInflightBytesMax) return true;
   Depart(bytes);
   return false;
 }
@@ -163,7 +168,7 @@ void RaftLoop::OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapsh
 void RaftLoop::OnSnapshotSent(NodeId to, Index last) { Post(SnapshotSent{to, last}); }
 
 void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
-  if (peer_batches_.load(std::memory_order_relaxed) >= options_.peer_batches_max) {
+  if (peer_batches_.load(std::memory_order_relaxed) >= kPeerBatchesMax) {
     peer_batches_dropped_.fetch_add(1, std::memory_order_relaxed);
     return;
   }
@@ -280,7 +285,11 @@ bool RaftLoop::Forward(NodeId leader, std::vector<std::string> commands) {
 
 void RaftLoop::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
                              ForwardRefusal reason) {
-  transport_->RefuseForward(to, request_ids, ToWire(reason));
+  peer::v1::Frame frame;
+  Refused* const refused = frame.mutable_forward_refused();
+  for (const uint64_t id : request_ids) refused->add_request_ids(id);
+  refused->set_reason(ToWire(reason));
+  transport_->SendFrame(to, frame);
 }
 
 void RaftLoop::SendSnapshot(NodeId to, Term term, Index first_index) {

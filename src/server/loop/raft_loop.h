@@ -27,6 +27,9 @@
 
 namespace raftkv::server {
 
+// Returns the wall clock in milliseconds since 1970.
+uint64_t WallClockMs();
+
 // The status that the raft thread publishes for status pages and metrics. Each copy is consistent
 // in itself.
 struct RaftStatus : ReplicaStatus {
@@ -37,14 +40,8 @@ struct RaftLoopOptions {
   std::chrono::milliseconds tick{100};
   std::chrono::milliseconds request_timeout{7000};
   std::chrono::milliseconds transfer_timeout{2000};
-  // The longest time until followers learn of a commit when no new entries are sent to them.
-  std::chrono::milliseconds commit_news_delay{2};
   // The maximum number of client requests in progress. More are refused with ErrTooManyRequests.
   size_t inflight_max = 20000;
-  // The maximum size of their commands together.
-  size_t inflight_bytes_max = 256u << 20;
-  // The maximum number of unread batches from peers. More are dropped.
-  size_t peer_batches_max = 4096;
 };
 
 // Functions that the loop calls on the raft thread. They must not block, and any may be empty.

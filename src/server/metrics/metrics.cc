@@ -110,8 +110,7 @@ void Metrics::ObserveUpkeep(UpkeepTask task, double seconds) {
 }
 
 void Metrics::SetReplay(uint64_t entries, double seconds) {
-  SetGauge("raftkv_replayed_entries", "Log entries applied again at this start",
-           static_cast<double>(entries));
+  SetGauge("raftkv_replayed_entries", "Log entries applied again at this start", entries);
   SetGauge("raftkv_replay_seconds", "Time from opening the store to having applied them", seconds);
 }
 
@@ -139,59 +138,53 @@ void Metrics::CollectRaft(const RaftStatus& status) {
       "raftkv_raft_lost_acknowledged",
       "1 while the log lacks entries that this node acknowledged: it does not stand for election",
       status.lost_acknowledged ? 1 : 0);
-  SetGauge("raftkv_raft_term", "Current term", static_cast<double>(status.term.value()));
+  SetGauge("raftkv_raft_term", "Current term", status.term.value());
   SetGauge("raftkv_raft_commit_index", "Highest index known to be committed",
-           static_cast<double>(status.commit.value()));
-  SetGauge("raftkv_raft_first_index", "First index in the log",
-           static_cast<double>(status.first.value()));
-  SetGauge("raftkv_raft_last_index", "Last index in the log",
-           static_cast<double>(status.last.value()));
+           status.commit.value());
+  SetGauge("raftkv_raft_first_index", "First index in the log", status.first.value());
+  SetGauge("raftkv_raft_last_index", "Last index in the log", status.last.value());
   SetGauge("raftkv_raft_durable_index", "Highest index known to be on this node's disk",
-           static_cast<double>(status.durable.value()));
+           status.durable.value());
   SetCounter("raftkv_raft_leader_changes_total", "Times a leader became known",
-             static_cast<double>(status.leader_changes));
+             status.leader_changes);
   SetCounter("raftkv_raft_proposals_total", "Entries proposed by this node as leader",
-             static_cast<double>(status.proposals));
+             status.proposals);
   SetCounter("raftkv_raft_proposals_failed_total",
-             "Client writes that ended without a result from apply",
-             static_cast<double>(status.proposals_failed));
+             "Client writes that ended without a result from apply", status.proposals_failed);
   SetGauge("raftkv_raft_proposals_pending", "Client writes that wait for their outcome",
-           static_cast<double>(status.proposals_pending));
+           status.proposals_pending);
   SetCounter("raftkv_raft_forwarded_total", "Client writes sent on to the leader",
-             static_cast<double>(status.forwarded));
-  SetCounter("raftkv_raft_reads_total", "Linearizable reads confirmed",
-             static_cast<double>(status.reads));
+             status.forwarded);
+  SetCounter("raftkv_raft_reads_total", "Linearizable reads confirmed", status.reads);
   SetCounter("raftkv_peer_batches_dropped_total", "Peer batches dropped because too many waited",
-             static_cast<double>(status.peer_batches_dropped));
+             status.peer_batches_dropped);
   for (const raft::PeerStatus& peer : status.peers) {
     SetGauge("raftkv_raft_peer_match_index", "Highest index a follower is known to hold",
-             static_cast<double>(peer.match.value()), {{"peer", std::to_string(peer.id.value())}});
+             peer.match.value(), {{"peer", std::to_string(peer.id.value())}});
   }
 }
 
 void Metrics::CollectStorage(const Sources& sources) {
   const store::AppliedRecord applied = sources.store->applied();
   SetGauge("raftkv_applied_index", "Index of the last entry applied",
-           static_cast<double>(applied.position.index.value()));
-  SetGauge("raftkv_revision", "Current revision of the store",
-           static_cast<double>(applied.revision));
+           applied.position.index.value());
+  SetGauge("raftkv_revision", "Current revision of the store", applied.revision);
   SetGauge("raftkv_compact_revision", "Reads below this revision are refused",
-           static_cast<double>(applied.compact_revision));
-  SetGauge("raftkv_sessions", "Client sessions remembered", static_cast<double>(applied.sessions));
+           applied.compact_revision);
+  SetGauge("raftkv_sessions", "Client sessions remembered", applied.sessions);
   SetGauge("raftkv_sessions_max", "Client sessions remembered at most",
-           static_cast<double>(applied.session_limits.sessions_max));
+           applied.session_limits.sessions_max);
   SetGauge("raftkv_session_ttl_seconds", "How long an idle client session is remembered",
            static_cast<double>(applied.session_limits.ttl_ms) / 1000);
   const auto durable = sources.store->DurableApplied();
   SetGauge("raftkv_durable_applied_index", "Index up to which a crash now would need no replay",
-           durable.ok() ? static_cast<double>(durable->position.index.value()) : 0);
+           durable.ok() ? durable->position.index.value() : 0);
   const wal::LogWriterStats log = sources.log_writer->stats();
-  SetCounter("raftkv_log_syncs_total", "Syncs of the Raft log", static_cast<double>(log.syncs));
-  SetCounter("raftkv_log_entries_total", "Entries written", static_cast<double>(log.entries));
-  SetCounter("raftkv_log_bytes_total", "Bytes of entries written", static_cast<double>(log.bytes));
+  SetCounter("raftkv_log_syncs_total", "Syncs of the Raft log", log.syncs);
+  SetCounter("raftkv_log_entries_total", "Entries written", log.entries);
+  SetCounter("raftkv_log_bytes_total", "Bytes of entries written", log.bytes);
   const auto depth = [this](const std::string& queue, size_t n) {
-    SetGauge("raftkv_queue_depth", "Items that wait in a queue", static_cast<double>(n),
-             {{"queue", queue}});
+    SetGauge("raftkv_queue_depth", "Items that wait in a queue", n, {{"queue", queue}});
   };
   depth("raft", sources.raft_loop->queue_depth());
   depth("log_writer", sources.log_writer->queue_depth());
@@ -201,7 +194,7 @@ void Metrics::CollectStorage(const Sources& sources) {
   for (auto* family : {engine->raft_meta(), engine->raft_log(), engine->kv().get()}) {
     const auto size = [&](const std::string& what, const std::string& property) {
       SetGauge("raftkv_rocksdb_bytes", "RocksDB sizes by column family",
-               static_cast<double>(engine->IntProperty(family, property)),
+               engine->IntProperty(family, property),
                {{"family", family->GetName()}, {"what", what}});
     };
     size("memtables", "rocksdb.cur-size-all-mem-tables");
@@ -217,32 +210,28 @@ void Metrics::CollectStorage(const Sources& sources) {
     SetCounter(written, help, flushed, {{"family", family->GetName()}, {"cause", "flush"}});
     SetCounter(written, help, compacted, {{"family", family->GetName()}, {"cause", "compaction"}});
   }
-  SetGauge(
-      "raftkv_rocksdb_block_cache_bytes", "Block cache in use",
-      static_cast<double>(engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage")));
-  SetGauge("raftkv_disk_bytes", "SST, blob and WAL files on disk",
-           static_cast<double>(engine->DiskBytes()));
+  SetGauge("raftkv_rocksdb_block_cache_bytes", "Block cache in use",
+           engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage"));
+  SetGauge("raftkv_disk_bytes", "SST, blob and WAL files on disk", engine->DiskBytes());
 }
 
 void Metrics::CollectMaintenance(const Sources& sources) {
   const RaftStatus raft = sources.raft_loop->status();
   SetGauge("raftkv_log_entries", "Entries in the Raft log",
-           static_cast<double>(raft.last.value() + 1 - raft.first.value()));
-  SetCounter("raftkv_log_cuts_total", "Times the beginning of the log was cut off",
-             static_cast<double>(raft.log_cuts));
+           raft.last.value() + 1 - raft.first.value());
+  SetCounter("raftkv_log_cuts_total", "Times the beginning of the log was cut off", raft.log_cuts);
   SetCounter("raftkv_snapshots_installed_total", "Snapshots that took the place of this state",
-             static_cast<double>(raft.snapshots_installed));
+             raft.snapshots_installed);
   const UpkeepStats stats = sources.maintenance->stats();
-  SetCounter("raftkv_kv_flushes_total", "Planned flushes of the applied state",
-             static_cast<double>(stats.flushes));
+  SetCounter("raftkv_kv_flushes_total", "Planned flushes of the applied state", stats.flushes);
   SetCounter("raftkv_log_flushes_total", "Planned flushes of the log, which free the WAL",
-             static_cast<double>(stats.log_flushes));
+             stats.log_flushes);
   SetCounter("raftkv_kv_flush_seconds_total", "Time maintenance spent in planned flushes",
              stats.flush_seconds);
   SetCounter("raftkv_replica_checks_total", "Comparisons of the members' data that were started",
-             static_cast<double>(sources.replica_check->started()));
+             sources.replica_check->started());
   SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
-           static_cast<double>(stats.free_bytes));
+           stats.free_bytes);
   double alarms[3] = {0, 0, 0};
   for (const etcdserverpb::AlarmMember& alarm : sources.store->Alarms()) {
     if (alarm.alarm() >= 0 && alarm.alarm() < 3) ++alarms[alarm.alarm()];
@@ -254,20 +243,17 @@ void Metrics::CollectMaintenance(const Sources& sources) {
 }
 
 void Metrics::CollectTransfers(const TransferStats& sent, const TransferStats& received) {
-  SetCounter("raftkv_snapshots_sent_total", "Snapshots delivered to other members",
-             static_cast<double>(sent.completed));
+  SetCounter("raftkv_snapshots_sent_total", "Snapshots delivered to other members", sent.completed);
   SetCounter("raftkv_snapshots_send_failed_total", "Snapshots that were not delivered",
-             static_cast<double>(sent.failed));
-  SetCounter("raftkv_snapshot_sent_bytes_total", "Bytes of snapshots sent",
-             static_cast<double>(sent.bytes));
+             sent.failed);
+  SetCounter("raftkv_snapshot_sent_bytes_total", "Bytes of snapshots sent", sent.bytes);
   SetCounter("raftkv_snapshot_send_seconds_total", "Time it took to deliver snapshots",
              sent.seconds);
   SetCounter("raftkv_snapshots_received_total", "Snapshots received whole and verified",
-             static_cast<double>(received.completed));
+             received.completed);
   SetCounter("raftkv_snapshots_receive_failed_total", "Snapshots refused on the way",
-             static_cast<double>(received.failed));
-  SetCounter("raftkv_snapshot_received_bytes_total", "Bytes of snapshots received",
-             static_cast<double>(received.bytes));
+             received.failed);
+  SetCounter("raftkv_snapshot_received_bytes_total", "Bytes of snapshots received", received.bytes);
   SetCounter("raftkv_snapshot_receive_seconds_total", "Time it took to receive snapshots",
              received.seconds);
 }
@@ -276,7 +262,7 @@ void Metrics::CollectConnections(const Sources& sources) {
   const auto refused = [this](const char* from, const ConnectionLimit* limit) {
     SetCounter("raftkv_connections_refused_total",
                "Connections closed at once, because too many files and connections were open",
-               static_cast<double>(limit->refused()), {{"from", from}});
+               limit->refused(), {{"from", from}});
   };
   refused("client", sources.client_connections);
   refused("peer", sources.peer_connections);
@@ -302,55 +288,49 @@ void Metrics::CollectProcess() {
            static_cast<double>(pages_total) * page);
   std::error_code ignored;
   const auto open = std::filesystem::directory_iterator("/proc/self/fd", ignored);
-  SetGauge("process_open_fds", "Open files and connections",
-           static_cast<double>(std::distance(begin(open), end(open))));
+  SetGauge("process_open_fds", "Open files and connections", std::distance(begin(open), end(open)));
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
-  SetGauge("process_max_fds", "Most files and connections that may be open",
-           static_cast<double>(limit.rlim_cur));
+  SetGauge("process_max_fds", "Most files and connections that may be open", limit.rlim_cur);
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   SetCounter("process_cpu_seconds_total", "User and system CPU time",
              Seconds(usage.ru_utime) + Seconds(usage.ru_stime));
   SetCounter("raftkv_log_lines_dropped_total",
-             "Lines of this process's log that stderr did not take",
-             static_cast<double>(LogLinesLost()));
+             "Lines of this process's log that stderr did not take", LogLinesLost());
 }
 
 void Metrics::CollectLeases(const LeaseStats& stats) {
   SetGauge("raftkv_leases", "Leases whose deadlines this node keeps; 0 unless it leads",
-           static_cast<double>(stats.leases));
+           stats.leases);
   SetGauge("raftkv_leases_overdue", "Leases past their deadline that have yet to be deleted",
-           static_cast<double>(stats.overdue));
+           stats.overdue);
   SetCounter("raftkv_lease_renewals_total", "Renewals that this node granted as the leader",
-             static_cast<double>(stats.renewals));
+             stats.renewals);
   SetCounter("raftkv_leases_expired_total", "Leases that this node ended as the leader",
-             static_cast<double>(stats.expired));
+             stats.expired);
 }
 
 void Metrics::CollectWatches(const WatchStats& stats) {
-  SetGauge("raftkv_watch_streams", "Streams on which clients watch",
-           static_cast<double>(stats.streams));
-  SetGauge("raftkv_watches", "Watches on these streams", static_cast<double>(stats.watches));
-  SetGauge("raftkv_watches_behind", "Watches that still have to get past events",
-           static_cast<double>(stats.behind));
+  SetGauge("raftkv_watch_streams", "Streams on which clients watch", stats.streams);
+  SetGauge("raftkv_watches", "Watches on these streams", stats.watches);
+  SetGauge("raftkv_watches_behind", "Watches that still have to get past events", stats.behind);
   SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
-           static_cast<double>(stats.event_bytes));
-  SetCounter("raftkv_watch_events_total", "Events sent to watches",
-             static_cast<double>(stats.events));
+           stats.event_bytes);
+  SetCounter("raftkv_watch_events_total", "Events sent to watches", stats.events);
 }
 
 void Metrics::CollectAuth(const Sources& sources) {
   SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
            sources.store->auth_stamp() == 0 ? 0 : 1);
   SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
-           static_cast<double>(sources.store->auth()->revision()));
+           sources.store->auth()->revision());
   SetCounter("raftkv_password_checks_total", "Passwords checked with bcrypt, which costs CPU time",
-             static_cast<double>(sources.logins->comparisons()));
+             sources.logins->comparisons());
   if (sources.audit == nullptr) return;
   SetCounter("raftkv_audit_lines_dropped_total",
              "Lines of the audit log that were dropped because the disk was too slow",
-             static_cast<double>(sources.audit->dropped()));
+             sources.audit->dropped());
 }
 
 std::vector<prometheus::MetricFamily> Metrics::Collect(const Sources& sources) {

@@ -1,8 +1,6 @@
 // Serves one unary method of a gRPC server that uses a completion queue.
 //
-// For small calls, the completion-queue API takes about two thirds of the CPU of the callback API
-// (DESIGN section 6). It also lets any thread send the answer, so the apply thread answers a put
-// directly.
+// Any thread may send the answer. Used for the rare calls between members (peer/peer_service.h).
 #pragma once
 
 #include <grpcpp/grpcpp.h>
@@ -25,7 +23,7 @@ class UnaryCall final : public Tag {
   // Asks gRPC for the next request of the method.
   using Accept = std::function<void(grpc::ServerContext*, Request*,
                                     grpc::ServerAsyncResponseWriter<Response>*, void* tag)>;
-  // Serves one request. Finish must then be called exactly once, on any thread.
+  // Serves one request. Finish or FinishAs must then be called exactly once, on any thread.
   using Handler = std::function<void(UnaryCall*)>;
 
   static void Start(OpenCalls* open, const Accept& accept, const Handler& handler) {

@@ -23,9 +23,6 @@ struct FirstStartOptions {
   std::vector<Url> listen_peer_urls;
   AcceptorTls tls;  // for listen_peer_urls
   Dialer dialer;
-  // How long to wait for one answer, and the pause between two rounds of questions.
-  std::chrono::milliseconds ask_timeout{1000};
-  std::chrono::milliseconds pause{200};
 };
 
 // Waits until every other member of the new cluster has confirmed that this one may start

@@ -7,19 +7,15 @@ namespace raftkv::server {
 namespace {
 
 constexpr auto kStopPoll = std::chrono::milliseconds(100);
+constexpr auto kHashTimeout = std::chrono::minutes(5);  // hashing a large state takes long
 
 }  // namespace
 
-HashKvAnswer StandingOf(const store::AppliedRecord& applied) {
+HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied) {
   HashKvAnswer answer;
   answer.applied = applied.position.index;
   answer.current_revision = static_cast<uint64_t>(applied.revision);
   answer.compact_revision = static_cast<uint64_t>(applied.compact_revision);
-  return answer;
-}
-
-HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied) {
-  HashKvAnswer answer = StandingOf(applied);
   answer.hash = hash.hash;
   answer.revision = static_cast<uint64_t>(hash.revision);
   answer.leases_hash = hash.leases_hash;
@@ -32,7 +28,7 @@ StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
   const auto stub = peer::v1::Peer::NewStub(question.dialer.ConnectToPeer(question.url));
   grpc::ClientContext context;
   AddPeerMetadata(&context, question.cluster, question.from, question.to, "");
-  context.set_deadline(std::chrono::system_clock::now() + question.timeout);
+  context.set_deadline(std::chrono::system_clock::now() + kHashTimeout);
   peer::v1::HashKvRequest request;
   request.set_revision(question.revision);
   request.set_hash_optional(true);

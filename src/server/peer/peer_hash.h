@@ -30,19 +30,15 @@ struct HashKvAnswer {
   bool operator==(const HashKvAnswer&) const = default;
 };
 
-// Returns an answer with a member's position, but without a hash.
-HashKvAnswer StandingOf(const store::AppliedRecord& applied);
-
-// Returns a member's answer: the hash that it made, and where it stands since.
+// Returns a member's answer: the hash that it computed, and its current position.
 HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied);
 
 struct HashKvQuestion {
   ClusterId cluster;
   NodeId from;
   NodeId to;
-  Url url;                                     // the address of `to`
-  uint64_t revision = 0;                       // 0: the current one
-  std::chrono::milliseconds timeout{300'000};  // hashing a large state takes its time
+  Url url;                // the address of `to`
+  uint64_t revision = 0;  // 0: the current one
   Dialer dialer = {};
 };
 

@@ -237,11 +237,6 @@ bool PeerLink::has_ended() const {
   return stopped_ && socket_ < 0 && !reports_;
 }
 
-bool PeerLink::connected() const {
-  std::lock_guard lock(mutex_);
-  return connected_;
-}
-
 Url PeerLink::url() const {
   std::lock_guard lock(mutex_);
   return options_.urls[current_];

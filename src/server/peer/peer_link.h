@@ -62,7 +62,6 @@ class PeerLink final : public rpc::EventLoop::Socket,
 
   const std::vector<Url>& urls() const { return options_.urls; }
   Url url() const;  // in use
-  bool connected() const;
   uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
   // rpc::EventLoop::Socket

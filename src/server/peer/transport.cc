@@ -216,15 +216,6 @@ bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
   return SendEncoded(leader, batch, /*need_stream=*/true);
 }
 
-void Transport::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
-                              peer::v1::ForwardRefused::Reason reason) {
-  peer::v1::Frame frame;
-  auto* refused = frame.mutable_forward_refused();
-  for (uint64_t id : request_ids) refused->add_request_ids(id);
-  refused->set_reason(reason);
-  SendFrame(to, frame);
-}
-
 uint64_t Transport::dropped() const {
   std::lock_guard lock(mutex_);
   uint64_t total = dropped_before_;
@@ -232,14 +223,13 @@ uint64_t Transport::dropped() const {
   return total;
 }
 
-std::vector<LinkStatus> Transport::Links() const {
+std::set<NodeId> Transport::LinkedContacts() const {
   std::lock_guard lock(mutex_);
-  std::vector<LinkStatus> links;
+  std::set<NodeId> contacts;
   for (const auto& [id, entry] : links_) {
-    links.push_back({id, entry.link->url().HostPort(), entry.member, entry.link->connected(),
-                     entry.link->dropped()});
+    if (!entry.member) contacts.insert(id);
   }
-  return links;
+  return contacts;
 }
 
 }  // namespace raftkv::server

@@ -29,15 +29,6 @@ namespace raftkv::server {
 
 class PeerLink;
 
-// The state of the link to one peer, for metrics and status pages.
-struct LinkStatus {
-  NodeId id;
-  std::string address;  // the one in use, "host:port"
-  bool member = false;  // false: a non-member that has contacted this node
-  bool connected = false;
-  uint64_t dropped = 0;
-};
-
 // Thread-safe, because both the event loop's thread and the log writer send messages.
 class Transport {
  public:
@@ -76,8 +67,6 @@ class Transport {
   // Sends client writes to the leader. Returns false if nothing was sent, because no stream is open
   // or the outbox is full. Then the writes were definitely not proposed.
   bool Forward(NodeId leader, std::vector<std::string> payloads);
-  void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
-                     peer::v1::ForwardRefused::Reason reason);
   // Sends a frame that may be lost.
   void SendFrame(NodeId to, const peer::v1::Frame& frame);
 
@@ -86,7 +75,8 @@ class Transport {
   // Returns how many messages were dropped since the start, because an outbox was full or the peer
   // was not connected.
   uint64_t dropped() const;
-  std::vector<LinkStatus> Links() const;
+  // Returns the non-members to which a link is kept. Tests check with it that these are few.
+  std::set<NodeId> LinkedContacts() const;
 
  private:
   struct LinkEntry {

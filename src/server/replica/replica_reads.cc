@@ -1,5 +1,5 @@
-// A replica's reads: from the request, over the quorum's word for an index, to that index being
-// applied here.
+// A replica's linearizable reads: each gets a read index from a quorum, and waits until that index
+// is applied here.
 #include <utility>
 
 #include "common/etcd_errors.h"

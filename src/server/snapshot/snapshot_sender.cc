@@ -13,6 +13,16 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
+constexpr uint64_t kUnacknowledgedChunksMax = 8;
+// Each connection is replaced after this time, so that a hanging one can't block the thread for
+// ever. The transfer continues where it was.
+constexpr auto kSnapshotConnectionTime = std::chrono::minutes(1);
+// How often one chunk is sent again if it arrived damaged.
+constexpr uint32_t kChunkResendsMax = 3;
+// A snapshot is reused for other followers that ask within this time, if it contains enough of
+// the log.
+constexpr auto kSnapshotReuseTime = std::chrono::minutes(1);
+
 }  // namespace
 
 // One request's progress, over all its connections.
@@ -35,7 +45,7 @@ class SnapshotSender::Connection {
         stub_(peer::v1::Peer::NewStub(sender->options_.dialer.ConnectToPeer(url))) {
     const SnapshotSenderOptions& options = sender->options_;
     AddPeerMetadata(&context_, options.cluster, options.self, to, options.advertise_url);
-    context_.set_deadline(std::chrono::system_clock::now() + options.connection_max);
+    context_.set_deadline(std::chrono::system_clock::now() + kSnapshotConnectionTime);
     {
       std::lock_guard lock(sender_->mutex_);
       sender_->call_ = &context_;
@@ -147,7 +157,7 @@ void SnapshotSender::Run() {
       const auto due = [this] { return stopped_ || !queue_.empty(); };
       if (!source_) {
         changed_.wait(lock, due);
-      } else if (!changed_.wait_for(lock, options_.reuse, due)) {
+      } else if (!changed_.wait_for(lock, kSnapshotReuseTime, due)) {
         lock.unlock();
         source_.reset();  // a checkpoint keeps files from being deleted
         continue;
@@ -180,7 +190,7 @@ void SnapshotSender::Run() {
 
 Status SnapshotSender::OpenSourceFor(const Request& request) {
   const bool fits = source_ && source_->last().index + 1 >= request.first_index &&
-                    options_.now() - source_time_ < options_.reuse;
+                    options_.now() - source_time_ < kSnapshotReuseTime;
   if (fits) return source_->Rewind(0);
   source_.reset();
   RAFTKV_ASSIGN_OR_RETURN(source_, open_());
@@ -269,7 +279,7 @@ Status SnapshotSender::GoTo(Transfer* transfer, uint64_t number) {
 
 Status SnapshotSender::SendChunks(Transfer* transfer, Connection* connection) {
   while (!transfer->delivered) {
-    const bool window_open = transfer->next - transfer->accepted < options_.window;
+    const bool window_open = transfer->next - transfer->accepted < kUnacknowledgedChunksMax;
     if (window_open && !transfer->exhausted) {
       RAFTKV_RETURN_IF_ERROR(SendOne(transfer, connection));
     } else {
@@ -307,7 +317,7 @@ Status SnapshotSender::TakeAnswer(Transfer* transfer, Connection* connection) {
       transfer->delivered = true;
       return Status::Ok();
     case peer::v1::SnapshotAnswer::RESEND:
-      if (++transfer->resends > options_.resends_max) {
+      if (++transfer->resends > kChunkResendsMax) {
         return {Code::kFailedPrecondition, "chunk " + std::to_string(answer.next_chunk()) +
                                                " was refused again and again: " + answer.reason()};
       }

@@ -29,18 +29,9 @@ struct SnapshotSenderOptions {
   std::string advertise_url;
   Dialer dialer = {};
   uint64_t rate_bytes = 100ull << 20;  // a second; 0: no limit
-  uint32_t window = 8;                 // unacknowledged chunks
   // The sender gives up on a receiver after this time without a connection or without progress.
   std::chrono::milliseconds give_up{30'000};
   std::chrono::milliseconds reconnect_pause{200};
-  // Each connection is replaced after this time, so that a hanging one can't block the thread for
-  // ever. The transfer continues where it was.
-  std::chrono::milliseconds connection_max{60'000};
-  // How often one chunk is sent again if it arrived damaged.
-  uint32_t resends_max = 3;
-  // A snapshot is reused for other followers that ask within this time, if it contains enough of
-  // the log.
-  std::chrono::milliseconds reuse{60'000};
   // For tests. The defaults are the steady clock, and a wait that Stop interrupts.
   std::function<std::chrono::steady_clock::time_point()> now;
   std::function<void(std::chrono::nanoseconds)> pause;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/log.h"
+#include "common/stop.h"
 
 namespace raftkv::server {
 namespace {
@@ -34,29 +35,18 @@ StatusOr<uint64_t> FreeBytes(const std::string& path) {
 Upkeep::Upkeep(const UpkeepOptions& options, UpkeepHooks hooks)
     : options_(options), hooks_(std::move(hooks)) {}
 
-Upkeep::~Upkeep() { Stop(); }
-
 void Upkeep::Start() {
-  thread_ = std::thread([this] { Run(); });
+  thread_ = std::jthread([this](const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      Step(Clock::now());
+      WaitForStop(stop, kStepEvery);
+    }
+  });
 }
 
 void Upkeep::Stop() {
-  {
-    std::lock_guard lock(mutex_);
-    stopped_ = true;
-  }
-  wake_.notify_all();
+  thread_.request_stop();
   if (thread_.joinable()) thread_.join();
-}
-
-void Upkeep::Run() {
-  std::unique_lock lock(mutex_);
-  while (!stopped_) {
-    lock.unlock();
-    Step(Clock::now());
-    lock.lock();
-    wake_.wait_for(lock, kStepEvery, [this] { return stopped_; });
-  }
 }
 
 void Upkeep::Step(Clock::time_point now) {

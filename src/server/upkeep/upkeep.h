@@ -4,7 +4,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -69,7 +68,6 @@ class Upkeep {
   using Clock = std::chrono::steady_clock;
 
   Upkeep(const UpkeepOptions& options, UpkeepHooks hooks);
-  ~Upkeep();
 
   void Start();
   // Stops, after waiting for a running flush. Idempotent.
@@ -81,7 +79,6 @@ class Upkeep {
   UpkeepStats stats() const;
 
  private:
-  void Run();
   void FlushIfDue(Index applied);
   void CutIfDue();
   uint64_t TailEntries();
@@ -110,10 +107,8 @@ class Upkeep {
   Clock::time_point next_space_check_{};
 
   mutable std::mutex mutex_;
-  std::condition_variable wake_;
-  bool stopped_ = false;
   UpkeepStats stats_;
-  std::thread thread_;
+  std::jthread thread_;  // last: it uses all of the above
 };
 
 // Returns the bytes that this user may still write to the file system that contains `path`.

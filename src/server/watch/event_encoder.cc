@@ -99,17 +99,17 @@ const SharedEvents& EventEncoder::For(const Watch& watch, bool* missed) {
                               (watch.wants_replaced ? 4 : 0)];
   if (!encoded.done) {
     encoded.done = true;
-    Encode(!watch.no_puts, !watch.no_deletes, watch.wants_replaced, &encoded);
+    Encode(watch, &encoded);
   }
   *missed = encoded.missed;
   return encoded.events;
 }
 
-void EventEncoder::Encode(bool puts, bool deletes, bool with_replaced, Encoded* out) const {
+void EventEncoder::Encode(const Watch& watch, Encoded* out) const {
   std::string events;
   for (const store::Change* change : changes_) {
-    if (!(change->version.tombstone ? deletes : puts)) continue;
-    if (!with_replaced || change->previous.none()) {
+    if (!watch.Wants(change->version.tombstone)) continue;
+    if (!watch.wants_replaced || change->previous.none()) {
       AppendEvent(*change, nullptr, &events);
       continue;
     }

@@ -49,7 +49,7 @@ class EventEncoder {
       : changes_(changes), find_replaced_(find_replaced), memory_(memory) {}
 
   // Returns the events that `watch` wants; null if it wants none of them. Sets `missed` if they
-  // can't be told without reading from disk.
+  // can't be encoded without reading from disk.
   const SharedEvents& For(const Watch& watch, bool* missed);
 
  private:
@@ -58,7 +58,7 @@ class EventEncoder {
     bool missed = false;
     SharedEvents events;
   };
-  void Encode(bool puts, bool deletes, bool with_replaced, Encoded* out) const;
+  void Encode(const Watch& watch, Encoded* out) const;
 
   const std::span<const store::Change* const> changes_;
   const FindReplaced& find_replaced_;

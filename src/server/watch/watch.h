@@ -13,13 +13,16 @@ struct HistoryRead;
 
 // There may be a million of them: keep it small.
 struct Watch {
-  // Where a watch is, which says who knows its keys and how it gets its events.
+  // Says which container holds the watch, and so how it gets its events.
   enum class Place : uint8_t {
     kLive,     // in the index of those that get events as they happen
     kReading,  // its past events are being read, for `read`
     kBehind,   // it waits for such a read
     kBlocked,  // it waits until its stream has room
   };
+
+  // Returns whether its filters let a delete, or a put, through.
+  bool Wants(bool is_delete) const { return !(is_delete ? no_deletes : no_puts); }
 
   WatchStream* stream = nullptr;  // null: cancelled during a read
   int64_t id = 0;

@@ -25,7 +25,7 @@ constexpr size_t kKeyBytesPerWatch = 512;
 
 bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> changes) {
   return std::ranges::any_of(changes, [&watch](const store::Change* change) {
-    return !(change->version.tombstone ? watch.no_deletes : watch.no_puts);
+    return watch.Wants(change->version.tombstone);
   });
 }
 
