@@ -14,8 +14,6 @@
 namespace raftkv::tls {
 namespace {
 
-using CrlPtr = std::unique_ptr<X509_CRL, Freer<X509_CRL, X509_CRL_free>>;
-
 constexpr auto kRefreshInterval = std::chrono::seconds(1);
 
 std::string Der(const X509_NAME* name) {

@@ -26,8 +26,7 @@ enum class Protocol { kHttp1, kHttp2 };
 
 // Returns a context for servers with the certificates that are in force now. When files->current()
 // changes, make a new context. `files` must outlive the context.
-StatusOr<SslContextPtr> MakeServerContext(const CertificateFiles* files,
-                                          Protocol protocol = Protocol::kHttp1);
+StatusOr<SslContextPtr> MakeServerContext(const CertificateFiles* files, Protocol protocol);
 
 // The same for clients, which speak HTTP/2. They offer `protocols`, the preferred one first. `files`
 // may be null: then servers' certificates must come from the system's CAs. Call SetServerHost for

@@ -13,6 +13,7 @@
 
 namespace raftkv::tls {
 
+using CrlPtr = std::unique_ptr<X509_CRL, Freer<X509_CRL, X509_CRL_free>>;
 using BioPtr = std::unique_ptr<BIO, Freer<BIO, BIO_free_all>>;
 
 // Returns a source from which OpenSSL reads `text`, which must outlive it.

@@ -1,7 +1,6 @@
 // The operator's subcommands against a cluster's services faked in this process.
 #include <map>
 #include <mutex>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -136,24 +135,14 @@ class FakeCluster : public etcdserverpb::Cluster::Service,
                      static_cast<etcdserverpb::Maintenance::Service*>(this)};
 };
 
-class CtlAdminTest : public testing::Test {
+class CtlAdminTest : public CtlTest {
  protected:
-  Client NewClient(std::vector<std::string> endpoints) {
-    ClientOptions options;
-    options.endpoints = std::move(endpoints);
-    return Client(options, &clock_);
-  }
   int Replace(milliseconds timeout = milliseconds(60'000)) {
     Client client = NewClient({cluster_.endpoint()});
     return RunMemberReplace(&client, output_, 0xa2, {"n3", {"http://127.0.0.1:3"}, true}, timeout);
   }
 
-  SkippingClock clock_;
   FakeCluster cluster_;
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
-  const Output output_{printer_.get(), &out_, &err_};
 };
 
 TEST_F(CtlAdminTest, AddSaysHowToStartTheNewMember) {

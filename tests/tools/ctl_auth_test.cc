@@ -3,7 +3,6 @@
 #include <map>
 #include <mutex>
 #include <set>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -127,9 +126,9 @@ class FakeGuard : public etcdserverpb::Auth::Service,
                      static_cast<etcdserverpb::Watch::Service*>(this)};
 };
 
-class CtlAuthTest : public testing::Test {
+class CtlAuthTest : public CtlTest {
  protected:
-  Client NewClient(const std::string& password = kPassword) {
+  Client LoggedInClient(const std::string& password = kPassword) {
     ClientOptions options;
     options.endpoints = {guard_.endpoint()};
     options.login = std::make_shared<Login>("root", [this, password]() -> StatusOr<std::string> {
@@ -144,17 +143,12 @@ class CtlAuthTest : public testing::Test {
     return RunPut(client, output_, request);
   }
 
-  SkippingClock clock_;
   FakeGuard guard_;
   int asked_ = 0;  // for the password
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
-  const Output output_{printer_.get(), &out_, &err_};
 };
 
 TEST_F(CtlAuthTest, LogsInOnceForAllCalls) {
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(Put(&client), kExitOk) << err_.str();
   EXPECT_EQ(Put(&client), kExitOk) << err_.str();
   EXPECT_THAT(guard_.shown, ElementsAre("t1", "t1"));
@@ -163,7 +157,7 @@ TEST_F(CtlAuthTest, LogsInOnceForAllCalls) {
 
 TEST_F(CtlAuthTest, GoesOnWithoutATokenWhereAuthenticationIsOff) {
   guard_.is_on = false;
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(Put(&client), kExitOk) << err_.str();
   EXPECT_THAT(guard_.shown, ElementsAre("-"));
   // It is turned on while the client lives.
@@ -173,7 +167,7 @@ TEST_F(CtlAuthTest, GoesOnWithoutATokenWhereAuthenticationIsOff) {
 }
 
 TEST_F(CtlAuthTest, LogsInAgainWhenTheTokenExpired) {
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(Put(&client), kExitOk);
   guard_.ExpireTokens();
   EXPECT_EQ(Put(&client), kExitOk) << err_.str();
@@ -183,14 +177,14 @@ TEST_F(CtlAuthTest, LogsInAgainWhenTheTokenExpired) {
 
 TEST_F(CtlAuthTest, ANewLoginIsTriedOnlyOnce) {
   guard_.refuses_all = true;
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(Put(&client), kExitFailed);
   EXPECT_THAT(guard_.shown, ElementsAre("t1", "t2"));
   EXPECT_EQ(err_.str(), "raftkvctl: put: etcdserver: invalid auth token\n");
 }
 
 TEST_F(CtlAuthTest, AWrongPasswordEndsTheCommandAndIsNotShown) {
-  Client client = NewClient("wr0ng");
+  Client client = LoggedInClient("wr0ng");
   EXPECT_EQ(Put(&client), kExitFailed);
   EXPECT_THAT(guard_.shown, ElementsAre());
   EXPECT_EQ(err_.str(),
@@ -199,16 +193,14 @@ TEST_F(CtlAuthTest, AWrongPasswordEndsTheCommandAndIsNotShown) {
 }
 
 TEST_F(CtlAuthTest, WithoutALoginItSaysWhatToDo) {
-  ClientOptions options;
-  options.endpoints = {guard_.endpoint()};
-  Client client(options, &clock_);
+  Client client = NewClient({guard_.endpoint()});
   EXPECT_EQ(Put(&client), kExitFailed);
   EXPECT_THAT(err_.str(),
               HasSubstr("user name is empty: authentication is on; log in with --user"));
 }
 
 TEST_F(CtlAuthTest, AWatchLogsInAgain) {
-  Client client = NewClient();
+  Client client = LoggedInClient();
   ASSERT_EQ(Put(&client), kExitOk);
   guard_.ExpireTokens();
   int64_t seen = 0;
@@ -223,9 +215,7 @@ TEST_F(CtlAuthTest, AWatchLogsInAgain) {
 }
 
 TEST_F(CtlAuthTest, AWatchThatMayNotBeEndsWithTheServersWords) {
-  ClientOptions options;
-  options.endpoints = {guard_.endpoint()};
-  Client client(options, &clock_);
+  Client client = NewClient({guard_.endpoint()});
   const raftkv::Status status = Watch(&client, {}, {[](const auto&) { return true; }, {}});
   EXPECT_THAT(status.message(), HasSubstr("etcdserver: user name is empty: authentication is on"));
   EXPECT_THAT(status.message(), Not(HasSubstr("rpc error")));
@@ -233,7 +223,7 @@ TEST_F(CtlAuthTest, AWatchThatMayNotBeEndsWithTheServersWords) {
 
 TEST_F(CtlAuthTest, EnableGivesRootItsRole) {
   guard_.is_on = false;
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(RunAuthEnable(&client, output_), kExitOk) << err_.str();
   EXPECT_EQ(out_.str(), "Authentication Enabled\n");
   EXPECT_THAT(guard_.root_roles, ElementsAre("root"));
@@ -242,7 +232,7 @@ TEST_F(CtlAuthTest, EnableGivesRootItsRole) {
 TEST_F(CtlAuthTest, EnableWithoutRootSaysHowToMakeIt) {
   guard_.is_on = false;
   guard_.has_root = false;
-  Client client = NewClient();
+  Client client = LoggedInClient();
   EXPECT_EQ(RunAuthEnable(&client, output_), kExitFailed);
   EXPECT_THAT(err_.str(), HasSubstr("root user does not exist: make it with 'raftkvctl user add"));
 }

@@ -4,7 +4,6 @@
 #include <deque>
 #include <future>
 #include <mutex>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -114,10 +113,10 @@ class FakeNode : public etcdserverpb::KV::Service, public etcdserverpb::Maintena
 // An address that nothing listens on: it was free a moment ago.
 std::string DeadEndpoint() { return FakeNode().endpoint(); }
 
-class CtlClientTest : public testing::Test {
+class CtlClientTest : public CtlTest {
  protected:
-  int Put(std::vector<std::string> endpoints, milliseconds timeout = milliseconds(5000)) {
-    Client client = NewClient(std::move(endpoints), timeout);
+  int Put(const std::vector<std::string>& endpoints, milliseconds timeout = milliseconds(5000)) {
+    Client client = NewClient(endpoints, timeout);
     return Put(&client);
   }
   int Put(Client* client) {
@@ -125,25 +124,13 @@ class CtlClientTest : public testing::Test {
     request.set_key("k");
     return RunPut(client, output_, request);
   }
-  int Get(std::vector<std::string> endpoints, milliseconds timeout = milliseconds(5000)) {
-    Client client = NewClient(std::move(endpoints), timeout);
+  int Get(const std::vector<std::string>& endpoints, milliseconds timeout = milliseconds(5000)) {
+    Client client = NewClient(endpoints, timeout);
     etcdserverpb::RangeRequest request;
     request.set_key("k");
     request.set_count_only(true);
     return RunGet(&client, output_, request);
   }
-  Client NewClient(std::vector<std::string> endpoints, milliseconds timeout) {
-    ClientOptions options;
-    options.endpoints = std::move(endpoints);
-    options.command_timeout = timeout;
-    return Client(options, &clock_);
-  }
-
-  SkippingClock clock_;
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
-  const Output output_{printer_.get(), &out_, &err_};
 };
 
 TEST_F(CtlClientTest, AReadGoesToTheNextEndpointWhenOneIsUnavailable) {
@@ -198,7 +185,7 @@ TEST_F(CtlClientTest, AWriteIsSentAgainUnderTheSameSessionAndSequence) {
 
 TEST_F(CtlClientTest, TheNextWriteHasTheNextSequence) {
   FakeNode node;
-  Client client = NewClient({node.endpoint()}, milliseconds(5000));
+  Client client = NewClient({node.endpoint()});
   EXPECT_EQ(Put(&client), kExitOk);
   EXPECT_EQ(Put(&client), kExitOk);
   ASSERT_EQ(node.seen().size(), 2u);
@@ -282,7 +269,7 @@ TEST_F(CtlClientTest, MoveLeaderIsSentOnceAndToTheLeader) {
   follower.SetLeader(2, 1);
   FakeNode leader(Script{{StatusCode::UNAVAILABLE}});
   leader.SetLeader(1, 1);
-  Client client = NewClient({follower.endpoint(), leader.endpoint()}, milliseconds(5000));
+  Client client = NewClient({follower.endpoint(), leader.endpoint()});
   EXPECT_EQ(RunMoveLeader(&client, output_, 2), kExitUnknown);
   EXPECT_EQ(follower.seen().size(), 0u);
   ASSERT_EQ(leader.seen().size(), 1u);
@@ -296,7 +283,7 @@ TEST_F(CtlClientTest, StatusAndHealthAskEachEndpointOnceAndFailIfOneDoes) {
   FakeNode good;
   good.SetLeader(1, 1);
   FakeNode bad(Script{{StatusCode::UNAVAILABLE}});
-  Client client = NewClient({good.endpoint(), bad.endpoint()}, milliseconds(5000));
+  Client client = NewClient({good.endpoint(), bad.endpoint()});
   EXPECT_EQ(RunHealth(&client, output_, /*cluster=*/false), kExitFailed);
   EXPECT_THAT(out_.str(), HasSubstr(good.endpoint() + " is healthy: "));
   EXPECT_THAT(out_.str(), HasSubstr(bad.endpoint() + " is unhealthy: failed to commit proposal: "));

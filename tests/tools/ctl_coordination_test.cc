@@ -3,7 +3,6 @@
 #include <atomic>
 #include <deque>
 #include <mutex>
-#include <sstream>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -86,13 +85,11 @@ class FakeWatch : public etcdserverpb::Watch::Service {
 
 const grpc::Status kGone(StatusCode::UNAVAILABLE, "server stopped");
 
-class CtlCoordinationTest : public testing::Test {
+class CtlCoordinationTest : public CtlTest {
  protected:
-  Client NewClient(std::vector<std::string> endpoints) {
-    ClientOptions options;
-    options.endpoints = std::move(endpoints);
-    options.command_timeout = milliseconds(1000);
-    return Client(options, &clock_);
+  // Returns a client whose calls time out after a second.
+  Client NewClient(const std::vector<std::string>& endpoints) {
+    return CtlTest::NewClient(endpoints, milliseconds(1000));
   }
   // Watches until `events` have come.
   Status WatchFor(Client* client, size_t events, int64_t revision = 0) {
@@ -109,11 +106,6 @@ class CtlCoordinationTest : public testing::Test {
     return Watch(client, request, handlers);
   }
 
-  SkippingClock clock_;
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
-  const Output output_{printer_.get(), &out_, &err_};
   std::vector<int64_t> seen_;
   std::string notices_;
 };
@@ -206,18 +198,12 @@ TEST(RunChild, TellsHowTheProgramEnded) {
   EXPECT_THAT(RunChild({"/no/such/program"}, {}).status().message(), HasSubstr("can't run /no"));
 }
 
-TEST(RunChild, AStopSparesAChildThatWasThereBefore) {
+TEST(RunChild, AStopEndsTheProgramAndSparesAChildThatWasThereBefore) {
   FILE* const earlier = popen("exec cat", "w");
   std::stop_source stop;
   stop.request_stop();
   EXPECT_EQ(RunChild({"sleep", "600"}, {}, stop.get_token()).value(), 128 + 15);
   EXPECT_EQ(pclose(earlier), 0);
-}
-
-TEST(RunChild, AStopEndsTheProgram) {
-  std::stop_source stop;
-  stop.request_stop();
-  EXPECT_EQ(RunChild({"sleep", "600"}, {}, stop.get_token()).value(), 128 + 15);
 }
 
 // One lease of 1 s, which is there until it is forgotten, and keys that nobody else has.

@@ -5,7 +5,6 @@
 
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -111,7 +110,7 @@ class FakeNode : public etcdserverpb::Maintenance::Service {
   FakeServer server_{this};
 };
 
-class CtlSnapshotTest : public testing::Test {
+class CtlSnapshotTest : public CtlTest {
  protected:
   CtlSnapshotTest()
       : directory_(testing::TempDir() + "ctl_snapshot_" +
@@ -124,9 +123,7 @@ class CtlSnapshotTest : public testing::Test {
   ~CtlSnapshotTest() override { fs::remove_all(directory_); }
 
   int Save(const std::vector<std::string>& endpoints) {
-    ClientOptions options;
-    options.endpoints = endpoints;
-    Client client(options, Clock::Real());
+    Client client = NewClient(endpoints);
     return RunSnapshotSave(&client, output_, path_);
   }
   void WriteBackup(const std::string& bytes) {
@@ -146,10 +143,6 @@ class CtlSnapshotTest : public testing::Test {
   std::string directory_;
   std::string bytes_;
   std::string path_;
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
-  const Output output_{printer_.get(), &out_, &err_};
 };
 
 TEST_F(CtlSnapshotTest, SaveWritesTheFileAndStatusSaysWhatIsInIt) {

@@ -2,7 +2,6 @@
 // nobody does.
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -30,7 +29,7 @@ class CountingKv : public etcdserverpb::KV::Service {
   }
 };
 
-class CtlTlsTest : public testing::Test {
+class CtlTlsTest : public CtlTest {
  protected:
   CtlTlsTest() {
     std::string path = testing::TempDir() + "/tls-XXXXXX";
@@ -82,7 +81,7 @@ class CtlTlsTest : public testing::Test {
     request.set_key("k");
     request.set_count_only(true);
     err_.str("");
-    return RunGet(&client, {printer_.get(), &out_, &err_}, request);
+    return RunGet(&client, output_, request);
   }
 
   TlsFlags Trusting(const std::string& client = "") const {
@@ -100,10 +99,6 @@ class CtlTlsTest : public testing::Test {
   CountingKv kv_;
   std::unique_ptr<CertificateFiles> server_files_;
   std::unique_ptr<FakeServer> server_;
-  SkippingClock clock_;
-  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
-  std::ostringstream out_;
-  std::ostringstream err_;
 };
 
 TEST_F(CtlTlsTest, WithCertificatesAnEndpointWithoutSchemeIsTls) {

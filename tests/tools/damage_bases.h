@@ -1,5 +1,4 @@
-// Whole directories of several shapes, as runs of the engine, the log and the store leave them:
-// what a damage test breaks.
+// Makes intact data directories in several states, for the tests that damage them.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// What a database holds, read by nothing of what the tests test: plain RocksDB with its own
-// defaults. With it a test decides whether damage did any harm.
+// Reads a database with plain RocksDB and its defaults, without the code under test. Tests use it
+// to decide whether damage did any harm.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ struct LogicalContents {
   bool Covers() const { return last >= applied && last >= commit; }
 };
 
-// In a child process. Any error, or a crash: it can't be read.
+// Reads the database in a child process. Returns an error if that fails or crashes.
 StatusOr<LogicalContents> ReadLogicalContents(const std::string& db_path);
 
 // Where the records of an undamaged WAL file begin, and where the last whole one ends.

@@ -5,12 +5,16 @@
 #include <chrono>
 #include <initializer_list>
 #include <memory>
+#include <sstream>
 #include <string>
+#include <vector>
 
 #include <grpcpp/server.h>
 #include <grpcpp/server_builder.h>
+#include <gtest/gtest.h>
 
 #include "tools/ctl/client.h"
+#include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {
 
@@ -52,6 +56,24 @@ class FakeServer {
  private:
   std::unique_ptr<grpc::Server> server_;
   std::string endpoint_;
+};
+
+// Makes clients that never wait, and collects what commands print.
+class CtlTest : public testing::Test {
+ protected:
+  Client NewClient(const std::vector<std::string>& endpoints,
+                   std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
+    ClientOptions options;
+    options.endpoints = endpoints;
+    options.command_timeout = timeout;
+    return Client(options, &clock_);
+  }
+
+  SkippingClock clock_;
+  std::unique_ptr<Printer> printer_ = NewSimplePrinter({});
+  std::ostringstream out_;
+  std::ostringstream err_;
+  const Output output_{printer_.get(), &out_, &err_};
 };
 
 }  // namespace raftkv::tools::ctl

@@ -1,4 +1,4 @@
-// What a tool made, looked at as a starting node looks at it.
+// Opens a data directory that a tool has made, as a starting node would.
 #pragma once
 
 #include <map>

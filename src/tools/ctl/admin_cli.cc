@@ -1,25 +1,26 @@
-#include "tools/ctl/admin_cli.h"
-
-#include <charconv>
+// Defines the operator's subcommands: member, alarm, defrag, hashkv and snapshot.
 #include <chrono>
-#include <functional>
 #include <utility>
-#include <vector>
 
 #include <CLI/CLI.hpp>
 
 #include "tools/ctl/maintenance_commands.h"
 #include "tools/ctl/member_commands.h"
 #include "tools/ctl/snapshot_commands.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
+namespace {
 
-struct AdminCli::Impl {
-  using Runner = std::function<int(Client*, const Output&)>;
+struct AdminCli : Subcommands {
+  explicit AdminCli(CLI::App* app) {
+    AddMembers(app);
+    AddMaintenance(app);
+    AddSnapshot(app);
+  }
 
-  std::vector<std::pair<CLI::App*, Runner>> commands;
-  // What the command line gives them.
+  // The arguments of the subcommands.
   uint64_t member = 0;
   NewMember added;
   std::chrono::milliseconds timeout = std::chrono::minutes(10);
@@ -31,12 +32,9 @@ struct AdminCli::Impl {
   void AddMembers(CLI::App* app);
   void AddMaintenance(CLI::App* app);
   void AddSnapshot(CLI::App* app);
-  CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
-                const std::string& example, Runner run);
-  int RunRestore(const Output& output) const;
 };
 
-// An option that is taken as `parse` understands it; what that refuses is wrong usage.
+// Adds an option whose text `parse` converts. An error from `parse` is a usage error.
 template <typename Value, typename Parse>
 CLI::Option* AddParsed(CLI::App* command, const std::string& name, Value* value, Parse parse,
                        const std::string& description) {
@@ -54,73 +52,41 @@ StatusOr<std::chrono::milliseconds> ParseTimeout(const std::string& text) {
   if (const std::optional<uint64_t> ms = ParseDurationMs(text)) {
     return std::chrono::milliseconds(*ms);
   }
-  return Status(Code::kInvalidArgument, "'" + text + "' is not a duration (such as 5m)");
+  return InvalidArgument("'" + text + "' is not a duration (such as 5m)");
 }
 
-CLI::App* AddCommand(CLI::App* app, const std::string& name, const std::string& description,
-                     const std::string& example) {
-  CLI::App* command = app->add_subcommand(name, description);
-  command->footer("Example:\n  " + example);
-  return command;
-}
-
-StatusOr<uint64_t> ParseMemberId(const std::string& text) {
-  uint64_t id = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, id, 16);
-  if (error != std::errc() || end != last || id == 0) {
-    return Status(Code::kInvalidArgument,
-                  "'" + text + "' is not a member id (see raftkvctl member list)");
-  }
-  return id;
-}
-
-int UsageError(const Output& output, const std::string& message) {
-  *output.err << "raftkvctl: " << message << "\n";
-  return kExitUsage;
-}
-
-CLI::App* AdminCli::Impl::Add(CLI::App* app, const std::string& name,
-                              const std::string& description, const std::string& example,
-                              Runner run) {
-  return commands.emplace_back(AddCommand(app, name, description, example), std::move(run)).first;
-}
-
-void AdminCli::Impl::AddMembers(CLI::App* app) {
+void AdminCli::AddMembers(CLI::App* app) {
   CLI::App* group = AddCommand(app, "member", "The members of the cluster and changes of them",
                                "raftkvctl member list");
   group->require_subcommand(1);
   Add(group, "list", "List the members", "raftkvctl member list -w table",
-      [](Client* client, const Output& output) { return RunMemberList(client, output); });
+      [](const Context& c) { return RunMemberList(c.client, c.output); });
   CLI::App* add = Add(
       group, "add",
       "Add a member, and say how to start it. It counts for the quorum only once it has started "
       "and caught up",
       "raftkvctl member add n4 --peer-urls http://10.0.0.4:2380",
-      [this](Client* client, const Output& output) { return RunMemberAdd(client, output, added); });
+      [this](const Context& c) { return RunMemberAdd(c.client, c.output, added); });
   CLI::App* remove =
       Add(group, "remove", "Remove a member, for good", "raftkvctl member remove 8211f1d0f64f3269",
-          [this](Client* client, const Output& output) {
-            return RunMemberRemove(client, output, member);
-          });
+          [this](const Context& c) { return RunMemberRemove(c.client, c.output, member); });
   CLI::App* promote = Add(group, "promote", "Make a learner that is in sync a voter",
-                          "raftkvctl member promote 8211f1d0f64f3269",
-                          [this](Client* client, const Output& output) {
-                            return RunMemberPromote(client, output, member);
+                          "raftkvctl member promote 8211f1d0f64f3269", [this](const Context& c) {
+                            return RunMemberPromote(c.client, c.output, member);
                           });
   CLI::App* update =
       Add(group, "update", "Change where a member is reached",
           "raftkvctl member update 8211f1d0f64f3269 --peer-urls http://10.0.0.7:2380",
-          [this](Client* client, const Output& output) {
-            return RunMemberUpdate(client, output, member, added.peer_urls);
+          [this](const Context& c) {
+            return RunMemberUpdate(c.client, c.output, member, added.peer_urls);
           });
   CLI::App* replace =
       Add(group, "replace",
           "Put a new member in the place of an old one: add it, say how to start it, wait until it "
           "has caught up, promote it, remove the old one. May be run again wherever it was cut off",
           "raftkvctl member replace 8211f1d0f64f3269 n4 --peer-urls http://10.0.0.4:2380",
-          [this](Client* client, const Output& output) {
-            return RunMemberReplace(client, output, member, added, timeout);
+          [this](const Context& c) {
+            return RunMemberReplace(c.client, c.output, member, added, timeout);
           });
   for (CLI::App* command : {remove, promote, update, replace}) {
     AddParsed(command, "id", &member, ParseMemberId, "The member's id, hexadecimal")->required();
@@ -138,75 +104,58 @@ void AdminCli::Impl::AddMembers(CLI::App* app) {
       ->default_str("10m");
 }
 
-void AdminCli::Impl::AddMaintenance(CLI::App* app) {
+void AdminCli::AddMaintenance(CLI::App* app) {
   CLI::App* alarm = AddCommand(app, "alarm", "Alarms that are raised", "raftkvctl alarm list");
   alarm->require_subcommand(1);
   Add(alarm, "list", "List the alarms", "raftkvctl alarm list",
-      [](Client* client, const Output& output) { return RunAlarmList(client, output); });
+      [](const Context& c) { return RunAlarmList(c.client, c.output); });
   Add(alarm, "disarm", "Take all alarms back", "raftkvctl alarm disarm",
-      [](Client* client, const Output& output) { return RunAlarmDisarm(client, output); });
+      [](const Context& c) { return RunAlarmDisarm(c.client, c.output); });
   CLI::App* defrag = Add(
       app, "defrag",
       "Rewrite the store of each endpoint without what was deleted, and wait until that is done; "
       "reads and writes go on",
       "raftkvctl defrag --cluster",
-      [this](Client* client, const Output& output) { return RunDefrag(client, output, cluster); });
+      [this](const Context& c) { return RunDefrag(c.client, c.output, cluster); });
   CLI::App* hashkv =
       Add(app, "hashkv", "Compare a hash of the data at one revision between endpoints",
-          "raftkvctl hashkv --cluster", [this](Client* client, const Output& output) {
-            return RunHashKv(client, output, cluster, revision);
-          });
+          "raftkvctl hashkv --cluster",
+          [this](const Context& c) { return RunHashKv(c.client, c.output, cluster, revision); });
   hashkv->add_option("--rev", revision, "The revision (default: the newest that all have)");
   for (CLI::App* command : {defrag, hashkv}) {
     command->add_flag("--cluster", cluster, "Every member, not only --endpoints");
   }
 }
 
-void AdminCli::Impl::AddSnapshot(CLI::App* app) {
+void AdminCli::AddSnapshot(CLI::App* app) {
   CLI::App* group = AddCommand(app, "snapshot", "Backups", "raftkvctl snapshot save backup.db");
   group->require_subcommand(1);
-  CLI::App* save =
-      Add(group, "save", "Save a snapshot of a running node in a file",
-          "raftkvctl snapshot save backup.db", [this](Client* client, const Output& output) {
-            return RunSnapshotSave(client, output, path);
-          });
-  CLI::App* status =
-      Add(group, "status", "Check a snapshot file, and say what it holds",
-          "raftkvctl snapshot status backup.db -w table",
-          [this](Client*, const Output& output) { return RunSnapshotStatus(output, path); });
+  CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
+                       "raftkvctl snapshot save backup.db", [this](const Context& c) {
+                         return RunSnapshotSave(c.client, c.output, path);
+                       });
+  CLI::App* status = Add(group, "status", "Check a snapshot file, and say what it holds",
+                         "raftkvctl snapshot status backup.db -w table",
+                         [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
   CLI::App* const r =
       Add(group, "restore",
           "Make the data directory of one node of a new cluster; no node needs to run",
           "raftkvctl snapshot restore backup.db --name n1 --initial-cluster "
           "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380 --initial-cluster-token restored "
           "--initial-advertise-peer-urls http://10.0.0.1:2380 --data-dir n1.raftkv",
-          [this](Client*, const Output& output) { return RunRestore(output); });
-  for (CLI::App* command : {save, status, r}) {
+          [this](const Context& c) { return RunSnapshotRestore(c.output, restore); });
+  for (CLI::App* command : {save, status}) {
     command->add_option("file", path, "The snapshot file")->required();
   }
+  r->add_option("file", restore.path, "The snapshot file")->required();
   r->add_option("--data-dir", restore.data_dir, "What to make (default: <name>.raftkv)");
   AddNewClusterOptions(r, &restore);
 }
 
-int AdminCli::Impl::RunRestore(const Output& output) const {
-  RestoreFlags flags = restore;
-  flags.path = path;
-  return RunSnapshotRestore(output, flags);
-}
+}  // namespace
 
-AdminCli::AdminCli(CLI::App* app) : impl_(std::make_unique<Impl>()) {
-  impl_->AddMembers(app);
-  impl_->AddMaintenance(app);
-  impl_->AddSnapshot(app);
-}
-
-AdminCli::~AdminCli() = default;
-
-std::optional<int> AdminCli::Run(Client* client, const Output& output) const {
-  for (const auto& [command, run] : impl_->commands) {
-    if (*command) return run(client, output);
-  }
-  return std::nullopt;
+std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app) {
+  return std::make_unique<AdminCli>(app);
 }
 
 }  // namespace raftkv::tools::ctl

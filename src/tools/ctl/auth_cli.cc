@@ -1,27 +1,25 @@
-#include "tools/ctl/auth_cli.h"
-
+// Defines the subcommands user, role and auth.
 #include <functional>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include <CLI/CLI.hpp>
 
-#include "tools/ctl/admin_cli.h"
 #include "tools/ctl/auth_commands.h"
 #include "tools/ctl/password.h"
+#include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
+namespace {
 
-struct AuthCli::Impl {
-  struct Context {
-    Client* client;
-    const Output& output;
-    WordEncoding words;
-  };
-  using Runner = std::function<int(const Context&)>;
+struct AuthCli : Subcommands {
+  explicit AuthCli(CLI::App* app) {
+    AddUser(app);
+    AddRole(app);
+    AddAuth(app);
+  }
 
-  std::vector<std::pair<CLI::App*, Runner>> commands;
+  bool has_password() const override { return new_password || user.find(':') != std::string::npos; }
+
   // The arguments of the subcommands.
   std::string user;  // `user add` also takes NAME:PASSWORD
   std::string role;
@@ -32,10 +30,6 @@ struct AuthCli::Impl {
   std::string permission_type;
   KeyFlags keys;
 
-  CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
-                const std::string& example, Runner run) {
-    return commands.emplace_back(AddCommand(app, name, description, example), std::move(run)).first;
-  }
   void AddUser(CLI::App* app);
   void AddRole(CLI::App* app);
   void AddAuth(CLI::App* app);
@@ -46,7 +40,7 @@ struct AuthCli::Impl {
                      const std::function<int(const authpb::Permission&)>& run) const;
 };
 
-int AuthCli::Impl::RunAdd(const Context& c) const {
+int AuthCli::RunAdd(const Context& c) const {
   std::string name = user;
   std::optional<std::string> password = new_password;
   if (const size_t colon = user.find(':'); !password && !no_password && colon != user.npos) {
@@ -64,14 +58,14 @@ int AuthCli::Impl::RunAdd(const Context& c) const {
   });
 }
 
-int AuthCli::Impl::WithPermission(const Context& c,
-                                  const std::function<int(const authpb::Permission&)>& run) const {
+int AuthCli::WithPermission(const Context& c,
+                            const std::function<int(const authpb::Permission&)>& run) const {
   const StatusOr<authpb::Permission> permission = ToPermission(permission_type, keys, c.words);
   if (!permission.ok()) return UsageError(c.output, permission.status().message());
   return run(*permission);
 }
 
-void AuthCli::Impl::AddUser(CLI::App* app) {
+void AuthCli::AddUser(CLI::App* app) {
   CLI::App* group =
       AddCommand(app, "user", "Add, change and list users",
                  "raftkvctl user add alice\n  raftkvctl user grant-role alice reader");
@@ -118,7 +112,7 @@ void AuthCli::Impl::AddUser(CLI::App* app) {
   get->add_flag("--detail", is_detailed, "Also show the permissions of the roles");
 }
 
-void AuthCli::Impl::AddRole(CLI::App* app) {
+void AuthCli::AddRole(CLI::App* app) {
   CLI::App* group =
       AddCommand(app, "role", "Add, change and list roles, which say what users may read and write",
                  "raftkvctl role add reader\n"
@@ -157,7 +151,7 @@ void AuthCli::Impl::AddRole(CLI::App* app) {
   AddPermissionKeys(revoke, &keys);
 }
 
-void AuthCli::Impl::AddAuth(CLI::App* app) {
+void AuthCli::AddAuth(CLI::App* app) {
   CLI::App* group = AddCommand(app, "auth", "Turn authentication on or off",
                                "raftkvctl user add root\n  raftkvctl auth enable");
   group->require_subcommand(1);
@@ -172,23 +166,10 @@ void AuthCli::Impl::AddAuth(CLI::App* app) {
       [](const Context& c) { return RunAuthStatus(c.client, c.output); });
 }
 
-AuthCli::AuthCli(CLI::App* app) : impl_(std::make_unique<Impl>()) {
-  impl_->AddUser(app);
-  impl_->AddRole(app);
-  impl_->AddAuth(app);
-}
+}  // namespace
 
-AuthCli::~AuthCli() = default;
-
-bool AuthCli::has_password() const {
-  return impl_->new_password || impl_->user.find(':') != std::string::npos;
-}
-
-std::optional<int> AuthCli::Run(Client* client, const Output& output, WordEncoding words) const {
-  for (const auto& [command, run] : impl_->commands) {
-    if (*command) return run({client, output, words});
-  }
-  return std::nullopt;
+std::unique_ptr<Subcommands> AddAuthCommands(CLI::App* app) {
+  return std::make_unique<AuthCli>(app);
 }
 
 }  // namespace raftkv::tools::ctl

@@ -35,11 +35,6 @@ StatusOr<std::string> Choose(Client* client, const NewPassword& password) {
   return password();
 }
 
-int BadPassword(const Output& output, const char* command, const Status& status) {
-  *output.err << "raftkvctl: " << command << ": " << status.message() << "\n";
-  return kExitUsage;
-}
-
 }  // namespace
 
 int RunUserAdd(Client* client, const Output& output, const std::string& name,
@@ -48,7 +43,7 @@ int RunUserAdd(Client* client, const Output& output, const std::string& name,
   request.set_name(name);
   if (password) {
     StatusOr<std::string> chosen = Choose(client, password);
-    if (!chosen.ok()) return BadPassword(output, "user add", chosen.status());
+    if (!chosen.ok()) return Fail(output, "user add", chosen.status().message(), kExitUsage);
     request.set_password(*std::move(chosen));
   } else {
     request.mutable_options()->set_no_password(true);
@@ -67,7 +62,7 @@ int RunUserDelete(Client* client, const Output& output, const std::string& name)
 int RunUserPasswd(Client* client, const Output& output, const std::string& name,
                   const NewPassword& password) {
   StatusOr<std::string> chosen = Choose(client, password);
-  if (!chosen.ok()) return BadPassword(output, "user passwd", chosen.status());
+  if (!chosen.ok()) return Fail(output, "user passwd", chosen.status().message(), kExitUsage);
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(name);
   request.set_password(*std::move(chosen));

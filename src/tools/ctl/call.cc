@@ -6,6 +6,7 @@ namespace raftkv::tools::ctl {
 namespace {
 
 using etcdserverpb::Cluster;
+using etcdserverpb::Maintenance;
 
 void AddUnique(std::vector<std::string>* endpoints, const std::string& endpoint) {
   if (std::find(endpoints->begin(), endpoints->end(), endpoint) == endpoints->end()) {
@@ -15,21 +16,30 @@ void AddUnique(std::vector<std::string>* endpoints, const std::string& endpoint)
 
 }  // namespace
 
+int Fail(const Output& output, const char* command, const std::string& message, int code) {
+  *output.err << "raftkvctl: " << command << ": " << message << "\n";
+  return code;
+}
+
 int Report(const CallResult& result, const char* command, const Output& output) {
   switch (result.verdict) {
     case Verdict::kDone:
       return kExitOk;
     case Verdict::kUnknown:
-      *output.err << "raftkvctl: " << command
-                  << ": outcome unknown: the write may still be applied (" << result.error << ")\n";
-      return kExitUnknown;
+      return Fail(output, command,
+                  "outcome unknown: the write may still be applied (" + result.error + ")",
+                  kExitUnknown);
     case Verdict::kApplied:
-      *output.err << "raftkvctl: " << command << ": the answer is lost (" << result.error << ")\n";
-      return kExitUnknown;
+      return Fail(output, command, "the answer is lost (" + result.error + ")", kExitUnknown);
     default:
-      *output.err << "raftkvctl: " << command << ": " << result.error << "\n";
-      return kExitFailed;
+      return Fail(output, command, result.error);
   }
+}
+
+CallResult AskStatus(Client* client, const std::string& endpoint,
+                     etcdserverpb::StatusResponse* response) {
+  const etcdserverpb::StatusRequest request;
+  return client->Probe(endpoint, Bind<Maintenance>(&Maintenance::Stub::Status, request, response));
 }
 
 CallResult ListMembers(Client* client, etcdserverpb::MemberListResponse* response) {
@@ -50,9 +60,7 @@ std::vector<std::string> ChooseEndpoints(Client* client, const Output& output, b
       if (parsed.ok()) AddUnique(&endpoints, parsed->front());
     }
   }
-  if (endpoints.empty()) {
-    *output.err << "raftkvctl: " << command << ": no member advertises a client address\n";
-  }
+  if (endpoints.empty()) Fail(output, command, "no member advertises a client address");
   return endpoints;
 }
 

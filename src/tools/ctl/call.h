@@ -12,8 +12,8 @@
 
 namespace raftkv::tools::ctl {
 
-// One attempt of `Stub::method`, with the request bound and the response written to `response`.
-// Both must outlive it.
+// Returns a function that calls `method` once with `request` and writes the answer to `response`.
+// Both must outlive the function.
 template <typename Service, typename Request, typename Response>
 Client::Rpc Bind(grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&,
                                                        Response*),
@@ -27,14 +27,22 @@ Client::Rpc Bind(grpc::Status (Service::Stub::*method)(grpc::ClientContext*, con
   };
 }
 
-// Prints why it did not succeed; returns the exit code.
+// Prints "raftkvctl: COMMAND: MESSAGE" as an error, and returns `code`.
+int Fail(const Output& output, const char* command, const std::string& message,
+         int code = kExitFailed);
+
+// Returns the exit code for a call's result. If the call did not succeed, prints why.
 int Report(const CallResult& result, const char* command, const Output& output);
+
+// Asks one endpoint for its status, once.
+CallResult AskStatus(Client* client, const std::string& endpoint,
+                     etcdserverpb::StatusResponse* response);
 
 // Asks for the member list as the leader knows it now.
 CallResult ListMembers(Client* client, etcdserverpb::MemberListResponse* response);
 
-// The endpoints given, or, with `cluster`, those the members advertise. Empty after an error, which
-// it prints.
+// Returns the client's endpoints or, with `cluster`, those that the members advertise. After an
+// error, prints it and returns none.
 std::vector<std::string> ChooseEndpoints(Client* client, const Output& output, bool cluster,
                                          const char* command);
 

@@ -1,10 +1,8 @@
-#include "tools/ctl/certs_cli.h"
-
+// Implements `raftkvctl certs`, which creates, renews and revokes the certificates of a cluster.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,8 +11,9 @@
 
 #include "common/text.h"
 #include "common/url.h"
-#include "tools/ctl/admin_cli.h"
+#include "tools/ctl/call.h"
 #include "tools/ctl/certificate_directory.h"
+#include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -27,11 +26,6 @@ using tls::Role;
 std::string Day(system_clock::time_point time) {
   constexpr size_t kDateBytes = 10;
   return UtcText(time).substr(0, kDateBytes);
-}
-
-int CertsFailed(const Output& output, const Status& status) {
-  *output.err << "raftkvctl: certs: " << status.message() << "\n";
-  return status.code() == Code::kInvalidArgument ? kExitUsage : kExitFailed;
 }
 
 // Checks the name of a member or client, which becomes a file name and the certificate's common
@@ -145,12 +139,9 @@ void PrintNextSteps(const std::string& directory, const std::vector<HeldCertific
        << own << ".crt --key " << own << ".key member list\n";
 }
 
-}  // namespace
+struct CertsCli : Subcommands {
+  explicit CertsCli(CLI::App* app);
 
-struct CertsCli::Impl {
-  using Runner = std::function<int(const Output&)>;
-
-  std::vector<std::pair<CLI::App*, Runner>> commands;
   // The values of the flags.
   std::string directory = "certs";
   std::vector<std::string> members;
@@ -159,8 +150,10 @@ struct CertsCli::Impl {
   int64_t valid_days = 365;
   int64_t within_days = 90;
 
-  CLI::App* Add(CLI::App* group, const std::string& name, const std::string& description,
-                const std::string& example, Status (Impl::*run)(const Output&) const);
+  // Adds a subcommand that has the flag --dir.
+  CLI::App* AddWithDirectory(CLI::App* group, const std::string& name,
+                             const std::string& description, const std::string& example,
+                             Status (CertsCli::*run)(const Output&) const);
   StatusOr<std::vector<CertificateRequest>> Requests() const;
   StatusOr<std::vector<HeldCertificate>> Named(const CertificateDirectory& from) const;
 
@@ -170,20 +163,21 @@ struct CertsCli::Impl {
   Status Show(const Output& output) const;
 };
 
-CLI::App* CertsCli::Impl::Add(CLI::App* group, const std::string& name,
-                              const std::string& description, const std::string& example,
-                              Status (Impl::*run)(const Output&) const) {
-  CLI::App* const command = AddCommand(group, name, description, example);
+CLI::App* CertsCli::AddWithDirectory(CLI::App* group, const std::string& name,
+                                     const std::string& description, const std::string& example,
+                                     Status (CertsCli::*run)(const Output&) const) {
+  CLI::App* const command = Add(group, name, description, example, [this, run](const Context& c) {
+    const Status status = (this->*run)(c.output);
+    if (status.ok()) return kExitOk;
+    return Fail(c.output, "certs", status.message(),
+                status.code() == Code::kInvalidArgument ? kExitUsage : kExitFailed);
+  });
   command->add_option("--dir,--out", directory, "Where the certificates are")
       ->capture_default_str();
-  commands.emplace_back(command, [this, run](const Output& output) {
-    const Status status = (this->*run)(output);
-    return status.ok() ? kExitOk : CertsFailed(output, status);
-  });
   return command;
 }
 
-StatusOr<std::vector<CertificateRequest>> CertsCli::Impl::Requests() const {
+StatusOr<std::vector<CertificateRequest>> CertsCli::Requests() const {
   std::vector<CertificateRequest> out;
   for (const std::string& member : members) {
     RAFTKV_ASSIGN_OR_RETURN(CertificateRequest request, ParseMember(member));
@@ -197,7 +191,7 @@ StatusOr<std::vector<CertificateRequest>> CertsCli::Impl::Requests() const {
   return out;
 }
 
-Status CertsCli::Impl::Create(const Output& output) const {
+Status CertsCli::Create(const Output& output) const {
   // Check the whole command line before any file is created.
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<CertificateRequest> requests, Requests());
   if (requests.empty()) {
@@ -224,8 +218,7 @@ Status CertsCli::Impl::Create(const Output& output) const {
 }
 
 // Returns the certificates that the command line names, by the owner's name or by the file name.
-StatusOr<std::vector<HeldCertificate>> CertsCli::Impl::Named(
-    const CertificateDirectory& from) const {
+StatusOr<std::vector<HeldCertificate>> CertsCli::Named(const CertificateDirectory& from) const {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> all, from.List());
   std::vector<HeldCertificate> out;
   for (const std::string& name : names) {
@@ -241,7 +234,7 @@ StatusOr<std::vector<HeldCertificate>> CertsCli::Impl::Named(
   return out;
 }
 
-Status CertsCli::Impl::Renew(const Output& output) const {
+Status CertsCli::Renew(const Output& output) const {
   RAFTKV_ASSIGN_OR_RETURN(const auto held, CertificateDirectory::Open(directory));
   RAFTKV_ASSIGN_OR_RETURN(std::vector<HeldCertificate> chosen, Named(*held));
   if (names.empty()) {
@@ -274,7 +267,7 @@ Status CertsCli::Impl::Renew(const Output& output) const {
   return Status::Ok();
 }
 
-Status CertsCli::Impl::Revoke(const Output& output) const {
+Status CertsCli::Revoke(const Output& output) const {
   RAFTKV_ASSIGN_OR_RETURN(const auto held, CertificateDirectory::Open(directory));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> chosen, Named(*held));
   for (const HeldCertificate& each : chosen) {
@@ -288,7 +281,7 @@ Status CertsCli::Impl::Revoke(const Output& output) const {
   return Status::Ok();
 }
 
-Status CertsCli::Impl::Show(const Output& output) const {
+Status CertsCli::Show(const Output& output) const {
   RAFTKV_ASSIGN_OR_RETURN(const auto held, CertificateDirectory::Open(directory));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> all, held->List());
   std::vector<std::vector<std::string>> rows = {{"FILE", "EXPIRES", "HOSTS"}};
@@ -312,52 +305,48 @@ Status CertsCli::Impl::Show(const Output& output) const {
   return Status::Ok();
 }
 
-CertsCli::CertsCli(CLI::App* app) : impl_(std::make_unique<Impl>()) {
-  Impl& i = *impl_;
+CertsCli::CertsCli(CLI::App* app) {
   CLI::App* const group =
       AddCommand(app, "certs", "Make and keep the certificates of a cluster; no node needs to run",
                  "raftkvctl certs create --member n1=n1.example.com,10.0.0.1 --client root");
   group->require_subcommand(1);
-  CLI::App* const create = i.Add(
+  CLI::App* const create = AddWithDirectory(
       group, "create",
       "Make an authority and the certificates that it signs. Run again, it adds what is missing",
       "raftkvctl certs create --member n1=10.0.0.1 --member n2=10.0.0.2 --member n3=10.0.0.3 "
       "--client root",
-      &Impl::Create);
+      &CertsCli::Create);
   create
-      ->add_option("--member", i.members,
+      ->add_option("--member", members,
                    "NAME=HOST,...: a member, and the names and addresses at which it is reached")
       ->allow_extra_args(false);
-  create->add_option("--client", i.clients, "A client: the user for whom the certificate stands")
+  create->add_option("--client", clients, "A client: the user for whom the certificate stands")
       ->allow_extra_args(false);
-  CLI::App* const renew =
-      i.Add(group, "renew",
-            "Make new certificates for the same keys in place of those named, or of all that "
-            "expire soon",
-            "raftkvctl certs renew", &Impl::Renew);
-  renew->add_option("name", i.names, "Whose certificates");
-  renew->add_option("--within", i.within_days, "Without names: those that expire in so many days")
+  CLI::App* const renew = AddWithDirectory(
+      group, "renew",
+      "Make new certificates for the same keys in place of those named, or of all that "
+      "expire soon",
+      "raftkvctl certs renew", &CertsCli::Renew);
+  renew->add_option("name", names, "Whose certificates");
+  renew->add_option("--within", within_days, "Without names: those that expire in so many days")
       ->capture_default_str();
-  CLI::App* const revoke = i.Add(
+  CLI::App* const revoke = AddWithDirectory(
       group, "revoke", "Put all certificates of a member or client on the list of revoked ones",
-      "raftkvctl certs revoke n2", &Impl::Revoke);
-  revoke->add_option("name", i.names, "Whose certificates")->required();
-  i.Add(group, "show", "List the certificates: for which hosts, and until when",
-        "raftkvctl certs show", &Impl::Show);
+      "raftkvctl certs revoke n2", &CertsCli::Revoke);
+  revoke->add_option("name", names, "Whose certificates")->required();
+  AddWithDirectory(group, "show", "List the certificates: for which hosts, and until when",
+                   "raftkvctl certs show", &CertsCli::Show);
   for (CLI::App* command : {create, renew}) {
-    command->add_option("--days", i.valid_days, "How long the certificates are valid")
+    command->add_option("--days", valid_days, "How long the certificates are valid")
         ->check(CLI::Range(1, 36'500))
         ->capture_default_str();
   }
 }
 
-CertsCli::~CertsCli() = default;
+}  // namespace
 
-std::optional<int> CertsCli::Run(const Output& output) const {
-  for (const auto& [command, run] : impl_->commands) {
-    if (*command) return run(output);
-  }
-  return std::nullopt;
+std::unique_ptr<Subcommands> AddCertsCommands(CLI::App* app) {
+  return std::make_unique<CertsCli>(app);
 }
 
 }  // namespace raftkv::tools::ctl

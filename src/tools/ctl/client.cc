@@ -54,7 +54,7 @@ Status CheckEndpoint(const std::string& endpoint, const std::string& as_given) {
     if (error != std::errc() || end != last) port = 0;
   }
   if (port < 1 || port > 65535 || endpoint.find('/') != std::string::npos) {
-    return Status(Code::kInvalidArgument, "endpoint '" + as_given + "' is not host:port");
+    return InvalidArgument("endpoint '" + as_given + "' is not host:port");
   }
   return Status::Ok();
 }
@@ -93,7 +93,6 @@ std::string NewClientId() {
 
 Client::Client(ClientOptions options, Clock* clock)
     : options_([&] {
-        if (options.client_id.empty()) options.client_id = NewClientId();
         if (options.certificates == nullptr) options.certificates = NoCertificates();
         return std::move(options);
       }()),
@@ -130,7 +129,7 @@ CallResult Client::Call(CallKind kind, const std::vector<std::string>& endpoints
       context.set_deadline(clock_->Now() + policy.AttemptTimeout(options_.command_timeout,
                                                                  remaining, endpoints.size()));
       if (kind == CallKind::kWrite && !policy.without_session()) {
-        context.AddMetadata("raftkv-client", options_.client_id);
+        context.AddMetadata("raftkv-client", id_);
         context.AddMetadata("raftkv-sequence", std::to_string(sequence_));
       }
       grpc::Status status = Identify(channel, context.deadline(), &context);

@@ -1,5 +1,4 @@
-// raftkvctl's side of the wire: endpoints, connections, and calls that are sent again where that is
-// safe.
+// Connects to endpoints and makes calls. Retries a call where that is safe.
 #pragma once
 
 #include <chrono>
@@ -20,7 +19,7 @@
 
 namespace raftkv::tools::ctl {
 
-// Time, so that tests need not wait.
+// Tells the time and sleeps. Tests replace it, so that they need not wait.
 class Clock {
  public:
   virtual ~Clock() = default;
@@ -43,7 +42,6 @@ struct ClientOptions {
   bool explain_problems = false;
   std::chrono::milliseconds dial_timeout{2000};
   std::chrono::milliseconds command_timeout{5000};  // for the whole call, with its retries
-  std::string client_id;                            // the session's name; empty: NewClientId()
 };
 
 // Parses a list such as "a:1,http://b:2,https://c:3" into ClientOptions::endpoints. Returns
@@ -76,23 +74,22 @@ class Client {
 
   // Tries the endpoints in turn until one succeeds, an error is final, or the time is up.
   CallResult Read(const Rpc& rpc) { return Call(CallKind::kRead, options_.endpoints, rpc); }
-  // The same with a session in the metadata, a new sequence each call and the same one for every
-  // attempt: however often it arrives, it is applied once.
+  // Works like Read, for a write. All attempts carry the same session and sequence number, so the
+  // servers apply it only once.
   CallResult Write(const Rpc& rpc);
-  // A change that has no session: any endpoint that can be reached, but sent only once.
+  // Sends a change that has no session to the first endpoint that can be reached. Never resends it.
   CallResult Change(const Rpc& rpc) { return Call(CallKind::kChange, options_.endpoints, rpc); }
-  // One attempt at one endpoint, for a change that has no session.
+  // Sends a change that has no session to one endpoint. Never resends it.
   CallResult Once(const std::string& endpoint, const Rpc& rpc) {
     return Call(CallKind::kOnce, {endpoint}, rpc);
   }
-  // The same for a question about the endpoint itself, which changes nothing.
+  // Asks one endpoint about itself, once.
   CallResult Probe(const std::string& endpoint, const Rpc& rpc) {
     return Call(CallKind::kProbe, {endpoint}, rpc);
   }
 
-  // One attempt at one endpoint, which may take as long as it takes: a stream of a whole snapshot.
-  // If the login is over, there is a second attempt with a new one.
-  // A peer that is gone is found out by keepalive pings.
+  // Calls one endpoint without a deadline, for example to stream a snapshot. Tries a second time
+  // only if the login has expired. Keepalive pings detect a server that is gone.
   CallResult Stream(const std::string& endpoint, const Rpc& rpc);
 
   const ClientOptions& options() const { return options_; }
@@ -109,7 +106,7 @@ class Client {
                         grpc::ClientContext* context);
   // Returns whether an attempt failed only because the login has expired.
   bool NeedsNewLogin(const grpc::Status& status) const;
-  // An open connection, or null with the reason.
+  // Returns an open connection, or null with the reason in `error`.
   std::shared_ptr<grpc::Channel> Dial(const std::string& endpoint,
                                       std::chrono::system_clock::time_point deadline,
                                       std::string* error);
@@ -120,6 +117,7 @@ class Client {
   const ClientOptions options_;
   Clock* const clock_;
   std::shared_ptr<grpc::ChannelCredentials> tls_;  // created for the first endpoint that needs them
+  const std::string id_ = NewClientId();           // names the session of its writes
   uint64_t sequence_ = 0;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
 };

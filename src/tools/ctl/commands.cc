@@ -25,12 +25,9 @@ struct Leader {
 };
 
 std::optional<Leader> FindLeader(Client* client, const std::vector<std::string>& endpoints) {
-  const etcdserverpb::StatusRequest request;
   for (const std::string& endpoint : endpoints) {
     etcdserverpb::StatusResponse response;
-    const CallResult result =
-        client->Probe(endpoint, Bind<Maintenance>(&Maintenance::Stub::Status, request, &response));
-    if (result.verdict != Verdict::kDone) continue;
+    if (AskStatus(client, endpoint, &response).verdict != Verdict::kDone) continue;
     if (response.leader() != 0 && response.leader() == response.header().member_id()) {
       return Leader{endpoint, response.leader()};
     }
@@ -94,16 +91,13 @@ int RunStatus(Client* client, const Output& output, bool cluster) {
   const std::vector<std::string> endpoints = ChooseEndpoints(client, output, cluster, "status");
   int code = endpoints.empty() ? kExitFailed : kExitOk;
   std::vector<EndpointStatus> answers;
-  const etcdserverpb::StatusRequest request;
   for (const std::string& endpoint : endpoints) {
     EndpointStatus answer{endpoint, {}};
-    const CallResult result = client->Probe(
-        endpoint, Bind<Maintenance>(&Maintenance::Stub::Status, request, &answer.response));
+    const CallResult result = AskStatus(client, endpoint, &answer.response);
     if (result.verdict == Verdict::kDone) {
       answers.push_back(std::move(answer));
     } else {
-      *output.err << "raftkvctl: status: " << endpoint << ": " << result.error << "\n";
-      code = kExitFailed;
+      code = Fail(output, "status", endpoint + ": " + result.error);
     }
   }
   if (!answers.empty()) *output.out << output.printer->Status(answers);
@@ -143,10 +137,7 @@ int RunMoveLeader(Client* client, const Output& output, uint64_t target) {
     endpoints = ChooseEndpoints(client, output, /*cluster=*/true, "move-leader");
     leader = FindLeader(client, endpoints);
   }
-  if (!leader) {
-    *output.err << "raftkvctl: move-leader: no node says that it leads\n";
-    return kExitFailed;
-  }
+  if (!leader) return Fail(output, "move-leader", "no node says that it leads");
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(target);
   etcdserverpb::MoveLeaderResponse response;

@@ -14,10 +14,9 @@ namespace raftkv::tools::ctl {
 
 // Exit codes are part of the interface: scripts tell by them whether a write may be sent again.
 inline constexpr int kExitOk = 0;
-inline constexpr int kExitFailed = 1;  // and nothing was changed
-inline constexpr int kExitUsage = 2;   // nothing was sent
-inline constexpr int kExitUnknown =
-    3;  // a write may have been applied, or may be yet, or its answer is lost
+inline constexpr int kExitFailed = 1;   // and nothing was changed
+inline constexpr int kExitUsage = 2;    // nothing was sent
+inline constexpr int kExitUnknown = 3;  // a write was applied, or may have been, or may still be
 
 // Where commands print. Not owned.
 struct Output {
@@ -34,8 +33,8 @@ int RunCompact(Client* client, const Output& output,
                const etcdserverpb::CompactionRequest& request);
 int RunMemberList(Client* client, const Output& output);
 
-// Each endpoint by itself; with `cluster`, every client address that the members advertise. Fails
-// if any endpoint does.
+// Each asks every endpoint or, with `cluster`, every client address that the members advertise.
+// Fails if any endpoint does.
 int RunStatus(Client* client, const Output& output, bool cluster);
 int RunHealth(Client* client, const Output& output, bool cluster);
 

@@ -12,9 +12,9 @@
 #include <cstring>
 #include <memory>
 
+#include "common/text.h"
 #include "common/url.h"
 #include "tls/certificate.h"
-#include "tls/issue.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -110,8 +110,7 @@ bool WasAlert() {
 }
 
 std::string JudgeCertificate(SSL* connection, const Url& url) {
-  const std::unique_ptr<X509, tls::Freer<X509, X509_free>> certificate(
-      SSL_get1_peer_certificate(connection));
+  const tls::X509Ptr certificate(SSL_get1_peer_certificate(connection));
   const long verdict = SSL_get_verify_result(connection);  // NOLINT: OpenSSL's type
   switch (verdict) {
     case X509_V_OK:
@@ -123,16 +122,12 @@ std::string JudgeCertificate(SSL* connection, const Url& url) {
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
       return "no authority that is trusted here has signed its certificate; --cacert names the "
-             "file "
-             "of the one that did";
+             "file of the one that did";
     default:
       return std::string("its certificate is not valid: ") + X509_verify_cert_error_string(verdict);
   }
   if (tls::IsValidFor(certificate.get(), url.host)) return "";
-  std::string hosts;
-  for (const std::string& host : tls::Hosts(certificate.get())) {
-    hosts += (hosts.empty() ? "" : ", ") + host;
-  }
+  const std::string hosts = Join(tls::Hosts(certificate.get()), ", ");
   return "its certificate is not valid for " + url.host + ", but for " +
          (hosts.empty() ? "no host" : hosts);
 }

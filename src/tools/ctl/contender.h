@@ -1,6 +1,6 @@
-// A place in the queue for a lock or for leadership: a key under the common name, which lives as
-// long as its session's lease. Whose key is the oldest holds it. The keys are laid out as etcd's
-// clients and its Lock and Election services do it, so that all of them queue up together.
+// Queues for a lock or for leadership. Each contender puts a key with its session's lease under the
+// common name, and the oldest key wins. The keys are laid out as by etcd's clients and its Lock and
+// Election services, so that all of them share one queue.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +39,7 @@ class Contender {
   int64_t created_ = 0;  // the key's create revision
 };
 
-// The oldest of the keys under `name`: who holds it.
+// Returns the oldest key under `name`, which is the holder's.
 StatusOr<etcdserverpb::RangeResponse> FindHolder(Client* client, const std::string& name);
 
 }  // namespace raftkv::tools::ctl

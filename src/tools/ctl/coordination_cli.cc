@@ -1,36 +1,32 @@
-#include "tools/ctl/coordination_cli.h"
-
+// Defines the subcommands watch, lease, lock and elect.
 #include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include <CLI/CLI.hpp>
 
-#include "tools/ctl/admin_cli.h"
 #include "tools/ctl/lease_commands.h"
 #include "tools/ctl/lock_commands.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/ctl/watch_command.h"
 #include "tools/support/stop_on_signal.h"
 
 namespace raftkv::tools::ctl {
+namespace {
 
-struct CoordinationCli::Impl {
-  struct Context {
-    Client* client;
-    const Output& output;
-    WordEncoding words;
-    size_t after_dashes;
-  };
-  using Runner = std::function<int(const Context&)>;
+struct CoordinationCli : Subcommands {
+  explicit CoordinationCli(CLI::App* app) {
+    AddWatch(app);
+    AddLease(app);
+    AddLocks(app);
+  }
 
-  std::vector<std::pair<CLI::App*, Runner>> commands;
-  // What the command line gives them.
+  // The arguments of the subcommands.
   WatchFlags watch;
-  // Which of them are the command depends on where the -- was.
+  // The words of `watch`. The position of -- says which are keys and which are the command.
   std::optional<std::string> watch_first;
   std::optional<std::string> watch_second;
   std::vector<std::string> watch_others;
@@ -45,10 +41,6 @@ struct CoordinationCli::Impl {
   std::string proposal;
   std::vector<std::string> locked_command;
 
-  CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
-                const std::string& example, Runner run) {
-    return commands.emplace_back(AddCommand(app, name, description, example), std::move(run)).first;
-  }
   void AddWatch(CLI::App* app);
   void AddLease(CLI::App* app);
   void AddLocks(CLI::App* app);
@@ -58,7 +50,7 @@ struct CoordinationCli::Impl {
   int WithLease(const Context& context, const std::function<int(int64_t)>& run) const;
 };
 
-void CoordinationCli::Impl::AddWatch(CLI::App* app) {
+void CoordinationCli::AddWatch(CLI::App* app) {
   CLI::App* command =
       Add(app, "watch",
           "Print changes as they happen, or run a command for each. When a node fails, the watch "
@@ -73,7 +65,7 @@ void CoordinationCli::Impl::AddWatch(CLI::App* app) {
   AddWatchOptions(command, &watch);
 }
 
-int CoordinationCli::Impl::RunWatchWords(const Context& context) const {
+int CoordinationCli::RunWatchWords(const Context& context) const {
   std::vector<std::string> given = {*watch_first};
   if (watch_second) given.push_back(*watch_second);
   given.insert(given.end(), watch_others.begin(), watch_others.end());
@@ -92,14 +84,14 @@ int CoordinationCli::Impl::RunWatchWords(const Context& context) const {
   return RunWatch(context.client, context.output, *request, {command_start, given.end()});
 }
 
-int CoordinationCli::Impl::WithLease(const Context& context,
-                                     const std::function<int(int64_t)>& run) const {
+int CoordinationCli::WithLease(const Context& context,
+                               const std::function<int(int64_t)>& run) const {
   const StatusOr<int64_t> id = ParseLeaseId(lease);
   if (!id.ok()) return UsageError(context.output, id.status().message());
   return run(*id);
 }
 
-void CoordinationCli::Impl::AddLease(CLI::App* app) {
+void CoordinationCli::AddLease(CLI::App* app) {
   CLI::App* group = AddCommand(app, "lease", "Leases: keys that go when nobody renews them",
                                "raftkvctl lease grant 60");
   group->require_subcommand(1);
@@ -134,7 +126,7 @@ void CoordinationCli::Impl::AddLease(CLI::App* app) {
   }
 }
 
-void CoordinationCli::Impl::AddLocks(CLI::App* app) {
+void CoordinationCli::AddLocks(CLI::App* app) {
   CLI::App* lock = Add(
       app, "lock",
       "Wait for a lock, and hold it until Ctrl-C or while a command runs, whose exit code is then "
@@ -167,20 +159,10 @@ void CoordinationCli::Impl::AddLocks(CLI::App* app) {
       ->capture_default_str();
 }
 
-CoordinationCli::CoordinationCli(CLI::App* app) : impl_(std::make_unique<Impl>()) {
-  impl_->AddWatch(app);
-  impl_->AddLease(app);
-  impl_->AddLocks(app);
-}
+}  // namespace
 
-CoordinationCli::~CoordinationCli() = default;
-
-std::optional<int> CoordinationCli::Run(Client* client, const Output& output, WordEncoding words,
-                                        size_t after_dashes) const {
-  for (const auto& [command, run] : impl_->commands) {
-    if (*command) return run({client, output, words, after_dashes});
-  }
-  return std::nullopt;
+std::unique_ptr<Subcommands> AddCoordinationCommands(CLI::App* app) {
+  return std::make_unique<CoordinationCli>(app);
 }
 
 }  // namespace raftkv::tools::ctl

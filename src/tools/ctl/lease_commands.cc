@@ -67,8 +67,7 @@ int RunLeaseKeepAlive(Client* client, const Output& output, int64_t id, bool onc
         *output.out << "lease " << LeaseIdText(id) << " expired or revoked.\n";
         return kExitOk;
       }
-      *output.err << "raftkvctl: lease keep-alive: etcdserver: requested lease not found\n";
-      return kExitFailed;
+      return Fail(output, "lease keep-alive", "etcdserver: requested lease not found");
     }
     *output.out << output.printer->LeaseKeepAlive(response) << std::flush;
     if (once || !output.out->good()) return kExitOk;

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "common/stop.h"
+#include "tools/ctl/call.h"
 #include "tools/ctl/child_process.h"
 #include "tools/ctl/contender.h"
 #include "tools/ctl/session.h"
@@ -27,13 +28,8 @@ class EitherStop {
   const std::stop_callback<std::function<void()>> b_;
 };
 
-int Fail(const Output& output, const char* command, const std::string& what) {
-  *output.err << "raftkvctl: " << command << ": " << what << "\n";
-  return kExitFailed;
-}
-
-// What is done by the holder: returns the exit code when it is over. The token reports that the
-// place is lost or that the user wants it to end.
+// Does the work of the lock's holder or the leader, and returns the exit code. The token reports
+// that the lease is lost or that the user wants to stop.
 using Holding = std::function<int(const RangeResponse& own, const std::stop_token& stop)>;
 
 int Hold(Client* client, const Output& output, const char* command, const std::string& name,

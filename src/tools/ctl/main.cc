@@ -11,17 +11,14 @@
 #include <CLI/CLI.hpp>
 
 #include "common/standard_streams.h"
-#include "tools/ctl/admin_cli.h"
-#include "tools/ctl/auth_cli.h"
-#include "tools/ctl/certs_cli.h"
 #include "tools/ctl/client.h"
 #include "tools/ctl/commands.h"
-#include "tools/ctl/coordination_cli.h"
 #include "tools/ctl/migrate/migrate_cli.h"
 #include "tools/ctl/monitor/monitor_cli.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/ctl/tls_flags.h"
 #include "tools/ctl/txn_parser.h"
 #include "tools/support/text.h"
@@ -45,19 +42,6 @@ struct Flags {
   int64_t compact_revision = 0;
   bool compact_physical = false;
   std::string move_leader_to;
-};
-
-struct Commands {
-  CLI::App* put;
-  CLI::App* get;
-  CLI::App* del;
-  CLI::App* txn;
-  CLI::App* status;
-  CLI::App* health;
-  CLI::App* endpoint_status;  // etcdctl's names for these two
-  CLI::App* endpoint_health;
-  CLI::App* move_leader;
-  CLI::App* compact;
 };
 
 void AddGlobalOptions(CLI::App* app, Flags* flags) {
@@ -86,51 +70,86 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
       "the time is up. An argument that starts with a dash goes behind --.");
 }
 
-Commands AddCommands(CLI::App* app, Flags* flags) {
-  Commands c{};
-  c.put = AddCommand(app, "put", "Set a key", "raftkvctl put greeting hello");
-  AddPutArguments(c.put, &flags->put);
-  c.get = AddCommand(app, "get", "Read a key, a range or a prefix",
-                     "raftkvctl get --prefix config/ --limit 10");
-  AddGetArguments(c.get, &flags->get);
-  c.del = AddCommand(app, "del", "Delete a key, a range or a prefix",
-                     "raftkvctl del --prefix config/ --prev-kv");
-  AddDelArguments(c.del, &flags->del);
-  c.txn =
-      AddCommand(app, "txn",
-                 "Compare and change in one step; reads compares, a blank line, what to do if "
-                 "they hold, a blank line, what to do otherwise",
-                 "printf 'value(\"k\") = \"old\"\\n\\nput k new\\n\\nget k\\n' | raftkvctl txn");
-  c.status = AddCommand(app, "status", "What each endpoint says about itself",
-                        "raftkvctl status --cluster -w table");
-  c.health = AddCommand(app, "health", "Whether each endpoint serves linearizable reads",
-                        "raftkvctl health --endpoints 127.0.0.1:2379,127.0.0.1:22379");
-  CLI::App* endpoint = AddCommand(app, "endpoint", "status and health under etcdctl's names",
-                                  "raftkvctl endpoint status -w json");
-  c.endpoint_status = AddCommand(endpoint, "status", "As 'raftkvctl status'",
-                                 "raftkvctl endpoint status --cluster");
-  c.endpoint_health = AddCommand(endpoint, "health", "As 'raftkvctl health'",
-                                 "raftkvctl endpoint health --cluster");
-  endpoint->require_subcommand(1);
-  for (CLI::App* command : {c.status, c.health, c.endpoint_status, c.endpoint_health}) {
-    command->add_flag("--cluster", flags->cluster, "Every member, not only --endpoints");
-  }
-  c.move_leader = AddCommand(app, "move-leader", "Hand leadership to another member",
-                             "raftkvctl move-leader 8211f1d0f64f3269");
-  c.move_leader->add_option("id", flags->move_leader_to, "The member's id, hexadecimal")
-      ->required();
-  c.compact =
-      AddCommand(app, "compact", "Give up the history before a revision", "raftkvctl compact 1000");
-  c.compact->alias("compaction");
-  c.compact->add_option("revision", flags->compact_revision, "Older revisions can't be read after")
-      ->required();
-  c.compact->add_flag("--physical", flags->compact_physical,
-                      "Answer only when the old versions are gone");
-  return c;
-}
+using Context = Subcommands::Context;
 
 std::string ReadStandardInput() {
   return {std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>()};
+}
+
+// Calls `run` with the request, or prints what is wrong with it.
+template <typename Request>
+int WithRequest(const Context& c, const StatusOr<Request>& request,
+                int (*run)(Client*, const Output&, const Request&)) {
+  if (!request.ok()) return UsageError(c.output, request.status().message());
+  return run(c.client, c.output, *request);
+}
+
+void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
+  CLI::App* put = commands->Add(
+      app, "put", "Set a key", "raftkvctl put greeting hello", [flags](const Context& c) {
+        return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
+      });
+  AddPutArguments(put, &flags->put);
+  CLI::App* get = commands->Add(
+      app, "get", "Read a key, a range or a prefix", "raftkvctl get --prefix config/ --limit 10",
+      [flags](const Context& c) { return WithRequest(c, ToRange(flags->get, c.words), RunGet); });
+  AddGetArguments(get, &flags->get);
+  CLI::App* del = commands->Add(
+      app, "del", "Delete a key, a range or a prefix", "raftkvctl del --prefix config/ --prev-kv",
+      [flags](const Context& c) { return WithRequest(c, ToDelete(flags->del, c.words), RunDel); });
+  AddDelArguments(del, &flags->del);
+  commands->Add(
+      app, "txn",
+      "Compare and change in one step; reads compares, a blank line, what to do if "
+      "they hold, a blank line, what to do otherwise",
+      "printf 'value(\"k\") = \"old\"\\n\\nput k new\\n\\nget k\\n' | raftkvctl txn",
+      [](const Context& c) { return WithRequest(c, ParseTxn(std::cin, c.words), RunTxn); });
+}
+
+void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
+  const auto run_status = [flags](const Context& c) {
+    return RunStatus(c.client, c.output, flags->cluster);
+  };
+  const auto run_health = [flags](const Context& c) {
+    return RunHealth(c.client, c.output, flags->cluster);
+  };
+  CLI::App* status = commands->Add(app, "status", "What each endpoint says about itself",
+                                   "raftkvctl status --cluster -w table", run_status);
+  CLI::App* health =
+      commands->Add(app, "health", "Whether each endpoint serves linearizable reads",
+                    "raftkvctl health --endpoints 127.0.0.1:2379,127.0.0.1:22379", run_health);
+  CLI::App* endpoint = AddCommand(app, "endpoint", "status and health under etcdctl's names",
+                                  "raftkvctl endpoint status -w json");
+  CLI::App* endpoint_status = commands->Add(endpoint, "status", "As 'raftkvctl status'",
+                                            "raftkvctl endpoint status --cluster", run_status);
+  CLI::App* endpoint_health = commands->Add(endpoint, "health", "As 'raftkvctl health'",
+                                            "raftkvctl endpoint health --cluster", run_health);
+  endpoint->require_subcommand(1);
+  for (CLI::App* command : {status, health, endpoint_status, endpoint_health}) {
+    command->add_flag("--cluster", flags->cluster, "Every member, not only --endpoints");
+  }
+  CLI::App* move_leader =
+      commands->Add(app, "move-leader", "Hand leadership to another member",
+                    "raftkvctl move-leader 8211f1d0f64f3269", [flags](const Context& c) {
+                      const StatusOr<uint64_t> target = ParseMemberId(flags->move_leader_to);
+                      if (!target.ok()) {
+                        return UsageError(c.output, "move-leader: " + target.status().message());
+                      }
+                      return RunMoveLeader(c.client, c.output, *target);
+                    });
+  move_leader->add_option("id", flags->move_leader_to, "The member's id, hexadecimal")->required();
+  CLI::App* compact = commands->Add(app, "compact", "Give up the history before a revision",
+                                    "raftkvctl compact 1000", [flags](const Context& c) {
+                                      etcdserverpb::CompactionRequest request;
+                                      request.set_revision(flags->compact_revision);
+                                      request.set_physical(flags->compact_physical);
+                                      return RunCompact(c.client, c.output, request);
+                                    });
+  compact->alias("compaction");
+  compact->add_option("revision", flags->compact_revision, "Older revisions can't be read after")
+      ->required();
+  compact->add_flag("--physical", flags->compact_physical,
+                    "Answer only when the old versions are gone");
 }
 
 StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {
@@ -142,8 +161,8 @@ StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {
                        std::chrono::milliseconds* out) {
     const std::optional<uint64_t> ms = ParseDurationMs(text);
     if (!ms) {
-      return Status(Code::kInvalidArgument,
-                    "--" + name + ": '" + text + "' is not a duration (such as 5s or 500ms)");
+      return InvalidArgument("--" + name + ": '" + text +
+                             "' is not a duration (such as 5s or 500ms)");
     }
     *out = std::chrono::milliseconds(*ms);
     return Status::Ok();
@@ -153,49 +172,7 @@ StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {
   return options;
 }
 
-// Runs `run` with the request, or says what is wrong with it.
-template <typename Request, typename Run>
-int WithRequest(const Output& output, const StatusOr<Request>& request, const Run& run) {
-  if (!request.ok()) return UsageError(output, request.status().message());
-  return run(*request);
-}
-
-int RunMoveLeaderTo(Client* client, const Output& output, const std::string& id) {
-  const StatusOr<uint64_t> target = ParseMemberId(id);
-  if (!target.ok()) return UsageError(output, "move-leader: " + target.status().message());
-  return RunMoveLeader(client, output, *target);
-}
-
-int Dispatch(const Commands& c, const Flags& flags, Client* client, const Output& output) {
-  const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
-  if (*c.put) {
-    return WithRequest(output, ToPut(flags.put, words, ReadStandardInput),
-                       [&](const auto& request) { return RunPut(client, output, request); });
-  }
-  if (*c.get) {
-    return WithRequest(output, ToRange(flags.get, words),
-                       [&](const auto& request) { return RunGet(client, output, request); });
-  }
-  if (*c.del) {
-    return WithRequest(output, ToDelete(flags.del, words),
-                       [&](const auto& request) { return RunDel(client, output, request); });
-  }
-  if (*c.txn) {
-    return WithRequest(output, ParseTxn(std::cin, words),
-                       [&](const auto& request) { return RunTxn(client, output, request); });
-  }
-  if (*c.compact) {
-    etcdserverpb::CompactionRequest request;
-    request.set_revision(flags.compact_revision);
-    request.set_physical(flags.compact_physical);
-    return RunCompact(client, output, request);
-  }
-  if (*c.status || *c.endpoint_status) return RunStatus(client, output, flags.cluster);
-  if (*c.health || *c.endpoint_health) return RunHealth(client, output, flags.cluster);
-  return RunMoveLeaderTo(client, output, flags.move_leader_to);
-}
-
-// How many words stand behind the first --.
+// Returns the number of words behind the first --.
 size_t WordsAfterDashes(int argc, char** argv) {
   char** const end = argv + argc;
   char** const dashes =
@@ -215,11 +192,13 @@ int Main(int argc, char** argv) {
   CLI::App app("raftkvctl: read, change and inspect a raftkv cluster", "raftkvctl");
   app.fallthrough();  // the options below may also stand behind the command
   AddGlobalOptions(&app, &flags);
-  const Commands commands = AddCommands(&app, &flags);
-  const CoordinationCli coordination(&app);
-  const AdminCli admin(&app);
-  const CertsCli certs(&app);
-  const AuthCli auth(&app);
+  Subcommands basic;
+  AddKeyCommands(&app, &flags, &basic);
+  AddClusterCommands(&app, &flags, &basic);
+  const auto coordination = AddCoordinationCommands(&app);
+  const auto admin = AddAdminCommands(&app);
+  const auto certs = AddCertsCommands(&app);
+  const auto auth = AddAuthCommands(&app);
   MonitorCli monitor(&app);
   MigrateCli migrate(&app);
   app.require_subcommand(1);
@@ -230,11 +209,12 @@ int Main(int argc, char** argv) {
     return app.exit(error) == 0 ? kExitOk : kExitUsage;
   }
   const size_t after_dashes = WordsAfterDashes(argc, argv);
-  if (flags.login.has_password() || auth.has_password() || migrate.has_password())
+  if (flags.login.has_password() || auth->has_password() || migrate.has_password())
     HideArguments(argc, argv);
+  const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
   const Output no_printer{nullptr, &std::cout, &std::cerr};
   // Run this before this client's certificates are read, because it may be what creates them.
-  if (const std::optional<int> ran = certs.Run(no_printer)) return *ran;
+  if (const auto ran = certs->Run({nullptr, no_printer, words, after_dashes})) return *ran;
   const StatusOr<ClientOptions> options = ToClientOptions(flags);
   if (!options.ok()) return UsageError(no_printer, options.status().message());
   const StatusOr<std::unique_ptr<Printer>> printer =
@@ -242,19 +222,22 @@ int Main(int argc, char** argv) {
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
   const Output output{printer->get(), &std::cout, &std::cerr};
-  const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
-  std::optional<int> ran = admin.Run(&client, output);
-  if (!ran) ran = coordination.Run(&client, output, words, after_dashes);
-  if (!ran) ran = auth.Run(&client, output, words);
+  const Context context{&client, output, words, after_dashes};
+  std::optional<int> ran = basic.Run(context);
+  if (!ran) ran = admin->Run(context);
+  if (!ran) ran = coordination->Run(context);
+  if (!ran) ran = auth->Run(context);
   if (!ran) ran = monitor.Run(&client, output, flags.write_out == "json");
   if (!ran) ran = migrate.Run(*options, output);
-  const int code = ran ? *ran : Dispatch(commands, flags, &client, output);
+  const int code = ran.value();  // parsing fails unless there is a subcommand
   // A full disk or a closed pipe must not look like a result.
   std::cout.flush();
   if (!std::cout && code == kExitOk) {
     std::cerr << "raftkvctl: done, but the output could not be written\n";
-    return *commands.put || *commands.del || *commands.txn || *commands.compact ? kExitUnknown
-                                                                                : kExitFailed;
+    for (const char* name : {"put", "del", "txn", "compact"}) {
+      if (app.got_subcommand(name)) return kExitUnknown;
+    }
+    return kExitFailed;
   }
   return code;
 }

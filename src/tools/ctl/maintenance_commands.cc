@@ -18,23 +18,15 @@ int ListAlarms(Client* client, const Output& output, const char* command, AlarmR
                 command, output);
 }
 
-// Says what went wrong at one of several endpoints.
-void ReportEndpoint(const Output& output, const char* command, const std::string& endpoint,
-                    const CallResult& result) {
-  *output.err << "raftkvctl: " << command << ": " << endpoint << ": " << result.error << "\n";
-}
-
 // The newest revision that every endpoint has; 0 after an error, which it prints.
 int64_t CommonRevision(Client* client, const Output& output,
                        const std::vector<std::string>& endpoints) {
   int64_t common = 0;
-  const etcdserverpb::StatusRequest request;
   for (const std::string& endpoint : endpoints) {
     etcdserverpb::StatusResponse response;
-    const CallResult result =
-        client->Probe(endpoint, Bind<Maintenance>(&Maintenance::Stub::Status, request, &response));
+    const CallResult result = AskStatus(client, endpoint, &response);
     if (result.verdict != Verdict::kDone) {
-      ReportEndpoint(output, "hashkv", endpoint, result);
+      Fail(output, "hashkv", endpoint + ": " + result.error);
       return 0;
     }
     const int64_t revision = response.header().revision();
@@ -89,8 +81,7 @@ int RunDefrag(Client* client, const Output& output, bool cluster) {
     if (result.verdict == Verdict::kDone) {
       *output.out << output.printer->Defragment(response, endpoint);
     } else {
-      ReportEndpoint(output, "defrag", endpoint, result);
-      code = kExitFailed;
+      code = Fail(output, "defrag", endpoint + ": " + result.error);
     }
   }
   return code;
@@ -112,8 +103,7 @@ int RunHashKv(Client* client, const Output& output, bool cluster, int64_t revisi
     if (result.verdict == Verdict::kDone) {
       answers.push_back(std::move(answer));
     } else {
-      ReportEndpoint(output, "hashkv", endpoint, result);
-      code = kExitFailed;
+      code = Fail(output, "hashkv", endpoint + ": " + result.error);
     }
   }
   if (!answers.empty()) *output.out << output.printer->HashKv(answers);

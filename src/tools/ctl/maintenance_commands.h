@@ -13,12 +13,12 @@ int RunAlarmList(Client* client, const Output& output);
 // Takes back every alarm that is raised; prints those.
 int RunAlarmDisarm(Client* client, const Output& output);
 
-// Each endpoint by itself, one after the other; with `cluster`, every client address that the
-// members advertise. Fails if any endpoint does.
+// Defragments one endpoint after the other; with `cluster`, every client address that the members
+// advertise. Fails if any endpoint does.
 int RunDefrag(Client* client, const Output& output, bool cluster);
 
-// The hash of each endpoint's own state at one revision: `revision`, or the newest one that all of
-// them have. Fails if they differ, or if any endpoint does.
+// Compares the hashes of the endpoints' data at `revision` or, if that is 0, at the newest revision
+// that all have. Fails if they differ, or if any endpoint fails.
 int RunHashKv(Client* client, const Output& output, bool cluster, int64_t revision);
 
 }  // namespace raftkv::tools::ctl

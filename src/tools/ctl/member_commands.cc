@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/text.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
 #include "tools/support/text.h"
@@ -56,6 +57,22 @@ std::vector<Member> ToVector(const Members& members) {
   return {members.begin(), members.end()};
 }
 
+// Returns the flags that start a new member. `members` is the list after it was added.
+std::vector<std::string> JoinFlags(const NewMember& added, uint64_t id,
+                                   const std::vector<Member>& members) {
+  std::string cluster;
+  for (const Member& member : members) {
+    if (member.peerurls().empty()) continue;
+    // A member that never came up has not said its name; any will do for finding the others.
+    const std::string name = member.id() == id       ? added.name
+                             : member.name().empty() ? "member-" + IdText(member.id())
+                                                     : member.name();
+    cluster += (cluster.empty() ? "" : ",") + name + "=" + member.peerurls(0);
+  }
+  return {"--name=" + added.name, "--initial-advertise-peer-urls=" + Join(added.peer_urls, ","),
+          "--initial-cluster=" + cluster, "--initial-cluster-state=existing"};
+}
+
 // One run of `member replace`, step by step. Each step looks at the member list first, or takes the
 // error that says it was done before for success.
 class Replacement {
@@ -78,10 +95,7 @@ class Replacement {
   }
 
  private:
-  int Fail(const std::string& what) {
-    *output_.err << "raftkvctl: member replace: " << what << "\n";
-    return kExitFailed;
-  }
+  int Fail(const std::string& what) { return ctl::Fail(output_, "member replace", what); }
 
   void Say(const std::string& what) { *output_.err << what << "\n"; }
 
@@ -223,25 +237,8 @@ StatusOr<std::vector<std::string>> ParsePeerUrls(const std::string& list) {
     RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseReachableUrl(part));
     urls.push_back(url.ToString());
   }
-  if (urls.empty()) return Status(Code::kInvalidArgument, "--peer-urls: give at least one URL");
+  if (urls.empty()) return InvalidArgument("--peer-urls: give at least one URL");
   return urls;
-}
-
-std::vector<std::string> JoinFlags(const NewMember& added, uint64_t id,
-                                   const std::vector<Member>& members) {
-  std::string cluster;
-  for (const Member& member : members) {
-    if (member.peerurls().empty()) continue;
-    // A member that never came up has not said its name; any will do for finding the others.
-    const std::string name = member.id() == id       ? added.name
-                             : member.name().empty() ? "member-" + IdText(member.id())
-                                                     : member.name();
-    cluster += (cluster.empty() ? "" : ",") + name + "=" + member.peerurls(0);
-  }
-  std::string urls;
-  for (const std::string& url : added.peer_urls) urls += (urls.empty() ? "" : ",") + url;
-  return {"--name=" + added.name, "--initial-advertise-peer-urls=" + urls,
-          "--initial-cluster=" + cluster, "--initial-cluster-state=existing"};
 }
 
 int RunMemberAdd(Client* client, const Output& output, const NewMember& added) {

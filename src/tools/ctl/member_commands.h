@@ -18,13 +18,8 @@ struct NewMember {
   bool learner = false;
 };
 
-// "http://a:1,http://b:2", each in raftkvd's canonical form; kInvalidArgument for anything else.
+// Parses a list such as "http://a:1,http://b:2" into canonical URLs, or returns kInvalidArgument.
 StatusOr<std::vector<std::string>> ParsePeerUrls(const std::string& list);
-
-// The flags that start a new member, given the members after it was added: it joins through any of
-// them.
-std::vector<std::string> JoinFlags(const NewMember& added, uint64_t id,
-                                   const std::vector<etcdserverpb::Member>& members);
 
 int RunMemberAdd(Client* client, const Output& output, const NewMember& added);
 int RunMemberRemove(Client* client, const Output& output, uint64_t id);

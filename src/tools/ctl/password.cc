@@ -58,8 +58,9 @@ StatusOr<std::string> AskAtTerminal(const std::string& prompt) {
   }
 }
 
-}  // namespace
-
+// Prints `prompt` and reads a password from the terminal, which does not show it. If standard input
+// is no terminal, prints nothing and reads the next line from there. kCancelled if the user gave
+// up.
 StatusOr<std::string> AskPassword(const std::string& prompt) {
   if (isatty(STDIN_FILENO) != 0) {
     StatusOr<std::string> typed = AskAtTerminal(prompt);
@@ -72,6 +73,8 @@ StatusOr<std::string> AskPassword(const std::string& prompt) {
   }
   return line;
 }
+
+}  // namespace
 
 StatusOr<std::string> AskNewPassword(const std::string& user, bool is_interactive) {
   RAFTKV_ASSIGN_OR_RETURN(std::string password, AskPassword("New password of " + user + ": "));

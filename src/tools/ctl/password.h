@@ -13,11 +13,6 @@ class App;
 
 namespace raftkv::tools::ctl {
 
-// Prints `prompt` and reads a password from the terminal, which does not show it. If standard input
-// is no terminal, prints nothing and reads the next line from there. kCancelled if the user gave
-// up.
-StatusOr<std::string> AskPassword(const std::string& prompt);
-
 // Asks for the new password of `user`, twice if `is_interactive` and standard input is a terminal.
 // kInvalidArgument if it is empty, or if the two differ.
 StatusOr<std::string> AskNewPassword(const std::string& user, bool is_interactive);

@@ -114,13 +114,7 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
 
 std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options);
 std::unique_ptr<Printer> NewJsonPrinter();
-// Where etcdctl has no table (changes of all kinds, alarms) it prints as simple does.
-std::unique_ptr<Printer> NewTablePrinter(const PrinterOptions& options);
 
-// Rows of cells that several formats share.
-std::vector<std::string> MemberCells(const etcdserverpb::Member& member);
-std::vector<std::string> StatusCells(const EndpointStatus& status);
-std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot);
 // A lease id as etcdctl prints it: 16 characters, a negative one with its sign.
 std::string LeaseIdText(int64_t id);
 // A range of keys as etcdctl prints it: [a, b).

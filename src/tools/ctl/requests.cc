@@ -14,13 +14,6 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 
-StatusOr<std::string> Decode(const std::string& word, WordEncoding encoding) {
-  if (encoding == WordEncoding::kBytes) return word;
-  std::optional<std::string> bytes = FromHex(word);
-  if (!bytes) return InvalidArgument("'" + word + "' is not hexadecimal");
-  return *std::move(bytes);
-}
-
 std::string Upper(std::string word) {
   std::transform(word.begin(), word.end(), word.begin(),
                  [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
@@ -51,9 +44,9 @@ StatusOr<KeyRange> ToKeyRange(const KeyFlags& flags, WordEncoding encoding) {
     return InvalidArgument("a range end can't be used with --prefix or --from-key");
   }
   KeyRange out;
-  RAFTKV_ASSIGN_OR_RETURN(out.key, Decode(flags.key, encoding));
+  RAFTKV_ASSIGN_OR_RETURN(out.key, DecodeWord(flags.key, encoding));
   if (flags.range_end) {
-    RAFTKV_ASSIGN_OR_RETURN(out.range_end, Decode(*flags.range_end, encoding));
+    RAFTKV_ASSIGN_OR_RETURN(out.range_end, DecodeWord(*flags.range_end, encoding));
     return out;
   }
   if (!flags.prefix && !flags.from_key) return out;
@@ -92,6 +85,13 @@ Status SetSort(const GetFlags& flags, RangeRequest* request) {
 }
 
 }  // namespace
+
+StatusOr<std::string> DecodeWord(const std::string& word, WordEncoding encoding) {
+  if (encoding == WordEncoding::kBytes) return word;
+  std::optional<std::string> bytes = FromHex(word);
+  if (!bytes) return InvalidArgument("'" + word + "' is not hexadecimal");
+  return *std::move(bytes);
+}
 
 void AddPutArguments(CLI::App* app, PutFlags* flags) {
   app->add_option("key", flags->key, "The key")->required();
@@ -133,11 +133,11 @@ void AddWatchOptions(CLI::App* app, WatchFlags* flags) {
 StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding encoding,
                                          const std::function<std::string()>& read_value) {
   etcdserverpb::PutRequest request;
-  RAFTKV_ASSIGN_OR_RETURN(*request.mutable_key(), Decode(flags.key, encoding));
+  RAFTKV_ASSIGN_OR_RETURN(*request.mutable_key(), DecodeWord(flags.key, encoding));
   if (flags.ignore_value) {
     if (flags.value) return InvalidArgument("a value can't be given with --ignore-value");
   } else if (flags.value) {
-    RAFTKV_ASSIGN_OR_RETURN(*request.mutable_value(), Decode(*flags.value, encoding));
+    RAFTKV_ASSIGN_OR_RETURN(*request.mutable_value(), DecodeWord(*flags.value, encoding));
   } else if (read_value) {
     *request.mutable_value() = read_value();
   } else {
@@ -221,6 +221,16 @@ StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlag
   permission.set_key(std::move(range.key));
   permission.set_range_end(std::move(range.range_end));
   return permission;
+}
+
+StatusOr<uint64_t> ParseMemberId(const std::string& text) {
+  uint64_t id = 0;
+  const char* last = text.data() + text.size();
+  const auto [end, error] = std::from_chars(text.data(), last, id, 16);
+  if (error != std::errc() || end != last || id == 0) {
+    return InvalidArgument("'" + text + "' is not a member id (see raftkvctl member list)");
+  }
+  return id;
 }
 
 StatusOr<int64_t> ParseLeaseId(const std::string& text) {

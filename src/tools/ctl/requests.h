@@ -60,7 +60,7 @@ struct WatchFlags {
 void AddPutArguments(CLI::App* app, PutFlags* flags);
 void AddGetArguments(CLI::App* app, GetFlags* flags);
 void AddDelArguments(CLI::App* app, DelFlags* flags);
-// Options alone: what words a watch takes depends on where its -- is.
+// Adds only the options. The caller adds the positional arguments, whose meaning depends on --.
 void AddWatchOptions(CLI::App* app, WatchFlags* flags);
 
 // Adds arguments for the keys of a permission.
@@ -72,8 +72,11 @@ enum class WordEncoding {
   kHex,    // two hex digits a byte
 };
 
-// kInvalidArgument when the flags contradict each other or a word can't be read. A put without a
-// value takes `read_value`, or is an error where that is empty.
+// Returns the bytes that a word stands for, or kInvalidArgument.
+StatusOr<std::string> DecodeWord(const std::string& word, WordEncoding encoding);
+
+// Each builds a request. Returns kInvalidArgument if the flags contradict each other or a word
+// can't be decoded. A put without a value calls `read_value`, and fails if that function is empty.
 StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding encoding,
                                          const std::function<std::string()>& read_value);
 StatusOr<etcdserverpb::RangeRequest> ToRange(const GetFlags& flags, WordEncoding encoding);
@@ -84,10 +87,13 @@ StatusOr<etcdserverpb::WatchCreateRequest> ToWatch(const WatchFlags& flags, Word
 StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
                                           WordEncoding encoding);
 
-// A lease id as etcdctl prints it, in hexadecimal; kInvalidArgument for anything else.
+// Parses a member id as `member list` prints it. Returns kInvalidArgument for anything else.
+StatusOr<uint64_t> ParseMemberId(const std::string& text);
+
+// Parses a lease id in hexadecimal, as etcdctl prints it. Returns kInvalidArgument otherwise.
 StatusOr<int64_t> ParseLeaseId(const std::string& text);
 
-// One past the last key that starts with `prefix`: "\0", to the end, when there is none.
+// Returns the end of the range of keys that start with `prefix`, or "\0" if it has no end.
 std::string PrefixEnd(std::string prefix);
 
 }  // namespace raftkv::tools::ctl

@@ -39,8 +39,8 @@ bool DidNothing(grpc::StatusCode code, std::string_view message) {
           (message == kUnhealthyCluster || message == kNotForLearners));
 }
 
-// Errors that say nothing of an earlier try of the write: its session is not known any more, or was
-// not asked, because who asks, or what the write would do by now, was looked at first.
+// Returns whether an error leaves open what an earlier attempt of the write did. Either the session
+// no longer remembers it, or the server refused the write before it looked at the session.
 bool SaysNothingOfEarlierTries(grpc::StatusCode code, std::string_view message) {
   return code == grpc::StatusCode::PERMISSION_DENIED || code == grpc::StatusCode::UNAUTHENTICATED ||
          WantsLogin(message) || message.starts_with(kNoSession) ||
@@ -92,9 +92,9 @@ std::chrono::milliseconds RetryPolicy::AttemptTimeout(std::chrono::milliseconds 
   return std::min(remaining, total / 4);
 }
 
-std::chrono::milliseconds RetryPolicy::Backoff(size_t endpoints) const {
-  if (attempts_ == 0 || attempts_ % endpoints != 0) return std::chrono::milliseconds(0);
-  const size_t round = std::min<size_t>(attempts_ / endpoints, 5);
+std::chrono::milliseconds BackoffAfter(size_t attempts, size_t endpoints) {
+  if (attempts == 0 || attempts % endpoints != 0) return std::chrono::milliseconds(0);
+  const size_t round = std::min<size_t>(attempts / endpoints, 5);
   return std::chrono::milliseconds(50 << (round - 1));
 }
 

@@ -1,5 +1,5 @@
-// Which failed calls raftkvctl may send again, and what it knows when it gives up. Pure: no
-// connections and no clock (src/tools/ctl/client.h has those).
+// Decides which failed calls raftkvctl may send again, and what their outcome is when it gives up.
+// Uses no connections and no clock (client.h has those).
 #pragma once
 
 #include <chrono>
@@ -15,7 +15,7 @@ enum class CallKind {
   kWrite,   // carries a session: the servers apply it once however often it is sent
   kOnce,    // changes something and has no session: sent once, never again
   kChange,  // as kOnce, but any endpoint will do: the next one if one can't be reached
-  kProbe,   // asks one endpoint how it is: what it says now, or that it says nothing
+  kProbe,   // asks one endpoint about itself, once
 };
 
 enum class Verdict {
@@ -23,24 +23,27 @@ enum class Verdict {
   kFailed,   // it failed, and definitely changed nothing
   kUnknown,  // it may or may not have taken effect, or may still
   kApplied,  // it took effect, but its answer is lost
-  kRetry,    // try again, elsewhere if there is an elsewhere
+  kRetry,    // try again, at the next endpoint if there are several
 };
 
-// The attempts of one call, in order. Not thread-safe.
+// Returns how long to wait after so many failed attempts: after each round over the endpoints
+// 50 ms, doubling up to 800 ms, and within a round not at all.
+std::chrono::milliseconds BackoffAfter(size_t attempts, size_t endpoints);
+
+// Decides after each attempt of one call whether to try again. Not thread-safe.
 class RetryPolicy {
  public:
   explicit RetryPolicy(CallKind kind) : kind_(kind) {}
 
-  // No connection came about: the request never left.
+  // Handles an attempt that got no connection, so that the request was not sent.
   Verdict OnNotSent();
 
-  // The client could not log in: the request never left. `code` is the server's answer.
+  // Handles an attempt whose login failed with `code`, so that the request was not sent.
   Verdict OnLoginFailed(grpc::StatusCode code);
 
-  // The answer to a request that was sent. `message` is looked at for the errors that sessions
-  // add (src/common/etcd_errors.h): "too many sessions", "applied once, answer not kept", and those of
-  // a session that has expired or gone on. The latter say that this try did nothing, and that it
-  // can't be known whether an earlier one did.
+  // Handles the answer to a request that was sent. `message` identifies the errors about sessions
+  // (src/common/etcd_errors.h). If the session has expired or moved on, this attempt did nothing,
+  // but an earlier one may have been applied.
   //
   // UNAVAILABLE and DEADLINE_EXCEEDED leave open whether the write was proposed: even "no leader"
   // may come after another try was. Sent again with its session it is safe. Errors that come from
@@ -50,22 +53,24 @@ class RetryPolicy {
   // healthy enough for it. Any other error is taken as doubt.
   Verdict OnStatus(grpc::StatusCode code, std::string_view message = {});
 
-  // The servers have no room for another session: the write goes without one, and only once.
+  // Returns whether the write must be sent without a session, and only once, because the servers
+  // have no room for another session.
   bool without_session() const { return without_session_; }
 
-  // The time for the whole call is up.
+  // Returns the outcome when the time for the whole call is up.
   Verdict OnDeadline() const;
 
-  // How long the next attempt may take, of what remains of `total`. With somewhere else to go, the
-  // first two get a quarter each, so that an endpoint that hangs does not use up everything; the
-  // third gets the rest, so that a slow but healthy call can still end.
+  // Returns how long the next attempt may take. With several endpoints, the first two get a quarter
+  // of `total` each, so that an endpoint that hangs does not use up everything. The third gets the
+  // rest, so that a slow but healthy call can still end.
   std::chrono::milliseconds AttemptTimeout(std::chrono::milliseconds total,
                                            std::chrono::milliseconds remaining,
                                            size_t endpoints) const;
 
-  // How long to wait before the next attempt: nothing while there are endpoints not yet tried, then
-  // 50 ms, doubling up to 800 ms, once every round over the endpoints.
-  std::chrono::milliseconds Backoff(size_t endpoints) const;
+  // Returns how long to wait before the next attempt.
+  std::chrono::milliseconds Backoff(size_t endpoints) const {
+    return BackoffAfter(attempts_, endpoints);
+  }
 
  private:
   CallKind kind_;

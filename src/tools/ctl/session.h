@@ -1,4 +1,4 @@
-// A lease that is renewed in the background, and with it whatever hangs on it: a lock, a candidacy.
+// Renews a lease in the background, for a lock or an election.
 #pragma once
 
 #include <atomic>
@@ -28,8 +28,8 @@ class Session {
   Session& operator=(const Session&) = delete;
 
   int64_t lease() const { return lease_; }
-  // Reports when the lease is gone, or may be: its TTL has passed here since the last renewal that
-  // is known to have worked was sent. The servers count from later on, so this is in time.
+  // Returns a token that stops when the lease is gone or may be: when its TTL has passed since the
+  // last successful renewal was sent. The servers start counting later, so this is never too late.
   std::stop_token lost() const { return lost_.get_token(); }
 
  private:

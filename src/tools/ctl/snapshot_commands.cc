@@ -5,7 +5,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
 #include <string_view>
 
@@ -20,16 +19,12 @@ namespace {
 
 using etcdserverpb::Maintenance;
 
-Status FileError(const std::string& what, const std::string& path) {
-  return Status(Code::kIoError, "can't " + what + " " + path + ": " + std::strerror(errno));
-}
-
 // A file being written. Closed with it.
 class OutputFile {
  public:
   explicit OutputFile(std::string path) : path_(std::move(path)) {
     fd_ = open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd_ < 0) status_ = FileError("make", path_);
+    if (fd_ < 0) status_ = SystemError("make " + path_);
   }
   ~OutputFile() {
     if (fd_ >= 0) close(fd_);
@@ -44,7 +39,7 @@ class OutputFile {
       const ssize_t written = write(fd_, bytes.data(), bytes.size());
       if (written < 0 && errno == EINTR) continue;
       if (written < 0) {
-        status_ = FileError("write", path_);
+        status_ = SystemError("write " + path_);
       } else {
         bytes.remove_prefix(static_cast<size_t>(written));
       }
@@ -52,7 +47,7 @@ class OutputFile {
   }
 
   void Sync() {
-    if (status_.ok() && fsync(fd_) != 0) status_ = FileError("sync", path_);
+    if (status_.ok() && fsync(fd_) != 0) status_ = SystemError("sync " + path_);
   }
 
  private:
@@ -65,13 +60,13 @@ Status SyncDirectoryOf(const std::string& path) {
   const std::filesystem::path parent = std::filesystem::path(path).parent_path();
   const std::string directory = parent.empty() ? "." : parent.string();
   const int fd = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return FileError("open", directory);
-  const Status status = fsync(fd) == 0 ? Status::Ok() : FileError("sync", directory);
+  if (fd < 0) return SystemError("open " + directory);
+  const Status status = fsync(fd) == 0 ? Status::Ok() : SystemError("sync " + directory);
   close(fd);
   return status;
 }
 
-// The stream of one endpoint to `path`, synced. `disk` is what became of the file.
+// Writes an endpoint's snapshot to `path` and syncs it. Errors of the file go to `disk`.
 CallResult Fetch(Client* client, const std::string& endpoint, const std::string& path,
                  Status* disk) {
   return client->Stream(
@@ -100,11 +95,6 @@ SnapshotSummary Summarize(const store::SnapshotFileInfo& info) {
   return summary;
 }
 
-int Fail(const Output& output, const char* command, const std::string& what) {
-  *output.err << "raftkvctl: " << command << ": " << what << "\n";
-  return kExitFailed;
-}
-
 }  // namespace
 
 int RunSnapshotSave(Client* client, const Output& output, const std::string& path) {
@@ -131,7 +121,7 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
                    " sent is not a whole snapshot: " + info.status().message());
   }
   if (std::rename(part.c_str(), file->path.c_str()) != 0) {
-    return give_up(FileError("rename to", path).message());
+    return give_up(SystemError("rename to " + path).message());
   }
   if (const Status status = SyncDirectoryOf(file->path); !status.ok()) {
     return Fail(output, "snapshot save", status.message());
@@ -151,10 +141,7 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   constexpr const char* kCommand = "snapshot restore";
   const std::string data_dir = flags.data_dir.empty() ? flags.name + ".raftkv" : flags.data_dir;
   const StatusOr<store::RestoreOptions> options = NewClusterOptions(flags, data_dir);
-  if (!options.ok()) {
-    Fail(output, kCommand, options.status().message());
-    return kExitUsage;
-  }
+  if (!options.ok()) return Fail(output, kCommand, options.status().message(), kExitUsage);
   if (const Status status = CheckNewDirectory(data_dir); !status.ok()) {
     return Fail(output, kCommand, status.message());
   }

@@ -7,8 +7,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "tools/support/text.h"
-
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -119,13 +117,6 @@ StatusOr<std::string> TakeWord(std::string_view* in, std::string_view stops) {
   return word;
 }
 
-StatusOr<std::string> DecodeWord(std::string word, WordEncoding encoding) {
-  if (encoding == WordEncoding::kBytes) return word;
-  std::optional<std::string> bytes = FromHex(word);
-  if (!bytes) return InvalidArgument("'" + word + "' is not hexadecimal");
-  return *std::move(bytes);
-}
-
 StatusOr<int64_t> ParseNumber(const std::string& word, int base) {
   int64_t value = 0;
   const char* last = word.data() + word.size();
@@ -136,11 +127,11 @@ StatusOr<int64_t> ParseNumber(const std::string& word, int base) {
   return value;
 }
 
-Status SetTarget(std::string_view target, std::string word, WordEncoding encoding,
+Status SetTarget(std::string_view target, const std::string& word, WordEncoding encoding,
                  Compare* compare) {
   if (target == "val" || target == "value") {
     compare->set_target(Compare::VALUE);
-    RAFTKV_ASSIGN_OR_RETURN(*compare->mutable_value(), DecodeWord(std::move(word), encoding));
+    RAFTKV_ASSIGN_OR_RETURN(*compare->mutable_value(), DecodeWord(word, encoding));
     return Status::Ok();
   }
   if (target == "lease") {
@@ -211,7 +202,7 @@ StatusOr<Compare> ParseCompare(std::string_view line, WordEncoding encoding) {
   line.remove_prefix(open + 1);
   SkipSpace(&line);
   RAFTKV_ASSIGN_OR_RETURN(std::string key, TakeWord(&line, ")"));
-  RAFTKV_ASSIGN_OR_RETURN(*compare.mutable_key(), DecodeWord(std::move(key), encoding));
+  RAFTKV_ASSIGN_OR_RETURN(*compare.mutable_key(), DecodeWord(key, encoding));
   SkipSpace(&line);
   if (line.empty() || line.front() != ')')
     return InvalidArgument("no ')' behind the key of a compare");
@@ -231,7 +222,7 @@ StatusOr<Compare> ParseCompare(std::string_view line, WordEncoding encoding) {
   RAFTKV_ASSIGN_OR_RETURN(std::string word, TakeWord(&line, ""));
   SkipSpace(&line);
   if (!line.empty()) return InvalidArgument("'" + std::string(line) + "' behind a compare");
-  RAFTKV_RETURN_IF_ERROR(SetTarget(target, std::move(word), encoding, &compare));
+  RAFTKV_RETURN_IF_ERROR(SetTarget(target, word, encoding, &compare));
   return compare;
 }
 

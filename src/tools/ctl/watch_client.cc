@@ -66,7 +66,7 @@ class ResumedWatch {
       } else {
         ++failures_;
       }
-      const milliseconds pause = Pause(endpoints.size());
+      const milliseconds pause = BackoffAfter(failures_, endpoints.size());
       if (!started_ && client_->clock()->Now() + pause >= give_up) {
         return {Code::kUnavailable, error};
       }
@@ -76,12 +76,6 @@ class ResumedWatch {
   }
 
  private:
-  // Nothing while there are endpoints that were not tried since the watch last worked.
-  milliseconds Pause(size_t endpoints) const {
-    if (failures_ % endpoints != 0 || failures_ == 0) return milliseconds(0);
-    return milliseconds(50 << std::min<size_t>(failures_ / endpoints - 1, 4));
-  }
-
   void Notice(const std::string& text) const {
     if (handlers_.notice) handlers_.notice(text);
   }

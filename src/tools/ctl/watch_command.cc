@@ -1,10 +1,9 @@
 #include "tools/ctl/watch_command.h"
 
-#include <cstdio>
-
 #include "common/utf8.h"
 #include "tools/ctl/child_process.h"
 #include "tools/ctl/watch_client.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -60,9 +59,7 @@ std::string GoQuoted(std::string_view bytes) {
     if (const size_t i = kNamed.find(c); i != std::string_view::npos) {
       out += {'\\', kNames[i]};
     } else if (byte < 0x20 || byte == 0x7f || (byte > 0x7f && !text)) {
-      char escape[8];
-      std::snprintf(escape, sizeof(escape), "\\x%02x", byte);
-      out += escape;
+      out += HexEscape(std::string_view(&c, 1));
     } else {
       out += c;
     }

@@ -32,22 +32,20 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
   for (const std::string& part : SplitCommas(text)) {
     const size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
-      return Status(Code::kInvalidArgument,
-                    "--initial-cluster: '" + part + "' is not name=http://host:port");
+      return InvalidArgument("--initial-cluster: '" + part + "' is not name=http://host:port");
     }
     RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseReachableUrl(part.substr(equals + 1)));
     const std::string name = part.substr(0, equals);
     const std::string& owner = names_by_url.emplace(url.ToString(), name).first->second;
     if (owner != name) {
-      return Status(Code::kInvalidArgument, "--initial-cluster gives '" + owner + "' and '" + name +
-                                                "' the same URL, " + url.ToString() +
-                                                "; every member needs its own");
+      return InvalidArgument("--initial-cluster gives '" + owner + "' and '" + name +
+                             "' the same URL, " + url.ToString() + "; every member needs its own");
     }
     members[name].push_back(url.ToString());
   }
   if (!members.contains(flags.name)) {
-    return Status(Code::kInvalidArgument, "--initial-cluster does not name this node ('" +
-                                              flags.name + "'); add it or set --name");
+    return InvalidArgument("--initial-cluster does not name this node ('" + flags.name +
+                           "'); add it or set --name");
   }
   std::set<std::string> advertised;
   for (const std::string& part : SplitCommas(flags.initial_advertise_peer_urls)) {
@@ -56,9 +54,8 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
   }
   const auto& own = members[flags.name];
   if (std::set<std::string>(own.begin(), own.end()) != advertised) {
-    return Status(Code::kInvalidArgument,
-                  "--initial-cluster has other URLs for " + flags.name +
-                      " than --initial-advertise-peer-urls; make them the same");
+    return InvalidArgument("--initial-cluster has other URLs for " + flags.name +
+                           " than --initial-advertise-peer-urls; make them the same");
   }
   return members;
 }
@@ -101,7 +98,7 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
   for (const auto& [flag, text] :
        {std::pair("--name", &flags.name), std::pair("--initial-cluster", &flags.initial_cluster)}) {
     if (!IsUtf8(*text)) {
-      return Status(Code::kInvalidArgument, std::string(flag) + " must be valid UTF-8");
+      return InvalidArgument(std::string(flag) + " must be valid UTF-8");
     }
   }
   RAFTKV_ASSIGN_OR_RETURN(const auto members, ParseCluster(flags));

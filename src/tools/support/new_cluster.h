@@ -15,7 +15,7 @@ class App;
 
 namespace raftkv::tools {
 
-// What a node of the new cluster is to be: raftkvd's flags of these names.
+// Describes the new node. The fields have the meaning of raftkvd's flags of the same names.
 struct NewClusterFlags {
   std::string name = "default";
   std::string initial_cluster;  // empty: this node alone
@@ -29,13 +29,13 @@ struct NewClusterFlags {
 // Adds a flag for each of them.
 void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags);
 
-// Everything of the new node in `data_dir` but its data. kInvalidArgument when the flags
-// contradict each other.
+// Returns the identity, members and settings of the new node in `data_dir`. Returns
+// kInvalidArgument if the flags contradict each other.
 StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
                                                   const std::string& data_dir);
 
-// A node of the old cluster must not take one of the new for its own: they have different logs.
-// kFailedPrecondition when the two have the same id. `what` is what the data was taken from.
+// Returns kFailedPrecondition if the two clusters have the same id: their logs differ, so their
+// nodes must not mix. `what` names the source of the data, for the message.
 Status CheckNewCluster(ClusterId old_cluster, ClusterId new_cluster, const std::string& what);
 
 // kAlreadyExists unless `data_dir` does not exist or is empty.
@@ -43,7 +43,7 @@ Status CheckNewDirectory(const std::string& data_dir);
 // Makes `data_dir`, has `build` make the database in it, and makes the directory durable.
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build);
 
-// What to do with the directory that was made.
+// Returns instructions for starting a node on the new directory.
 std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir);
 
 }  // namespace raftkv::tools

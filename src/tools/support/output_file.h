@@ -1,4 +1,4 @@
-// Files that commands make: whole under their own name, or not there.
+// Helps to write an output file so that it is either complete or absent.
 #pragma once
 
 #include <signal.h>
@@ -11,16 +11,16 @@
 namespace raftkv::tools {
 
 struct OutputPlace {
-  std::string path;  // what it is to be called; no symbolic link
-  std::string part;  // beside it, of this process alone: where it is written before it is whole
+  std::string path;  // the final name, with a symbolic link resolved
+  std::string part;  // this process's temporary file in the same directory
 };
 
-// kInvalidArgument where `path` is there and no file: a device or a directory is not replaced.
+// Returns the paths for writing `path`. Returns kInvalidArgument if it exists and is not a regular
+// file, so that a device or a directory is never replaced.
 StatusOr<OutputPlace> PlaceOutput(const std::string& path);
 
-// Should a signal of the terminal's or an operator's (SIGINT, SIGTERM, SIGHUP) end the process
-// while this lives, `path` is removed first: a part is of no use to anybody. One at a time. Signals
-// that the process was told to ignore, as nohup does, stay ignored.
+// Removes `path` if SIGINT, SIGTERM or SIGHUP ends the process while this object lives. Only one
+// may exist at a time. Signals that are ignored, as under nohup, stay ignored.
 class RemovedOnSignal {
  public:
   explicit RemovedOnSignal(const std::string& path);

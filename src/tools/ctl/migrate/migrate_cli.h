@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "tools/ctl/admin_cli.h"
 #include "tools/ctl/password.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/ctl/tls_flags.h"
 
 namespace raftkv::tools::ctl {

@@ -248,23 +248,20 @@ class Migration {
 }  // namespace
 
 int RunMigration(const MigrationOptions& options, const Output& output) {
-  const auto fail = [&output](int code, const std::string& message) {
-    *output.err << "raftkvctl: migrate: " << message << "\n";
-    return code;
-  };
   // Ask for passwords first, while Ctrl-C still ends the program.
   for (const auto& login : {options.source.login, options.target.login}) {
     const Status prepared = login ? login->Prepare() : Status::Ok();
-    if (!prepared.ok()) return fail(kExitFailed, prepared.message());
+    if (!prepared.ok()) return Fail(output, "migrate", prepared.message());
   }
   const StopOnSignal stop;
   const StatusOr<int64_t> revision = CheckClusters(options);
-  if (!revision.ok()) return fail(kExitFailed, revision.status().message());
+  if (!revision.ok()) return Fail(output, "migrate", revision.status().message());
   const Status status = Migration(options, *revision, output.out).Run(stop.token());
   if (status.ok()) return kExitOk;
-  return fail(kExitUnknown,
+  return Fail(output, "migrate",
               status.message() +
-                  "\nThe source is unchanged. Don't use the target: empty it, and migrate again.");
+                  "\nThe source is unchanged. Don't use the target: empty it, and migrate again.",
+              kExitUnknown);
 }
 
 }  // namespace raftkv::tools::ctl

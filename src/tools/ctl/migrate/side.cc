@@ -17,9 +17,7 @@ Status Side::Write(const etcdserverpb::TxnRequest& request) {
   if (result.error.find(ErrSessionUnknown().message()) == std::string::npos)
     return ToStatus(result);
   // The session has expired because there was nothing to write for long.
-  ClientOptions renewed = options();
-  renewed.client_id = NewClientId();
-  client_ = std::make_unique<Client>(renewed, Clock::Real());
+  client_ = std::make_unique<Client>(options(), Clock::Real());
   return ToStatus(client_->Write(rpc));
 }
 

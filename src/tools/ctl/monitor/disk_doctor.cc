@@ -7,6 +7,7 @@
 
 #include <ostream>
 
+#include "tools/ctl/call.h"
 #include "tools/ctl/monitor/disk_trial.h"
 #include "tools/ctl/monitor/doctor.h"
 
@@ -58,17 +59,12 @@ StatusOr<std::vector<Finding>> ExamineDisk(const std::string& directory) {
   return std::vector<Finding>{sync, speed, Durability(directory)};
 }
 
-int DiskFailure(const Status& status, const Output& output) {
-  *output.err << "raftkvctl: doctor: " << status.message() << "\n";
-  return kExitFailed;
-}
-
 }  // namespace
 
 int RunDiskDoctor(const std::string& directory, const Output& output, bool as_json) {
   const StatusOr<std::vector<Finding>> findings = ExamineDisk(directory);
   return findings.ok() ? PrintFindings(*findings, output, as_json)
-                       : DiskFailure(findings.status(), output);
+                       : Fail(output, "doctor", findings.status().message());
 }
 
 int RunPullThePlug(const std::string& directory, const Output& output) {
@@ -84,7 +80,7 @@ int RunPullThePlug(const std::string& directory, const Output& output) {
     }
     return static_cast<bool>(*output.out << "confirmed " << number << line_end << std::flush);
   });
-  return ended.ok() ? kExitFailed : DiskFailure(ended, output);
+  return ended.ok() ? kExitFailed : Fail(output, "doctor", ended.message());
 }
 
 int RunCheckAfterPowerCut(const std::string& directory, uint64_t confirmed, const Output& output,

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/ctl/admin_cli.h"
+#include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
 

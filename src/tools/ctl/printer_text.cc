@@ -1,3 +1,5 @@
+// Prints the two formats for people: simple and table.
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 
@@ -12,6 +14,38 @@ namespace {
 template <typename Repeated>
 std::string JoinRepeated(const Repeated& parts) {
   return Join({parts.begin(), parts.end()}, ",");
+}
+
+std::vector<std::string> MemberCells(const etcdserverpb::Member& member) {
+  // A member that was added and has not come up yet has published nothing. A client that has not
+  // logged in gets only the client addresses.
+  const bool is_started = !member.name().empty() || !member.clienturls().empty();
+  return {IdText(member.id()),
+          is_started ? "started" : "unstarted",
+          member.name(),
+          JoinRepeated(member.peerurls()),
+          JoinRepeated(member.clienturls()),
+          member.islearner() ? "true" : "false"};
+}
+
+std::vector<std::string> StatusCells(const EndpointStatus& status) {
+  const auto& r = status.response;
+  return {status.endpoint,
+          IdText(r.header().member_id()),
+          r.version(),
+          HumanBytes(static_cast<uint64_t>(r.dbsize())),
+          r.leader() != 0 && r.leader() == r.header().member_id() ? "true" : "false",
+          r.islearner() ? "true" : "false",
+          std::to_string(r.raftterm()),
+          std::to_string(r.raftindex()),
+          std::to_string(r.raftappliedindex()),
+          JoinRepeated(r.errors())};
+}
+
+std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot) {
+  return {Hex(snapshot.digest.substr(0, 4)), std::to_string(snapshot.revision),
+          std::to_string(snapshot.keys),     HumanBytes(snapshot.bytes),
+          std::to_string(snapshot.records),  IdText(snapshot.cluster_id)};
 }
 
 class SimplePrinter : public Printer {
@@ -253,6 +287,91 @@ class SimplePrinter : public Printer {
   const PrinterOptions options_;
 };
 
+using Row = std::vector<std::string>;
+
+// Draws a table as etcdctl does: a frame of +, - and |, centered headings, right-aligned cells.
+std::string Table(const Row& headings, const std::vector<Row>& rows) {
+  std::vector<size_t> widths;
+  for (size_t column = 0; column < headings.size(); ++column) {
+    size_t width = headings[column].size();
+    for (const Row& row : rows) width = std::max(width, row[column].size());
+    widths.push_back(width);
+  }
+  std::string rule = "+";
+  for (const size_t width : widths) rule += std::string(width + 2, '-') + "+";
+  rule += "\n";
+  std::string out = rule + "|";
+  for (size_t column = 0; column < headings.size(); ++column) {
+    const size_t padding = widths[column] - headings[column].size();
+    out += std::string(padding / 2 + 1, ' ') + headings[column] +
+           std::string(padding - padding / 2 + 1, ' ') + "|";
+  }
+  out += "\n" + rule;
+  for (const Row& row : rows) {
+    out += "|";
+    for (size_t column = 0; column < row.size(); ++column) {
+      out += std::string(widths[column] - row[column].size() + 1, ' ') + row[column] + " |";
+    }
+    out += "\n";
+  }
+  return out + rule;
+}
+
+// Prints as SimplePrinter does wherever etcdctl has no table.
+class TablePrinter : public SimplePrinter {
+ public:
+  using SimplePrinter::SimplePrinter;
+
+  std::string Get(const etcdserverpb::RangeResponse& response,
+                  const etcdserverpb::RangeRequest& request) override {
+    if (request.count_only()) return Table({"COUNT"}, {{std::to_string(response.count())}});
+    std::vector<Row> rows;
+    for (const auto& kv : response.kvs()) {
+      rows.push_back({EscapeText(kv.key()), EscapeText(kv.value()),
+                      std::to_string(kv.create_revision()), std::to_string(kv.mod_revision()),
+                      std::to_string(kv.version()), IdText(static_cast<uint64_t>(kv.lease()))});
+    }
+    return Table({"KEY", "VALUE", "CREATE REVISION", "MOD REVISION", "VERSION", "LEASE"}, rows);
+  }
+
+  std::string MemberList(const etcdserverpb::MemberListResponse& response) override {
+    std::vector<Row> rows;
+    for (const auto& member : response.members()) rows.push_back(MemberCells(member));
+    return Table({"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"}, rows);
+  }
+
+  std::string Status(const std::vector<EndpointStatus>& endpoints) override {
+    std::vector<Row> rows;
+    for (const auto& endpoint : endpoints) rows.push_back(StatusCells(endpoint));
+    return Table({"ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER", "RAFT TERM",
+                  "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"},
+                 rows);
+  }
+
+  std::string Health(const std::vector<EndpointHealth>& endpoints) override {
+    std::vector<Row> rows;
+    for (const auto& endpoint : endpoints) {
+      rows.push_back({endpoint.endpoint, endpoint.healthy ? "true" : "false",
+                      DurationText(endpoint.took_us), endpoint.error});
+    }
+    return Table({"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, rows);
+  }
+
+  std::string HashKv(const std::vector<EndpointHash>& endpoints) override {
+    std::vector<Row> rows;
+    for (const auto& endpoint : endpoints) {
+      rows.push_back({endpoint.endpoint, std::to_string(endpoint.response.hash()),
+                      std::to_string(endpoint.revision)});
+    }
+    return Table({"ENDPOINT", "HASH", "HASH REVISION"}, rows);
+  }
+
+  std::string SnapshotStatus(const SnapshotSummary& snapshot) override {
+    return Table({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "RECORDS", "CLUSTER"},
+                 {SnapshotCells(snapshot)});
+  }
+};
+
 }  // namespace
 
 std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options) {
@@ -263,41 +382,8 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
                                               const PrinterOptions& options) {
   if (format == "simple") return NewSimplePrinter(options);
   if (format == "json") return NewJsonPrinter();
-  if (format == "table") return NewTablePrinter(options);
-  return raftkv::Status(Code::kInvalidArgument,
-                        "unknown output format '" + format + "' (simple, json or table)");
-}
-
-std::vector<std::string> MemberCells(const etcdserverpb::Member& member) {
-  // A member that was added and has not come up yet has published nothing. Who has not logged in is
-  // told the client addresses only.
-  const bool is_started = !member.name().empty() || !member.clienturls().empty();
-  return {IdText(member.id()),
-          is_started ? "started" : "unstarted",
-          member.name(),
-          JoinRepeated(member.peerurls()),
-          JoinRepeated(member.clienturls()),
-          member.islearner() ? "true" : "false"};
-}
-
-std::vector<std::string> StatusCells(const EndpointStatus& status) {
-  const auto& r = status.response;
-  return {status.endpoint,
-          IdText(r.header().member_id()),
-          r.version(),
-          HumanBytes(static_cast<uint64_t>(r.dbsize())),
-          r.leader() != 0 && r.leader() == r.header().member_id() ? "true" : "false",
-          r.islearner() ? "true" : "false",
-          std::to_string(r.raftterm()),
-          std::to_string(r.raftindex()),
-          std::to_string(r.raftappliedindex()),
-          JoinRepeated(r.errors())};
-}
-
-std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot) {
-  return {Hex(snapshot.digest.substr(0, 4)), std::to_string(snapshot.revision),
-          std::to_string(snapshot.keys),     HumanBytes(snapshot.bytes),
-          std::to_string(snapshot.records),  IdText(snapshot.cluster_id)};
+  if (format == "table") return std::unique_ptr<Printer>(std::make_unique<TablePrinter>(options));
+  return InvalidArgument("unknown output format '" + format + "' (simple, json or table)");
 }
 
 std::string LeaseIdText(int64_t id) {

@@ -1,0 +1,68 @@
+// Declares raftkvctl's subcommands, and runs the one that the command line names.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/ctl/commands.h"
+#include "tools/ctl/requests.h"
+
+namespace CLI {
+class App;
+}
+
+namespace raftkv::tools::ctl {
+
+// Adds a subcommand with an example in its help.
+CLI::App* AddCommand(CLI::App* app, const std::string& name, const std::string& description,
+                     const std::string& example);
+
+// Prints what is wrong with the command line, and returns kExitUsage.
+int UsageError(const Output& output, const std::string& message);
+
+// Holds subcommands and the functions that run them. A derived class also holds their arguments,
+// so it must live until the command line was parsed and the subcommand has run.
+class Subcommands {
+ public:
+  // Holds what a subcommand needs besides its own arguments.
+  struct Context {
+    Client* client;
+    const Output& output;
+    WordEncoding words;
+    size_t after_dashes;  // the number of words behind --
+  };
+  // Runs a subcommand, and returns its exit code.
+  using Runner = std::function<int(const Context&)>;
+
+  virtual ~Subcommands() = default;
+
+  // Calls AddCommand, and remembers `run` for the new subcommand.
+  CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
+                const std::string& example, Runner run);
+
+  // Runs the subcommand that was given, and returns its exit code. Returns std::nullopt if it is
+  // not one of these.
+  std::optional<int> Run(const Context& context) const;
+
+  // Returns whether the arguments contain a password.
+  virtual bool has_password() const { return false; }
+
+ private:
+  std::vector<std::pair<CLI::App*, Runner>> runners_;
+};
+
+// Adds watch, lease, lock and elect (coordination_cli.cc).
+std::unique_ptr<Subcommands> AddCoordinationCommands(CLI::App* app);
+// Adds member, alarm, defrag, hashkv and snapshot (admin_cli.cc).
+std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app);
+// Adds certs, which works on files alone and uses no client or printer (certs_cli.cc).
+std::unique_ptr<Subcommands> AddCertsCommands(CLI::App* app);
+// Adds user, role and auth (auth_cli.cc).
+std::unique_ptr<Subcommands> AddAuthCommands(CLI::App* app);
+
+}  // namespace raftkv::tools::ctl
