@@ -94,8 +94,7 @@ TEST_F(DumpTest, Sessions) {
 
 TEST_F(DumpTest, ADamagedSession) {
   MakeNode();
-  node_->Overwrite(node_->engine()->kv().get(), store::SessionKey("0123456789abcdef"),
-                   [](std::string* record) { record->back() ^= 1; });
+  node_->Damage(node_->engine()->kv().get(), store::SessionKey("0123456789abcdef"));
   node_->FlushKv();
   Crash();
   const ProgramResult result = Dump({"sessions"});

@@ -64,11 +64,7 @@ class DumpDamageTest : public DumpTest {
 TEST_F(DumpDamageTest, ADamagedWalFile) {
   MakeNode();
   Crash();
-  std::string wal;
-  for (const auto& file : fs::directory_iterator(directory_ + "/db")) {
-    if (file.path().extension() == ".log" && file.file_size() > 0) wal = file.path();
-  }
-  ASSERT_FALSE(wal.empty());
+  const std::string wal = NewestWal();
   // In the first record, with valid ones behind it: no crash leaves that.
   FlipByte(wal, 40, 1);
   const auto before = Snapshot(directory_);

@@ -10,8 +10,6 @@
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "tools/dump_fixture.h"
-#include "wal/entry_codec.h"
-#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -87,11 +85,7 @@ TEST_F(DumpDiffTest, OtherSessionLimits) {
 }
 
 TEST_F(DumpDiffTest, ALogThatWasCut) {
-  Change(directory_, [](Node* node) {
-    raft::AppendTask cut;
-    cut.cut = raft::LogStart{{Index(4), Term(1)}, {}};
-    node->Append(cut);
-  });
+  Change(directory_, [](Node* node) { node->Cut(4, 1); });
   const ProgramResult result = Diff();
   EXPECT_EQ(result.exit_code, kExitFine) << result.out;
   EXPECT_THAT(result.out, AllOf(HasSubstr("only B has index 1 to 4: they were cut off in A"),
@@ -100,11 +94,8 @@ TEST_F(DumpDiffTest, ALogThatWasCut) {
 
 TEST_F(DumpDiffTest, LogsThatPart) {
   Change(other_, [](Node* node) {
-    node->Overwrite(node->engine()->raft_log(), wal::LogKey(Index(8)), [](std::string* record) {
-      *record = wal::EncodeEntry(Put(8, 2, "other", "1"));
-    });
-    node->Overwrite(node->engine()->raft_log(), wal::LogKey(Index(9)),
-                    [](std::string* record) { *record = wal::EncodeEntry(Noop(9, 2)); });
+    node->ReplaceEntry(Put(8, 2, "other", "1"));
+    node->ReplaceEntry(Noop(9, 2));
   });
   const ProgramResult result = Diff();
   EXPECT_EQ(result.exit_code, kExitProblems);

@@ -94,8 +94,7 @@ TEST_F(DumpExportTest, ADamagedRecordLeavesTheRestAndSaysSo) {
   MakeNode();
   node_->FlushAll();
   std::string data_key = store::DataKey("txn", {6, 0});
-  node_->Overwrite(node_->engine()->kv().get(), data_key,
-                   [](std::string* record) { record->back() ^= 1; });
+  node_->Damage(node_->engine()->kv().get(), data_key);
   node_->FlushAll();
   Crash();
   const ProgramResult result = Export();

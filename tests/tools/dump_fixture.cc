@@ -15,7 +15,9 @@
 #include "common/crc32c.h"
 #include "common/membership_codec.h"
 #include "rpc.pb.h"
+#include "wal/entry_codec.h"
 #include "wal/fence.h"
+#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -40,8 +42,9 @@ Entry CommandEntry(uint64_t index, uint64_t term, store::CommandType type,
 }
 
 Entry RawCommandEntry(uint64_t index, uint64_t term, store::CommandType type, std::string_view body,
-                      const store::SessionRef& session) {
-  std::string payload = store::EncodeCommand(type, 0x1000 + index, session, body);
+                      const store::SessionRef& session,
+                      const std::optional<store::Caller>& caller) {
+  std::string payload = store::EncodeCommand(type, 0x1000 + index, session, body, caller);
   store::StampCommandTime(&payload, kTimeMs + index);
   return {Index(index), Term(term), EntryKind::kCommand,
           std::make_shared<const std::string>(std::move(payload))};
@@ -178,6 +181,12 @@ void Node::Append(const raft::AppendTask& task) {
   Write(&batch);
 }
 
+void Node::Cut(uint64_t index, uint64_t term) {
+  raft::AppendTask task;
+  task.cut = raft::LogStart{{Index(index), Term(term)}, ThreeVoters()};
+  Append(task);
+}
+
 void Node::Apply(const std::vector<Entry>& entries) {
   std::vector<store::ApplyResult> results;
   kv_->Apply(entries, &results);
@@ -196,9 +205,19 @@ void Node::Overwrite(rocksdb::ColumnFamilyHandle* family, const std::string& key
   std::string record;
   RAFTKV_CHECK(engine_->db()->Get(rocksdb::ReadOptions(), family, key, &record).ok(), key);
   change(&record);
-  rocksdb::WriteBatch batch;
-  RAFTKV_CHECK(batch.Put(family, key, record).ok(), key);
-  Write(&batch);
+  Add(family, key, record);
+}
+
+void Node::Damage(rocksdb::ColumnFamilyHandle* family, const std::string& key) {
+  Overwrite(family, key, [](std::string* record) { record->back() ^= 1; });
+}
+
+void Node::ReplaceEntry(const Entry& entry) {
+  Add(engine_->raft_log(), wal::LogKey(entry.index), wal::EncodeEntry(entry));
+}
+
+void Node::ReplaceHardState(const HardState& hard_state) {
+  Add(engine_->raft_meta(), std::string(wal::kHardStateKey), wal::EncodeHardState(hard_state));
 }
 
 void Node::Remove(rocksdb::ColumnFamilyHandle* family, const std::string& key) {

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,7 +60,8 @@ Entry CommandEntry(uint64_t index, uint64_t term, store::CommandType type,
                    const google::protobuf::MessageLite& request,
                    const store::SessionRef& session = {});
 Entry RawCommandEntry(uint64_t index, uint64_t term, store::CommandType type, std::string_view body,
-                      const store::SessionRef& session);
+                      const store::SessionRef& session,
+                      const std::optional<store::Caller>& caller = {});
 // a1's name and address.
 Entry Member(uint64_t index, uint64_t term);
 // a2 is out of space.
@@ -90,6 +92,8 @@ class Node {
   // Durably, as the log writer does.
   void Append(std::vector<Entry> entries, const HardState& hard_state);
   void Append(const raft::AppendTask& task);
+  // Cuts the entries up to `index`, which is of `term`, off the log.
+  void Cut(uint64_t index, uint64_t term);
   void Apply(const std::vector<Entry>& entries);
   // Removes some of what a compaction made unreachable; true while more remains.
   bool CompactStep() { return kv_->CompactStep(1000); }
@@ -102,6 +106,11 @@ class Node {
   // Changes a record behind everyone's back.
   void Overwrite(rocksdb::ColumnFamilyHandle* family, const std::string& key,
                  const std::function<void(std::string*)>& change);
+  // Flips a bit of a record, so that its checksum is wrong.
+  void Damage(rocksdb::ColumnFamilyHandle* family, const std::string& key);
+  // Puts `entry` in the place of the log entry with its index.
+  void ReplaceEntry(const Entry& entry);
+  void ReplaceHardState(const HardState& hard_state);
   void Remove(rocksdb::ColumnFamilyHandle* family, const std::string& key);
   void Add(rocksdb::ColumnFamilyHandle* family, const std::string& key, const std::string& record);
 

@@ -75,10 +75,7 @@ TEST_F(DumpHistoryTest, TransactionsRangesAndSessions) {
 TEST_F(DumpHistoryTest, WhereTheLogWasCutItSaysWhatItDoesNotKnow) {
   MakeNode();
   node_->FlushAll();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(6), Term(2)}, {}};
-  cut.cut->membership.voters = {NodeId(0xa1)};
-  node_->Append(cut);
+  node_->Cut(6, 2);
   Crash();
   const ProgramResult text = Dump({"history", "a"});
   EXPECT_THAT(text.out, HasSubstr("(cut: entries before 7 are gone)"));
@@ -97,10 +94,7 @@ TEST_F(DumpHistoryTest, ARetryIsNotTakenForWhatItRepeats) {
   node_->Append(entries, {Term(1), NodeId(0xa1), Index(2)});
   node_->Apply(entries);
   node_->FlushAll();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(2), Term(1)}, {}};
-  cut.cut->membership.voters = {NodeId(0xa1)};
-  node_->Append(cut);
+  node_->Cut(2, 1);
   node_->Append({Put(3, 1, "k", "v", session)}, {Term(1), NodeId(0xa1), Index(3)});
   Crash();
   const auto records = History("k");

@@ -126,9 +126,7 @@ TEST_F(DumpTest, WhatCanNotBeReplayed) {
 
 TEST_F(DumpTest, NothingOlderThanTheStateWhereTheLogWasCut) {
   MakeNode();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(2), Term(1)}, {}};
-  node_->Append(cut);
+  node_->Cut(2, 1);
   Crash();
   EXPECT_EQ(Dump({"keys", "--replay", "--through", "5"}).exit_code, kExitFine);
   const ProgramResult before = Dump({"keys", "--replay", "--through", "4"});
@@ -167,8 +165,7 @@ TEST_F(DumpTest, LeavesNoScratchCopyBehind) {
 TEST_F(DumpTest, ADamagedVersionHidesItsKeyAndIsReported) {
   MakeNode();
   // The newer of the two versions of "a": the older one must not take its place.
-  node_->Overwrite(node_->engine()->kv().get(), store::DataKey("a", {5, 0}),
-                   [](std::string* record) { record->back() ^= 1; });
+  node_->Damage(node_->engine()->kv().get(), store::DataKey("a", {5, 0}));
   node_->FlushKv();
   Crash();
   const ProgramResult keys = Dump({"keys", "--values"});

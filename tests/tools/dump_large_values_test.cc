@@ -34,10 +34,7 @@ class DumpLargeValuesTest : public DumpTest {
     node_->FlushKv();
     Apply({Put(12, 3, "other", LargeValue(3)), Put(13, 3, "big", LargeValue(4))});
     node_->FlushAll();
-    raft::AppendTask cut;
-    cut.cut = raft::LogStart{{Index(13), Term(3)}, {}};
-    cut.cut->membership.voters = {NodeId(0xa1)};
-    node_->Append(cut);
+    node_->Cut(13, 3);
     Crash();
   }
   void Apply(const std::vector<Entry>& entries) {

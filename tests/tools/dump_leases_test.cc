@@ -78,9 +78,7 @@ TEST_F(DumpLeasesTest, AStateWithLeasesIsWhole) {
   ExpectWhole({"verify", "--deep"});
   // Without its beginning, the log is compared with the revisions that its entries can have made.
   node_->Open();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(9), Term(2)}, {}};
-  node_->Append(cut);
+  node_->Cut(9, 2);
   Crash();
   ExpectWhole({"verify", "--deep"});
 }
@@ -113,7 +111,7 @@ TEST_F(DumpLeasesTest, ALeaseThatIsNotCounted) {
 
 TEST_F(DumpLeasesTest, ADamagedLease) {
   MakeNodeWithLeases();
-  node_->Overwrite(Kv(), store::LeaseKey(-3), [](std::string* record) { record->back() ^= 1; });
+  node_->Damage(Kv(), store::LeaseKey(-3));
   ExpectProblem("leases", "its checksum is wrong");
 }
 

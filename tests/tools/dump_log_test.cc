@@ -150,8 +150,7 @@ TEST_F(DumpTest, AMissingEntryIsAGap) {
 
 TEST_F(DumpTest, ATermThatGoesBack) {
   MakeNode();
-  node_->Overwrite(node_->engine()->raft_log(), wal::LogKey(Index(7)),
-                   [](std::string* record) { *record = wal::EncodeEntry(Put(7, 1, "a", "2")); });
+  node_->ReplaceEntry(Put(7, 1, "a", "2"));
   Crash();
   const ProgramResult log = Dump({"log"});
   EXPECT_EQ(log.exit_code, kExitProblems);
@@ -160,10 +159,8 @@ TEST_F(DumpTest, ATermThatGoesBack) {
 
 TEST_F(DumpTest, AnEntryWithARightChecksumThatIsNoCommand) {
   MakeNode();
-  node_->Overwrite(node_->engine()->raft_log(), wal::LogKey(Index(7)), [](std::string* record) {
-    *record = wal::EncodeEntry({Index(7), Term(2), EntryKind::kCommand,
-                                std::make_shared<const std::string>("no command")});
-  });
+  node_->ReplaceEntry(
+      {Index(7), Term(2), EntryKind::kCommand, std::make_shared<const std::string>("no command")});
   Crash();
   const ProgramResult log = Dump({"log"});
   EXPECT_EQ(log.exit_code, kExitProblems);

@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/dump_fixture.h"
-#include "wal/entry_codec.h"
 #include "wal/keys.h"
 
 namespace raftkv::tools::dump {
@@ -84,9 +83,7 @@ TEST_F(DumpTest, StateThatIsAheadOfTheLog) {
 
 TEST_F(DumpTest, StateFromAnotherLog) {
   MakeNode();
-  node_->Overwrite(node_->engine()->raft_log(), wal::LogKey(Index(5)), [](std::string* record) {
-    *record = wal::EncodeEntry({Index(5), Term(2), EntryKind::kNoop, nullptr});
-  });
+  node_->ReplaceEntry({Index(5), Term(2), EntryKind::kNoop, nullptr});
   Crash();
   const ProgramResult meta = Dump({"meta"});
   EXPECT_EQ(meta.exit_code, kExitProblems);

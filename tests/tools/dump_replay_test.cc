@@ -54,14 +54,6 @@ class DumpReplayTest : public DumpTest {
     EXPECT_EQ(node.kv()->HashAt(0, nullptr).value().hash, expected.hash);
   }
 
-  // Entries up to `index` are cut off the log.
-  void Cut(uint64_t index, uint64_t term) {
-    raft::AppendTask task;
-    task.cut = raft::LogStart{{Index(index), Term(term)}, {}};
-    task.cut->membership.voters = {NodeId(0xa1)};
-    node_->Append(task);
-  }
-
   // What the node holds now, as a backup.
   std::string BackUp(const std::string& name) {
     const std::string checkpoint = temp_.path() + "/" + name + ".checkpoint";
@@ -137,7 +129,7 @@ TEST_F(DumpReplayTest, WhereTheLogWasCutABackupIsNeeded) {
   MakeNode();
   const std::string at_9 = BackUp("at-9");
   node_->FlushAll();
-  Cut(4, 1);
+  node_->Cut(4, 1);
   Crash();
   const ProgramResult without = Replay("index:7", "without");
   EXPECT_EQ(without.exit_code, kExitCouldNotRun);

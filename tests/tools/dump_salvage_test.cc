@@ -15,8 +15,6 @@
 #include "tools/dump_fixture.h"
 #include "tools/dump_users.h"
 #include "tools/new_node.h"
-#include "wal/entry_codec.h"
-#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -90,14 +88,6 @@ class DumpSalvageTest : public DumpTest {
   }
   std::string NewestWal() { return store::WalFiles(Db()).value().back().path; }
 
-  // What was cut off the log can't be applied again.
-  void Cut(uint64_t index, uint64_t term) {
-    raft::AppendTask task;
-    task.cut = raft::LogStart{{Index(index), Term(term)}, {}};
-    task.cut->membership.voters = {NodeId(0xa1)};
-    node_->Append(task);
-  }
-
   void Compact(const std::vector<rocksdb::ColumnFamilyHandle*>& families) {
     for (auto* family : families) {
       RAFTKV_CHECK(node_->engine()->db()->CompactRange({}, family, nullptr, nullptr).ok(), "merge");
@@ -162,7 +152,7 @@ TEST_F(DumpSalvageTest, WithoutTheNewestTableTheStateBeforeItIsProven) {
   MakeNode();
   node_->FlushAll();
   const std::string newest = TableOf("kv");
-  Cut(4, 1);
+  node_->Cut(4, 1);
   Crash();
   fs::remove(newest);
   // What was flushed first is of index 5; the log goes on from there.
@@ -177,7 +167,7 @@ TEST_F(DumpSalvageTest, WhereTheLogDoesNotGoOnTheStateIsOlder) {
   MakeNode();
   node_->FlushAll();
   const std::string newest = TableOf("kv");
-  Cut(9, 2);
+  node_->Cut(9, 2);
   Crash();
   fs::remove(newest);
   const Result result = Salvage();
@@ -194,7 +184,7 @@ TEST_F(DumpSalvageTest, WithoutAProvenStateWhatIsLeftOfTheKeysIsSaid) {
   MakeNode();
   const std::string older = TableOf("kv");
   node_->FlushAll();
-  Cut(4, 1);
+  node_->Cut(4, 1);
   Crash();
   fs::remove(older);
   const Result result = Salvage();
@@ -214,9 +204,9 @@ TEST_F(DumpSalvageTest, UsersAndRolesAreKeptIfAllAreThere) {
   node_->Append(UserEntries(10), {Term(2), NodeId(0xa1), Index(18)});
   node_->FlushAll();
   const std::string key = store::DataKey("txn", {6, 0});
-  node_->Overwrite(node_->engine()->kv().get(), key, [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(node_->engine()->kv().get(), key);
   node_->FlushAll();
-  Cut(18, 2);
+  node_->Cut(18, 2);
   Crash();
   const Result result = Salvage();
   ASSERT_TRUE(result.salvaged.is_object()) << result.text;
@@ -234,7 +224,7 @@ TEST_F(DumpSalvageTest, UsersAndRolesAreLeftOutIfSomeMayBeLost) {
   node_->Apply(UserEntries(10));
   node_->Append(UserEntries(10), {Term(2), NodeId(0xa1), Index(18)});
   node_->FlushAll();
-  Cut(18, 2);
+  node_->Cut(18, 2);
   Crash();
   fs::remove(older);
   const Result result = Salvage();
@@ -249,7 +239,7 @@ TEST_F(DumpSalvageTest, UsersAndRolesAreLeftOutIfSomeMayBeLost) {
 TEST_F(DumpSalvageTest, ALostManifestIsSaidAndTheTablesAreRead) {
   MakeNode();
   node_->FlushAll();
-  Cut(9, 2);
+  node_->Cut(9, 2);
   Crash();
   const std::string manifest = OnlyFile("MANIFEST");
   fs::resize_file(manifest, 20);
@@ -310,7 +300,7 @@ TEST_F(DumpSalvageTest, ATableOfWhatWasCutOffIsNoLoss) {
   const std::string table = TableOf("raft_log");
   const std::string kept = temp_.path() + "/kept.sst";
   fs::copy_file(table, kept);
-  Cut(9, 2);
+  node_->Cut(9, 2);
   node_->DeleteLeftovers();
   node_->FlushAll();
   CompactAll();
@@ -331,7 +321,7 @@ TEST_F(DumpSalvageTest, TheEndOfTheManifestIsMissedWithTheLogThatItMadeObsolete)
   MakeNode();
   ExpectManifestMissed([this] {
     node_->FlushKv();
-    Cut(9, 2);
+    node_->Cut(9, 2);
   });
 }
 
@@ -349,7 +339,7 @@ TEST_F(DumpSalvageTest, WhereverTheManifestEndsNothingIsLostUnsaid) {
   node_->Append({Put(10, 3, "a", "3")}, {Term(3), NodeId(0xa1), Index(10)});
   node_->Apply({Put(10, 3, "a", "3")});
   node_->FlushKv();
-  Cut(9, 2);
+  node_->Cut(9, 2);
   node_->DeleteLeftovers();
   node_->FlushAll();
   CompactAll();
@@ -469,10 +459,7 @@ TEST_F(DumpSalvageTest, CommittedEntriesThatAreGoneAreSaid) {
   MakeNode();
   node_->Append({Put(10, 2, "k10", "v")}, {Term(2), NodeId(0xa2), Index(10)});
   node_->FlushAll();
-  node_->Overwrite(node_->engine()->raft_meta(), std::string(wal::kHardStateKey),
-                   [](std::string* record) {
-                     *record = wal::EncodeHardState({Term(2), NodeId(0xa2), Index(12)});
-                   });
+  node_->ReplaceHardState({Term(2), NodeId(0xa2), Index(12)});
   Crash();
   const Result result = Salvage();
   EXPECT_EQ(result.exit_code, kExitProblems);

@@ -16,13 +16,11 @@ using testing::AllOf;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-Step Says(const std::string& what, bool ok = true, bool needs_first = false) {
-  return {"step " + what,
-          [what, ok](Findings* findings) {
+Step Says(const std::string& what, bool ok = true) {
+  return {"step " + what, [what, ok](Findings* findings) {
             findings->Problem({.check = "test", .what = what});
             return ok;
-          },
-          needs_first};
+          }};
 }
 
 Step Crashes(const std::string& after_saying) {
@@ -47,13 +45,10 @@ TEST(RunStepsTest, ACrashHidesNothingThatIsBeforeOrBehindIt) {
                           "3", "4", HasSubstr("crash"), "5"));
 }
 
-TEST(RunStepsTest, WhatNeedsTheFirstIsNotDoneWithoutIt) {
-  EXPECT_THAT(Said({Says("1"), Says("2", true, true)}), ElementsAre("1", "2"));
-  EXPECT_THAT(Said({Says("1", false), Says("2", true, true), Says("3")}), ElementsAre("1", "3"));
-  EXPECT_THAT(Said({Crashes("1"), Says("2", true, true), Says("3")}),
-              ElementsAre("1", HasSubstr("crash"), "3"));
-  EXPECT_THAT(Said({Says("1"), Crashes("2"), Says("3", true, true)}),
-              ElementsAre("1", "2", HasSubstr("crash"), "3"));
+TEST(RunStepsTest, NothingElseIsDoneWithoutTheFirst) {
+  EXPECT_THAT(Said({Says("1", false), Says("2")}), ElementsAre("1"));
+  EXPECT_THAT(Said({Crashes("1"), Says("2")}), ElementsAre("1", HasSubstr("crash")));
+  EXPECT_THAT(Said({Says("1"), Says("2", false), Says("3")}), ElementsAre("1", "2", "3"));
 }
 
 TEST(SetComparisonTest, OrderDoesNotMatterAndDetailsDo) {

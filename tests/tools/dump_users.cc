@@ -6,20 +6,13 @@
 #include "rpc.pb.h"
 
 namespace raftkv::tools::dump {
-namespace {
-
-Entry ChangeEntry(uint64_t index, const rights::Change& change) {
-  return CommandEntry(index, 2, store::CommandType::kAuth, change);
-}
-
-}  // namespace
 
 std::vector<Entry> UserEntries(uint64_t first) {
   std::vector<Entry> entries;
   const auto add = [&](const std::function<void(rights::Change*)>& fill) {
     rights::Change change;
     fill(&change);
-    entries.push_back(ChangeEntry(first + entries.size(), change));
+    entries.push_back(CommandEntry(first + entries.size(), 2, store::CommandType::kAuth, change));
   };
   const auto add_user = [&](const std::string& name, const std::string& hash) {
     add([&](rights::Change* change) {
@@ -58,13 +51,9 @@ std::vector<Entry> UserEntries(uint64_t first) {
 Entry DisableAuth(uint64_t index) {
   rights::Change change;
   change.set_disable(true);
-  Entry entry = ChangeEntry(index, change);
   // As root: everybody else is refused.
-  std::string payload = store::EncodeCommand(store::CommandType::kAuth, 0x1000 + index, {},
-                                             change.SerializeAsString(), store::Caller{"root", 2});
-  store::StampCommandTime(&payload, kTimeMs + index);
-  entry.payload = std::make_shared<const std::string>(std::move(payload));
-  return entry;
+  return RawCommandEntry(index, 2, store::CommandType::kAuth, change.SerializeAsString(),
+                         /*session=*/{}, store::Caller{"root", 2});
 }
 
 Entry PutBy(const std::string& user, uint64_t index, const std::string& key,
@@ -72,12 +61,8 @@ Entry PutBy(const std::string& user, uint64_t index, const std::string& key,
   etcdserverpb::PutRequest request;
   request.set_key(key);
   request.set_value(value);
-  std::string payload =
-      store::EncodeCommand(store::CommandType::kPut, 0x1000 + index, session,
-                           request.SerializeAsString(), store::Caller{user, /*credential=*/0});
-  store::StampCommandTime(&payload, kTimeMs + index);
-  return {Index(index), Term(2), EntryKind::kCommand,
-          std::make_shared<const std::string>(std::move(payload))};
+  return RawCommandEntry(index, 2, store::CommandType::kPut, request.SerializeAsString(), session,
+                         store::Caller{user, /*credential=*/0});
 }
 
 }  // namespace raftkv::tools::dump

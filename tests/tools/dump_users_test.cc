@@ -95,9 +95,7 @@ TEST_F(DumpUsersTest, AStateWithUsersIsWhole) {
   ExpectWhole({"verify", "--deep"});
   // Without its beginning, the log is compared with the revisions that its entries can have made.
   node_->Open();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(9), Term(2)}, {}};
-  node_->Append(cut);
+  node_->Cut(9, 2);
   Crash();
   ExpectWhole({"verify", "--deep"});
   // The same after authentication was turned off.
@@ -121,7 +119,7 @@ TEST_F(DumpUsersTest, ARoleThatDoesNotExist) {
 
 TEST_F(DumpUsersTest, ADamagedUser) {
   MakeNodeWithUsers();
-  node_->Overwrite(Kv(), store::UserKey("alice"), [](std::string* record) { record->back() ^= 1; });
+  node_->Damage(Kv(), store::UserKey("alice"));
   ExpectProblem("users", "its checksum is wrong");
 }
 

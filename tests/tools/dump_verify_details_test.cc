@@ -6,8 +6,6 @@
 #include "common/membership_codec.h"
 #include "store/records/command.h"
 #include "tools/dump_verify_fixture.h"
-#include "wal/entry_codec.h"
-#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -133,11 +131,9 @@ TEST_F(DumpVerifyTest, RequestsThatDoNotParse) {
         store::CommandType::kLeaseGrant, store::CommandType::kLeaseRevoke,
         store::CommandType::kLeaseExpire, store::CommandType::kLeaseCheckpoint}) {
     node_->Open();
-    node_->Overwrite(Log(), wal::LogKey(Index(8)), [type](std::string* record) {
-      *record = wal::EncodeEntry(
-          {Index(8), Term(2), EntryKind::kCommand,
-           std::make_shared<const std::string>(store::EncodeCommand(type, 1, {}, "\xff\xff"))});
-    });
+    node_->ReplaceEntry(
+        {Index(8), Term(2), EntryKind::kCommand,
+         std::make_shared<const std::string>(store::EncodeCommand(type, 1, {}, "\xff\xff"))});
     ExpectProblem("log", "the request in the command does not parse");
   }
 }
@@ -150,19 +146,14 @@ TEST_F(DumpVerifyTest, AKeyThatIsNoIndex) {
 
 TEST_F(DumpVerifyTest, AnEntryOfAnOlderTermThanTheLogsStart) {
   MakeFlushedNode();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(6), Term(2)}, {}};
-  node_->Append(cut);
-  node_->Overwrite(Log(), wal::LogKey(Index(7)),
-                   [](std::string* record) { *record = wal::EncodeEntry(Noop(7, 1)); });
+  node_->Cut(6, 2);
+  node_->ReplaceEntry(Noop(7, 1));
   ExpectProblem("log", "the entry is of term 1, the one before it of term 2");
 }
 
 TEST_F(DumpVerifyTest, ALogThatWasCutWhereTheStateEnds) {
   MakeFlushedNode();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(9), Term(2)}, {}};
-  node_->Append(cut);
+  node_->Cut(9, 2);
   Crash();
   ExpectWhole({"verify"});
 }
@@ -201,7 +192,7 @@ TEST_F(DumpVerifyTest, NumbersThatCanNotBe) {
 // Its neighbours are not measured by it.
 TEST_F(DumpVerifyTest, ADamagedVersionIsSaidOnce) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::DataKey("a", {2, 0}), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::DataKey("a", {2, 0}));
   ExpectProblem("versions", "its checksum is wrong");
   EXPECT_THAT(Dump({"verify"}).out, HasSubstr("BAD, 1 problem(s): versions"));
 }
@@ -236,15 +227,14 @@ TEST_F(DumpVerifyTest, ASessionWithoutANumber) {
 
 TEST_F(DumpVerifyTest, ADamagedSessionIsSaidOnce) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::SessionKey(kClient), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::SessionKey(kClient));
   ExpectProblem("sessions", "its checksum is wrong");
   EXPECT_THAT(Dump({"verify"}).out, HasSubstr("BAD, 1 problem(s): sessions"));
 }
 
 TEST_F(DumpVerifyTest, ADamagedTimeOfASession) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::SessionTimeKey(kTimeMs + 4, kClient),
-                   [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::SessionTimeKey(kTimeMs + 4, kClient));
   ExpectProblem("sessions", "its checksum is wrong");
 }
 
@@ -282,7 +272,7 @@ TEST_F(DumpVerifyTest, MembersAndAlarmsThatCanNotBeRead) {
   node_->Overwrite(Kv(), member, [&](std::string* record) {
     *record = store::EncodeMemberRecord(member, "\xff\xff");
   });
-  node_->Overwrite(Kv(), store::AlarmKey(NodeId(0xa2), 1), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::AlarmKey(NodeId(0xa2), 1));
   ExpectProblem("cluster", "the record holds no member");
   ExpectProblem("cluster", "its checksum is wrong");
 }

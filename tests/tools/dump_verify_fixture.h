@@ -21,7 +21,7 @@ class DumpVerifyTest : public DumpTest {
   rocksdb::ColumnFamilyHandle* Log() { return node_->engine()->raft_log(); }
   rocksdb::ColumnFamilyHandle* Meta() { return node_->engine()->raft_meta(); }
 
-  // MakeNode with all of it flushed: applied up to 9, revision 6.
+  // MakeNode with all of it flushed: applied up to 9, revision 7.
   void MakeFlushedNode() {
     MakeNode();
     node_->FlushAll();
@@ -53,8 +53,7 @@ class DumpVerifyTest : public DumpTest {
     node_->FlushKv();
   }
 
-  // Closes the node and expects a problem of `check` whose text has `what`, and no others but
-  // those.
+  // Closes the node and expects a problem of `check` whose text has `what`.
   void ExpectProblem(const std::string& check, const std::string& what, bool deep = false) {
     node_->Close();
     const auto before = Snapshot(directory_);

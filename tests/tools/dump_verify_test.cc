@@ -12,7 +12,6 @@
 #include "rpc.pb.h"
 #include "store/records/mvcc.h"
 #include "tools/dump_verify_fixture.h"
-#include "wal/entry_codec.h"
 #include "wal/keys.h"
 
 namespace raftkv::tools::dump {
@@ -80,9 +79,7 @@ TEST_F(DumpVerifyTest, AConfigurationThatWasApplied) {
 
 TEST_F(DumpVerifyTest, ALogThatWasCut) {
   MakeFlushedNode();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(5), Term(1)}, {}};
-  node_->Append(cut);
+  node_->Cut(5, 1);
   Crash();
   ExpectWhole({"verify", "--deep"});
   EXPECT_THAT(Dump({"verify", "--deep"}).out,
@@ -103,42 +100,33 @@ TEST_F(DumpVerifyTest, MissingEntriesAndWhatComesBehindThem) {
 
 TEST_F(DumpVerifyTest, ATermThatGoesBack) {
   MakeFlushedNode();
-  node_->Overwrite(Log(), wal::LogKey(Index(8)),
-                   [](std::string* record) { *record = wal::EncodeEntry(Noop(8, 1)); });
+  node_->ReplaceEntry(Noop(8, 1));
   ExpectProblem("log", "the entry is of term 1, the one before it of term 2");
 }
 
 TEST_F(DumpVerifyTest, AnEntryThatIsNoCommand) {
   MakeFlushedNode();
-  node_->Overwrite(Log(), wal::LogKey(Index(8)), [](std::string* record) {
-    *record = wal::EncodeEntry({Index(8), Term(2), EntryKind::kCommand,
-                                std::make_shared<const std::string>("no command")});
-  });
+  node_->ReplaceEntry(
+      {Index(8), Term(2), EntryKind::kCommand, std::make_shared<const std::string>("no command")});
   ExpectProblem("log", "the entry's checksum is right, but ");
 }
 
 TEST_F(DumpVerifyTest, AnEntryThatIsNoConfiguration) {
   MakeFlushedNode();
-  node_->Overwrite(Log(), wal::LogKey(Index(8)), [](std::string* record) {
-    *record = wal::EncodeEntry({Index(8), Term(2), EntryKind::kConfig,
-                                std::make_shared<const std::string>("no configuration")});
-  });
+  node_->ReplaceEntry({Index(8), Term(2), EntryKind::kConfig,
+                       std::make_shared<const std::string>("no configuration")});
   ExpectProblem("log", "the configuration entry: ");
 }
 
 TEST_F(DumpVerifyTest, ACommitBeyondTheLogsEnd) {
   MakeFlushedNode();
-  node_->Overwrite(Meta(), std::string(wal::kHardStateKey), [](std::string* record) {
-    *record = wal::EncodeHardState({Term(2), NodeId(0xa2), Index(12)});
-  });
+  node_->ReplaceHardState({Term(2), NodeId(0xa2), Index(12)});
   ExpectProblem("meta", "entries up to index 12 were committed, but the log ends at 9");
 }
 
 TEST_F(DumpVerifyTest, AHardStateOfAnOlderTerm) {
   MakeFlushedNode();
-  node_->Overwrite(Meta(), std::string(wal::kHardStateKey), [](std::string* record) {
-    *record = wal::EncodeHardState({Term(1), NodeId(0xa2), Index(8)});
-  });
+  node_->ReplaceHardState({Term(1), NodeId(0xa2), Index(8)});
   ExpectProblem("meta", "the hard state is of term 1, but the log has an entry of term 2");
 }
 
@@ -148,7 +136,7 @@ TEST_F(DumpVerifyTest, RecordsOfRaftMeta) {
   ExpectProblem("meta", "no version of raftkv this tool knows has such a record");
   node_->Open();
   node_->Remove(Meta(), "hard_statf");
-  node_->Overwrite(Meta(), std::string(wal::kLogStartKey), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Meta(), std::string(wal::kLogStartKey));
   ExpectProblem("meta", "the log start record is damaged");
 }
 
@@ -163,18 +151,14 @@ TEST_F(DumpVerifyTest, StateAheadOfTheLog) {
 
 TEST_F(DumpVerifyTest, StateBehindTheLogsStart) {
   MakeNode();  // flushed up to 5
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(6), Term(2)}, {}};
-  node_->Append(cut);
+  node_->Cut(6, 2);
   ExpectProblem("applied", "the state was applied up to index 5, but the log begins at 7");
 }
 
 TEST_F(DumpVerifyTest, NoStateAndALogThatWasCut) {
   node_ = std::make_unique<Node>(directory_);
   node_->Append({Noop(1, 1), Put(2, 1, "a", "1")}, {Term(1), NodeId(0xa1), Index(2)});
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(1), Term(1)}, {}};
-  node_->Append(cut);
+  node_->Cut(1, 1);
   ExpectProblem("applied", "there is no applied record, but the log begins at index 2");
 }
 
@@ -186,9 +170,7 @@ TEST_F(DumpVerifyTest, StateOfAnotherLog) {
 
 TEST_F(DumpVerifyTest, StateOfAnotherLogThatWasCutThere) {
   MakeFlushedNode();
-  raft::AppendTask cut;
-  cut.cut = raft::LogStart{{Index(9), Term(2)}, {}};
-  node_->Append(cut);
+  node_->Cut(9, 2);
   ChangeApplied([](store::AppliedRecord* applied) { applied->position.term = Term(1); });
   ExpectProblem("applied", "up to index 9 of term 1, but in the log that is of term 2");
 }
@@ -222,7 +204,7 @@ TEST_F(DumpVerifyTest, AConfigurationThatIsNotTheLogs) {
 
 TEST_F(DumpVerifyTest, ADamagedVersion) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::DataKey("a", {5, 0}), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::DataKey("a", {5, 0}));
   ExpectProblem("versions", "its checksum is wrong");
 }
 
@@ -298,7 +280,7 @@ TEST_F(DumpVerifyTest, AnIndexEntryThatNamesTheWrongPrevious) {
 
 TEST_F(DumpVerifyTest, ADamagedIndexEntryIsNotSaidTwice) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::RevisionKey({5, 0}), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::RevisionKey({5, 0}));
   ExpectProblem("revisions", "its checksum is wrong");
   EXPECT_THAT(Dump({"verify"}).out, Not(HasSubstr("has no entry in the revision index")));
 }
@@ -378,7 +360,7 @@ TEST_F(DumpVerifyTest, AKindOfRecordThatThereIsNot) {
 
 TEST_F(DumpVerifyTest, ADamagedAppliedRecord) {
   MakeFlushedNode();
-  node_->Overwrite(Kv(), store::AppliedKey(), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::AppliedKey());
   ExpectProblem("kv", "its checksum is wrong");
 }
 
@@ -413,15 +395,13 @@ TEST_F(DumpVerifyTest, AnAppliedRecordThatTheLogDoesNotMake) {
 // Of a log that was cut, what is left of it can still be looked for.
 class DumpVerifyCutLogTest : public DumpVerifyTest {
  protected:
-  // Flushed, compacted up to `compact` if not 0, and cut up to `before_first`.
+  // Makes a flushed node with 15 entries, whose log is cut up to `before_first`.
   void MakeCutNode(uint64_t before_first, uint64_t term) {
     MakeFlushedNode();
     AppendAndApply({Put(10, 2, "a", "4"), Delete(11, 2, "nothing", ""), Put(12, 2, "b", "5"),
                     Put(13, 2, "a", "s", {"client", 1}), Put(14, 2, "a", "s", {"client", 1}),
                     Put(15, 2, "a", "last")});
-    raft::AppendTask cut;
-    cut.cut = raft::LogStart{{Index(before_first), Term(term)}, {}};
-    node_->Append(cut);
+    node_->Cut(before_first, term);
   }
 };
 
@@ -452,8 +432,7 @@ TEST_F(DumpVerifyCutLogTest, AValueThatIsNotTheEntrys) {
 
 TEST_F(DumpVerifyCutLogTest, AnEntryThatWasNotApplied) {
   MakeCutNode(5, 1);
-  node_->Overwrite(Log(), wal::LogKey(Index(12)),
-                   [](std::string* record) { *record = wal::EncodeEntry(Noop(12, 2)); });
+  node_->ReplaceEntry(Noop(12, 2));
   ExpectProblem("replay", "the state does not have what this entry put", true);
 }
 
@@ -504,9 +483,7 @@ TEST_F(DumpVerifyTest, ATornTailIsNoted) {
 // The commit index is the second witness.
 TEST_F(DumpVerifyTest, ATornTailThatTookACommittedEntry) {
   MakeNode();
-  node_->Overwrite(Meta(), std::string(wal::kHardStateKey), [](std::string* record) {
-    *record = wal::EncodeHardState({Term(2), NodeId(0xa2), Index(10)});
-  });
+  node_->ReplaceHardState({Term(2), NodeId(0xa2), Index(10)});
   raft::AppendTask task;
   task.entries = {Put(10, 2, "k", "v")};
   node_->Append(task);
@@ -532,7 +509,7 @@ TEST_F(DumpVerifyTest, TheNewestWalFileIsGone) {
 
 TEST_F(DumpVerifyTest, BehindDamageInTheWalTheStateIsCheckedStill) {
   MakeNode();
-  node_->Overwrite(Kv(), store::DataKey("a", {2, 0}), [](std::string* r) { r->back() ^= 1; });
+  node_->Damage(Kv(), store::DataKey("a", {2, 0}));
   node_->FlushKv();
   for (uint64_t i = 10; i < 12; ++i) {
     node_->Append({Put(i, 2, "k", "v")}, {Term(2), NodeId(0xa2), Index(9)});
@@ -574,7 +551,7 @@ TEST_F(DumpVerifyTest, ManyProblemsOfOneKindDoNotBuryTheOthers) {
   for (uint64_t i = 10; i < 60; ++i) entries.push_back(Put(i, 2, "k" + std::to_string(i), "v"));
   AppendAndApply(entries);
   for (uint64_t i = 10; i < 60; ++i) {
-    node_->Overwrite(Log(), wal::LogKey(Index(i)), [](std::string* r) { r->back() ^= 1; });
+    node_->Damage(Log(), wal::LogKey(Index(i)));
   }
   node_->Remove(Kv(), store::SessionKey("0123456789abcdef"));
   Crash();

@@ -8,7 +8,6 @@ raftkv_library(raftkv_dump
     commands.cc
     configurations.cc
     describe.cc
-    diff.cc
     diff_command.cc
     directory.cc
     directory_command.cc
@@ -22,7 +21,6 @@ raftkv_library(raftkv_dump
     importer.cc
     key_changes.cc
     keys_command.cc
-    kv_records.cc
     lease_check.cc
     leases_command.cc
     log_command.cc
@@ -51,7 +49,6 @@ raftkv_library(raftkv_dump
     steps.cc
     summary_command.cc
     users_command.cc
-    verify.cc
     verify_command.cc
     verify_files.cc
     verify_kv.cc

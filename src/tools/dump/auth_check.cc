@@ -134,11 +134,8 @@ void AuthCheck::Damaged(std::string_view key, const Status& status) {
 }
 
 void AuthCheck::Problem(std::string_view key, std::string what, std::string means) {
-  findings_->Problem({kUsers,
-                      {.family = family_, .key = std::string(key)},
-                      std::move(what),
-                      std::move(means),
-                      kReplaceAdvice});
+  findings_->Damage(kUsers, {.family = family_, .key = std::string(key)}, std::move(what),
+                    std::move(means));
 }
 
 }  // namespace raftkv::tools::dump

@@ -54,7 +54,7 @@ void OnCrash(int signal_number) {
     g_report = &report;
     for (const int crash : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) signal(crash, OnCrash);
     code = work(&report);
-    // Who could find out nothing says nothing, unless it is too late.
+    // A command that could not run prints no empty JSON document, but closes one that it has begun.
     if (code != kExitCouldNotRun || report.begun()) report.Finish();
     if (!report.Flush()) {
       std::fprintf(stderr, "raftkv-dump: the output could not be written: %s\n",
@@ -225,10 +225,7 @@ StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& 
     BeCalled(result_fd, pipe_fds[1], work);
   }
   close(pipe_fds[1]);
-  Status failed = Status::Ok();
-  if (child < 0) {
-    failed = Status(Code::kIoError, std::string("can't fork: ") + std::strerror(errno));
-  }
+  const Status failed = child < 0 ? SystemError("fork") : Status::Ok();
   const std::string last_words = LastLine(pipe_fds[0], /*pass_on=*/false);
   close(pipe_fds[0]);
   const int status = child < 0 ? 0 : WaitFor(child);

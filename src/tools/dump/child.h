@@ -19,10 +19,10 @@ namespace raftkv::tools::dump {
 // clean up. `output.terminal_fd` is set here, if standard error is a terminal.
 int RunInChild(Output output, const std::function<int(Report*)>& work);
 
-// For work of which a crash is to be survived by the work around it, inside RunInChild or not:
-// calls `work` in a forked child and returns what it returned, or kCorruption with how the child
-// died and its last line on standard error (which goes nowhere else). The caller must have opened
-// no database: the child would have none of its threads.
+// Calls `work` in a forked child, so that the caller survives a crash of it. Returns its result, or
+// kCorruption with how the child died and its last line on standard error (which goes nowhere
+// else). May be used inside RunInChild. The caller must have opened no database: the child would
+// have none of its threads.
 StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& work);
 
 }  // namespace raftkv::tools::dump

@@ -1,5 +1,5 @@
-// What every subcommand of raftkv-dump is. Each has a file of its own, NAME_command.cc, and a line
-// in commands.h.
+// The base class of raftkv-dump's subcommands. Each has a file of its own, NAME_command.cc, and a
+// line in commands.h.
 //
 // A command that reads one directory, opened as a whole, derives from DirectoryCommand
 // (directory_command.h); one that reads several, or must go on where a directory can't be opened,
@@ -51,12 +51,12 @@ class Command {
   void AddDirectory(std::string* path, const std::string& name = "dir",
                     const std::string& description = "The node's --data-dir");
 
-  // For --hex-input: puts the bytes in the place of their digits.
+  // Decodes a key from hexadecimal in place, for --hex-input.
   static Status FromHexInput(std::string* key);
 
  private:
-  // Called first, in the parent: says what is wrong with the options (exit code 2), and makes what
-  // has to be removed again even when the child crashes, as a member.
+  // Checks the options (an error means exit code 2). Called first, in the parent process, so
+  // scratch directories that it stores in members are removed even if the child crashes.
   virtual Status Prepare() { return Status::Ok(); }
 
   // Called in the child. kCorruption becomes one more problem; any other error is why it could not

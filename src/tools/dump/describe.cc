@@ -15,20 +15,9 @@
 namespace raftkv::tools::dump {
 namespace {
 
-Json Bytes(const std::string& bytes) { return Base64(bytes); }
-
-template <typename Request>
-StatusOr<Request> Parse(std::string_view body) {
-  Request request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return Status(Code::kCorruption, "the request in the command does not parse");
-  }
-  return request;
-}
-
 Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& options) {
-  Json json{{"op", "put"}, {"key", Bytes(put.key())}, {"value_bytes", put.value().size()}};
-  if (options.values) json["value"] = Bytes(put.value());
+  Json json{{"op", "put"}, {"key", Base64(put.key())}, {"value_bytes", put.value().size()}};
+  if (options.values) json["value"] = Base64(put.value());
   if (put.lease() != 0) json["lease"] = put.lease();
   if (put.ignore_value()) json["ignore_value"] = true;
   if (put.ignore_lease()) json["ignore_lease"] = true;
@@ -36,14 +25,14 @@ Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& option
 }
 
 Json Describe(const etcdserverpb::DeleteRangeRequest& del, const DescribeOptions&) {
-  Json json{{"op", "delete"}, {"key", Bytes(del.key())}};
-  if (!del.range_end().empty()) json["range_end"] = Bytes(del.range_end());
+  Json json{{"op", "delete"}, {"key", Base64(del.key())}};
+  if (!del.range_end().empty()) json["range_end"] = Base64(del.range_end());
   return json;
 }
 
 Json Describe(const etcdserverpb::RangeRequest& range, const DescribeOptions&) {
-  Json json{{"op", "range"}, {"key", Bytes(range.key())}};
-  if (!range.range_end().empty()) json["range_end"] = Bytes(range.range_end());
+  Json json{{"op", "range"}, {"key", Base64(range.key())}};
+  if (!range.range_end().empty()) json["range_end"] = Base64(range.range_end());
   return json;
 }
 
@@ -104,8 +93,8 @@ Json Describe(const rights::Change& change, const DescribeOptions&) {
     return json;
   };
   const auto with_range = [](Json json, const std::string& key, const std::string& range_end) {
-    json["key"] = Bytes(key);
-    if (!range_end.empty()) json["range_end"] = Bytes(range_end);
+    json["key"] = Base64(key);
+    if (!range_end.empty()) json["range_end"] = Base64(range_end);
     return json;
   };
   switch (change.change_case()) {
@@ -155,7 +144,10 @@ Json IdsJson(const std::set<NodeId>& ids) {
 
 template <typename Request>
 StatusOr<Json> ParseAndDescribe(std::string_view body, const DescribeOptions& options) {
-  RAFTKV_ASSIGN_OR_RETURN(const Request request, Parse<Request>(body));
+  Request request;
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+    return Status(Code::kCorruption, "the request in the command does not parse");
+  }
   return Describe(request, options);
 }
 
@@ -240,11 +232,11 @@ std::string AuthText(const Json& op) {
   std::string out = "auth " + op["change"].get<std::string>();
   for (const char* whose : {"user", "role"}) {
     if (!op.contains(whose)) continue;
-    out += std::string(", ") + whose + " \"" + EscapeText(op[whose].get<std::string>()) + "\"";
+    out += std::string(", ") + whose + " " + QuoteText(op[whose].get<std::string>());
   }
   if (op.contains("permission")) out += ", " + op["permission"].get<std::string>();
-  if (op.contains("key")) out += " \"" + EscapeText(Decoded(op["key"])) + "\"";
-  if (op.contains("range_end")) out += " to \"" + EscapeText(Decoded(op["range_end"])) + "\"";
+  if (op.contains("key")) out += " " + QuoteText(Decoded(op["key"]));
+  if (op.contains("range_end")) out += " to " + QuoteText(Decoded(op["range_end"]));
   return out;
 }
 
@@ -274,10 +266,10 @@ std::string OpText(const Json& op) {
     }
     return out;
   }
-  out += " \"" + EscapeText(Decoded(op["key"])) + "\"";
-  if (op.contains("range_end")) out += " to \"" + EscapeText(Decoded(op["range_end"])) + "\"";
+  out += " " + QuoteText(Decoded(op["key"]));
+  if (op.contains("range_end")) out += " to " + QuoteText(Decoded(op["range_end"]));
   if (op.contains("value")) {
-    out += " = \"" + EscapeText(Decoded(op["value"])) + "\"";
+    out += " = " + QuoteText(Decoded(op["value"]));
   } else if (op.contains("value_bytes")) {
     out += " (" + op["value_bytes"].dump() + " bytes)";
   }

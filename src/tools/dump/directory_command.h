@@ -19,12 +19,13 @@ class DirectoryCommand : public Command {
   const std::string& path() const { return path_; }
   bool live() const { return live_; }
 
-  // To be called by those that override it.
+  // Makes the scratch directory for --live. A command with Live::kAllowed that overrides it must
+  // call it.
   Status Prepare() override;
 
  private:
-  // As Command::Run. Unless it is live, it is asked again afterwards whether a node runs, which may
-  // have changed what was being read.
+  // Does the work, like Command::Run. Without --live the command fails if a node has started in the
+  // meantime, since that may have changed what was read.
   virtual Status RunOn(const NodeDirectory& directory, Report* report) = 0;
 
   // Called instead when the directory can't be opened; `why` is what is returned for it.

@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <optional>
 #include <vector>
 
 #include "store/files/engine_files.h"
@@ -34,12 +33,7 @@ class Sink {
   }
 
   bool Flush() {
-    std::string_view rest = buffer_;
-    while (!rest.empty() && ok_) {
-      const ssize_t n = write(fd_, rest.data(), rest.size());
-      if (n > 0) rest.remove_prefix(static_cast<size_t>(n));
-      if (n < 0 && errno != EINTR) ok_ = false;
-    }
+    ok_ = ok_ && WriteAll(fd_, buffer_);
     buffer_.clear();
     return ok_;
   }
@@ -55,48 +49,25 @@ class Sink {
   bool ok_ = true;
 };
 
-// One form of the keys. Begin, then the keys, then End.
-class Form {
- public:
-  virtual ~Form() = default;
-  virtual std::string Begin(const ExportHeader& header) = 0;
-  virtual std::string Key(const ExportedKey& key) = 0;
-  virtual std::string End(const ExportEnd& end, const std::string& sha256) = 0;
-};
+// --format etcdctl writes what `etcdctl get "" --from-key -w json` prints: one object, with keys
+// and values in base64.
+std::string EtcdctlHeader(const ExportHeader& header) {
+  return "{\"header\":{\"revision\":" + std::to_string(header.revision) + "},\"kvs\":[";
+}
 
-class JsonLinesForm : public Form {
- public:
-  std::string Begin(const ExportHeader& header) override { return EncodeExportHeader(header); }
-  std::string Key(const ExportedKey& key) override { return EncodeExportedKey(key); }
-  std::string End(const ExportEnd& end, const std::string& sha256) override {
-    return EncodeExportEnd(end, sha256);
-  }
-};
+std::string EtcdctlKey(const ExportedKey& key) {
+  std::string out = "{\"key\":\"" + Base64(key.key) +
+                    "\",\"create_revision\":" + std::to_string(key.create_revision) +
+                    ",\"mod_revision\":" + std::to_string(key.mod_revision) +
+                    ",\"version\":" + std::to_string(key.version) + ",\"value\":\"" +
+                    Base64(key.value) + "\"";
+  if (key.lease != 0) out += ",\"lease\":" + std::to_string(key.lease);
+  return out + "}";
+}
 
-// As `etcdctl get "" --from-key -w json` prints it: one object, keys and values in base64.
-class EtcdctlForm : public Form {
- public:
-  std::string Begin(const ExportHeader& header) override {
-    return "{\"header\":{\"revision\":" + std::to_string(header.revision) + "},\"kvs\":[";
-  }
-  std::string Key(const ExportedKey& key) override {
-    std::string out = first_ ? "" : ",";
-    first_ = false;
-    out += "{\"key\":\"" + Base64(key.key) +
-           "\",\"create_revision\":" + std::to_string(key.create_revision) +
-           ",\"mod_revision\":" + std::to_string(key.mod_revision) +
-           ",\"version\":" + std::to_string(key.version) + ",\"value\":\"" + Base64(key.value) +
-           "\"";
-    if (key.lease != 0) out += ",\"lease\":" + std::to_string(key.lease);
-    return out + "}";
-  }
-  std::string End(const ExportEnd& end, const std::string&) override {
-    return "],\"count\":" + std::to_string(end.keys) + "}\n";
-  }
-
- private:
-  bool first_ = true;
-};
+std::string EtcdctlEnd(const ExportEnd& end) {
+  return "],\"count\":" + std::to_string(end.keys) + "}\n";
+}
 
 class ExportCommand : public DirectoryCommand {
  public:
@@ -136,11 +107,7 @@ class ExportCommand : public DirectoryCommand {
 };
 
 Status ExportCommand::Prepare() {
-  if (hex_input_) {
-    const std::optional<std::string> prefix = FromHex(prefix_);
-    if (!prefix) return Status(Code::kInvalidArgument, "'" + prefix_ + "' is not hexadecimal");
-    prefix_ = *prefix;
-  }
+  if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
   return flags_.Prepare();
 }
 
@@ -168,12 +135,12 @@ Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& a
   RAFTKV_RETURN_IF_ERROR(WriteFile(engine, header, report));
   const std::string what = std::to_string(end_.keys) + " keys as of revision " +
                            std::to_string(revision) + ", index " + std::to_string(header.index);
-  report->Record([&] { return out_ + ": " + what; },
-                 [&] {
-                   return Json{{"type", "exported"},   {"out", out_},
-                               {"keys", end_.keys},    {"complete", end_.complete},
-                               {"revision", revision}, {"index", header.index}};
-                 });
+  report->Print(out_ + ": " + what, Json{{"type", "exported"},
+                                         {"out", out_},
+                                         {"keys", end_.keys},
+                                         {"complete", end_.complete},
+                                         {"revision", revision},
+                                         {"index", header.index}});
   for (const std::string& damage : damage_) report->Problem("a key is left out: " + damage);
   return Status::Ok();
 }
@@ -184,14 +151,12 @@ Status ExportCommand::WriteFile(store::Engine* engine, const ExportHeader& heade
   const std::string& part = file.part;
   const RemovedOnSignal removed_on_signal(part);
   const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return Status(Code::kIoError, "can't make " + part + ": " + std::strerror(errno));
+  if (fd < 0) return SystemError("make " + part);
   Status status = WriteTo(fd, engine, header, report);
-  if (status.ok() && fsync(fd) != 0) {
-    status = Status(Code::kIoError, "can't sync " + part + ": " + std::strerror(errno));
-  }
+  if (status.ok() && fsync(fd) != 0) status = SystemError("sync " + part);
   close(fd);
   if (status.ok() && std::rename(part.c_str(), file.path.c_str()) != 0) {
-    status = Status(Code::kIoError, "can't rename to " + out_ + ": " + std::strerror(errno));
+    status = SystemError("rename to " + out_);
   }
   if (!status.ok()) {
     unlink(part.c_str());
@@ -204,13 +169,8 @@ Status ExportCommand::WriteFile(store::Engine* engine, const ExportHeader& heade
 Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader& header,
                               Report* report) {
   Sink sink(fd);
-  std::unique_ptr<Form> form;
-  if (form_ == "etcdctl") {
-    form = std::make_unique<EtcdctlForm>();
-  } else {
-    form = std::make_unique<JsonLinesForm>();
-  }
-  sink.Write(form->Begin(header));
+  const bool as_etcdctl = form_ == "etcdctl";
+  sink.Write(as_etcdctl ? EtcdctlHeader(header) : EncodeExportHeader(header));
   Progress progress(report, "writing", "keys");
   ExportedKey key;
   RAFTKV_RETURN_IF_ERROR(ForEachKey(
@@ -222,7 +182,8 @@ Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader&
         key.mod_revision = state.mod.main;
         key.version = state.record.version;
         key.lease = state.record.lease;
-        sink.Write(form->Key(key));
+        if (as_etcdctl && end_.keys > 0) sink.Write(",");
+        sink.Write(as_etcdctl ? EtcdctlKey(key) : EncodeExportedKey(key));
         ++end_.keys;
         progress.Add();
       },
@@ -230,7 +191,7 @@ Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader&
         end_.complete = false;
         damage_.push_back(damage.message());
       }));
-  sink.Write(form->End(end_, sink.Digest()));
+  sink.Write(as_etcdctl ? EtcdctlEnd(end_) : EncodeExportEnd(end_, sink.Digest()));
   if (!sink.Flush()) {
     return Status(Code::kIoError,
                   std::string("the keys could not be written: ") + std::strerror(errno));

@@ -59,7 +59,7 @@ std::string FileText(const SstFile& file, const std::string& state) {
   if (file.largest.empty()) return std::string(columns) + " unknown";
   std::string text = columns;
   if (file.revisions) text += " revisions " + RangeText(*file.revisions) + ",";
-  return text + " \"" + EscapeText(file.smallest) + "\" to \"" + EscapeText(file.largest) + "\"";
+  return text + " " + QuoteText(file.smallest) + " to " + QuoteText(file.largest);
 }
 
 std::string BlobFileText(const BlobFile& file, const std::string& state) {
@@ -109,7 +109,7 @@ class FilesCommand : public Command {
 
 void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) const {
   const std::string state = StateText(file.status, options_.verify, unfinished);
-  report->Record([&] { return FileText(file, state); }, [&] { return FileJson(file, state); });
+  report->Print(FileText(file, state), FileJson(file, state));
   if (file.status.ok() || unfinished) return;
   if (file.family.empty()) {
     report->Problem(file.name + " can't be read: " + file.status.message(), {{"file", file.name}});
@@ -126,8 +126,7 @@ uint64_t FilesCommand::ShowBlobFiles(SstListing* listing, Report* report) const 
     bytes += file.bytes;
     const bool unfinished = listing->manifest.ok() && !file.listed;
     const std::string state = StateText(file.status, options_.verify, unfinished);
-    report->Record([&] { return BlobFileText(file, state); },
-                   [&] { return BlobFileJson(file, state); });
+    report->Print(BlobFileText(file, state), BlobFileJson(file, state));
     if (file.status.ok() || unfinished) continue;
     report->Problem(file.name + ": " + file.status.message(), {{"file", file.name}});
   }
@@ -139,12 +138,10 @@ Status FilesCommand::Run(Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(SstListing listing, ListSstFiles(path_ + "/db"));
   if (!listing.manifest.ok()) report->Problem(listing.manifest.message());
   if (report->output().format == Format::kText) {
-    report->Record(
-        [] {
-          return "name         family     level        bytes    entries  deletions  state       "
-                 "range";
-        },
-        [] { return Json(); });
+    report->Print(
+        "name         family     level        bytes    entries  deletions  state       "
+        "range",
+        Json());
   }
   uint64_t bytes = 0;
   uint64_t unlisted = 0;

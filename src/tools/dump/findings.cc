@@ -79,7 +79,13 @@ void Findings::Problem(const Finding& finding) {
   if (shown_max_ == 0 || of_check <= shown_max_) sink_(ToJson(kProblem, finding));
 }
 
-void Findings::Note(const Finding& finding) { sink_(ToJson(kNote, finding)); }
+void Findings::Damage(std::string check, Place place, std::string what, std::string means) {
+  Problem({std::move(check), std::move(place), std::move(what), std::move(means), kReplaceAdvice});
+}
+
+void Findings::Note(std::string check, Place place, std::string what, std::string means) {
+  sink_(ToJson(kNote, {std::move(check), std::move(place), std::move(what), std::move(means), {}}));
+}
 
 void Findings::Done(const std::string& check, const std::string& looked_at) {
   const uint64_t problems = by_check_[check];

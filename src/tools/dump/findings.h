@@ -43,10 +43,12 @@ class Findings {
   Findings(const Findings&) = delete;
   Findings& operator=(const Findings&) = delete;
 
-  // Something is wrong.
+  // Reports that something is wrong.
   void Problem(const Finding& finding);
-  // Worth knowing, and nothing wrong: a torn tail, a leftover, what could not be checked.
-  void Note(const Finding& finding);
+  // Reports a problem with kReplaceAdvice as its advice.
+  void Damage(std::string check, Place place, std::string what, std::string means);
+  // Reports what is worth knowing but not wrong, such as a torn tail or a check that was left out.
+  void Note(std::string check, Place place, std::string what, std::string means = {});
   // A check came to its end: what was looked at, whether it had problems, and how many are not
   // shown.
   void Done(const std::string& check, const std::string& looked_at);

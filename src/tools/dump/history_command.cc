@@ -72,7 +72,6 @@ class HistoryCommand : public DirectoryCommand {
   Status ReadLog(const NodeDirectory& directory, Report* report);
   Status ReadVersions(store::Engine* engine, Report* report);
   Status Replay(const NodeDirectory& directory, Report* report);
-  void Match(const std::map<Index, Candidate*>& by_index);
   void MatchTheOlder();
   void FindEndedLeases();
   void ReportLog(Report* report) const;
@@ -96,11 +95,7 @@ class HistoryCommand : public DirectoryCommand {
 };
 
 Status HistoryCommand::Prepare() {
-  if (hex_input_) {
-    const std::optional<std::string> key = FromHex(key_);
-    if (!key) return Status(Code::kInvalidArgument, "'" + key_ + "' is not hexadecimal");
-    key_ = *key;
-  }
+  if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key_));
   return flags_.Prepare();
 }
 
@@ -126,12 +121,9 @@ Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
     ReportVersion(revision, version, report);
   }
   report_idle_before(bounds_.last);
-  report->Record([&] { return std::to_string(versions_.size()) + " versions"; },
-                 [&] {
-                   return Json{{"type", "end"},
-                               {"versions", versions_.size()},
-                               {"problems", report->problems()}};
-                 });
+  report->Print(
+      std::to_string(versions_.size()) + " versions",
+      Json{{"type", "end"}, {"versions", versions_.size()}, {"problems", report->problems()}});
   return Status::Ok();
 }
 
@@ -223,7 +215,7 @@ Status HistoryCommand::Replay(const NodeDirectory& directory, Report* report) {
   options.report = report;
   options.prefer_empty = true;
   options.alone = [&](const Entry& entry) { return by_index.contains(entry.index); };
-  options.applied = [&](const Entry& entry, store::Engine* engine, int64_t) {
+  options.applied = [&](const Entry& entry, store::Engine* engine) {
     const std::unique_ptr<rocksdb::Iterator> it(
         engine->db()->NewIterator(rocksdb::ReadOptions(), engine->kv().get()));
     it->Seek(prefix);
@@ -369,7 +361,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
                   std::to_string(version.version) + "  put " + std::to_string(version.value_bytes) +
                   " bytes";
           if (version.lease != 0) text += " lease " + ctl::LeaseIdText(version.lease);
-          if (values_) text += " \"" + EscapeText(version.value) + "\"";
+          if (values_) text += " " + QuoteText(version.value);
         }
         return text + "  " + ByText(version);
       },

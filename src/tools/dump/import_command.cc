@@ -99,7 +99,7 @@ Status ImportCommand::Run(Report* report) {
     status = importer.Add(std::move(key));
     progress.Add();
   }
-  if (status.ok()) status = importer.Finish();
+  if (status.ok()) status = importer.Flush();
   const ImportCounts& counts = importer.counts();
   report->Record(
       [&] {

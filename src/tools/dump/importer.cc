@@ -32,8 +32,6 @@ Status Importer::Add(ExportedKey key) {
   return Status::Ok();
 }
 
-Status Importer::Finish() { return Flush(); }
-
 Status Importer::Flush() {
   for (int tries = 0; !pending_.empty(); ++tries) {
     if (tries == kTriesMax) {

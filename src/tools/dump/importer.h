@@ -32,8 +32,8 @@ class Importer {
   // kAlreadyExists for a key that has another value; kUnavailable when the cluster does not take
   // it or the outcome is not known. After an error no more may be added.
   Status Add(ExportedKey key);
-  // Puts what waits.
-  Status Finish();
+  // Puts the keys that wait. Call it after the last Add.
+  Status Flush();
 
   const ImportCounts& counts() const { return counts_; }
 
@@ -43,7 +43,6 @@ class Importer {
     int64_t seen = 0;  // its mod revision in the cluster when it was last looked at; 0: none
   };
 
-  Status Flush();
   // Puts all that waits, or learns what is in its way. True when it is done.
   StatusOr<bool> Try();
   etcdserverpb::TxnRequest MakeTxn() const;

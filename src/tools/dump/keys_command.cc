@@ -33,23 +33,18 @@ StatusOr<int64_t> ChooseRevision(int64_t asked, const store::AppliedRecord& appl
 
 void PrintState(const store::AppliedRecord& applied, int64_t revision, uint64_t replayed,
                 Report* report) {
-  report->Record(
-      [&] {
-        return "state at revision " + std::to_string(revision) + " of " +
-               std::to_string(applied.revision) + ", applied index " +
-               std::to_string(applied.position.index.value()) + " term " +
-               std::to_string(applied.position.term.value()) + ", " + std::to_string(replayed) +
-               " entries replayed";
-      },
-      [&] {
-        return Json{{"type", "state"},
-                    {"revision", revision},
-                    {"store_revision", applied.revision},
-                    {"compact_revision", applied.compact_revision},
-                    {"applied_index", applied.position.index.value()},
-                    {"applied_term", applied.position.term.value()},
-                    {"replayed", replayed}};
-      });
+  report->Print("state at revision " + std::to_string(revision) + " of " +
+                    std::to_string(applied.revision) + ", applied index " +
+                    std::to_string(applied.position.index.value()) + " term " +
+                    std::to_string(applied.position.term.value()) + ", " +
+                    std::to_string(replayed) + " entries replayed",
+                Json{{"type", "state"},
+                     {"revision", revision},
+                     {"store_revision", applied.revision},
+                     {"compact_revision", applied.compact_revision},
+                     {"applied_index", applied.position.index.value()},
+                     {"applied_term", applied.position.term.value()},
+                     {"replayed", replayed}});
 }
 
 // One version of a key; `values`: with the bytes of its value.
@@ -57,11 +52,11 @@ void PrintVersion(const KeyState& state, const char* type, bool values, Report* 
   const store::DataRecord& record = state.record;
   report->Record(
       [&] {
-        std::string line = "\"" + EscapeText(state.key) + "\"";
+        std::string line = QuoteText(state.key);
         if (record.tombstone) {
           line += " deleted";
         } else if (values) {
-          line += " = \"" + EscapeText(record.value) + "\"";
+          line += " = " + QuoteText(record.value);
         } else {
           line += " (" + std::to_string(record.value.size()) + " bytes)";
         }
@@ -192,13 +187,8 @@ Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(Show(engine, revision, &shown, report));
   const std::string what = history_ ? "versions" : "keys";
   const bool limited = limit_ && shown == *limit_;
-  report->Record(
-      [&] {
-        return std::to_string(shown) + " " + what + (limited ? " shown, as --limit says" : "");
-      },
-      [&] {
-        return Json{{"type", "end"}, {what, shown}, {"problems", report->problems()}};
-      });
+  report->Print(std::to_string(shown) + " " + what + (limited ? " shown, as --limit says" : ""),
+                Json{{"type", "end"}, {what, shown}, {"problems", report->problems()}});
   return Status::Ok();
 }
 

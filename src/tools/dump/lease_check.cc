@@ -11,7 +11,6 @@ namespace raftkv::tools::dump {
 namespace {
 
 constexpr char kLeases[] = "leases";
-constexpr size_t kSuspectLeaseBucketsMax = 64;
 
 }  // namespace
 
@@ -80,7 +79,7 @@ void LeaseCheck::EndPass() {
             "they stay until somebody deletes them");
   }
   second_pass_ = !comparison_.Equal();
-  comparison_.Narrow(kSuspectLeaseBucketsMax);
+  comparison_.Narrow(kSuspectBucketsMax);
   last_prefix_.clear();
 }
 
@@ -107,11 +106,8 @@ void LeaseCheck::EndSecondPass() {
 }
 
 void LeaseCheck::Problem(std::string_view key, std::string what, std::string means) {
-  findings_->Problem({kLeases,
-                      {.family = family_, .key = std::string(key)},
-                      std::move(what),
-                      std::move(means),
-                      kReplaceAdvice});
+  findings_->Damage(kLeases, {.family = family_, .key = std::string(key)}, std::move(what),
+                    std::move(means));
 }
 
 }  // namespace raftkv::tools::dump

@@ -15,9 +15,10 @@
 
 namespace raftkv::tools::dump {
 
-// Each key whose newest version has a lease is listed under that lease, which exists, and no other
-// key is. Is given every record of `d`, `k` and `l`, in this order, and keeps none of them. If keys
-// and lists disagree it asks for `d` and `k` once more (NeedsSecondPass), to say where.
+// Checks that each key whose newest version has a lease is listed under that lease, that the lease
+// exists, and that no other key is listed. Pass it all versions, attachments and leases, in this
+// order. If keys and lists disagree (NeedsSecondPass), pass the versions and attachments again, so
+// that it can say where.
 class LeaseCheck {
  public:
   LeaseCheck(const store::AppliedRecord& applied, std::string family, Findings* findings)
@@ -26,13 +27,13 @@ class LeaseCheck {
   void AddData(std::string_view key, std::string_view record);
   void AddAttachment(std::string_view key, std::string_view record);
   void AddLease(std::string_view key, std::string_view record);
-  // Some could not be read: what is missing is then no contradiction.
+  // Says that some records could not be read. Missing ones are then not reported.
   void Incomplete() { complete_ = false; }
-  // All were given.
+  // Says that all records were passed.
   void EndPass();
 
   bool NeedsSecondPass() const { return complete_ && second_pass_; }
-  // All of `d` and `k` were given again.
+  // Reports the disagreements, after all versions and attachments were passed again.
   void EndSecondPass();
 
   uint64_t leases() const { return leases_.size(); }

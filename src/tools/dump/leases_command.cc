@@ -13,7 +13,7 @@
 #include "tools/ctl/requests.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
-#include "tools/dump/kv_records.h"
+#include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -86,7 +86,7 @@ Status LeasesCommand::Show(store::Engine* engine, const store::Lease& lease, Rep
           text += ", " + std::to_string(lease.remaining_s) + " s left at its last checkpoint";
         }
         if (lease.ending) text += ", ending: its other keys are deleted";
-        for (const std::string& key : keys) text += "\n  \"" + EscapeText(key) + "\"";
+        for (const std::string& key : keys) text += "\n  " + QuoteText(key);
         return text;
       },
       [&] {
@@ -124,11 +124,8 @@ Status LeasesCommand::RunOn(const NodeDirectory& directory, Report* report) {
       });
   RAFTKV_RETURN_IF_ERROR(read);
   RAFTKV_RETURN_IF_ERROR(reading);
-  report->Record(
-      [&] { return std::to_string(shown) + " leases"; },
-      [&] {
-        return Json{{"type", "end"}, {"leases", shown}, {"problems", report->problems()}};
-      });
+  report->Print(std::to_string(shown) + " leases",
+                Json{{"type", "end"}, {"leases", shown}, {"problems", report->problems()}});
   return Status::Ok();
 }
 

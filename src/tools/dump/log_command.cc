@@ -85,7 +85,7 @@ class LogDumper {
     const wal::EntryView& entry = *record.entry;
     std::string line = "index " + Number(record.index.value()) + " term " +
                        Number(entry.term.value()) + " " + std::string(EntryKindName(entry.kind)) +
-                       ", " + Number(record.bytes) + " bytes, crc ok";
+                       ", " + Number(record.raw.size()) + " bytes, crc ok";
     if (!command.is_null()) {
       const bool config = entry.kind == EntryKind::kConfig;
       line += ": " + (config ? ConfigText(command) : CommandText(command));
@@ -105,7 +105,7 @@ class LogDumper {
                     {"index", record.index.value()},
                     {"term", entry.term.value()},
                     {"kind", EntryKindName(entry.kind)},
-                    {"record_bytes", record.bytes},
+                    {"record_bytes", record.raw.size()},
                     {"payload_bytes", entry.payload.size()},
                     {"crc", "ok"}};
           if (!command.is_null()) {
@@ -179,20 +179,15 @@ Status LogCommand::RunOn(const NodeDirectory& directory, Report* report) {
           return dumper.Dump(record);
         }));
   }
-  report->Record(
-      [&] {
-        return Number(dumper.shown()) + " entries; the log is " +
-               (bounds.first > bounds.last
-                    ? "empty"
-                    : Number(bounds.first.value()) + " to " + Number(bounds.last.value()));
-      },
-      [&] {
-        return Json{{"type", "end"},
-                    {"entries", dumper.shown()},
-                    {"first", bounds.first.value()},
-                    {"last", bounds.last.value()},
-                    {"problems", report->problems()}};
-      });
+  report->Print(Number(dumper.shown()) + " entries; the log is " +
+                    (bounds.first > bounds.last
+                         ? "empty"
+                         : Number(bounds.first.value()) + " to " + Number(bounds.last.value())),
+                Json{{"type", "end"},
+                     {"entries", dumper.shown()},
+                     {"first", bounds.first.value()},
+                     {"last", bounds.last.value()},
+                     {"problems", report->problems()}});
   return Status::Ok();
 }
 

@@ -53,6 +53,16 @@ StatusOr<LogBounds> ReadLogBounds(store::Engine* engine, const LogMeta& meta) {
   return bounds;
 }
 
+StatusOr<std::optional<Term>> ReadLastTerm(store::Engine* engine, const LogBounds& bounds) {
+  std::optional<Term> term;
+  if (bounds.first > bounds.last) return term;
+  RAFTKV_RETURN_IF_ERROR(
+      ForEachRecord(engine, bounds.last, bounds.last, [&](const LogRecord& record) {
+        if (record.entry.ok()) term = record.entry->term;
+      }));
+  return term;
+}
+
 Status ForEachRecord(store::Engine* engine, Index from, Index to,
                      const std::function<void(const LogRecord&)>& each) {
   return ForEachRecordWhile(engine, from, to, [&](const LogRecord& record) {
@@ -71,10 +81,8 @@ Status ForEachRecordWhile(store::Engine* engine, Index from, Index to,
     if (*found > to) break;
     if (*found > next && !each({.index = next, .missing_to = *found - 1})) return Status::Ok();
     const std::string_view raw(it->value().data(), it->value().size());
-    const bool go_on = each({.index = *found,
-                             .raw = raw,
-                             .bytes = raw.size(),
-                             .entry = wal::DecodeEntryView(*found, raw)});
+    const bool go_on =
+        each({.index = *found, .raw = raw, .entry = wal::DecodeEntryView(*found, raw)});
     // Also keeps an index that is the highest there can be from starting over at 0.
     if (!go_on || *found == to) return Status::Ok();
     next = *found + 1;

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include <rocksdb/iterator.h>
@@ -31,17 +32,19 @@ struct LogBounds {
 };
 StatusOr<LogBounds> ReadLogBounds(store::Engine* engine, const LogMeta& meta);
 
+// Returns the term of the last entry; nothing if the log is empty or that entry is damaged.
+StatusOr<std::optional<Term>> ReadLastTerm(store::Engine* engine, const LogBounds& bounds);
+
 // What is under one index, or a run of indexes that have nothing.
 struct LogRecord {
   Index index;
   Index missing_to = {};      // set: there is no entry from `index` up to and including this
   std::string_view raw = {};  // the record
-  uint64_t bytes = 0;         // of it
   StatusOr<wal::EntryView> entry = Status(Code::kNotFound, "missing");
 };
 
 // Calls `each` for every entry from `from` to `to` and for every gap, in order; the entry points
-// into memory that is gone after the call. The result is what RocksDB said in the end.
+// into memory that is gone after the call. Returns RocksDB's error, if there is one.
 Status ForEachRecord(store::Engine* engine, Index from, Index to,
                      const std::function<void(const LogRecord&)>& each);
 // The same until `each` returns false.

@@ -11,9 +11,9 @@
 #include "tools/dump/configurations.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/directory_command.h"
-#include "tools/dump/kv_records.h"
 #include "tools/dump/log_reader.h"
 #include "tools/dump/progress.h"
+#include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -54,12 +54,9 @@ std::string PlaceText(const Json& json) {
 void ShowConfiguration(Json json, const Membership& membership, Report* report) {
   json["joint"] = membership.IsJoint();
   json.update(MembershipJson(membership));
-  report->Record(
-      [&] {
-        return "configuration (" + PlaceText(json) + (membership.IsJoint() ? ", joint" : "") +
-               "): " + ConfigText(json);
-      },
-      [&] { return json; });
+  report->Print("configuration (" + PlaceText(json) + (membership.IsJoint() ? ", joint" : "") +
+                    "): " + ConfigText(json),
+                json);
 }
 
 std::string Role(const Membership& membership, NodeId id) {
@@ -147,13 +144,11 @@ Status MembersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const Attributes attributes, ReadAttributes(engine, report));
   for (const NodeId id : newest.All()) {
     const Json json = MemberJson(newest, attributes, id, id == engine->identity().node);
-    report->Record([&] { return MemberText(json); }, [&] { return json; });
+    report->Print(MemberText(json), json);
   }
   for (const NodeId id : newest.removed) {
-    report->Record([&] { return "removed " + IdText(id.value()); },
-                   [&] {
-                     return Json{{"type", "removed"}, {"id", IdText(id.value())}};
-                   });
+    report->Print("removed " + IdText(id.value()),
+                  Json{{"type", "removed"}, {"id", IdText(id.value())}});
   }
   return Status::Ok();
 }

@@ -160,17 +160,12 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   meta.identity = engine->identity();
   meta.log = ReadLogMeta(engine);
   RAFTKV_ASSIGN_OR_RETURN(meta.bounds, ReadLogBounds(engine, meta.log));
-  if (meta.bounds.first <= meta.bounds.last) {
-    RAFTKV_RETURN_IF_ERROR(
-        ForEachRecord(engine, meta.bounds.last, meta.bounds.last, [&](const LogRecord& record) {
-          if (record.entry.ok()) meta.last_term = record.entry->term;
-        }));
-  }
+  RAFTKV_ASSIGN_OR_RETURN(meta.last_term, ReadLastTerm(engine, meta.bounds));
   meta.applied = ReadApplied(engine);
   meta.cluster = store::ReadClusterState(engine->db(), engine->kv());
   meta.auth = store::ReadAuthState(engine->db(), engine->kv());
   const Json json = ToJson(directory, meta);
-  report->Record([&] { return ToText(json); }, [&] { return json; });
+  report->Print(ToText(json), json);
 
   ReportUnlessOk(meta.log.hard_state.status(), "the hard state", report);
   ReportUnlessOk(meta.log.membership.status(), "the membership", report);

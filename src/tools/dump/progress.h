@@ -1,4 +1,4 @@
-// How far long work has got, for who waits at a terminal.
+// Shows the progress of long work on the terminal.
 #pragma once
 
 #include <chrono>

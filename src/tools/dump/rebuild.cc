@@ -19,6 +19,22 @@ namespace {
 // Applied at once: bounds memory, and is large enough for RocksDB's batches to be efficient.
 constexpr uint64_t kReplayBytes = 4 << 20;
 
+void ApplyEntries(const std::vector<Entry>& entries, store::Engine* engine, store::KvStore* kv,
+                  const RebuildOptions& options) {
+  std::vector<store::ApplyResult> results;
+  const std::vector<bool> nobody(entries.size(), false);  // waits for an answer
+  const std::span<const Entry> all(entries);
+  size_t begin = 0;
+  for (size_t i = 0; options.alone && i < all.size(); ++i) {
+    if (!options.alone(all[i])) continue;
+    kv->Apply(all.subspan(begin, i - begin), nobody, &results);
+    kv->Apply(all.subspan(i, 1), nobody, &results);
+    options.applied(all[i], engine);
+    begin = i + 1;
+  }
+  kv->Apply(all.subspan(begin), nobody, &results);
+}
+
 }  // namespace
 
 StatusOr<Target> ParseTarget(const std::string& text) {
@@ -49,50 +65,33 @@ store::EngineOptions ScratchEngineOptions(const std::string& path) {
   return options;
 }
 
-// --- Replayer ---------------------------------------------------------------------------------
-
-StatusOr<uint64_t> Replayer::Run(Index last, int64_t revision, const RebuildOptions& options) {
+StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
+                             Index last, int64_t revision, const RebuildOptions& options) {
   uint64_t count = 0;
   std::optional<Progress> progress;
   if (options.report != nullptr) {
-    const Index applied = kv_->applied().position.index;
+    const Index applied = kv->applied().position.index;
     progress.emplace(options.report, "replaying the log", "entries",
                      last > applied ? last - applied : 0);
   }
   std::vector<Entry> entries;
-  for (Index applied = kv_->applied().position.index; applied < last;
-       applied = kv_->applied().position.index) {
+  for (Index applied = kv->applied().position.index; applied < last;
+       applied = kv->applied().position.index) {
     Index to = last;
     if (revision != 0) {
-      const auto missing = static_cast<uint64_t>(revision - kv_->revision());
+      // Assumes that an entry raises the revision by one at most.
+      const auto missing = static_cast<uint64_t>(revision - kv->revision());
       if (missing == 0) break;
       if (to - applied > missing) to = applied + missing;
     }
     entries.clear();
-    RAFTKV_RETURN_IF_ERROR(log_->Read(applied + 1, to, kReplayBytes, &entries));
-    count += Apply(entries, options);
+    RAFTKV_RETURN_IF_ERROR(log.Read(applied + 1, to, kReplayBytes, &entries));
+    ApplyEntries(entries, engine, kv, options);
+    count += entries.size();
     if (progress) progress->Add(entries.size());
   }
   return count;
 }
-
-uint64_t Replayer::Apply(const std::vector<Entry>& entries, const RebuildOptions& options) {
-  std::vector<store::ApplyResult> results;
-  const std::vector<bool> nobody(entries.size(), false);  // waits for an answer
-  const std::span<const Entry> all(entries);
-  size_t begin = 0;
-  for (size_t i = 0; options.alone && i < all.size(); ++i) {
-    if (!options.alone(all[i])) continue;
-    kv_->Apply(all.subspan(begin, i - begin), nobody, &results);
-    kv_->Apply(all.subspan(i, 1), nobody, &results);
-    options.applied(all[i], engine_, kv_->revision());
-    begin = i + 1;
-  }
-  kv_->Apply(all.subspan(begin), nobody, &results);
-  return entries.size();
-}
-
-// --- RebuiltState -----------------------------------------------------------------------------
 
 class RebuiltState::Builder {
  public:
@@ -112,11 +111,12 @@ class RebuiltState::Builder {
     RAFTKV_ASSIGN_OR_RETURN(stored_, ReadAppliedOrInitial(directory_.engine()));
     RAFTKV_RETURN_IF_ERROR(SetBounds());
     RAFTKV_RETURN_IF_ERROR(OpenBase());
-    Replayer replayer(&log_, state_->engine_.get(), state_->kv_.get());
     const LogPosition from = state_->kv_->applied().position;
     state_->base_position_ = from;
     state_->base_revision_ = state_->kv_->revision();
-    RAFTKV_ASSIGN_OR_RETURN(state_->replayed_, replayer.Run(last_, revision_, options_));
+    RAFTKV_ASSIGN_OR_RETURN(
+        state_->replayed_,
+        ReplayLog(log_, state_->engine_.get(), state_->kv_.get(), last_, revision_, options_));
     if (revision_ > state_->kv_->revision()) {
       return Status(Code::kOutOfRange, "the log ends at index " + Text(recovered_.last) +
                                            ", which made revision " +

@@ -42,9 +42,9 @@ struct RebuildOptions {
   // Start from the empty store where the log begins at 1, even if the stored state would do.
   bool prefer_empty = false;
   // Entries for which `alone` is true are applied one by one, and then given to `applied`, with the
-  // database as it then is and the store's revision.
+  // database as it then is.
   std::function<bool(const Entry&)> alone;
-  std::function<void(const Entry&, store::Engine*, int64_t revision)> applied;
+  std::function<void(const Entry&, store::Engine*)> applied;
   // Where to show how far it has got; null: nowhere.
   Report* report = nullptr;
 };
@@ -70,7 +70,7 @@ class RebuiltState {
   // Entries applied beyond the commit index in the hard state: no client may ever have been told.
   uint64_t beyond_commit() const { return beyond_commit_; }
 
-  // All of it, to be read once. It is closed for everything else by this.
+  // Returns the whole state as a snapshot source. engine() and kv() can't be used afterwards.
   StatusOr<std::unique_ptr<store::SnapshotSource>> TakeSource();
 
  private:
@@ -88,26 +88,12 @@ class RebuiltState {
   uint64_t beyond_commit_ = 0;
 };
 
-// For a scratch database: one pass over everything, in little memory.
+// Returns options for a scratch database, with small caches and memtables.
 store::EngineOptions ScratchEngineOptions(const std::string& path);
 
-// Applies log entries (Read's order) until `done`, without ever passing a revision: an entry raises
-// it by one at most. Shared by replay, salvage and verify.
-class Replayer {
- public:
-  // All must outlive it; `kv` is of `engine`.
-  Replayer(const raft::LogReader* log, store::Engine* engine, store::KvStore* kv)
-      : log_(log), engine_(engine), kv_(kv) {}
-
-  // Applies up to `last`, or to the entry that made `revision` (0: no bound). Returns how many.
-  StatusOr<uint64_t> Run(Index last, int64_t revision, const RebuildOptions& options);
-
- private:
-  uint64_t Apply(const std::vector<Entry>& entries, const RebuildOptions& options);
-
-  const raft::LogReader* const log_;
-  store::Engine* const engine_;
-  store::KvStore* const kv_;
-};
+// Applies the entries of `log` to `kv`, which is of `engine`, up to `last` or up to the entry that
+// made `revision` (0: no such bound). Returns how many it applied.
+StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
+                             Index last, int64_t revision, const RebuildOptions& options);
 
 }  // namespace raftkv::tools::dump

@@ -53,22 +53,20 @@ Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
     RAFTKV_ASSIGN_OR_RETURN(const auto source, state->TakeSource());
     return store::RestoreFrom(source.get(), restore_).status();
   }));
-  report->Record([&] { return Text(*state, applied); },
-                 [&] {
-                   return Json{{"type", "replayed"},
-                               {"out", out_},
-                               {"index", applied.position.index.value()},
-                               {"term", applied.position.term.value()},
-                               {"revision", applied.revision},
-                               {"base", state->base()},
-                               {"base_index", state->base_position().index.value()},
-                               {"base_revision", state->base_revision()},
-                               {"replayed", state->replayed()},
-                               {"beyond_commit", state->beyond_commit()},
-                               {"cluster_id", IdText(restore_.identity.cluster.value())},
-                               {"node_id", IdText(restore_.identity.node.value())},
-                               {"new_revision", applied.revision + restore_.revision_bump}};
-                 });
+  report->Print(Text(*state, applied),
+                Json{{"type", "replayed"},
+                     {"out", out_},
+                     {"index", applied.position.index.value()},
+                     {"term", applied.position.term.value()},
+                     {"revision", applied.revision},
+                     {"base", state->base()},
+                     {"base_index", state->base_position().index.value()},
+                     {"base_revision", state->base_revision()},
+                     {"replayed", state->replayed()},
+                     {"beyond_commit", state->beyond_commit()},
+                     {"cluster_id", IdText(restore_.identity.cluster.value())},
+                     {"node_id", IdText(restore_.identity.node.value())},
+                     {"new_revision", applied.revision + restore_.revision_bump}});
   return Status::Ok();
 }
 

@@ -65,6 +65,11 @@ class Report {
   // Shape::kDocument there is one, and it comes before any problem.
   void Record(const std::function<std::string()>& text, const std::function<Json()>& json);
 
+  // Like Record, for a record that is cheap enough to make in both forms.
+  void Print(const std::string& text, const Json& json) {
+    Record([&] { return text; }, [&] { return json; });
+  }
+
   // Something is wrong with the directory. `fields` are added to the JSON record, for programs.
   void Problem(const std::string& what, const Json& fields = Json::object());
 

@@ -95,23 +95,15 @@ Status SalvageCommand::MakeState(const std::string& db_path, const TableList& ta
 
 void SalvageCommand::ReportTables(const TableList& tables, Report* report) const {
   if (!tables.note.empty()) {
-    report->Record([&] { return tables.note; },
-                   [&] {
-                     return Json{{"type", "note"}, {"what", tables.note}};
-                   });
+    report->Print(tables.note, Json{{"type", "note"}, {"what", tables.note}});
   }
   for (const SstFile& table : tables.files) {
     if (table.status.ok()) continue;
     std::string what = table.bytes > 0 ? "damaged: " + table.status.message() : "missing";
     if (!tables.Counts(table)) what = "not in use: a crash left it";
-    report->Record(
-        [&] {
-          return table.name + (table.family.empty() ? "" : " (" + table.family + ")") + ": " + what;
-        },
-        [&] {
-          return Json{
-              {"type", "table"}, {"file", table.name}, {"family", table.family}, {"state", what}};
-        });
+    report->Print(
+        table.name + (table.family.empty() ? "" : " (" + table.family + ")") + ": " + what,
+        Json{{"type", "table"}, {"file", table.name}, {"family", table.family}, {"state", what}});
   }
 }
 
@@ -120,10 +112,8 @@ void SalvageCommand::ReportBlobFiles(const TableList& tables, Report* report) co
     if (file.status.ok() || (!file.listed && tables.unreliable.empty())) continue;
     const std::string what =
         file.bytes > 0 ? "damaged: " + file.status.message() : std::string("missing");
-    report->Record([&] { return file.name + ": " + what; },
-                   [&] {
-                     return Json{{"type", "blob_file"}, {"file", file.name}, {"state", what}};
-                   });
+    report->Print(file.name + ": " + what,
+                  Json{{"type", "blob_file"}, {"file", file.name}, {"state", what}});
   }
 }
 

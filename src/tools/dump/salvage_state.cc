@@ -190,14 +190,13 @@ class SalvagedState::Builder {
     uint64_t left_to = 0;
     for (const SstFile& table : tables_.files) {
       if (!table.level || table.family != kv_name_) continue;
-      const auto& [first, last] = tables_.sequences.at(table.name);
       if (table.status.ok()) {
-        left_to = std::max(left_to, last);
+        left_to = std::max(left_to, table.largest_sequence);
         continue;
       }
       if (*table.level != 0) return std::nullopt;
       base = Base::kEarlier;
-      lost_from = std::min(lost_from, first);
+      lost_from = std::min(lost_from, table.smallest_sequence);
     }
     // With nothing left there is no state either, but that of an empty store.
     if (base == Base::kEarlier && (left_to == 0 || left_to >= lost_from)) return std::nullopt;
@@ -377,8 +376,8 @@ class SalvagedState::Builder {
     RAFTKV_ASSIGN_OR_RETURN(const auto kv, store::KvStore::Open(state_->engine_.get()));
     if (state_->proven()) {
       RAFTKV_RETURN_IF_ERROR(log_.Prove(kv->applied().position));
-      Replayer replayer(&log_, state_->engine_.get(), kv.get());
-      RAFTKV_ASSIGN_OR_RETURN(state_->replayed_, replayer.Run(log_.last(), 0, {}));
+      RAFTKV_ASSIGN_OR_RETURN(state_->replayed_,
+                              ReplayLog(log_, state_->engine_.get(), kv.get(), log_.last(), 0, {}));
     } else {
       RAFTKV_RETURN_IF_ERROR(log_.Prove(log_.before_first()));
     }

@@ -52,17 +52,17 @@ class SalvagedState {
 
   bool proven() const { return base_ != Base::kParts; }
   std::string BaseText() const;
-  // Whether it is proven and the log goes on where it ends, as far as anything else goes that is
-  // left, too.
+  // Returns whether this state is proven and reaches as far as `all`, the extent of all tables
+  // including those that the MANIFEST does not list.
   bool Covers(const Extent& all) const;
-  // The last entry applied; what it stands for if not proven() is only where its record was.
+  // Returns the applied record. Unless proven(), the keys need not match its position.
   const store::AppliedRecord& applied() const { return applied_; }
   uint64_t replayed() const { return replayed_; }
   uint64_t keys() const { return keys_; }
   const std::vector<Loss>& losses() const { return losses_; }
   const std::optional<store::NodeIdentity>& identity() const { return identity_; }
 
-  // All of it, to be read once.
+  // Returns the whole state as a snapshot source. Call it once.
   StatusOr<std::unique_ptr<store::SnapshotSource>> TakeSource();
 
  private:

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "store/files/blob_file.h"
-#include "tools/dump/manifest.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -59,17 +58,12 @@ StatusOr<TableList> ReadTableList(const std::string& db_path, const ScratchDirec
   const std::string manifest = ChooseManifest(db_path, copy, &list.note);
   if (!manifest.empty()) std::ofstream(copy + "/CURRENT") << manifest << "\n";
   RAFTKV_ASSIGN_OR_RETURN(SstListing listing, ListSstFiles(copy));
-  if (!listing.listed) {
+  if (!listing.manifest.ok()) {
     list.unreliable = manifest.empty() ? "there is no MANIFEST" : listing.manifest.message();
   }
   list.files = std::move(listing.files);
   list.blob_files = std::move(listing.blob_files);
   for (BlobFile& file : list.blob_files) ExamineBlobFile({.verify = true}, &file);
-  if (const StatusOr<Manifest> listed = ReadManifest(copy); listed.ok()) {
-    for (const ListedTable& table : listed->tables) {
-      list.sequences[table.name] = {table.smallest_sequence, table.largest_sequence};
-    }
-  }
   bool is_any_missing = false;
   for (SstFile& file : list.files) {
     ExamineSstFile({.verify = true}, &file);

@@ -2,8 +2,6 @@
 // are intact.
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,17 +16,14 @@ struct TableList {
   // Why the MANIFEST can't be relied on to name every table there is; empty: it can. Without it
   // nobody knows whether a table is missing.
   std::string unreliable;
-  // Where only this speaks against the MANIFEST: it does not list a table that is whole. A crash
-  // leaves one, between the table's last byte and its line in the MANIFEST, or between that of the
-  // table which replaces it and its removal; or else the MANIFEST's end is lost. What is in such
-  // tables tells (Extent).
+  // Names an intact table that the MANIFEST does not list, if nothing else is wrong with the
+  // MANIFEST. Either a crash left it (before it was listed, or before it was removed after a
+  // compaction), or the MANIFEST's end is lost. The table's contents tell which (see Extent).
   std::string unlisted;
-  // That CURRENT was made anew, which loses nothing.
+  // Tells the user that CURRENT had to be replaced, which loses nothing.
   std::string note;
   std::vector<SstFile> files;        // every block of each was read
   std::vector<BlobFile> blob_files;  // and every value
-  // RocksDB's sequence numbers in each listed file: first and last.
-  std::map<std::string, std::pair<uint64_t, uint64_t>> sequences;
 
   // Whether it is, or may be, part of the database.
   bool Counts(const SstFile& file) const { return file.level.has_value() || !unreliable.empty(); }

@@ -8,7 +8,7 @@
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
 #include "tools/dump/facts.h"
-#include "tools/dump/kv_records.h"
+#include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -105,11 +105,8 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
         if (!status.ok()) report->Problem(status.message());
         return true;
       }));
-  report->Record(
-      [&] { return std::to_string(shown) + " sessions"; },
-      [&] {
-        return Json{{"type", "end"}, {"sessions", shown}, {"problems", report->problems()}};
-      });
+  report->Print(std::to_string(shown) + " sessions",
+                Json{{"type", "end"}, {"sessions", shown}, {"problems", report->problems()}});
   return Status::Ok();
 }
 

@@ -147,6 +147,8 @@ SstFile ListedFile(const std::string& db_path, const ListedTable& table) {
   file.family = table.family;
   file.level = table.level;
   file.listed_bytes = table.bytes;
+  file.smallest_sequence = table.smallest_sequence;
+  file.largest_sequence = table.largest_sequence;
   file.smallest = table.smallest;
   file.largest = table.largest;
   return file;
@@ -181,7 +183,6 @@ StatusOr<SstListing> ListSstFiles(const std::string& db_path) {
   std::set<std::string> listed;
   const StatusOr<Manifest> manifest = ReadManifest(db_path);
   listing.manifest = manifest.status();
-  listing.listed = manifest.ok();
   if (manifest.ok()) {
     for (const ListedTable& table : manifest->tables) {
       listing.files.push_back(ListedFile(db_path, table));

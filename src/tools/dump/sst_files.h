@@ -25,12 +25,14 @@ struct SstFile {
   // longer, or not yet, part of the database.
   std::optional<int> level;
   uint64_t listed_bytes = 0;
+  uint64_t smallest_sequence = 0;  // RocksDB's sequence numbers
+  uint64_t largest_sequence = 0;
   // From the file itself, where `status` is OK.
   uint64_t entries = 0;  // deletions included
   uint64_t deletions = 0;
   uint64_t range_deletions = 0;
-  std::string
-      smallest;  // keys, of what is not deleted in the file; from the MANIFEST if it lists it
+  // The first and last key: from the MANIFEST if it lists the file, else without deleted keys.
+  std::string smallest;
   std::string largest;
   std::optional<NumberRange> indexes;    // in raft_log: of the Raft log
   std::optional<NumberRange> revisions;  // in kv: of the revision index's records, if it holds any
@@ -58,8 +60,7 @@ struct SstFileOptions {
 
 // What there is to list, before the files are read.
 struct SstListing {
-  Status manifest;             // not OK: why it can't be read; `listed` is then false
-  bool listed = false;         // family and level are the MANIFEST's
+  Status manifest;             // why the MANIFEST can't be read, if it can't
   std::vector<SstFile> files;  // by family, level and smallest key; unlisted ones last, by name
   std::vector<BlobFile> blob_files;  // by family and age; unlisted ones last
 };

@@ -14,9 +14,9 @@ std::string Behind(std::string prefix) {
   return prefix;
 }
 
-// Calls `each` for every data record; it says whether to go on.
-Status Walk(store::Engine* engine, const DataRange& range,
-            const std::function<bool(std::string_view key, std::string_view record)>& each) {
+// Calls `each` for every record in `range`, until it returns false. `what` names them in an error.
+Status Walk(store::Engine* engine, const DataRange& range, const std::string& what,
+            const RecordVisitor& each) {
   const store::FamilyHandle kv = engine->kv();
   const rocksdb::Slice end(range.end);
   rocksdb::ReadOptions options;
@@ -25,11 +25,9 @@ Status Walk(store::Engine* engine, const DataRange& range,
   options.iterate_upper_bound = &end;
   const std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
   for (it->Seek(range.from); it->Valid(); it->Next()) {
-    if (!each({it->key().data(), it->key().size()}, {it->value().data(), it->value().size()})) {
-      break;
-    }
+    if (!each(it->key().ToStringView(), it->value().ToStringView())) break;
   }
-  return store::FromRocksDb(it->status(), "reading the keys");
+  return store::FromRocksDb(it->status(), "reading " + what);
 }
 
 }  // namespace
@@ -48,6 +46,11 @@ StatusOr<store::AppliedRecord> ReadAppliedOrInitial(store::Engine* engine) {
   return applied;
 }
 
+Status ForEachKvRecord(store::Engine* engine, char kind, const RecordVisitor& each) {
+  const std::string from(1, kind);
+  return Walk(engine, {from, Behind(from)}, "the records of kind '" + from + "'", each);
+}
+
 DataRange DataRange::StartingWith(const std::string& prefix) {
   const std::string from = store::DataKeysStartingWith(prefix);
   return {from, Behind(from)};
@@ -62,7 +65,7 @@ Status ForEachVersion(
     store::Engine* engine, const DataRange& range, const std::function<bool(const KeyState&)>& each,
     const std::function<void(const KeyState& version, const Status& damage)>& damaged) {
   KeyState state;
-  return Walk(engine, range, [&](std::string_view key, std::string_view record) {
+  return Walk(engine, range, "the keys", [&](std::string_view key, std::string_view record) {
     Status status = store::DecodeDataKey(key, &state.key, &state.mod);
     if (!status.ok()) state = KeyState();
     if (status.ok()) status = store::DecodeDataRecord(key, record, &state.record);
@@ -79,7 +82,7 @@ Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revisio
   // key's state, and the rest are history.
   std::string decided;
   KeyState state;
-  return Walk(engine, range, [&](std::string_view key, std::string_view record) {
+  return Walk(engine, range, "the keys", [&](std::string_view key, std::string_view record) {
     if (const Status status = store::DecodeDataKey(key, &state.key, &state.mod); !status.ok()) {
       damaged(status);
       return true;

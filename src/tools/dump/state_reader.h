@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "common/status.h"
 #include "store/engine/engine.h"
@@ -14,8 +15,14 @@ namespace raftkv::tools::dump {
 // The applied record that is in the directory. In a read-only engine that is what was flushed,
 // since kv is written without WAL. kNotFound when nothing ever was.
 StatusOr<store::AppliedRecord> ReadApplied(store::Engine* engine);
-// The same where nothing flushed is a state like another: the one before the first entry.
+// Like ReadApplied, but returns the record of an empty store if nothing was flushed.
 StatusOr<store::AppliedRecord> ReadAppliedOrInitial(store::Engine* engine);
+
+using RecordVisitor = std::function<bool(std::string_view key, std::string_view record)>;
+
+// Calls `each` with every key of `kind` (store/engine/kv_kinds.h) and its record, in order, until
+// it returns false. The views are gone after the call. Returns RocksDB's error, if there is one.
+Status ForEachKvRecord(store::Engine* engine, char kind, const RecordVisitor& each);
 
 // Data keys (store/records/mvcc.h) from `from` up to but not `end`.
 struct DataRange {
@@ -36,7 +43,7 @@ struct KeyState {
 
 // Calls `each` for every version of every key, tombstones too, in the order of keys, newest first,
 // until it returns false; and `damaged`, with the key if it is known, for every record that can't
-// be decoded. The result is what RocksDB said in the end.
+// be decoded. Returns RocksDB's error, if there is one.
 Status ForEachVersion(
     store::Engine* engine, const DataRange& range, const std::function<bool(const KeyState&)>& each,
     const std::function<void(const KeyState& version, const Status& damage)>& damaged);

@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <cstring>
 #include <optional>
-#include <string_view>
 
 #include "tools/dump/child.h"
 
@@ -25,19 +24,13 @@ class Messages {
 
   bool ok() const { return fd_ >= 0; }
 
-  // The child's. At the end of the file whoever wrote before, so that nothing has to be shared but
-  // the file.
+  // Appends a record; called in a child. All children share the file offset, so a new child goes on
+  // where the last one stopped.
   void Send(const Json& record) {
-    const std::string line = record.dump(-1, ' ', false, Json::error_handler_t::replace) + '\n';
-    std::string_view rest = line;
-    while (!rest.empty()) {
-      const ssize_t n = write(fd_, rest.data(), rest.size());
-      if (n < 0 && errno != EINTR) return;
-      if (n > 0) rest.remove_prefix(static_cast<size_t>(n));
-    }
+    WriteAll(fd_, record.dump(-1, ' ', false, Json::error_handler_t::replace) + '\n');
   }
 
-  // The parent's: the next whole line.
+  // Returns the next whole line; called in the parent.
   std::optional<Json> Receive() {
     size_t end = 0;
     while ((end = buffer_.find('\n')) == std::string::npos) {
@@ -67,35 +60,29 @@ Status RunSteps(const std::vector<Step>& steps, uint64_t shown_max,
   if (!messages.ok()) {
     return Status(Code::kIoError, std::string("no memory file: ") + std::strerror(errno));
   }
-  bool first_ok = false;
   for (size_t next = 0; next < steps.size();) {
     const StatusOr<std::string> ended = CallInChild([&]() -> StatusOr<std::string> {
       Findings findings(shown_max, [&](const Json& record) { messages.Send(record); });
-      bool may_need_first = next == 0 || first_ok;
       for (size_t i = next; i < steps.size(); ++i) {
-        const bool ok = !(steps[i].needs_first && !may_need_first) && steps[i].run(&findings);
-        if (i == 0) may_need_first = ok;
-        messages.Send({{"type", kStepDone}, {"ok", ok}});
+        if (!steps[i].run(&findings) && i == 0) break;
+        messages.Send({{"type", kStepDone}});
       }
       return std::string();
     });
     while (const std::optional<Json> record = messages.Receive()) {
-      if (record->value("type", "") != kStepDone) {
+      if (record->value("type", "") == kStepDone) {
+        ++next;
+      } else {
         show(*record);
-        continue;
       }
-      if (next == 0) first_ok = record->value("ok", false);
-      ++next;
     }
     if (ended.ok()) break;
     if (ended.status().code() != Code::kCorruption || next >= steps.size()) return ended.status();
     Findings(shown_max, show)
-        .Problem({"crash",
-                  {},
-                  steps[next].name + ": " + ended.status().message(),
-                  "RocksDB met something that can't be, and gave up; a node would, too. What this "
-                  "step would have found behind it is not known",
-                  kReplaceAdvice});
+        .Damage("crash", {}, steps[next].name + ": " + ended.status().message(),
+                "RocksDB met something that can't be, and gave up; a node would, too. What this "
+                "step would have found behind it is not known");
+    if (next == 0) break;
     ++next;
   }
   return Status::Ok();

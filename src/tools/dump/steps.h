@@ -13,14 +13,14 @@ namespace raftkv::tools::dump {
 
 struct Step {
   std::string name;  // "reading the log"
-  // In a child process that the steps share until one of them crashes. False: those behind it that
-  // need it are not done.
+  // Runs in a child process, which the steps share until one of them crashes. Returns whether it
+  // succeeded.
   std::function<bool(Findings*)> run;
-  bool needs_first = false;  // not done unless the first step returned true
 };
 
-// Does the steps in order and shows what they find; a crash is one more problem, and the next step
-// goes on in a new child. kIoError when there can't be a child.
+// Does the steps in order and shows what they find. A crash is one more problem, and the next step
+// goes on in a new child. If the first step fails or crashes, the others are left out. Returns
+// kIoError when no child can be started.
 Status RunSteps(const std::vector<Step>& steps, uint64_t shown_max,
                 const std::function<void(const Json&)>& show);
 

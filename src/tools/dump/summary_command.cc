@@ -254,12 +254,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
   store::Engine* const engine = directory.engine();
   const LogMeta meta = ReadLogMeta(engine);
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(engine, meta));
-  std::optional<Term> last_term;
-  if (bounds.first <= bounds.last) {
-    RAFTKV_RETURN_IF_ERROR(ForEachRecord(engine, bounds.last, bounds.last, [&](const auto& record) {
-      if (record.entry.ok()) last_term = record.entry->term;
-    }));
-  }
+  RAFTKV_ASSIGN_OR_RETURN(const std::optional<Term> last_term, ReadLastTerm(engine, bounds));
   std::vector<Configuration> configurations;
   {
     Progress progress(report, "reading the log", "entries", bounds.last + 1 - bounds.first);
@@ -312,7 +307,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
 
 Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const Json json, Read(directory, report));
-  report->Record([&] { return ToText(json); }, [&] { return json; });
+  report->Print(ToText(json), json);
   for (const std::string& problem : problems_) report->Problem(problem);
   return Status::Ok();
 }
@@ -320,7 +315,7 @@ Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {
 Status SummaryCommand::RunWithout(const Status& why, Report* report) {
   if (why.code() != Code::kCorruption) return why;
   const Json json = ReadOutside(path(), why.message());
-  report->Record([&] { return OutsideText(json); }, [&] { return json; });
+  report->Print(OutsideText(json), json);
   return why;
 }
 

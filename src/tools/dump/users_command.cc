@@ -9,7 +9,7 @@
 #include "store/records/auth.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
-#include "tools/dump/kv_records.h"
+#include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -50,16 +50,11 @@ class UsersCommand : public DirectoryCommand {
 };
 
 void ShowHead(const rights::Head& head, Report* report) {
-  report->Record(
-      [&] {
-        return std::string("authentication is ") + (head.enabled() ? "on" : "off") +
-               ", auth revision " + std::to_string(head.revision());
-      },
-      [&] {
-        return Json{{"type", "authentication"},
-                    {"enabled", head.enabled()},
-                    {"auth_revision", head.revision()}};
-      });
+  report->Print(std::string("authentication is ") + (head.enabled() ? "on" : "off") +
+                    ", auth revision " + std::to_string(head.revision()),
+                Json{{"type", "authentication"},
+                     {"enabled", head.enabled()},
+                     {"auth_revision", head.revision()}});
 }
 
 void ShowRole(std::string_view name, const rights::Role& role, Report* report) {
@@ -130,12 +125,9 @@ Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(for_each(store::kRoleKind, rights::Role(), ShowRole));
   const uint64_t roles = std::exchange(shown, 0);
   RAFTKV_RETURN_IF_ERROR(for_each(store::kUserKind, rights::User(), ShowUser));
-  report->Record(
-      [&] { return std::to_string(shown) + " users, " + std::to_string(roles) + " roles"; },
-      [&] {
-        return Json{
-            {"type", "end"}, {"users", shown}, {"roles", roles}, {"problems", report->problems()}};
-      });
+  report->Print(
+      std::to_string(shown) + " users, " + std::to_string(roles) + " roles",
+      Json{{"type", "end"}, {"users", shown}, {"roles", roles}, {"problems", report->problems()}});
   return Status::Ok();
 }
 

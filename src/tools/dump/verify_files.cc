@@ -57,18 +57,18 @@ class FilesVerifier {
  private:
   void CheckMarkers() {
     if (Exists(path_ + "/" + kRemovedMarker)) {
-      Note(kFiles, "removed", "this member was removed from its cluster",
+      Note("removed", "this member was removed from its cluster",
            "a start refuses, for good; the data is as whole as the rest of this report says");
     }
     if (!Exists(path_ + "/" + kMemberMarker)) {
-      Note(kFiles, "member",
-           "the marker that says that the directory has belonged to a node is not there",
+      Note("member", "the marker that says that the directory has belonged to a node is not there",
            "a start writes it again; it guards against a deleted database only");
     } else if (!IsFile(path_ + "/" + kMemberMarker)) {
-      Problem(kFiles, {.file = "member"}, "it is not a file", "a start fails, unable to write it");
+      findings_->Damage(kFiles, {.file = "member"}, "it is not a file",
+                        "a start fails, unable to write it");
     }
     if (Exists(path_ + "/db.bootstrap")) {
-      Note(kFiles, "db.bootstrap", "a first start was cut off before",
+      Note("db.bootstrap", "a first start was cut off before",
            "it is not used and holds nothing that was acknowledged");
     }
   }
@@ -78,19 +78,19 @@ class FilesVerifier {
     const std::string means =
         "which files make up the database is not known: it can't be opened, by a start neither";
     if (!IsFile(db_ + "/CURRENT")) {
-      Problem(kFiles, place, "there is no CURRENT", means);
+      findings_->Damage(kFiles, place, "there is no CURRENT", means);
       return false;
     }
     const std::string current = ReadSmallFile(db_ + "/CURRENT");
     const std::string name = current.substr(0, current.find('\n'));
     if (current != name + "\n" || !name.starts_with("MANIFEST-")) {
-      Problem(kFiles, place,
-              "it does not hold the name of a MANIFEST: \"" + store::Printable(current) + "\"",
-              means);
+      findings_->Damage(
+          kFiles, place,
+          "it does not hold the name of a MANIFEST: \"" + store::Printable(current) + "\"", means);
       return false;
     }
     if (!IsFile(db_ + "/" + name)) {
-      Problem(kFiles, place, "it names " + name + ", which is not there", means);
+      findings_->Damage(kFiles, place, "it names " + name + ", which is not there", means);
       return false;
     }
     manifest_ = name;
@@ -100,15 +100,16 @@ class FilesVerifier {
   bool CheckManifest() {
     const Status status = store::CheckManifest(db_);
     if (status.ok()) return true;
-    Problem(kFiles, {.file = "db/" + manifest_}, status.message(),
-            "a start refuses. The database was not opened, so that log and state were not checked");
+    findings_->Damage(
+        kFiles, {.file = "db/" + manifest_}, status.message(),
+        "a start refuses. The database was not opened, so that log and state were not checked");
     return false;
   }
 
   // A start reads neither, and writes both anew.
   void CheckUnused() {
     if (!IsFile(db_ + "/IDENTITY") || ReadSmallFile(db_ + "/IDENTITY").empty()) {
-      Note(kFiles, "db/IDENTITY", "RocksDB's name for this database is not there",
+      Note("db/IDENTITY", "RocksDB's name for this database is not there",
            "a start makes up a new one; nothing of raftkv depends on it");
     }
     bool options = false;
@@ -117,7 +118,7 @@ class FilesVerifier {
       options = options || entry.path().filename().string().starts_with("OPTIONS-");
     }
     if (!options) {
-      Note(kFiles, "db", "there is no OPTIONS file",
+      Note("db", "there is no OPTIONS file",
            "a start writes one; raftkv knows its options itself and never reads it");
     }
   }
@@ -125,16 +126,17 @@ class FilesVerifier {
   // Behind damage in the WAL nothing is read, and what is before it is worth checking.
   bool ScanWal() {
     if (const Status newest = store::CheckNewestWalIsThere(db_); !newest.ok()) {
-      Problem(
+      findings_->Damage(
           kWal, {.file = "db"}, newest.message(),
           "a start does not notice this by itself: the last writes are gone, acknowledged or not");
     }
     const StatusOr<store::WalScan> scan = store::ScanWalFiles(db_);
     if (!scan.ok()) {
-      Problem(kWal, FindWalDamage(), scan.status().message(),
-              scan.status().code() == Code::kCorruption
-                  ? "what follows in this report about the log is of what comes before the damage"
-                  : "the WAL could not be read, and so not checked");
+      findings_->Damage(
+          kWal, FindWalDamage(), scan.status().message(),
+          scan.status().code() == Code::kCorruption
+              ? "what follows in this report about the log is of what comes before the damage"
+              : "the WAL could not be read, and so not checked");
       findings_->Done(kWal, "every WAL file, record by record");
       result_.wal_is_whole = false;
       result_.recovery = store::WalRecovery::kTornTail;
@@ -142,13 +144,11 @@ class FilesVerifier {
     }
     if (scan->recovery == store::WalRecovery::kTornTail) {
       const Place place{.file = "db/" + scan->torn_file, .offset = scan->torn_offset};
-      findings_->Note({kWal,
-                       place,
-                       "the last write was cut off: " + std::to_string(scan->torn_bytes) +
-                           " bytes that hold no whole record",
-                       "a crash leaves that where nothing behind it was acknowledged, and a start "
-                       "cuts it off; if there was no crash, the end of the log is damaged",
-                       {}});
+      findings_->Note(kWal, place,
+                      "the last write was cut off: " + std::to_string(scan->torn_bytes) +
+                          " bytes that hold no whole record",
+                      "a crash leaves that where nothing behind it was acknowledged, and a start "
+                      "cuts it off; if there was no crash, the end of the log is damaged");
     }
     result_.recovery = scan->recovery;
     uint64_t records = 0;
@@ -172,13 +172,8 @@ class FilesVerifier {
     return {.file = "db"};
   }
 
-  void Problem(const std::string& check, Place place, std::string what, std::string means) {
-    findings_->Problem(
-        {check, std::move(place), std::move(what), std::move(means), kReplaceAdvice});
-  }
-
-  void Note(const std::string& check, std::string file, std::string what, std::string means) {
-    findings_->Note({check, {.file = std::move(file)}, std::move(what), std::move(means), {}});
+  void Note(std::string file, std::string what, std::string means) {
+    findings_->Note(kFiles, {.file = std::move(file)}, std::move(what), std::move(means));
   }
 
   const std::string path_;

@@ -127,11 +127,8 @@ class SessionCheck {
 
  private:
   void Problem(std::string_view client, std::string what, std::string means) {
-    findings_->Problem({kSessions,
-                        {.family = family_, .key = std::string(client)},
-                        std::move(what),
-                        std::move(means),
-                        kReplaceAdvice});
+    findings_->Damage(kSessions, {.family = family_, .key = std::string(client)}, std::move(what),
+                      std::move(means));
   }
 
   const store::AppliedRecord applied_;
@@ -284,12 +281,10 @@ class KvVerifier {
     leases_.Incomplete();
     rights_.Incomplete();
     const std::string kind = last_.empty() ? from : last_;
-    findings_->Problem(
-        {kCheck,
-         {.family = kv_->GetName()},
-         "the records of kind '" + kind + "' can't all be read: " + it->status().ToString(),
-         "those behind the damage, up to the next kind, were not checked",
-         kReplaceAdvice});
+    findings_->Damage(
+        kCheck, {.family = kv_->GetName()},
+        "the records of kind '" + kind + "' can't all be read: " + it->status().ToString(),
+        "those behind the damage, up to the next kind, were not checked");
     return false;
   }
 
@@ -347,11 +342,8 @@ class KvVerifier {
 
   void Problem(const std::string& check, std::string_view key, std::string what,
                std::string means) {
-    findings_->Problem({check,
-                        {.family = kv_->GetName(), .key = std::string(key)},
-                        std::move(what),
-                        std::move(means),
-                        kReplaceAdvice});
+    findings_->Damage(check, {.family = kv_->GetName(), .key = std::string(key)}, std::move(what),
+                      std::move(means));
   }
 
   store::Engine* const engine_;
@@ -373,12 +365,10 @@ class KvVerifier {
 void VerifyKv(store::Engine* engine, Findings* findings) {
   StatusOr<store::AppliedRecord> applied = ReadApplied(engine);
   if (!applied.ok() && applied.status().code() != Code::kNotFound) {
-    findings->Problem({kCheck,
-                       {.family = engine->kv()->GetName(), .key = store::AppliedKey()},
-                       applied.status().message(),
-                       "what the applied state stands for is not known, so that it could not be "
-                       "checked",
-                       kReplaceAdvice});
+    findings->Damage(kCheck, {.family = engine->kv()->GetName(), .key = store::AppliedKey()},
+                     applied.status().message(),
+                     "what the applied state stands for is not known, so that it could not be "
+                     "checked");
     return;
   }
   // Before the first flush there is no record, and there must be nothing else: an initial record

@@ -92,7 +92,7 @@ class LogVerifier {
   void Run() {
     CheckMeta();
     const StatusOr<LogBounds> bounds = ReadLogBounds(engine_, meta_);
-    if (!bounds.ok()) return Problem(kLog, {}, bounds.status().message(), kLostEntries);
+    if (!bounds.ok()) return findings_->Damage(kLog, {}, bounds.status().message(), kLostEntries);
     last_ = bounds->last;
     first_ = bounds->first;
     applied_ = ReadApplied(engine_);
@@ -128,28 +128,29 @@ class LogVerifier {
           key == wal::kMembershipKey || key == wal::kLogStartKey) {
         continue;
       }
-      Problem(
+      findings_->Damage(
           kMeta, {.family = "raft_meta", .key = key},
           "no version of raftkv this tool knows has such a record",
           "another program or a newer version wrote it, or the key of another record is damaged");
     }
     if (!it->status().ok()) {
-      Problem(kMeta, {.family = "raft_meta"}, it->status().ToString(),
-              "some of its records can't be read");
+      findings_->Damage(kMeta, {.family = "raft_meta"}, it->status().ToString(),
+                        "some of its records can't be read");
     }
   }
 
   void Report(const Status& status, std::string_view key, const std::string& means) {
     if (status.ok()) return;
-    Problem(kMeta, {.family = "raft_meta", .key = std::string(key)}, status.message(), means);
+    findings_->Damage(kMeta, {.family = "raft_meta", .key = std::string(key)}, status.message(),
+                      means);
   }
 
   void ReadEntries() {
     const Status status =
         ForEachRecord(engine_, first_, last_, [this](const LogRecord& record) { Take(record); });
     if (!status.ok()) {
-      Problem(kLog, {.family = "raft_log"}, status.message(),
-              "the entries behind it can't be read, and were not checked");
+      findings_->Damage(kLog, {.family = "raft_log"}, status.message(),
+                        "the entries behind it can't be read, and were not checked");
     }
   }
 
@@ -157,23 +158,24 @@ class LogVerifier {
     const Place place{.family = "raft_log", .index = record.index};
     if (!record.missing_to.none()) {
       const uint64_t missing = record.missing_to.value() - record.index.value() + 1;
-      return Problem(kLog, place,
-                     missing == 1 ? "entry " + Number(record.index) + " is missing"
-                                  : "entries " + Number(record.index) + " to " +
-                                        Number(record.missing_to) + " are missing",
-                     kLostEntries);
+      return findings_->Damage(kLog, place,
+                               missing == 1 ? "entry " + Number(record.index) + " is missing"
+                                            : "entries " + Number(record.index) + " to " +
+                                                  Number(record.missing_to) + " are missing",
+                               kLostEntries);
     }
     if (!record.entry.ok()) {
-      return Problem(kLog, place, record.entry.status().message(),
-                     "what this entry says is lost; the node refuses to start on it");
+      return findings_->Damage(kLog, place, record.entry.status().message(),
+                               "what this entry says is lost; the node refuses to start on it");
     }
     ++entries_;
     const wal::EntryView& entry = *record.entry;
     if (entry.term < last_term_) {
-      Problem(kLog, place,
-              "the entry is of term " + Number(entry.term) + ", the one before it of term " +
-                  Number(last_term_),
-              "terms never go back in a log: an old entry came back in the place of a newer one");
+      findings_->Damage(
+          kLog, place,
+          "the entry is of term " + Number(entry.term) + ", the one before it of term " +
+              Number(last_term_),
+          "terms never go back in a log: an old entry came back in the place of a newer one");
     }
     last_term_ = std::max(last_term_, entry.term);
     if (applied_.ok() && record.index == applied_->position.index) applied_term_ = entry.term;
@@ -185,13 +187,15 @@ class LogVerifier {
     if (entry.kind == EntryKind::kCommand) {
       const Status status = CheckCommand(entry.payload);
       if (status.ok()) return;
-      Problem(kLog, place, "the entry's checksum is right, but " + status.message(),
-              "these are the bytes that were written: a node that applies the entry aborts");
+      findings_->Damage(
+          kLog, place, "the entry's checksum is right, but " + status.message(),
+          "these are the bytes that were written: a node that applies the entry aborts");
     } else if (entry.kind == EntryKind::kConfig) {
       const StatusOr<Membership> membership = DecodeMembership(entry.payload);
       if (!membership.ok()) {
-        return Problem(kLog, place, "the configuration entry: " + membership.status().message(),
-                       "who belongs to the cluster from here on is not known");
+        return findings_->Damage(kLog, place,
+                                 "the configuration entry: " + membership.status().message(),
+                                 "who belongs to the cluster from here on is not known");
       }
       if (applied_.ok() && index <= applied_->position.index) {
         configuration_ = *membership;
@@ -204,16 +208,16 @@ class LogVerifier {
     if (!meta_.hard_state.ok()) return;
     const Place place{.family = "raft_meta", .key = std::string(wal::kHardStateKey)};
     if (meta_.hard_state->term < last_term_) {
-      Problem(kMeta, place,
-              "the hard state is of term " + Number(meta_.hard_state->term) +
-                  ", but the log has an entry of term " + Number(last_term_),
-              "an older term and vote came back: the node could vote twice in one term");
+      findings_->Damage(kMeta, place,
+                        "the hard state is of term " + Number(meta_.hard_state->term) +
+                            ", but the log has an entry of term " + Number(last_term_),
+                        "an older term and vote came back: the node could vote twice in one term");
     }
     if (meta_.hard_state->commit > last_) {
-      Problem(kMeta, place,
-              "entries up to index " + Number(meta_.hard_state->commit) +
-                  " were committed, but the log ends at " + Number(last_),
-              kLostEntries);
+      findings_->Damage(kMeta, place,
+                        "entries up to index " + Number(meta_.hard_state->commit) +
+                            " were committed, but the log ends at " + Number(last_),
+                        kLostEntries);
     }
   }
 
@@ -222,37 +226,40 @@ class LogVerifier {
       if (applied_.status().code() == Code::kNotFound) {
         // Before the first flush; then all of the log must be there to build the state from.
         if (first_ > Index(1)) {
-          Problem(kApplied, {.family = engine_->kv()->GetName()},
-                  "there is no applied record, but the log begins at index " + Number(first_),
-                  "the state that the entries before it made is lost");
+          findings_->Damage(
+              kApplied, {.family = engine_->kv()->GetName()},
+              "there is no applied record, but the log begins at index " + Number(first_),
+              "the state that the entries before it made is lost");
         }
         return;
       }
-      return Problem(kApplied, {.family = engine_->kv()->GetName(), .key = store::AppliedKey()},
-                     applied_.status().message(), "what the state stands for is not known");
+      return findings_->Damage(
+          kApplied, {.family = engine_->kv()->GetName(), .key = store::AppliedKey()},
+          applied_.status().message(), "what the state stands for is not known");
     }
     const LogPosition applied = applied_->position;
     const Place place{.family = engine_->kv()->GetName(), .index = applied.index};
     if (applied.index > last_) {
-      Problem(kApplied, place,
-              "the state was applied up to index " + Number(applied.index) +
-                  ", but the log ends at " + Number(last_),
-              kLostEntries);
+      findings_->Damage(kApplied, place,
+                        "the state was applied up to index " + Number(applied.index) +
+                            ", but the log ends at " + Number(last_),
+                        kLostEntries);
     } else if (applied.index + 1 < first_) {
-      Problem(kApplied, place,
-              "the state was applied up to index " + Number(applied.index) +
-                  ", but the log begins at " + Number(first_),
-              "the entries between them are in neither: the state can't be brought up to date");
+      findings_->Damage(
+          kApplied, place,
+          "the state was applied up to index " + Number(applied.index) +
+              ", but the log begins at " + Number(first_),
+          "the entries between them are in neither: the state can't be brought up to date");
     }
     if (applied.index + 1 == first_ && meta_.before_first.ok()) {
       applied_term_ = meta_.before_first->term;
     }
     if (applied_term_ && *applied_term_ != applied.term) {
-      Problem(kApplied, place,
-              "the state was applied up to index " + Number(applied.index) + " of term " +
-                  Number(applied.term) + ", but in the log that is of term " +
-                  Number(*applied_term_),
-              "the state was made by another log than this one");
+      findings_->Damage(kApplied, place,
+                        "the state was applied up to index " + Number(applied.index) + " of term " +
+                            Number(applied.term) + ", but in the log that is of term " +
+                            Number(*applied_term_),
+                        "the state was made by another log than this one");
     }
   }
 
@@ -270,17 +277,13 @@ class LogVerifier {
       source = "the record of the membership at the log's start";
     }
     if (state->configuration == expected) return;
-    Problem(kApplied, {.family = engine_->kv()->GetName(), .key = store::ConfigKey()},
-            "the applied state's configuration is " +
-                (state->configuration ? ToString(*state->configuration) : std::string("none")) +
-                ", but " + source + " says " +
-                (expected ? ToString(*expected) : std::string("nothing readable")),
-            "state and log disagree on who belongs to the cluster");
-  }
-
-  void Problem(const std::string& check, Place place, std::string what, std::string means) {
-    findings_->Problem(
-        {check, std::move(place), std::move(what), std::move(means), kReplaceAdvice});
+    findings_->Damage(
+        kApplied, {.family = engine_->kv()->GetName(), .key = store::ConfigKey()},
+        "the applied state's configuration is " +
+            (state->configuration ? ToString(*state->configuration) : std::string("none")) +
+            ", but " + source + " says " +
+            (expected ? ToString(*expected) : std::string("nothing readable")),
+        "state and log disagree on who belongs to the cluster");
   }
 
   store::Engine* const engine_;

@@ -34,8 +34,8 @@ StatusOr<Rebuilt> Rebuild(store::Engine* engine, const ScratchDirectory& scratch
   const wal::LogStore log(engine);
   RebuildOptions rebuild;
   rebuild.report = report;
-  Replayer replayer(&log, rebuilt.engine.get(), state.get());
-  RAFTKV_RETURN_IF_ERROR(replayer.Run(through, 0, rebuild).status());
+  RAFTKV_RETURN_IF_ERROR(
+      ReplayLog(log, rebuilt.engine.get(), state.get(), through, 0, rebuild).status());
   rebuilt.applied = state->applied();
   return rebuilt;
 }
@@ -104,21 +104,14 @@ class StateComparison {
 
   void Unreadable(const Status& status) {
     if (status.ok()) return;
-    findings_->Problem({kReplay,
-                        {.family = stored_->kv()->GetName()},
-                        status.message(),
-                        "the comparison ended there",
-                        kReplaceAdvice});
+    findings_->Damage(kReplay, {.family = stored_->kv()->GetName()}, status.message(),
+                      "the comparison ended there");
   }
 
   store::Engine* const stored_;
   const Rebuilt& rebuilt_;
   Findings* const findings_;
 };
-
-void NotPossible(std::string what, std::string means, Findings* findings) {
-  findings->Note({kReplay, {}, std::move(what), std::move(means), {}});
-}
 
 }  // namespace
 
@@ -128,30 +121,27 @@ void VerifyReplay(store::Engine* engine, const ScratchDirectory& scratch, Report
   const LogMeta meta = ReadLogMeta(engine);
   if (!applied.ok() || !meta.before_first.ok()) {
     const bool nothing = applied.status().code() == Code::kNotFound;
-    return NotPossible(nothing ? "no state was flushed yet, so that there is nothing to compare"
-                               : "what the log or the state stands for can't be read",
-                       nothing ? "a start makes all of the state from the log"
-                               : "the state was not compared with what the log makes",
-                       findings);
+    return findings->Note(kReplay, {},
+                          nothing ? "no state was flushed yet, so that there is nothing to compare"
+                                  : "what the log or the state stands for can't be read",
+                          nothing ? "a start makes all of the state from the log"
+                                  : "the state was not compared with what the log makes");
   }
   if (!meta.before_first->index.none()) {
     const StatusOr<LogBounds> bounds = ReadLogBounds(engine, meta);
     if (bounds.ok()) VerifyWindow(engine, *applied, *bounds, report, findings);
-    return NotPossible(
+    return findings->Note(
+        kReplay, {},
         "the log begins at index " + std::to_string(meta.before_first->index.value() + 1) +
             ": what came before was cut off, so that the state can't be made from the log alone",
         "to compare it needs the state at index " +
             std::to_string(meta.before_first->index.value()) +
-            ": a copy of this directory or a snapshot as of then",
-        findings);
+            ": a copy of this directory or a snapshot as of then");
   }
   const StatusOr<Rebuilt> rebuilt = Rebuild(engine, scratch, applied->position.index, report);
   if (!rebuilt.ok()) {
-    findings->Problem({kReplay,
-                       {},
-                       rebuilt.status().message(),
-                       "the state could not be compared with what the log makes",
-                       kReplaceAdvice});
+    findings->Damage(kReplay, {}, rebuilt.status().message(),
+                     "the state could not be compared with what the log makes");
     return;
   }
   StateComparison(engine, *rebuilt, findings).Run(*applied);

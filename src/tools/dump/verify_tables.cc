@@ -96,31 +96,25 @@ Status VerifyTables(const std::string& db_path, Report* report, Findings* findin
   Progress progress(report, "reading the tables", "tables", listing.files.size());
   for (SstFile& file : listing.files) {
     progress.Add();
-    if (listing.listed && !file.level) continue;  // not in use
+    if (listing.manifest.ok() && !file.level) continue;  // not in use
     ++tables;
     ExamineSstFile({.verify = true}, &file);
     if (file.status.ok()) continue;
-    findings->Problem(
-        {kTables,
-         {.file = "db/" + file.name, .family = file.family},
-         file.status.message(),
-         "some of the records in this table can't be read" +
-             (file.largest.empty() ? std::string()
-                                   : "; it holds keys from \"" + store::Printable(file.smallest) +
-                                         "\" to \"" + store::Printable(file.largest) + "\""),
-         kReplaceAdvice});
+    findings->Damage(
+        kTables, {.file = "db/" + file.name, .family = file.family}, file.status.message(),
+        "some of the records in this table can't be read" +
+            (file.largest.empty() ? std::string()
+                                  : "; it holds keys from \"" + store::Printable(file.smallest) +
+                                        "\" to \"" + store::Printable(file.largest) + "\""));
   }
   uint64_t blob_files = 0;
   for (BlobFile& file : listing.blob_files) {
-    if (listing.listed && !file.listed) continue;
+    if (listing.manifest.ok() && !file.listed) continue;
     ++blob_files;
     ExamineBlobFile({.verify = true}, &file);
     if (file.status.ok()) continue;
-    findings->Problem({kTables,
-                       {.file = "db/" + file.name, .family = file.family},
-                       file.status.message(),
-                       "some of the large values in this file can't be read",
-                       kReplaceAdvice});
+    findings->Damage(kTables, {.file = "db/" + file.name, .family = file.family},
+                     file.status.message(), "some of the large values in this file can't be read");
   }
   findings->Done(
       kTables,
@@ -145,12 +139,10 @@ void VerifyUnusedTables(store::Engine* engine, const std::string& db_path, Findi
     const Place place{.file = "db/" + name};
     const StatusOr<std::string> knows = witness.Ask(entry.path());
     if (!knows.ok() || knows->empty()) {
-      findings->Note({kTables,
-                      place,
-                      "the table is not in use" +
-                          (knows.ok() ? "" : " and can't be read: " + knows.status().message()),
-                      "a crash left it, and a start deletes it",
-                      {}});
+      findings->Note(kTables, place,
+                     "the table is not in use" +
+                         (knows.ok() ? "" : " and can't be read: " + knows.status().message()),
+                     "a crash left it, and a start deletes it");
       continue;
     }
     findings->Problem({kTables, place, "the table is not in use, but " + *knows,

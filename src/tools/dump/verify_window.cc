@@ -218,11 +218,9 @@ class WindowVerifier {
   }
 
   void Stopped(Index index) {
-    findings_->Note({kReplay,
-                     {.index = index},
-                     "the entries up to this one could not be looked for in the state",
-                     "those behind it are there",
-                     {}});
+    findings_->Note(kReplay, {.index = index},
+                    "the entries up to this one could not be looked for in the state",
+                    "those behind it are there");
   }
 
   store::Engine* const engine_;

@@ -24,7 +24,7 @@ void VersionCheck::Problem(const std::string& check, std::string_view user_key,
                            store::Revision revision, std::string what, std::string means) {
   Place place{.family = family_, .key = std::string(user_key)};
   if (!revision.none()) place.revision = revision;
-  findings_->Problem({check, std::move(place), std::move(what), std::move(means), kReplaceAdvice});
+  findings_->Damage(check, std::move(place), std::move(what), std::move(means));
 }
 
 void VersionCheck::AddData(std::string_view key, std::string_view record) {
@@ -224,13 +224,10 @@ void VersionCheck::EndSecondPass() {
   if (newer_) FinishVersion(nullptr);
   for (const auto& [data_key, claims] : suspects_) Report(data_key, claims);
   if (differing_ <= kSuspectBucketsMax) return;
-  findings_->Note({kIndex,
-                   {.family = family_},
-                   "versions and revision index disagree in many places: only about " +
-                       std::to_string(100 * kSuspectBucketsMax / differing_) +
-                       "% of them are listed here",
-                   {},
-                   {}});
+  findings_->Note(kIndex, {.family = family_},
+                  "versions and revision index disagree in many places: only about " +
+                      std::to_string(100 * kSuspectBucketsMax / differing_) +
+                      "% of them are listed here");
 }
 
 void VersionCheck::Report(const std::string& data_key, const Claims& claims) {

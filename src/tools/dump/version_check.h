@@ -17,8 +17,9 @@
 
 namespace raftkv::tools::dump {
 
-// Is given every record of `d` and then of `r`, each in key order, and keeps none of them. If the
-// two disagree it asks for all of them once more (NeedsSecondPass), to say where.
+// Checks the versions of keys against the revision index, without keeping them in memory. Pass it
+// all versions and then all index records, each in key order. If the two disagree
+// (NeedsSecondPass), pass all of them again, so that it can say where.
 class VersionCheck {
  public:
   VersionCheck(const store::AppliedRecord& applied, std::string family, Findings* findings)
@@ -26,13 +27,13 @@ class VersionCheck {
 
   void AddData(std::string_view key, std::string_view record);
   void AddRevision(std::string_view key, std::string_view record);
-  // Some could not be read: what is missing is then no contradiction.
+  // Says that some records could not be read. Missing ones are then not reported.
   void Incomplete() { complete_ = false; }
-  // All were given.
+  // Says that all records were passed.
   void EndPass();
 
   bool NeedsSecondPass() const { return complete_ && second_pass_; }
-  // All were given again.
+  // Reports the disagreements, after all records were passed again.
   void EndSecondPass();
 
   uint64_t versions() const { return versions_; }

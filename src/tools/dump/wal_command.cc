@@ -73,8 +73,8 @@ std::string UpdateText(const Json& update) {
     const bool is_key = name == "key" || name == "end";
     text += " " + name + " " +
             (!value.is_string() ? value.dump()
-             : is_key ? "\"" + EscapeText(FromBase64(value.get<std::string>()).value_or("")) + "\""
-                      : EscapeText(value.get<std::string>()));
+             : is_key           ? QuoteText(FromBase64(value.get<std::string>()).value_or(""))
+                                : EscapeText(value.get<std::string>()));
   }
   return text;
 }
@@ -164,7 +164,7 @@ void WalCommand::ShowRecord(const std::string& name, const WalRecord& record, Re
 Status WalCommand::ShowFile(const store::WalFile& file, Report* report) {
   const std::string name = file.path.substr(file.path.rfind('/') + 1);
   if (report->output().format == Format::kText) {
-    report->Record([&] { return name; }, [] { return Json(); });
+    report->Print(name, Json());
   }
   Progress progress(report, "reading " + name, "records");
   RAFTKV_ASSIGN_OR_RETURN(const store::WalFileScan scan,
