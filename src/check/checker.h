@@ -15,7 +15,7 @@
 namespace raftkv::check {
 
 struct CheckOptions {
-  // For the verdict; then up to 10 s for each violation, to make it small.
+  // The time limit for the verdict. Shrinking takes up to 10 s more for each violation.
   std::chrono::milliseconds time_max{60'000};
   uint64_t memory_bytes = uint64_t{1} << 30;
   uint64_t seed = 1;  // of the memo's fingerprints

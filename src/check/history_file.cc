@@ -12,8 +12,6 @@ namespace {
 using nlohmann::json;
 using nlohmann::ordered_json;
 
-Status Bad(std::string why) { return {Code::kInvalidArgument, std::move(why)}; }
-
 int HexDigit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   if (c >= 'a' && c <= 'f') return c - 'a' + 10;
@@ -103,7 +101,7 @@ class Fields {
   }
 
   void Fail(const std::string& why, const std::string& name = "") {
-    if (status_.ok()) status_ = Bad(name.empty() ? why : "'" + name + "' " + why);
+    if (status_.ok()) status_ = InvalidArgument(name.empty() ? why : "'" + name + "' " + why);
   }
   void Take(const Status& status) {
     if (status_.ok()) status_ = status;
@@ -325,7 +323,7 @@ void AddBody(const Operation& op, ordered_json* out) {
 
 StatusOr<Operation> ParseOperation(std::string_view line) {
   const json parsed = json::parse(line, nullptr, /*allow_exceptions=*/false);
-  if (parsed.is_discarded()) return Bad("is not JSON");
+  if (parsed.is_discarded()) return InvalidArgument("is not JSON");
   Fields fields(parsed);
   Operation op;
   op.kind = fields.Text("op");
@@ -354,7 +352,9 @@ StatusOr<History> ReadHistory(std::istream& in) {
   for (size_t number = 1; std::getline(in, line); ++number) {
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
     StatusOr<Operation> op = ParseOperation(line);
-    if (!op.ok()) return Bad("line " + std::to_string(number) + ": " + op.status().message());
+    if (!op.ok()) {
+      return InvalidArgument("line " + std::to_string(number) + ": " + op.status().message());
+    }
     op->line = number;
     history.push_back(*std::move(op));
   }

@@ -10,8 +10,8 @@
 
 namespace raftkv::check {
 
-// kInvalidArgument with the number of the line and what is wrong with it. A field that the format
-// does not have is refused, because a misspelt one would make the check weaker without a word.
+// Reads a whole file. Returns kInvalidArgument with the number of a wrong line and the reason. An
+// unknown field is refused, because a misspelt one would silently make the check weaker.
 StatusOr<History> ReadHistory(std::istream& in);
 
 // One line of the file. A line's number is not set, and "range" is left as it is.

@@ -25,29 +25,6 @@ svg .bad rect { fill: #ffd9d4; stroke: #c8321f; stroke-width: 2; }
 pre { background: #f6f8fa; padding: 10px; border-radius: 6px; overflow-x: auto; }
 )";
 
-std::string Escape(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    switch (c) {
-      case '&':
-        out += "&amp;";
-        break;
-      case '<':
-        out += "&lt;";
-        break;
-      case '>':
-        out += "&gt;";
-        break;
-      case '"':
-        out += "&quot;";
-        break;
-      default:
-        out += c;
-    }
-  }
-  return out;
-}
-
 // What fits into a bar.
 std::string Label(const Operation& op, size_t width) {
   std::string text = op.kind;
@@ -116,7 +93,7 @@ std::string Bars(const History& history, const std::vector<size_t>& shown,
     height += kRow;
     out += "<line class=\"row\" x1=\"0\" x2=\"" + Number(width) + "\" y1=\"" +
            Number(y + kRow - 4) + "\" y2=\"" + Number(y + kRow - 4) + "\"/><text x=\"8\" y=\"" +
-           Number(y + 18) + "\">" + Escape(client.substr(0, 20)) + "</text>\n";
+           Number(y + 18) + "\">" + EscapeHtml(client.substr(0, 20)) + "</text>\n";
   }
   // Those without an answer reach to the end: draw them first, so that they hide nothing.
   for (const bool answered : {false, true}) {
@@ -126,11 +103,11 @@ std::string Bars(const History& history, const std::vector<size_t>& shown,
       const int x = x_of[op.invoke_ns], y = rows[op.client];
       const int x_end = answered ? std::max(x_of[op.return_ns], x + 6) : width - 4;
       out += std::string("<g") + (bad.contains(i) ? " class=\"bad\"" : "") + "><title>" +
-             Escape(Describe(op, zero_ns)) + "</title><rect rx=\"3\"" +
+             EscapeHtml(Describe(op, zero_ns)) + "</title><rect rx=\"3\"" +
              (answered ? "" : " class=\"open\"") + " x=\"" + Number(x) + "\" y=\"" + Number(y) +
              "\" width=\"" + Number(x_end - x) + "\" height=\"" + Number(kRow - 10) +
              "\"/><text x=\"" + Number(x + 4) + "\" y=\"" + Number(y + 16) + "\">" +
-             Escape(Label(op, static_cast<size_t>(x_end - x))) + "</text></g>\n";
+             EscapeHtml(Label(op, static_cast<size_t>(x_end - x))) + "</text></g>\n";
     }
   }
   return "<div class=\"scroll\"><svg xmlns=\"http://www.w3.org/2000/svg\" width=\"" +
@@ -139,10 +116,34 @@ std::string Bars(const History& history, const std::vector<size_t>& shown,
 
 }  // namespace
 
+std::string EscapeHtml(const std::string& text) {
+  std::string out;
+  for (const char c : text) {
+    switch (c) {
+      case '&':
+        out += "&amp;";
+        break;
+      case '<':
+        out += "&lt;";
+        break;
+      case '>':
+        out += "&gt;";
+        break;
+      case '"':
+        out += "&quot;";
+        break;
+      default:
+        out += c;
+    }
+  }
+  return out;
+}
+
 std::string Picture(const History& history, const CheckReport& report, const std::string& title) {
   std::string out =
       "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>raftkv-check: " +
-      Escape(title) + "</title><style>" + kStyle + "</style></head><body>\n<h1>" + Escape(title) +
+      EscapeHtml(title) + "</title><style>" + kStyle + "</style></head><body>\n<h1>" +
+      EscapeHtml(title) +
       "</h1>\n<p>A row is a client, a bar an operation from call to return; a dashed one never "
       "returned. Left to right is the order of calls and returns, not to scale. No order of the "
       "red operations explains their answers. Point at a bar for its times.</p>\n";
@@ -153,10 +154,10 @@ std::string Picture(const History& history, const CheckReport& report, const std
     for (const std::string& key : violation.keys) keys += (keys.empty() ? "" : ", ") + Quote(key);
     std::string list;
     for (const size_t i : violation.ops) list += Describe(history[i], zero_ns) + "\n";
-    out += "<h2>" + Escape(violation.why) + ": " + Escape(keys) + "</h2>\n" +
+    out += "<h2>" + EscapeHtml(violation.why) + ": " + EscapeHtml(keys) + "</h2>\n" +
            Bars(history, Shown(history, violation),
                 std::set<size_t>(violation.ops.begin(), violation.ops.end()), zero_ns) +
-           "<pre>" + Escape(list) + "</pre>\n";
+           "<pre>" + EscapeHtml(list) + "</pre>\n";
   }
   return out + "</body></html>\n";
 }

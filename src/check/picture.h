@@ -12,4 +12,7 @@ namespace raftkv::check {
 // a row a client and a bar an operation, those that make up the violation marked.
 std::string Picture(const History& history, const CheckReport& report, const std::string& title);
 
+// Returns `text` with the characters escaped that have a meaning in HTML.
+std::string EscapeHtml(const std::string& text);
+
 }  // namespace raftkv::check

@@ -52,7 +52,7 @@ class Compiler {
     }
   }
 
-  ProblemOp Compile(const Operation& op, size_t source) {
+  ProblemOp Compile(const Operation& op) {
     ProblemOp out;
     for (const Compare& compare : op.compares) {
       out.compares.push_back({Key(compare.key), Number(compare.key, compare.value)});
@@ -63,7 +63,6 @@ class Compiler {
     out.else_steps = CompileSteps(op.else_steps);
     out.invoke = op.invoke_ns;
     out.deadline = out.must ? op.return_ns : kNever;
-    out.source = source;
     return out;
   }
 
@@ -238,7 +237,6 @@ class Observations {
     const ProblemOp& seen = problem_->ops[*uses.first];
     if (uses.writers == 0) {
       problem_->contradiction = "a value was seen that no operation can have written";
-      problem_->contradicting = {seen.source};
     }
     if (uses.writers != 1 || uses.writer_sum == *uses.first) return;
     ProblemOp& writer = problem_->ops[uses.writer_sum];
@@ -254,7 +252,6 @@ class Observations {
     }
     if (writer.deadline < writer.invoke) {
       problem_->contradiction = "a value was seen before it was written";
-      problem_->contradicting = {writer.source, seen.source};
     }
   }
 
@@ -377,12 +374,11 @@ Problem MakeProblem(const std::vector<const Operation*>& ops, Unseen unseen,
   Compiler compiler(ops, &budget);
   for (size_t i = 0; i < ops.size() && budget.Spend(); ++i) {
     if (ops[i]->outcome == Outcome::kFail) continue;
-    ProblemOp op = compiler.Compile(*ops[i], i);
+    ProblemOp op = compiler.Compile(*ops[i]);
     Derive(&op);
     if (op.must || !op.writes.empty()) problem.ops.push_back(std::move(op));
   }
   problem.values = compiler.ValueCounts();
-  problem.keys = static_cast<uint32_t>(problem.values.size());
   std::stable_sort(problem.ops.begin(), problem.ops.end(),
                    [](const ProblemOp& a, const ProblemOp& b) { return a.invoke < b.invoke; });
   if (!budget.is_spent()) Observations(&problem, &budget).Apply();

@@ -44,8 +44,8 @@ struct ProblemOp {
   std::vector<ProblemStep> else_steps;
   std::optional<bool> succeeded;
 
-  // When: it takes effect at a time from `invoke` to `deadline`, ends included. One that need not
-  // has `must` unset and kNever.
+  // It takes effect at a time from `invoke` to `deadline`, ends included. If it may also never take
+  // effect, `must` is false and `deadline` is kNever.
   int64_t invoke = 0;
   int64_t deadline = kNever;
   bool must = false;
@@ -56,21 +56,17 @@ struct ProblemOp {
   std::vector<KeyValue> observes;
   // What it may write, on either branch.
   std::vector<KeyValue> writes;
-  // Only for operations that need not be: an earlier one that does exactly the same. In any order
+  // Only set if `must` is false: an earlier one that does exactly the same. In any order
   // that explains the history the two can be swapped, so this one waits for that one.
   std::optional<uint32_t> twin;
-
-  size_t source = 0;  // position in the list that the problem was made from
 };
 
 struct Problem {
-  uint32_t keys = 0;
   std::vector<uint32_t> values;  // of each key: how many value numbers there are
   std::vector<ProblemOp> ops;    // by invocation
-  // Why there can't be an order, where that shows at once; and the operations that show it.
+  // Says why no order can exist, if that shows without a search; else empty.
   std::string contradiction;
-  std::vector<size_t> contradicting;  // as ProblemOp::source
-  // Unset: the deadline came first, and nothing but a contradiction can be made of it.
+  // False if compiling ran out of time. Then only `contradiction` can be used.
   bool is_complete = true;
   uint64_t steps = 0;  // that compiling took
 };

@@ -112,7 +112,7 @@ class Searcher {
         limits_(limits),
         timeline_(problem.ops),
         done_(problem.ops.size()),
-        values_(problem.keys, kAbsent) {
+        values_(problem.values.size(), kAbsent) {
     Rng rng(seed);
     uint32_t values = 0;
     for (const uint32_t count : problem.values) {
@@ -168,11 +168,7 @@ class Searcher {
   };
 
   SearchResult Finish(Verdict verdict, std::string why) {
-    SearchResult result{verdict, std::move(why), memo_.size(), {}};
-    if (verdict == Verdict::kOk) {
-      for (const Taken& taken : path_) result.order.push_back(ops_[taken.op].source);
-    }
-    return result;
+    return {verdict, std::move(why), memo_.size()};
   }
 
   // One step more. Now and then it looks whether a limit was reached; why_ says so.
@@ -333,10 +329,8 @@ class Searcher {
 }  // namespace
 
 SearchResult Search(const Problem& problem, const SearchLimits& limits, uint64_t seed) {
-  if (!problem.contradiction.empty()) {
-    return {Verdict::kIllegal, problem.contradiction, 0, {}};
-  }
-  if (!problem.is_complete) return {Verdict::kUnknown, kOutOfTime, 0, {}};
+  if (!problem.contradiction.empty()) return {Verdict::kIllegal, problem.contradiction};
+  if (!problem.is_complete) return {Verdict::kUnknown, kOutOfTime};
   return Searcher(problem, limits, seed).Run();
 }
 

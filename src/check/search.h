@@ -9,8 +9,8 @@
 // - an operation that only looks, and fits, is taken at once: where there is an order, there is one
 //   with it here;
 // - a value that must still be seen and that nobody can write again is not overwritten;
-// - an operation that need not be waits for its twin (ProblemOp), and is not taken to change
-//   nothing.
+// - an operation that may never have taken effect waits for its twin (ProblemOp), and is only taken
+//   where it changes a value.
 // With values that are written once this leaves little to search, also with many unacknowledged
 // writes.
 //
@@ -23,7 +23,6 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "check/problem.h"
 
@@ -44,7 +43,6 @@ struct SearchResult {
   Verdict verdict = Verdict::kUnknown;
   std::string why;              // when it is not kOk
   uint64_t configurations = 0;  // visited
-  std::vector<size_t> order;    // kOk: an order, as ProblemOp::source
 };
 
 SearchResult Search(const Problem& problem, const SearchLimits& limits, uint64_t seed);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -57,7 +58,7 @@ bool Illegal(const History& history, uint64_t seed, Clock::time_point deadline) 
   return Illegal(ops, seed, deadline);
 }
 
-// By whom what is not to be left out is needed.
+// Tells which writes must stay, because the operations that stay depend on them.
 //
 // To leave a write out keeps a good history good when none that stays saw the value, and none that
 // stays says that the key did *not* have some value: this write may have been why. It was not if
@@ -87,7 +88,7 @@ class Needs {
 
  private:
   struct Key {
-    std::map<Value, int> seen;
+    std::set<Value> seen;
     int64_t first_otherwise_ns = kNever;  // when it was first asked what it does not hold
     int64_t covered_ns = -1;              // what returned before is overwritten by then
   };
@@ -105,15 +106,15 @@ class Needs {
     };
     for (const Compare& compare : op.compares) {
       // Without an answer it took effect on one of its sides, if at all.
-      if (op.succeeded != false) ++keys_[compare.key].seen[compare.value];
+      if (op.succeeded != false) keys_[compare.key].seen.insert(compare.value);
       if (op.succeeded == false || (!op.succeeded && !op.else_steps.empty())) {
         otherwise(compare.key);
       }
     }
     for (const auto* steps : {&op.then_steps, &op.else_steps}) {
       for (const Step& step : *steps) {
-        if (step.kind == StepKind::kGet && step.known) ++keys_[step.key].seen[step.value];
-        if (step.deleted == false) ++keys_[step.key].seen[std::nullopt];
+        if (step.kind == StepKind::kGet && step.known) keys_[step.key].seen.insert(step.value);
+        if (step.deleted == false) keys_[step.key].seen.insert(std::nullopt);
         if (step.deleted == true) otherwise(step.key);
       }
     }

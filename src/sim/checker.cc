@@ -86,7 +86,7 @@ std::string Shadow::ToString() const {
 }
 
 void Checker::Fail(const SimNode& node, const std::string& what) const {
-  throw Violation("node " + std::to_string(node.id().value()) + ": " + what);
+  throw Violation(node.name() + ": " + what);
 }
 
 void Checker::OnRecovered(const SimNode& node, const wal::RecoveredLog& log,

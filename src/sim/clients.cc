@@ -151,7 +151,7 @@ void Cluster::TakeOperation(Host* host, Client* client, uint64_t request) {
     WriteAs(host, UserName(client->number), request, type, session, body);
     // Nobody has heard of it yet.
     if (const uint64_t isolate = leads ? std::exchange(isolate_us_, 0) : 0; isolate > 0) {
-      Isolate(host, isolate, Fault::kIsolate);
+      Isolate(host, isolate);
     }
   }
 }
@@ -205,8 +205,8 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
   EndOperation(client);
 }
 
-// With the session's first write that is not so where sessions may be remembered for a shorter time
-// than a client tries: forgotten, it would be a first write once more. Any later one is refused.
+// A session makes a retry safe, except for its first write if the session may be forgotten:
+// the retry would start the session again. A later write of a forgotten session is refused.
 bool Cluster::MayRetry(const Client& client) const {
   if (client.kind == Client::Kind::kGet || client.proposals == 0) return true;
   const bool may_be_forgotten = plan_.of(Fault::kSessionLimits) > 0;

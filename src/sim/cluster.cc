@@ -1,5 +1,7 @@
 #include "sim/cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <utility>
@@ -46,36 +48,20 @@ void RunSummary::Add(const RunSummary& other) {
 }
 
 std::string ToString(const RunSummary& summary) {
-  char text[768];
-  std::snprintf(text, sizeof(text),
-                "simulated hours %.3f, steps %llu, disk operations %llu, messages %llu\n"
-                "entries committed %llu, answers checked %llu, leaders %llu, state hashes "
-                "compared %llu\nrestarts %llu, starts refused after a harsh loss %llu, healed "
-                "after a loss %llu, snapshots "
-                "%llu, configurations %llu\nwatches: events checked %llu, resumed %llu, compacted "
-                "%llu, reports of progress %llu; leases ended %llu\nfaults:",
-                static_cast<double>(summary.micros) / 3.6e9,
-                static_cast<unsigned long long>(summary.steps),
-                static_cast<unsigned long long>(summary.disk_operations),
-                static_cast<unsigned long long>(summary.messages),
-                static_cast<unsigned long long>(summary.committed),
-                static_cast<unsigned long long>(summary.acknowledged),
-                static_cast<unsigned long long>(summary.leaders),
-                static_cast<unsigned long long>(summary.hashes_compared),
-                static_cast<unsigned long long>(summary.restarts),
-                static_cast<unsigned long long>(summary.refused),
-                static_cast<unsigned long long>(summary.healed),
-                static_cast<unsigned long long>(summary.snapshots),
-                static_cast<unsigned long long>(summary.configs),
-                static_cast<unsigned long long>(summary.watches.events),
-                static_cast<unsigned long long>(summary.watches.resumed),
-                static_cast<unsigned long long>(summary.watches.compacted),
-                static_cast<unsigned long long>(summary.watches.progress),
-                static_cast<unsigned long long>(summary.leases_ended));
-  std::string all = text;
+  std::string all = fmt::format(
+      "simulated hours {:.3f}, steps {}, disk operations {}, messages {}\n"
+      "entries committed {}, answers checked {}, leaders {}, state hashes compared {}\n"
+      "restarts {}, starts refused after a harsh loss {}, healed after a loss {}, snapshots {}, "
+      "configurations {}\n"
+      "watches: events checked {}, resumed {}, compacted {}, reports of progress {}; "
+      "leases ended {}\nfaults:",
+      static_cast<double>(summary.micros) / 3.6e9, summary.steps, summary.disk_operations,
+      summary.messages, summary.committed, summary.acknowledged, summary.leaders,
+      summary.hashes_compared, summary.restarts, summary.refused, summary.healed, summary.snapshots,
+      summary.configs, summary.watches.events, summary.watches.resumed, summary.watches.compacted,
+      summary.watches.progress, summary.leases_ended);
   for (size_t i = 0; i < kFaultKinds; ++i) {
-    all += " " + std::string(FaultName(static_cast<Fault>(i))) + " " +
-           std::to_string(summary.faults[i]);
+    all += fmt::format(" {} {}", FaultName(static_cast<Fault>(i)), summary.faults[i]);
   }
   return all;
 }
@@ -207,6 +193,11 @@ Cluster::Host* Cluster::Leader() {
   return leader;
 }
 
+Cluster::Host* Cluster::RunningLeader() {
+  Host* const leader = Leader();
+  return leader == nullptr || leader->paused_until > now_ ? nullptr : leader;
+}
+
 bool Cluster::IsMember(const Host& host) {
   const Host* const leader = Leader();
   return leader != nullptr && leader->node.core().membership().Contains(host.node.id());
@@ -240,11 +231,10 @@ void Cluster::Start(Host* host) {
     // Damage is refused, by a node that says so: it does not stumble over it.
     const bool is_refusal = status.code() == Code::kCorruption || status.code() == Code::kIoError;
     if (!by_fault && (!host->at_risk || host->must_start || !is_refusal)) {
-      throw Crashed("node " + std::to_string(host->node.id().value()) +
-                    " refuses to start: " + status.ToString());
+      throw Crashed(host->node.name() + " refuses to start: " + status.ToString());
     }
     if (!by_fault) {
-      Trace("node " + std::to_string(host->node.id().value()) + " lost: " + status.message());
+      Trace(host->node.name() + " lost: " + status.message());
       ++summary_.refused;
       host->lost = true;
       return;
@@ -253,16 +243,14 @@ void Cluster::Start(Host* host) {
     return;
   }
   if (host->must_refuse) {
-    throw Violation("node " + std::to_string(host->node.id().value()) +
-                    " starts, although its database has no CURRENT");
+    throw Violation(host->node.name() + " starts, although its database has no CURRENT");
   }
-  Trace("node " + std::to_string(host->node.id().value()) + " starts: term " +
-        std::to_string(host->node.core().term().value()) + " log to " +
-        std::to_string(host->node.core().last_index().value()) + " applied " +
-        std::to_string(host->node.core().applied().value()));
-  host->was_short = host->was_short || host->node.core().acknowledged().lost();
-  if (host->node.core().acknowledged().lost() && !host->damaged) {
-    throw Violation("node " + std::to_string(host->node.id().value()) +
+  const raft::Core& core = host->node.core();
+  Trace(fmt::format("{} starts: term {} log to {} applied {}", host->node.name(),
+                    core.term().value(), core.last_index().value(), core.applied().value()));
+  host->was_short = host->was_short || core.acknowledged().lost();
+  if (core.acknowledged().lost() && !host->damaged) {
+    throw Violation(host->node.name() +
                     " believes that it lost what it acknowledged, but it has not");
   }
   host->must_start = false;
@@ -272,7 +260,7 @@ void Cluster::Start(Host* host) {
 
 // Takes a node down, for some time.
 void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
-  Trace("node " + std::to_string(host->node.id().value()) + " crashes");
+  Trace(host->node.name() + " crashes");
   host->node.Crash(kind);
   ++host->epoch;
   host->paused_until = 0;
@@ -296,14 +284,14 @@ bool Cluster::FailedByFault(const Host& host) const {
 
 void Cluster::Ended(Host* host, const ProcessEnd& end) {
   if (end.of_core()) {
-    throw Crashed("node " + std::to_string(host->node.id().value()) + " ended: " + end.what());
+    throw Crashed(host->node.name() + " ended: " + end.what());
   }
   Ended(host, std::string(end.what()));
 }
 
 // A node's process ended by itself, or the power went while it did something.
 void Cluster::Ended(Host* host, const std::string& why) {
-  Trace("node " + std::to_string(host->node.id().value()) + " ends: " + why);
+  Trace(host->node.name() + " ends: " + why);
   const bool by_power = host->node.disk().power_failed();
   if (!by_power && host->damaged) {
     ++summary_.refused;
@@ -312,7 +300,7 @@ void Cluster::Ended(Host* host, const std::string& why) {
     return;
   }
   if (!FailedByFault(*host)) {
-    throw Crashed("node " + std::to_string(host->node.id().value()) + " ended: " + why);
+    throw Crashed(host->node.name() + " ended: " + why);
   }
   // After a failed disk operation the process ends and the machine goes on, or not.
   const bool machine_goes_on = !by_power && rng_.Percent(50);
@@ -373,7 +361,7 @@ void Cluster::Collect(Host* host) {
   }
   for (const NodeId to : host->node.TakeSnapshotsWanted()) SendSnapshot(host, to);
   if (host->node.is_removed()) {
-    Trace("node " + std::to_string(host->node.id().value()) + " was removed and ends");
+    Trace(host->node.name() + " was removed and ends");
     Crash(host, CrashKind::kProcess, 0);
     host->lost = true;
     return;

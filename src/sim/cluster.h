@@ -100,6 +100,8 @@ class Cluster {
   void Maintain(Host* host);
   Host* HostOf(NodeId id);
   Host* Leader();
+  // Returns null if there is no leader, or if it is paused.
+  Host* RunningLeader();
   bool IsMember(const Host& host);
   void Trace(const std::string& event) const;
 
@@ -120,6 +122,8 @@ class Cluster {
   void ScheduleFaults();
   void Repeat(Fault fault, const std::function<void(Rng*)>& run);
   void Happened(Fault fault) { ++summary_.faults[static_cast<size_t>(fault)]; }
+  Host* AnyHost(Rng* rng);
+  // Picks a random node, and returns null if it is down.
   Host* AnyUp(Rng* rng);
   bool PutAtRisk(Host* host);
   bool StopToDamage(Host* host, uint64_t down, Fault fault);
@@ -134,7 +138,7 @@ class Cluster {
   // Returns the leader half of the time, if there is one, and otherwise any node.
   Host* LeaderOrAny(Rng* rng);
   // Cuts all links of the node for a while, in both directions.
-  void Isolate(Host* host, uint64_t for_us, Fault fault);
+  void Isolate(Host* host, uint64_t for_us);
   // Cuts the links between these nodes and the others.
   void Split(const std::set<NodeId>& side);
   // Restores the links. Some may lose messages for a while.

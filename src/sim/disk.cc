@@ -38,8 +38,6 @@ bool IsBelow(const std::string& path, const std::string& directory) {
          path[directory.size()] == '/';
 }
 
-bool ChangesTheDisk(DiskOp op) { return op != DiskOp::kRead; }
-
 }  // namespace
 
 SimDisk::SimDisk(uint64_t seed, uint32_t page_bytes) : page_bytes_(page_bytes), rng_(seed) {
@@ -51,7 +49,7 @@ SimDisk::SimDisk(uint64_t seed, uint32_t page_bytes) : page_bytes_(page_bytes), 
 
 DiskResult SimDisk::Begin(DiskOp op, const std::string& path, uint64_t offset, uint64_t bytes) {
   if (dead_) return DiskResult::kIoError;
-  if (ChangesTheDisk(op)) {
+  if (op != DiskOp::kRead) {
     if (changes_left_ == 0) {
       dead_ = power_failed_ = true;
       return DiskResult::kIoError;
@@ -293,13 +291,12 @@ void SimDisk::Apply(const NameChange& change, Names* names) {
   names->merge(moved);
 }
 
-bool SimDisk::FlipBit(const std::string& path, uint64_t bit) {
+void SimDisk::FlipBit(const std::string& path, uint64_t bit) {
   const InodePtr file = Find(path);
-  if (!file || file->data.empty()) return false;
+  if (!file || file->data.empty()) return;
   const uint64_t at = bit / 8 % file->data.size();
   file->data[at] ^= static_cast<char>(1 << bit % 8);
   if (at < file->synced.size()) file->synced[at] = file->data[at];
-  return true;
 }
 
 void SimDisk::SyncEverything() {

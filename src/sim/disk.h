@@ -77,9 +77,6 @@ class SimDisk {
   // --- File system operations. ---
   DiskResult Create(const std::string& path, InodePtr* out);  // empties an existing file
   DiskResult Open(const std::string& path, InodePtr* out);
-  DiskResult Append(const std::string& path, Inode* file, std::string_view bytes) {
-    return Write(path, file, file->data.size(), bytes);
-  }
   DiskResult Write(const std::string& path, Inode* file, uint64_t offset, std::string_view bytes);
   DiskResult Sync(const std::string& path, Inode* file);
   DiskResult Truncate(const std::string& path, Inode* file, uint64_t size);
@@ -111,8 +108,8 @@ class SimDisk {
   void SetCapacity(uint64_t bytes) { capacity_ = bytes; }
   // Returns whether a write failed for lack of space since the last Restart.
   bool was_full() const { return was_full_; }
-  // Flips one bit of a file, in both versions. Returns false if the file is empty.
-  bool FlipBit(const std::string& path, uint64_t bit);
+  // Flips one bit of a file, in both versions. Does nothing if the file is empty.
+  void FlipBit(const std::string& path, uint64_t bit);
   // Makes everything that was written durable, as happens on a machine that runs long enough.
   void SyncEverything();
   // Cuts a file to its first `size` bytes, durably.

@@ -18,8 +18,10 @@ void Cluster::Repeat(Fault fault, const std::function<void(Rng*)>& run) {
   });
 }
 
+Cluster::Host* Cluster::AnyHost(Rng* rng) { return hosts_[rng->Below(hosts_.size())].get(); }
+
 Cluster::Host* Cluster::AnyUp(Rng* rng) {
-  Host* const host = hosts_[rng->Below(hosts_.size())].get();
+  Host* const host = AnyHost(rng);
   return host->node.up() ? host : nullptr;
 }
 
@@ -76,16 +78,16 @@ void Cluster::ScheduleFaults() {
     Repeat(fault, [this, fault](Rng* rng) { FailDisk(fault, rng); });
   }
   Repeat(Fault::kClockJump, [this](Rng* rng) {
-    Host* const host = hosts_[rng->Below(hosts_.size())].get();
+    Host* const host = AnyHost(rng);
     Happened(Fault::kClockJump);
     // Seconds, or months: far beyond what sessions live.
     const uint64_t most = rng->Percent(50) ? 10 * kSecond : 10'000'000 * kSecond;
     host->clock_offset_us = static_cast<int64_t>(rng->Below(2 * most)) - static_cast<int64_t>(most);
   });
   Repeat(Fault::kTransfer, [this](Rng* rng) {
-    Host* const leader = Leader();
+    Host* const leader = RunningLeader();
     const NodeId to(rng->Below(hosts_.size() + 1));
-    if (leader == nullptr || leader->paused_until > now_) return;
+    if (leader == nullptr) return;
     Happened(Fault::kTransfer);
     Do(leader, [leader, to] { leader->node.TransferLeadership(to); });
   });
@@ -94,7 +96,7 @@ void Cluster::ScheduleFaults() {
          [this](Rng* rng) { isolate_us_ = rng->Between(500 * kMillisecond, 8 * kSecond); });
   Repeat(Fault::kFlaky, [this](Rng* rng) { BeFlaky(rng); });
   Repeat(Fault::kSlowDisk, [this](Rng* rng) {
-    Host* const host = hosts_[rng->Below(hosts_.size())].get();
+    Host* const host = AnyHost(rng);
     Happened(Fault::kSlowDisk);
     host->slow_until = now_ + rng->Between(kSecond, 10 * kSecond);
   });
@@ -102,8 +104,8 @@ void Cluster::ScheduleFaults() {
   Repeat(Fault::kRights, [this](Rng* rng) { ChangeRights(rng); });
 }
 
-// Such a node may refuse to start, or forget, so that a majority must be spared, always the same
-// one. False when the node is one of those.
+// Marks the node as one whose disk may lose synced data. Returns false if that would leave no
+// majority of nodes that were never marked.
 bool Cluster::PutAtRisk(Host* host) {
   if (host == nullptr) return false;
   const auto at_risk =
@@ -167,7 +169,7 @@ void Cluster::Wipe(Host* host, uint64_t down) {
   const bool all_started = std::ranges::all_of(
       hosts_, [](const auto& other) { return other->lost || other->node.has_database(); });
   if (!all_started || !StopToDamage(host, down, Fault::kWiped)) return;
-  Trace("node " + std::to_string(host->node.id().value()) + " loses its directory");
+  Trace(host->node.name() + " loses its directory");
   host->node.Wipe();
 }
 
@@ -250,8 +252,7 @@ void Cluster::FailDisk(Fault fault, Rng* rng) {
         after = UINT64_MAX;
         host->disk_failed = true;
         Happened(fault);
-        Trace("node " + std::to_string(host->node.id().value()) + " has a " +
-              std::string(FaultName(fault)) + " at " + path);
+        Trace(host->node.name() + " has a " + std::string(FaultName(fault)) + " at " + path);
         return fault == Fault::kShortRead ? DiskResult::kShort : DiskResult::kIoError;
       });
 }
@@ -277,14 +278,14 @@ void Cluster::Partition(Rng* rng) {
 }
 
 Cluster::Host* Cluster::LeaderOrAny(Rng* rng) {
-  Host* const any = hosts_[rng->Below(hosts_.size())].get();
+  Host* const any = AnyHost(rng);
   const bool wants_leader = rng->Percent(50);
   Host* const leader = Leader();
   return wants_leader && leader != nullptr ? leader : any;
 }
 
-void Cluster::Isolate(Host* host, uint64_t for_us, Fault fault) {
-  Happened(fault);
+void Cluster::Isolate(Host* host, uint64_t for_us) {
+  Happened(Fault::kIsolate);
   Split({host->node.id()});
   At(for_us, [this] { Reconnect(); });
 }
@@ -313,13 +314,13 @@ void Cluster::BeFlaky(Rng* rng) {
 }
 
 void Cluster::ChangeMembership(Rng* rng) {
-  Host* const leader = Leader();
+  Host* const leader = RunningLeader();
   const NodeId id(1 + rng->Below(hosts_.size()));
   const NodeId other(1 + rng->Below(hosts_.size()));
   const uint64_t what = rng->Below(5);
   const bool alone = rng->Percent(30);  // so that the change is not committed
   const uint64_t alone_us = rng->Between(kSecond, 8 * kSecond);
-  if (leader == nullptr || leader->paused_until > now_) return;
+  if (leader == nullptr) return;
   const auto change = [=](const server::ClusterView& view) -> StatusOr<Membership> {
     Membership target = view.membership;
     if (what == 0 && !target.IsVoter(id)) {
@@ -353,7 +354,7 @@ void Cluster::ChangeMembership(Rng* rng) {
   });
   if (!leader->node.up() || leader->node.core().config_index() == before) return;
   Happened(Fault::kMembership);
-  if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us, Fault::kIsolate);
+  if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
 }
 
 // As a leader does whose flags ask for it. Fewer sessions than there are clients, and times shorter
@@ -364,8 +365,8 @@ void Cluster::ChangeSessionLimits(Rng* rng) {
   const uint64_t ttl_ms = rng->Below(rng->Percent(50) ? 1'000 : 20'000);
   if (rng->Percent(70)) limits.sessions_max = sessions_max;
   if (rng->Percent(70)) limits.ttl_ms = ttl_ms;
-  Host* const leader = Leader();
-  if (leader == nullptr || leader->paused_until > now_) return;
+  Host* const leader = RunningLeader();
+  if (leader == nullptr) return;
   const uint64_t request = ++last_request_;  // nobody waits for it
   Happened(Fault::kSessionLimits);
   Do(leader, [&] {

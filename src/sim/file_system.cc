@@ -107,9 +107,6 @@ class WritableFile : public rocksdb::FSWritableFile {
   IOStatus Sync(const IOOptions&, IODebugContext*) override {
     return ToStatus(disk_->Sync(path_, file_.get()), path_);
   }
-  IOStatus Fsync(const IOOptions&, IODebugContext*) override {
-    return ToStatus(disk_->Sync(path_, file_.get()), path_);
-  }
   bool IsSyncThreadSafe() const override { return true; }
   uint64_t GetFileSize(const IOOptions&, IODebugContext*) override { return size_; }
 
@@ -135,9 +132,6 @@ class RandomRWFile : public rocksdb::FSRandomRWFile {
   IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
   IOStatus Sync(const IOOptions&, IODebugContext*) override {
     return ToStatus(disk_->Sync(path_, file_.get()), path_);
-  }
-  IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return Sync(options, debug);
   }
   IOStatus Close(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
 

@@ -54,10 +54,11 @@ void Cluster::AskToStart(Host* host, Host* other) {
 
 void Cluster::TakeFirstStartAnswer(Host* host, NodeId from, const wal::FirstStartAnswer& answer) {
   const Status taken = host->node.TakeFirstStartAnswer(from, answer);
-  const std::string name = "node " + std::to_string(host->node.id().value());
   if (taken.code() == Code::kFailedPrecondition) {
-    if (!host->damaged) throw Crashed(name + " refuses its first start: " + taken.message());
-    Trace(name + " does not start: " + taken.message());
+    if (!host->damaged) {
+      throw Crashed(host->node.name() + " refuses its first start: " + taken.message());
+    }
+    Trace(host->node.name() + " does not start: " + taken.message());
     ++summary_.refused;
     host->lost = true;
   } else if (!taken.ok()) {

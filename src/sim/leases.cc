@@ -55,7 +55,6 @@ void Cluster::Grant(LeaseHolder* holder) {
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(lease_rng_.Percent(20) ? -++last_lease_ : ++last_lease_);
   grant.set_ttl(static_cast<int64_t>(lease_rng_.Between(2, 6)));
-  holder->is_busy = true;
   WriteForLease(holder, store::CommandType::kLeaseGrant, grant,
                 [this, holder, grant, asked = now_](const Answer& answer) {
                   if (!answer.status.ok()) return;
@@ -67,7 +66,7 @@ void Cluster::Grant(LeaseHolder* holder) {
 void Cluster::WriteForLease(LeaseHolder* holder, store::CommandType type,
                             const google::protobuf::MessageLite& body,
                             std::function<void(const Answer&)> done) {
-  Host* const host = hosts_[lease_rng_.Below(hosts_.size())].get();
+  Host* const host = AnyHost(&lease_rng_);
   const uint64_t request = Expect(holder, std::move(done));
   On(host, Latency(), [=, this, bytes = body.SerializeAsString()] {
     WriteAs(host, holder->user, request, type, {}, bytes);
@@ -75,7 +74,7 @@ void Cluster::WriteForLease(LeaseHolder* holder, store::CommandType type,
 }
 
 void Cluster::Renew(LeaseHolder* holder) {
-  Host* const host = hosts_[lease_rng_.Below(hosts_.size())].get();
+  Host* const host = AnyHost(&lease_rng_);
   const int64_t id = holder->id;
   const uint64_t request = Expect(holder, [this, holder, id, asked = now_](const Answer& answer) {
     if (!answer.status.ok()) return;

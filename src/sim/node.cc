@@ -280,19 +280,11 @@ void SimNode::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
   process_->outbox.push_back({id_, to, RefusedWrites{request_ids, reason}});
 }
 
-void SimNode::Give(uint64_t request, Status status) {
-  Answer answer;
-  answer.request = request;
-  answer.status = std::move(status);
-  process_->answers.push_back(std::move(answer));
-}
-
 void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {
   Answer answer;
   answer.request = request;
   answer.status = result.status;
   answer.revision = RevisionOf(result);
-  answer.repeated = result.from_session;
   if (const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response);
       txn != nullptr && txn->responses_size() > 0) {
     answer.succeeded = txn->succeeded();
@@ -320,7 +312,7 @@ void SimNode::ReadKey(uint64_t request, std::string key) {
     if (status.ok()) {
       GiveValue(request, key);
     } else {
-      Give(request, status);
+      process_->answers.push_back({.request = request, .status = status});
     }
   };
   read.deadline = Deadline();

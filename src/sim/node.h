@@ -49,7 +49,6 @@ struct Answer {
   int64_t revision = 0;              // from the header
   std::optional<std::string> value;  // the value read; none: no such key
   bool succeeded = true;             // for a transaction
-  bool repeated = false;             // the stored answer of a session's earlier attempt
   int64_t lease_ttl_s = 0;           // of a renewed lease; 0: there is none
 };
 
@@ -114,6 +113,8 @@ class SimNode : private server::ReplicaIo {
   ~SimNode() override;
 
   NodeId id() const { return id_; }
+  // Returns "node 3", for messages.
+  std::string name() const { return "node " + std::to_string(id_.value()); }
   bool up() const { return process_ != nullptr; }
   // Returns the members whose removal this node has seen committed, also before a crash.
   const std::set<NodeId>& removed_members() const { return removed_members_; }
@@ -121,7 +122,6 @@ class SimNode : private server::ReplicaIo {
   const SimDisk& disk() const { return disk_; }
   SimClock& clock() { return clock_; }
   const SimClock& clock() const { return clock_; }
-  SimEnv& env() { return env_; }
   const raft::Core& core() const { return process_->replica->core(); }
   const store::KvStore& store() const { return *process_->recovered.kv_store; }
   // Reads entries of the log as it is on disk.
@@ -230,7 +230,6 @@ class SimNode : private server::ReplicaIo {
   void Work();
   server::Replica::Time SteadyNow() const;
   server::Replica::Time Deadline() const;
-  void Give(uint64_t request, Status status);
   void GiveResult(uint64_t request, const store::ApplyResult& result);
   void GiveValue(uint64_t request, const std::string& key);
   void ApplyEntries(store::ApplyBatch batch);

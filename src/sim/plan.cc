@@ -1,5 +1,7 @@
 #include "sim/plan.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 
@@ -127,15 +129,12 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
 }
 
 std::string ToString(const Plan& plan) {
-  std::string text =
-      "nodes=" + std::to_string(plan.nodes) + " clients=" + std::to_string(plan.clients) +
-      " readers=" + std::to_string(plan.readers) + " watchers=" + std::to_string(plan.watchers) +
-      " leases=" + std::to_string(plan.lease_holders) + " keys=" + std::to_string(plan.keys) +
-      " value=" + std::to_string(plan.value_bytes) +
-      " page=" + std::to_string(plan.node.page_bytes) +
-      " fill=" + std::to_string(plan.node.wal_fill_bytes) +
-      " tail=" + std::to_string(plan.node.log_tail_entries) +
-      " steps=" + std::to_string(plan.steps) + " faults:";
+  std::string text = fmt::format(
+      "nodes={} clients={} readers={} watchers={} leases={} keys={} value={} page={} fill={} "
+      "tail={} steps={} faults:",
+      plan.nodes, plan.clients, plan.readers, plan.watchers, plan.lease_holders, plan.keys,
+      plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes, plan.node.log_tail_entries,
+      plan.steps);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     if (plan.faults[i] > 0) text += " " + std::string(kNames[i]);
   }

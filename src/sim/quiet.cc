@@ -1,4 +1,6 @@
 // The end of a run: the faults stop, and everyone must come to agree.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "sim/host.h"
@@ -62,18 +64,17 @@ void Cluster::Converge() {
     if (now_ > patience + 120 * kSecond) {
       std::string state;
       for (const auto& host : hosts_) {
-        state += " node " + std::to_string(host->node.id().value());
+        state += " " + host->node.name();
         if (!host->node.up()) {
           state += host->lost ? " lost;" : " down;";
           continue;
         }
         const raft::Core& core = host->node.core();
-        state += " " + std::string(raft::RoleName(core.role())) + " term " +
-                 std::to_string(core.term().value()) + " last " +
-                 std::to_string(core.last_index().value()) + " commit " +
-                 std::to_string(core.commit().value()) + " applied " +
-                 std::to_string(core.applied().value()) +
-                 (core.acknowledged().lost() ? " lacking entries;" : ";");
+        state +=
+            fmt::format(" {} term {} last {} commit {} applied {}", raft::RoleName(core.role()),
+                        core.term().value(), core.last_index().value(), core.commit().value(),
+                        core.applied().value());
+        state += core.acknowledged().lost() ? " lacking entries;" : ";";
       }
       state += " " + std::to_string(checker_.history().leases()) + " leases;";
       for (const auto& client : watch_clients_) state += " " + client->watcher.ToString();

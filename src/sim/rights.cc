@@ -123,10 +123,7 @@ void Cluster::WriteAs(Host* host, const std::string& user, uint64_t request,
                       const std::string& body) {
   std::optional<store::Caller> caller;
   if (Status refusal = Admit(*host, user, type, body, &caller); !refusal.ok()) {
-    Answer answer;
-    answer.request = request;
-    answer.status = std::move(refusal);
-    GiveAnswer(std::move(answer));
+    GiveAnswer({.request = request, .status = std::move(refusal)});
     return;
   }
   host->node.Write(request, store::EncodeCommand(type, request, session, body, caller));
@@ -135,8 +132,8 @@ void Cluster::WriteAs(Host* host, const std::string& user, uint64_t request,
 // Sends changes to the leader, one after the other. Some may be lost if it fails.
 void Cluster::ChangeRights(Rng* rng) {
   const Change random = RandomChange(rng);
-  Host* const leader = Leader();
-  if (leader == nullptr || leader->paused_until > now_) return;
+  Host* const leader = RunningLeader();
+  if (leader == nullptr) return;
   const bool is_first = leader->node.store().auth()->users().empty();
   Happened(Fault::kRights);
   Do(leader, [&] {

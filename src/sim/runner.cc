@@ -36,6 +36,29 @@ void WriteAll(int fd, const char* bytes, size_t n) {
   }
 }
 
+RunResult RunHere(const Plan& plan, bool trace) {
+  spdlog::set_level(spdlog::level::off);
+  RunResult result;
+  result.seed = plan.seed;
+  // Kept when a run fails: its nodes are not to be closed tidily.
+  auto cluster = std::make_unique<Cluster>(plan, trace);
+  try {
+    result.summary = cluster->Run();
+    return result;
+  } catch (const Violation& violation) {
+    result.outcome = Outcome::kSafety;
+    result.message = violation.what();
+  } catch (const Stuck& stuck) {
+    result.outcome = Outcome::kLiveness;
+    result.message = stuck.what();
+  } catch (const std::exception& crash) {
+    result.outcome = Outcome::kCrash;
+    result.message = crash.what();
+  }
+  result.summary = cluster.release()->summary();
+  return result;
+}
+
 // The child's end: the summary, then the message.
 [[noreturn]] void RunAndReport(const Plan& plan, bool trace, int fd) {
   itimerval limit{};
@@ -69,7 +92,8 @@ std::pair<pid_t, Child> Launch(const Plan& plan, bool trace) {
   return {pid, Child{plan.seed, ends[0]}};
 }
 
-RunResult Collect(const Child& child, int status) {
+// Reads what the child reported, up to the end of its pipe.
+RunResult ReadReport(const Child& child) {
   RunResult result;
   result.seed = child.seed;
   std::string bytes;
@@ -82,52 +106,28 @@ RunResult Collect(const Child& child, int status) {
     std::memcpy(&result.summary, bytes.data(), sizeof(RunSummary));
     result.message = bytes.substr(sizeof(RunSummary));
   }
-  if (WIFEXITED(status)) {
-    result.outcome = static_cast<Outcome>(WEXITSTATUS(status));
-  } else {
-    result.outcome = Outcome::kCrash;
-    result.message = std::string("ended by signal ") + strsignal(WTERMSIG(status));
-  }
   return result;
+}
+
+// Takes the outcome from the child's status, as wait(2) gives it.
+void SetOutcome(int status, RunResult* result) {
+  if (WIFEXITED(status)) {
+    result->outcome = static_cast<Outcome>(WEXITSTATUS(status));
+  } else {
+    result->outcome = Outcome::kCrash;
+    result->message = std::string("ended by signal ") + strsignal(WTERMSIG(status));
+  }
 }
 
 }  // namespace
 
-RunResult RunHere(const Plan& plan, bool trace) {
-  spdlog::set_level(spdlog::level::off);
-  RunResult result;
-  result.seed = plan.seed;
-  // Kept when a run fails: its nodes are not to be closed tidily.
-  auto cluster = std::make_unique<Cluster>(plan, trace);
-  try {
-    result.summary = cluster->Run();
-    return result;
-  } catch (const Violation& violation) {
-    result.outcome = Outcome::kSafety;
-    result.message = violation.what();
-  } catch (const Stuck& stuck) {
-    result.outcome = Outcome::kLiveness;
-    result.message = stuck.what();
-  } catch (const std::exception& crash) {
-    result.outcome = Outcome::kCrash;
-    result.message = crash.what();
-  }
-  result.summary = cluster.release()->summary();
-  return result;
-}
-
 RunResult RunApart(const Plan& plan, bool trace) {
   const auto [pid, child] = Launch(plan, trace);
   // The pipe first: a child with much to say would wait for us.
+  RunResult result = ReadReport(child);
   int status = 0;
-  RunResult result = Collect(child, 0);
   waitpid(pid, &status, 0);
-  if (WIFEXITED(status)) {
-    result.outcome = static_cast<Outcome>(WEXITSTATUS(status));
-  } else {
-    result.outcome = Outcome::kCrash;
-    result.message = std::string("ended by signal ") + strsignal(WTERMSIG(status));
-  }
+  SetOutcome(status, &result);
   return result;
 }
 
@@ -149,7 +149,8 @@ void RunMany(size_t processes, const std::function<std::optional<Plan>()>& next,
     const pid_t pid = waitpid(-1, &status, 0);
     const auto child = running.find(pid);
     if (child == running.end()) continue;
-    const RunResult result = Collect(child->second, status);
+    RunResult result = ReadReport(child->second);
+    SetOutcome(status, &result);
     running.erase(child);
     if (!done(result)) go_on = false;
   }

@@ -21,9 +21,6 @@ struct RunResult {
   RunSummary summary;  // up to the failure
 };
 
-// Runs a plan in this process. If the code under test ends by a signal, so does this process.
-RunResult RunHere(const Plan& plan, bool trace);
-
 // Runs a plan in a new process, which has ended when this returns.
 RunResult RunApart(const Plan& plan, bool trace);
 

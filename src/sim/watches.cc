@@ -27,7 +27,7 @@ void Cluster::Connect(WatchClient* client) {
   client->is_open = false;
   client->requests.clear();
   client->responses.clear();
-  client->host = hosts_[watch_rng_.Below(hosts_.size())].get();
+  client->host = AnyHost(&watch_rng_);
   if (!client->host->node.up() || (calm_ && !IsMember(*client->host))) {
     EndStream(client, client->stream);
     return;
@@ -61,8 +61,8 @@ void Cluster::TakeWatchOutput(Host* host, WatchOutput output) {
   WatchClient* const client = found->get();
   const uint64_t stream = output.stream;
   if (const auto* status = std::get_if<Status>(&output.body)) {
-    Trace("node " + std::to_string(host->node.id().value()) + " ends the stream " +
-          std::to_string(stream) + ": " + status->message());
+    Trace(host->node.name() + " ends the stream " + std::to_string(stream) + ": " +
+          status->message());
     EndStream(client, stream);
     return;
   }

@@ -7,7 +7,7 @@
 
 namespace raftkv::torture {
 
-// Each: what is wrong with the answer; empty if nothing is.
+// These return what is wrong with the answer; empty if nothing is.
 std::string WrongWith(const etcdserverpb::RangeRequest& request,
                       const etcdserverpb::RangeResponse& response);
 std::string WrongWith(const etcdserverpb::DeleteRangeRequest& request,

@@ -31,21 +31,20 @@ struct Node {
   MountedDisk disk;  // for power cuts of other systems
   Process process;
   std::atomic<int64_t>* clock_offset = nullptr;  // shared with the shim; null: no shim
-  // For a node with a tmpfs of its own: whether it is full now, or until when what a write met may
-  // yet end the node; and where in its log to look for that: behind the start and the filling.
-  bool small_disk = false;
-  bool full = false;
+  bool small_disk = false;                       // its directory is a tmpfs, which can be filled
+  bool full = false;                             // that disk is full now
+  // After the disk was emptied, a write that failed earlier may still end the node until this time.
   std::chrono::steady_clock::time_point full_until;
-  size_t log_bytes_before = 0;
-  int lives = 0;       // how often it was started
-  bool joins = false;  // it was added to the cluster that is there
+  size_t log_bytes_before = 0;  // the size of its log when it last started, or its disk was filled
+  int lives = 0;                // how often it was started
+  bool joins = false;           // it was added to the cluster that is there
 };
 
 // Libraries that are loaded into the nodes; empty: that one is not.
 struct NodeLibraries {
   std::string shim;    // notes what is not synced, and moves the clock
   std::string caller;  // tells the proxy between the nodes who calls; without it there is none
-  std::string disk;    // not a library: the program that takes the shim in place of another system
+  std::string disk;    // the FUSE program that holds the data of another system (disk_main.cc)
 };
 
 // Not thread-safe; every call from the thread that made it, since nodes die with that thread.
@@ -84,22 +83,22 @@ class Cluster {
   Status FillDisk(int i);
   void EmptyDisk(int i);
 
-  // All links are open, all disks have room, all that were stopped go on, all that are down start.
-  // Clocks stay as they are between two faults, as nobody may come and set them.
+  // Ends a fault: opens all links, frees disk space, resumes paused nodes and starts dead ones.
+  // Clocks stay wrong, as they would if nobody came to set them.
   Status Mend();
-  // And all clocks are right.
+  // Does the same as Mend, and also sets all clocks right.
   Status Heal();
-  // An error, with the end of its log, when a node ended that nobody killed: kUnavailable if that
-  // is its own doing, kResourceExhausted if this machine or this program made it end. No error when
-  // a full disk ended it as docs/operations.md says: it starts again as soon as there is room.
+  // Returns an error, with the end of its log, if a node has ended unexpectedly: kUnavailable if
+  // the node is to blame, kResourceExhausted if this machine or this program is. It is no error if
+  // a full disk ended the node as docs/operations.md says: it starts again once there is room.
   Status CheckRunning();
-  // How often that was.
+  // Returns how often a full disk ended a node.
   int ended_by_full_disk() const { return ended_by_full_disk_; }
   // Has nodes started with these flags too, for TLS. Call it before the first start.
   void UseTls(std::vector<std::string> flags);
   // The end of a node's log.
   std::string LogTail(int i) const;
-  // All that it said since it was last started.
+  // Returns a node's log since it last started, or its disk was last filled.
   std::string LogOfThisLife(int i) const;
   // Where the others call it.
   std::string PeerUrl(int i) const;
@@ -111,7 +110,7 @@ class Cluster {
   Cluster(const Options& options, NodeLibraries libraries);
   // Whether a full disk ended the node, and it said so.
   bool FullDiskEnded(int i, int status) const;
-  // What else than the node itself made it end; empty: nothing that is known.
+  // Returns the outside cause that ended the node; empty if none is known.
   std::string EndedFromOutside(int i, int status) const;
   Status MakeNode(int i, const std::string& directory);
   Status PrepareDirectory(int i);

@@ -7,11 +7,11 @@
 
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/requests.h"
 #include "torture/observer.h"
 #include "torture/recorder.h"
 #include "torture/security.h"
 #include "torture/watch_call.h"
-#include "torture/workload.h"
 
 namespace raftkv::torture {
 namespace {
@@ -21,23 +21,11 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 using tools::ctl::Bind;
 using tools::ctl::CallResult;
+using tools::ctl::PrefixEnd;
 
 constexpr uint64_t kFollowMsMin = 1000;
 constexpr uint64_t kFollowMsMax = 5000;
 constexpr double kFollowSeconds = 5;
-
-tools::ctl::Client HistoryClient(const std::vector<std::string>& endpoints) {
-  return {ClientOptionsOf(As::kRoot, endpoints), tools::ctl::Clock::Real()};
-}
-
-StatusOr<int64_t> AskRevision(tools::ctl::Client* client) {
-  etcdserverpb::RangeRequest request;
-  request.set_key("torture");
-  etcdserverpb::RangeResponse response;
-  const CallResult result = client->Read(Bind<KV>(&KV::Stub::Range, request, &response));
-  if (result.verdict == tools::ctl::Verdict::kDone) return response.header().revision();
-  return Status(Code::kDeadlineExceeded, "a read got no answer: " + result.error);
-}
 
 // Reads the events of the keys with `prefix` from revision `first` to `last`, which must have
 // an event.
@@ -79,7 +67,7 @@ Historian::Historian(const Options& options, std::vector<std::string> endpoints,
       prefix_(std::move(prefix)),
       pool_(pool),
       rng_(options.seed + 7),
-      client_(HistoryClient(endpoints_)),
+      client_(MakeClient(As::kRoot, endpoints_)),
       history_{.first = first, .last = first - 1, .events = {}} {}
 
 Historian::~Historian() { Stop(); }
@@ -194,8 +182,13 @@ Status Historian::Finish(double seconds) {
 }
 
 StatusOr<int64_t> NewestRevision(const std::vector<std::string>& endpoints) {
-  tools::ctl::Client client = HistoryClient(endpoints);
-  return AskRevision(&client);
+  tools::ctl::Client client = MakeClient(As::kRoot, endpoints);
+  etcdserverpb::RangeRequest request;
+  request.set_key("torture");
+  etcdserverpb::RangeResponse response;
+  const CallResult result = client.Read(Bind<KV>(&KV::Stub::Range, request, &response));
+  if (result.verdict == tools::ctl::Verdict::kDone) return response.header().revision();
+  return Status(Code::kDeadlineExceeded, "a read got no answer: " + result.error);
 }
 
 }  // namespace raftkv::torture

@@ -34,7 +34,7 @@ class Historian {
 
   // After Stop: what was read so far.
   const StoreHistory& history() const { return history_; }
-  // After Stop: how that contradicted a read; empty if it did not.
+  // After Stop: returns how the history contradicted a read of the keys; empty if it did not.
   const std::string& wrong() const { return wrong_; }
   // Every compaction that was asked for is at or below this revision. Thread-safe.
   int64_t compacted() const { return compacted_; }
@@ -48,7 +48,7 @@ class Historian {
   Status Follow(const std::string& endpoint, int64_t last, double seconds);
   // Returns a revision that was read and is not compacted yet.
   int64_t ChooseCompaction();
-  // Returns how the compaction at `revision` went; it may be that of another one, if that is newer.
+  // Compacts the store at `revision`. Also succeeds if it is compacted that far already.
   Status Compact(int64_t revision);
 
   const bool compacts_;
@@ -58,7 +58,7 @@ class Historian {
   Rng rng_;
   tools::ctl::Client client_;
   StoreHistory history_;
-  KeyState state_;  // at its end
+  KeyState state_;  // the keys at the end of history_
   std::atomic<int64_t> compacted_{0};
   std::string wrong_;
   std::atomic<bool> stop_{false};

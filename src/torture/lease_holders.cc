@@ -34,10 +34,7 @@ constexpr char kNoLease[] = "requested lease not found";
 tools::ctl::Client LeaseClient(std::vector<std::string> endpoints, Rng* rng) {
   std::rotate(endpoints.begin(),
               endpoints.begin() + static_cast<long>(rng->Below(endpoints.size())), endpoints.end());
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kUser, std::move(endpoints));
-  options.dial_timeout = milliseconds(500);
-  options.command_timeout = milliseconds(3000);
-  return {options, tools::ctl::Clock::Real()};
+  return MakeClient(As::kUser, std::move(endpoints), kDialTimeout, milliseconds(3000));
 }
 
 }  // namespace

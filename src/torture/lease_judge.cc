@@ -1,7 +1,8 @@
 #include "torture/lease_judge.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <map>
 #include <set>
 
@@ -10,11 +11,7 @@ namespace {
 
 constexpr size_t kWrongMax = 10;
 
-std::string Seconds(int64_t ns) {
-  char text[32];
-  std::snprintf(text, sizeof(text), "%.3f s", static_cast<double>(ns) / 1e9);
-  return text;
-}
+std::string Seconds(int64_t ns) { return fmt::format("{:.3f} s", static_cast<double>(ns) / 1e9); }
 
 std::string Name(int64_t lease) { return "lease " + std::to_string(lease); }
 

@@ -33,8 +33,8 @@ struct LeaseRecord {
 // How all leases fared.
 struct LeaseVerdict {
   std::vector<std::string> wrong;  // the first few
-  // From the last promise of a lease until somebody saw that it was over; of those that were not
-  // revoked, the longest.
+  // The longest time from the promised end of a lease until somebody saw that it was over. Revoked
+  // leases do not count.
   int64_t latest_end_ns = 0;
 };
 

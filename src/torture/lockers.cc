@@ -5,9 +5,9 @@
 
 #include "lock.grpc.pb.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/requests.h"
 #include "torture/observer.h"
 #include "torture/security.h"
-#include "torture/workload.h"
 
 namespace raftkv::torture {
 namespace {
@@ -17,6 +17,7 @@ using etcdserverpb::Lease;
 using std::chrono::milliseconds;
 using tools::ctl::Bind;
 using tools::ctl::Client;
+using tools::ctl::PrefixEnd;
 using tools::ctl::Verdict;
 
 constexpr int64_t kLockTtlS = 2;
@@ -48,10 +49,7 @@ void Lockers::Stop() {
 
 void Lockers::Run(int number) {
   Rng rng(options_.seed * 1000081 + static_cast<uint64_t>(number));
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kUser, endpoints_);
-  options.dial_timeout = milliseconds(500);
-  options.command_timeout = milliseconds(3000);
-  Client client(options, tools::ctl::Clock::Real());
+  Client client = MakeClient(As::kUser, endpoints_, kDialTimeout, milliseconds(3000));
   while (!stop_) {
     TakeTurn(&client, &rng);
     std::this_thread::sleep_for(milliseconds(rng.Between(10, 100)));
@@ -115,7 +113,7 @@ Status Lockers::Finish(double seconds) {
     return threads_.empty() || checked_ > 0 ? Status::Ok() : Status(Code::kUnavailable, "");
   });
   Stop();
-  Client client(ClientOptionsOf(As::kUser, endpoints_), tools::ctl::Clock::Real());
+  Client client = MakeClient(As::kUser, endpoints_);
   etcdserverpb::RangeRequest request;
   request.set_key(prefix_ + "queue/");
   request.set_range_end(PrefixEnd(request.key()));

@@ -1,5 +1,5 @@
-// Whether this machine, and this program on it, are up to the run that was asked for. What goes
-// wrong on a machine that is not, says nothing of the nodes.
+// Measures whether this machine is fast enough for the run. If it is not, timeouts are not the
+// nodes' fault.
 #pragma once
 
 #include <chrono>
@@ -14,21 +14,20 @@ struct ProcessorTimes {
   double busy = 0;
   double all = 0;
 };
-// Of the processors in `allowed` (a bit each), from the text of /proc/stat. What a hypervisor gave
-// to others counts as busy.
+// Sums the times in the text of /proc/stat, for each processor i with allowed[i] == '1'. Time that
+// a hypervisor gave to others counts as busy.
 ProcessorTimes ReadProcessorTimes(const std::string& stat, const std::string& allowed);
 
-// What a part of a run had of the machine.
+// Describes how loaded the machine was during a part of a run.
 struct MachineUse {
-  double links_late = 0;       // share of the time in which the links were late by themselves
+  double links_late = 0;       // share of the time in which the proxy fell behind
   double processors_busy = 0;  // share of the processors' time
   std::string trouble;         // what else kept the links from working; empty: nothing
 };
 
-// Why something that did not happen in time is not held against the nodes, and what to do about it;
-// empty: no reason is known.
+// Returns why the machine may be to blame for a timeout, and what to do about it; or empty.
 std::string WhyLate(const MachineUse& use);
-// The same for a run in which all went well: only what made it prove less.
+// Returns why a run without failures proves less than was asked; empty if it proves all.
 std::string WhyLess(const MachineUse& use);
 
 // Measures from its construction on. Not thread-safe.

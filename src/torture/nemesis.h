@@ -17,12 +17,12 @@ namespace raftkv::torture {
 // On the thread that made the cluster.
 class Nemesis {
  public:
-  // `say`: a line for people.
+  // `say` prints a line of progress.
   Nemesis(const Options& options, Cluster* cluster, Recorder* recorder,
           std::function<void(const std::string&)> say);
 
-  // A calm time and one fault after it; not beyond `deadline`. An error as of
-  // Cluster::CheckRunning, or kIoError when the fault could not be made.
+  // Waits for a while, then makes one fault and ends it, all before `deadline`. Returns the errors
+  // of Cluster::CheckRunning, or kIoError if the fault could not be made.
   Status Round(std::chrono::steady_clock::time_point deadline);
 
   const std::vector<FaultSpan>& faults() const { return faults_; }

@@ -50,7 +50,7 @@ class Network {
   // Node `to` listens at `port` of this machine; returns the port at which the others call it.
   StatusOr<int> Add(int to, int port);
 
-  // Of the link over which `from` calls `to`. Bytes of both directions.
+  // These change the link over which `from` calls `to`, for the bytes of both directions.
   void Set(int from, int to, LinkState state);
   void Delay(int from, int to, std::chrono::milliseconds delay);
   // All links are open and without delay again.
@@ -58,7 +58,7 @@ class Network {
 
   // Whether bytes were carried on time, by the thread that does it.
   const Punctuality& punctuality() const { return punctuality_; }
-  // Why a call was not taken that should have been, or was refused as nobody's; empty: none was.
+  // Returns why a connection could not be accepted, or that its caller was unknown; else empty.
   std::string trouble() const;
 
  private:
@@ -95,7 +95,7 @@ class Network {
   // Has `ready` set when something happens at the socket.
   void Watch(int fd, bool* ready) const;
   // These need mutex_.
-  // Does what can be done now, for all; returns when there is more to do, at the latest.
+  // Accepts connections and moves the bytes that are due. Returns when it must be called again.
   Clock::time_point Round(Clock::time_point now);
   void Accept(int to, Target* target);
   bool Connect(int port, Connection* connection) const;

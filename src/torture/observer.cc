@@ -23,11 +23,8 @@ using tools::ctl::Verdict;
 
 constexpr milliseconds kAskEvery{100};
 
-Client MakeClient(const std::vector<std::string>& endpoints, milliseconds timeout) {
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, endpoints);
-  options.dial_timeout = timeout;
-  options.command_timeout = timeout;
-  return Client(options, tools::ctl::Clock::Real());
+Client RootClient(const std::vector<std::string>& endpoints, milliseconds timeout) {
+  return MakeClient(As::kRoot, endpoints, timeout, timeout);
 }
 
 std::string Describe(const std::vector<std::string>& endpoints,
@@ -64,7 +61,7 @@ void Observer::Stop() {
 }
 
 void Observer::Run() {
-  Client client = MakeClient(endpoints_, milliseconds(300));
+  Client client = RootClient(endpoints_, milliseconds(300));
   uint64_t newest_term = 0;
   while (!stop_) {
     for (size_t i = 0; i < endpoints_.size() && !stop_; ++i) {
@@ -94,7 +91,7 @@ void Observer::Run() {
 
 Status WaitUntilAllServe(const std::vector<std::string>& endpoints, double seconds,
                          const std::function<Status()>& watch) {
-  Client client = MakeClient(endpoints, milliseconds(3000));
+  Client client = RootClient(endpoints, milliseconds(3000));
   const auto begin = steady_clock::now();
   for (const std::string& endpoint : endpoints) {
     const std::chrono::duration<double> spent = steady_clock::now() - begin;
@@ -117,7 +114,7 @@ Status WaitUntilAllServe(const std::vector<std::string>& endpoints, double secon
 }
 
 Status CompareHashes(const std::vector<std::string>& endpoints, double seconds) {
-  Client client = MakeClient(endpoints, milliseconds(5000));
+  Client client = RootClient(endpoints, milliseconds(5000));
   etcdserverpb::RangeRequest range;
   range.set_key("torture");
   etcdserverpb::RangeResponse newest;

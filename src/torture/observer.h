@@ -24,7 +24,7 @@ class Observer {
   void Stop();
   // After Stop.
   const std::vector<LeaderChange>& leader_changes() const { return changes_; }
-  // Two leaders that one term had; empty if no term had.
+  // Describes a term that had two leaders; empty if there was none.
   const std::string& two_leaders() const { return two_leaders_; }
 
  private:
@@ -40,8 +40,8 @@ class Observer {
   std::thread thread_;
 };
 
-// Asks `done` until it is ok; then, or when it says kCorruption, returns that. After `seconds`
-// kDeadlineExceeded, with its last reason.
+// Calls `done` until it returns OK or kCorruption, and returns that. After `seconds`, returns
+// kDeadlineExceeded with the last message.
 Status Until(double seconds, const std::function<Status()>& done);
 
 // Waits until every node serves reads; kDeadlineExceeded, naming one that does not. Asks `watch`

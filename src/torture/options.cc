@@ -1,10 +1,14 @@
 #include "torture/options.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
+#include <map>
 #include <random>
 
 #include <CLI/CLI.hpp>
 
+#include "common/text.h"
 #include "tools/ctl/client.h"
 #include "torture/foreign/start_command.h"
 
@@ -12,15 +16,11 @@ namespace raftkv::torture {
 namespace {
 
 constexpr int kExitBadOptions = 2;
-constexpr int kClientsOfAKeyMax = 10;
 
-std::string NamesOf(const std::set<Fault>& faults) {
-  std::string names;
-  for (const auto& [fault, name] : FaultNames()) {
-    if (faults.contains(fault)) names += (names.empty() ? "" : ",") + name;
-  }
-  return names.empty() ? "none" : names;
-}
+const std::map<Fault, std::string> kFaultNames = {
+    {Fault::kKill, "kill"},   {Fault::kPause, "pause"}, {Fault::kCut, "cut"},
+    {Fault::kDelay, "delay"}, {Fault::kPower, "power"}, {Fault::kClock, "clock"},
+    {Fault::kDisk, "disk"},   {Fault::kWipe, "wipe"}};
 
 // An error for people; empty when all is well.
 std::string ReadFaults(const std::string& list, Options* options) {
@@ -30,7 +30,7 @@ std::string ReadFaults(const std::string& list, Options* options) {
     const std::string word = list.substr(start, end - start);
     start = end + 1;
     bool known = word == "all";
-    for (const auto& [fault, name] : FaultNames()) {
+    for (const auto& [fault, name] : kFaultNames) {
       if (word != "all" && word != name) continue;
       options->faults.insert(fault);
       if (word == name) options->named.insert(fault);
@@ -50,10 +50,10 @@ std::string Check(const Options& options) {
   if (options.watchers < 0 || options.lease_holders < 0 || options.lockers < 0) {
     return "--watchers, --lease-holders and --lockers: at least 0";
   }
-  const int keys_min = (options.clients + kClientsOfAKeyMax - 1) / kClientsOfAKeyMax;
-  if (options.keys < keys_min) {
-    return "--keys: " + std::to_string(options.clients) + " clients want at least " +
-           std::to_string(keys_min) + ", for ten of them a key is what the checker can do";
+  if (options.keys < options.groups()) {
+    return "--keys: " + std::to_string(options.clients) + " clients need at least " +
+           std::to_string(options.groups()) +
+           ", because the checker can handle only ten clients per key";
   }
   if (options.secure && !options.is_raftkv()) return "--secure: works only with raftkv";
   if (options.compare && options.is_raftkv()) {
@@ -67,30 +67,21 @@ std::string Check(const Options& options) {
 
 }  // namespace
 
-const std::vector<std::pair<Fault, std::string>>& FaultNames() {
-  static const std::vector<std::pair<Fault, std::string>> names = {
-      {Fault::kKill, "kill"},   {Fault::kPause, "pause"}, {Fault::kCut, "cut"},
-      {Fault::kDelay, "delay"}, {Fault::kPower, "power"}, {Fault::kClock, "clock"},
-      {Fault::kDisk, "disk"},   {Fault::kWipe, "wipe"}};
+std::string FaultName(Fault fault) { return kFaultNames.at(fault); }
+
+std::vector<std::string> FaultNames(const std::set<Fault>& faults) {
+  std::vector<std::string> names;
+  for (const Fault fault : faults) names.push_back(FaultName(fault));
   return names;
 }
 
-std::string FaultName(Fault fault) {
-  for (const auto& [known, name] : FaultNames()) {
-    if (known == fault) return name;
-  }
-  return "?";
-}
-
 std::string ReplayCommand(const Options& options) {
-  std::string command = "raftkv-torture --seed " + std::to_string(options.seed) + " --seconds " +
-                        std::to_string(static_cast<int>(options.seconds)) + " --nodes " +
-                        std::to_string(options.nodes) + " --clients " +
-                        std::to_string(options.clients) + " --keys " +
-                        std::to_string(options.keys) + " --rate " + std::to_string(options.rate) +
-                        " --watchers " + std::to_string(options.watchers) + " --lease-holders " +
-                        std::to_string(options.lease_holders) + " --lockers " +
-                        std::to_string(options.lockers) + " --faults " + NamesOf(options.faults);
+  std::string command = fmt::format(
+      "raftkv-torture --seed {} --seconds {} --nodes {} --clients {} --keys {} --rate {} "
+      "--watchers {} --lease-holders {} --lockers {} --faults {}",
+      options.seed, static_cast<int>(options.seconds), options.nodes, options.clients, options.keys,
+      options.rate, options.watchers, options.lease_holders, options.lockers,
+      options.faults.empty() ? std::string("none") : Join(FaultNames(options.faults), ","));
   if (options.system == "etcd") command += " --system etcd";
   if (options.system == "other") command += " --start " + ShellWord(options.start);
   for (const std::string& flag : options.node_flags) command += " --node-flag=" + ShellWord(flag);
@@ -105,8 +96,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   Options& o = parsed.options;
   CLI::App app(
       "raftkv-torture: runs a cluster of this machine under a random load, breaks it in every way "
-      "it "
-      "can, and has the checker say whether what the clients saw is linearizable. See "
+      "it can, and has the checker say whether what the clients saw is linearizable. See "
       "docs/torture.md",
       "raftkv-torture");
   app.footer(
@@ -147,9 +137,9 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                  "A flag for every node, as --name=value");
   app.add_option("--endpoints", endpoints,
                  "A cluster that runs already, host:port,...: only the load, no faults");
-  app.add_option("--check-time-s", o.check_seconds, "What the checker may take")
+  app.add_option("--check-time-s", o.check_seconds, "The time limit of the checker")
       ->capture_default_str();
-  app.add_option("--check-memory-mb", o.check_megabytes, "What the checker may take")
+  app.add_option("--check-memory-mb", o.check_megabytes, "The memory limit of the checker")
       ->capture_default_str();
   app.add_flag("--secure", o.secure,
                "Use TLS and authentication: the load runs as an ordinary user, while users, roles "

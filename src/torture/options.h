@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 namespace raftkv::torture {
@@ -21,13 +20,15 @@ enum class Fault {
   kWipe,   // a node's data directory is gone: it must refuse to start, and is added anew
 };
 
-// In the order of --help.
-const std::vector<std::pair<Fault, std::string>>& FaultNames();
 std::string FaultName(Fault fault);
+// Returns the names in the order of --help.
+std::vector<std::string> FaultNames(const std::set<Fault>& faults);
 
 struct Options {
   // Returns whether the nodes are raftkv's. Other systems are held only to what etcd's API promises.
   bool is_raftkv() const { return system == "raftkv"; }
+  // Returns how many groups the clients form. A group has at most ten, and keys of its own.
+  int groups() const { return (clients + 9) / 10; }
 
   std::string system = "raftkv";  // or "etcd", or "other"
   std::string start;              // the shell command that starts a node of another system
@@ -43,7 +44,7 @@ struct Options {
   int lockers = 2;               // clients that contend for a lock
   bool ignore_progress = false;  // don't judge the progress notifications of watches
   std::set<Fault> faults;
-  std::set<Fault> named;  // of these, those that --faults names: all but "all" of them must be had
+  std::set<Fault> named;  // faults that --faults lists by name; they must not be left out
   std::string directory;  // empty: a temporary one, removed when all is well
   std::string history;    // empty: in the directory
   std::string report;   // without ending: .txt, .json and .html are added; empty: in the directory
@@ -58,14 +59,14 @@ struct Options {
   bool lying_disk = false;
 };
 
-// What the command line says, or how the program is to end at once.
+// Holds the options, or an exit code if the program must end at once (--help, a wrong flag).
 struct ParsedOptions {
   Options options;
   std::optional<int> exit_code;
 };
 ParsedOptions ParseOptions(int argc, char** argv);
 
-// The command that does the same again.
+// Returns the command line that repeats a run.
 std::string ReplayCommand(const Options& options);
 
 }  // namespace raftkv::torture

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <cstring>
 #include <thread>
@@ -32,9 +31,7 @@ std::string HowItEnded(int status) {
 Status Process::Start(const std::vector<std::string>& command,
                       const std::vector<std::string>& environment, const std::string& log_path) {
   const int log = open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-  if (log < 0) {
-    return {Code::kIoError, "can't open " + log_path + ": " + std::strerror(errno)};
-  }
+  if (log < 0) return SystemError("open " + log_path);
   std::vector<char*> arguments = Pointers(command);
   std::vector<char*> variables = Pointers(environment);
   variables.pop_back();
@@ -56,7 +53,7 @@ Status Process::Start(const std::vector<std::string>& command,
     _exit(127);
   }
   close(log);
-  if (pid < 0) return {Code::kIoError, std::string("can't fork: ") + std::strerror(errno)};
+  if (pid < 0) return SystemError("fork");
   pid_ = pid;
   return Status::Ok();
 }

@@ -1,4 +1,4 @@
-// Whether a thread of this program comes round as often as it has to.
+// Measures how far a thread's loop falls behind its schedule.
 #pragma once
 
 #include <atomic>
@@ -6,7 +6,7 @@
 
 namespace raftkv::torture {
 
-// One thread says Here(); any thread may ask.
+// The measured thread calls Here in each turn of its loop. Any thread may call the rest.
 class Punctuality {
  public:
   using Clock = std::chrono::steady_clock;

@@ -47,8 +47,8 @@ struct LeaderChange {
   uint64_t term = 0;
 };
 
-// How a client gets on. Reads say nothing of it: a client whose session is refused for ever can
-// read.
+// Counts a client's writes. Reads show no progress: a client whose session is refused for ever can
+// still read.
 struct ClientProgress {
   uint64_t writes_ok = 0;
   std::string last_error;  // of a write
@@ -63,20 +63,20 @@ class Recorder {
   // `error`: why it did not succeed.
   void Add(check::Operation op, int64_t end_ns, const std::string& error);
 
-  // An answer that no state of the keys explains. The first few are kept.
+  // Records an answer that is wrong whatever the keys hold. The first few are kept.
   void AddMalformed(const std::string& what);
   std::vector<std::string> malformed() const;
 
   uint64_t ok() const;
   uint64_t operations() const;
-  // By name, all that recorded a write.
+  // Returns the clients that tried a write, by name.
   std::map<std::string, ClientProgress> clients() const;
 
   // After the last Add. The first error of writing the file, if there was one.
   Status Close();
   check::History TakeHistory() { return std::move(history_); }
   const std::vector<Second>& seconds() const { return seconds_; }
-  // How often each was the reason.
+  // Returns how many operations failed with each error.
   const std::map<std::string, uint64_t>& errors() const { return errors_; }
 
  private:

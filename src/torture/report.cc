@@ -1,9 +1,8 @@
 #include "torture/report.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <array>
-#include <cstdarg>
-#include <cstdio>
 #include <map>
 
 #include <nlohmann/json.hpp>
@@ -33,15 +32,6 @@ std::string VerdictName(const Report& report) {
   return "UNKNOWN";
 }
 
-[[gnu::format(printf, 1, 2)]] std::string Format(const char* format, ...) {
-  std::array<char, 512> buffer;
-  va_list arguments;
-  va_start(arguments, format);
-  std::vsnprintf(buffer.data(), buffer.size(), format, arguments);
-  va_end(arguments);
-  return buffer.data();
-}
-
 struct FaultCount {
   uint64_t times = 0;
   uint64_t slowest_ms = 0;  // from the end of the fault to the first success
@@ -66,14 +56,6 @@ std::map<std::string, FaultCount> CountFaults(const Report& report) {
 // Operations a second that succeeded while nothing was broken; 0: that was not measured.
 double CalmRate(const Report& report) {
   return report.calm.seconds > 0 ? static_cast<double>(report.calm.ok) / report.calm.seconds : 0;
-}
-
-std::vector<std::string> EnabledFaults(const Report& report) {
-  std::vector<std::string> names;
-  for (const auto& [fault, name] : FaultNames()) {
-    if (report.options.faults.contains(fault)) names.push_back(name);
-  }
-  return names;
 }
 
 // The commonest reasons, without the ports and addresses that make one into many.
@@ -107,12 +89,12 @@ std::vector<std::string> NotProven(const Report& report) {
   if (const std::string less = WhyLess(report.machine); !less.empty()) why.push_back(less);
   if (const double rate = CalmRate(report); rate > 0 && rate < kCalmRateMin * report.options.rate) {
     why.push_back(
-        Format("the nodes were asked %.0f times a second, and not %d times: take fewer "
-               "--nodes or --clients, or a lower --rate",
-               rate, report.options.rate));
+        fmt::format("the nodes were asked {:.0f} times a second, and not {} times: take fewer "
+                    "--nodes or --clients, or a lower --rate",
+                    rate, report.options.rate));
   }
   const std::map<std::string, FaultCount> counts = CountFaults(report);
-  for (const std::string& name : EnabledFaults(report)) {
+  for (const std::string& name : FaultNames(report.options.faults)) {
     if (!counts.contains(name)) why.push_back("no " + name + " fault came up: raise --seconds");
   }
   // All was synced each time: a node that syncs nothing would have come out of it as well.
@@ -160,57 +142,50 @@ Totals TotalsOf(const std::vector<Second>& timeline) {
 std::string TextReport(const Report& report) {
   const Totals totals = TotalsOf(report.timeline);
   std::string out =
-      Format("raftkv-torture: %s, seed %llu, %.0f s, %d nodes, %d clients, %d keys\n",
-             report.options.system.c_str(), static_cast<unsigned long long>(report.options.seed),
-             report.seconds, report.options.nodes, report.options.clients, report.options.keys);
-  out += Format("operations: %llu succeeded, %llu refused, %llu without an answer\n",
-                static_cast<unsigned long long>(totals.ok),
-                static_cast<unsigned long long>(totals.failed),
-                static_cast<unsigned long long>(totals.unknown));
-  out += Format(
-      "latency of those that succeeded: half within %.1f ms, 99%% within %.1f ms, "
-      "slowest %.1f ms\n",
+      fmt::format("raftkv-torture: {}, seed {}, {:.0f} s, {} nodes, {} clients, {} keys\n",
+                  report.options.system, report.options.seed, report.seconds, report.options.nodes,
+                  report.options.clients, report.options.keys);
+  out += fmt::format("operations: {} succeeded, {} refused, {} without an answer\n", totals.ok,
+                     totals.failed, totals.unknown);
+  out += fmt::format(
+      "latency of those that succeeded: half within {:.1f} ms, 99% within {:.1f} ms, "
+      "slowest {:.1f} ms\n",
       totals.p50_us / 1000.0, totals.p99_us / 1000.0, totals.max_us / 1000.0);
   for (const auto& [error, count] : CommonErrors(report)) {
-    out += Format("%8llu times: ", static_cast<unsigned long long>(count)) + error + "\n";
+    out += fmt::format("{:8} times: ", count) + error + "\n";
   }
   for (const auto& [name, count] : CountFaults(report)) {
-    out += Format("fault %-6s %4llu times; served again within %llu ms", name.c_str(),
-                  static_cast<unsigned long long>(count.times),
-                  static_cast<unsigned long long>(count.slowest_ms));
+    out += fmt::format("fault {:<6} {:4} times; served again within {} ms", name, count.times,
+                       count.slowest_ms);
     if (count.unserved > 0) {
-      out += Format(", %llu not before the run ended",
-                    static_cast<unsigned long long>(count.unserved));
+      out += fmt::format(", {} not before the run ended", count.unserved);
     }
     out += "\n";
   }
   if (report.options.faults.contains(Fault::kPower)) {
-    out += Format("power cuts took back %llu unsynced changes of %llu files, and left %llu\n",
-                  static_cast<unsigned long long>(report.power.changes),
-                  static_cast<unsigned long long>(report.power.files),
-                  static_cast<unsigned long long>(report.power.kept));
+    out += fmt::format("power cuts took back {} unsynced changes of {} files, and left {}\n",
+                       report.power.changes, report.power.files, report.power.kept);
   }
   if (report.options.faults.contains(Fault::kDisk)) {
-    out += Format("full disks ended a node %d times\n", report.ended_by_full_disk);
+    out += fmt::format("full disks ended a node {} times\n", report.ended_by_full_disk);
   }
   for (const std::string& left_out : report.left_out) out += "left out: " + left_out + "\n";
-  out += Format("leaders: %zu\n", report.leaders.size());
+  out += fmt::format("leaders: {}\n", report.leaders.size());
   if (report.calm.seconds > 0) {
-    out += Format(
-        "machine: links late for %.1f%% of the time, processors busy for %.0f%%; %.0f operations a "
-        "second while nothing was broken\n",
+    out += fmt::format(
+        "machine: links late for {:.1f}% of the time, processors busy for {:.0f}%; {:.0f} "
+        "operations a second while nothing was broken\n",
         report.machine.links_late * 100, report.machine.processors_busy * 100, CalmRate(report));
   }
-  out += Format("checker: %s, %llu operations in %zu groups of keys, %.1f s",
-                VerdictName(report).c_str(), static_cast<unsigned long long>(report.operations),
-                report.check.groups, report.check_seconds);
+  out +=
+      fmt::format("checker: {}, {} operations in {} groups of keys, {:.1f} s", VerdictName(report),
+                  report.operations, report.check.groups, report.check_seconds);
   if (!report.check.why.empty()) out += " (" + report.check.why + ")";
   out += "\n";
   const StreamReport& streams = report.streams;
-  out += Format("watches: %zu, which got %llu events\n", streams.watches,
-                static_cast<unsigned long long>(streams.events));
-  out += Format(
-      "leases: %zu, promised %zu times; the latest was seen to end %.1f s after its last promise\n",
+  out += fmt::format("watches: {}, which got {} events\n", streams.watches, streams.events);
+  out += fmt::format(
+      "leases: {}, promised {} times; the latest was seen to end {:.1f} s after its last promise\n",
       streams.leases, streams.promises, static_cast<double>(streams.latest_end_ns) / 1e9);
   out += "locks: held and checked " + std::to_string(streams.locks) + " times\n";
   out += "history: " + report.history + "\n";
@@ -235,7 +210,7 @@ std::string JsonReport(const Report& report) {
   out["why"] = report.check.why;
   out["problems"] = report.problems;
   out["not_proven"] = NotProven(report);
-  out["enabled"] = EnabledFaults(report);
+  out["enabled"] = FaultNames(report.options.faults);
   out["left_out"] = report.left_out;
   out["operations"] = {{"ok", totals.ok}, {"failed", totals.failed}, {"unknown", totals.unknown}};
   out["latency_us"] = {{"p50", totals.p50_us}, {"p99", totals.p99_us}, {"max", totals.max_us}};

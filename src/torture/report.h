@@ -25,15 +25,14 @@ struct Report {
   std::vector<Second> timeline;
   std::map<std::string, uint64_t> errors;  // why operations did not succeed, how often
   PowerCut power;
-  int ended_by_full_disk = 0;  // nodes, as they are to
+  int ended_by_full_disk = 0;  // how often a full disk ended a node, as documented
   check::CheckReport check;
   bool checked = false;
   StreamReport streams;
   uint64_t operations = 0;
   double check_seconds = 0;
   std::vector<std::string> problems;  // beside what the checker says; none is a pass
-  // What went wrong and is not held against the nodes, since the machine or this program failed
-  // them: also no pass.
+  // Failures for which the machine or this program is to blame. They make the run "not proven".
   std::vector<std::string> hindrances;
   MachineUse machine;  // while faults were made
   CalmTime calm;
@@ -62,7 +61,7 @@ struct Totals {
   uint32_t max_us = 0;
 };
 Totals TotalsOf(const std::vector<Second>& timeline);
-// Of latencies in any order; 0 of none.
+// Returns the quantile `p` (0 to 1) of unsorted latencies; 0 if there are none.
 uint32_t Percentile(std::vector<uint32_t> latencies_us, double p);
 
 }  // namespace raftkv::torture

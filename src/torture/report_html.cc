@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "check/picture.h"
 #include "torture/report.h"
 
 namespace raftkv::torture {
@@ -27,23 +28,6 @@ polyline{fill:none;stroke-width:1.2}
 .leader{stroke:#5f3dc4;stroke-width:1.5}
 )";
 
-std::string Escape(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '&')
-      out += "&amp;";
-    else if (c == '<')
-      out += "&lt;";
-    else if (c == '>')
-      out += "&gt;";
-    else if (c == '"')
-      out += "&quot;";
-    else
-      out += c;
-  }
-  return out;
-}
-
 std::string Number(double number) {
   std::string text = std::to_string(std::round(number * 10) / 10);
   text.resize(text.find('.') + 2);
@@ -61,7 +45,8 @@ class Page {
     out_ = "<!doctype html><meta charset=utf-8><title>raftkv-torture, seed " +
            std::to_string(report_.options.seed) + "</title><style>" + kStyle + "</style>";
     out_ += std::string("<h1>raftkv-torture: <span class=") + (pass ? "pass>" : "fail>") +
-            OutcomeName(report_) + "</span></h1><pre>" + Escape(TextReport(report_)) + "</pre>";
+            OutcomeName(report_) + "</span></h1><pre>" + check::EscapeHtml(TextReport(report_)) +
+            "</pre>";
     Faults();
     Chart(
         "Operations a second: <span style='color:#1c7ed6'>succeeded</span>, "
@@ -104,15 +89,12 @@ class Page {
            const std::string& title) {
     out_ += std::string("<rect class=") + style + " x=" + Number(X(from)) + " y=" + Number(y) +
             " width=" + Number(std::max(1.0, X(to) - X(from))) + " height=" + Number(height) +
-            "><title>" + Escape(title) + "</title></rect>";
+            "><title>" + check::EscapeHtml(title) + "</title></rect>";
   }
 
   // A row a kind; pale until an operation succeeded again.
   void Faults() {
-    std::vector<std::string> rows;
-    for (const auto& [fault, name] : FaultNames()) {
-      if (report_.options.faults.contains(fault)) rows.push_back(name);
-    }
+    const std::vector<std::string> rows = FaultNames(report_.options.faults);
     Begin("Faults", 16.0 * static_cast<double>(rows.size()));
     for (size_t row = 0; row < rows.size(); ++row) {
       const double y = 16.0 * static_cast<double>(row);
@@ -123,7 +105,7 @@ class Page {
         }
         Bar("fault", fault.begin_ns, fault.end_ns, y + 2, 12, fault.name + ": " + fault.what);
       }
-      out_ += "<text x=2 y=" + Number(y + 11) + ">" + Escape(rows[row]) + "</text>";
+      out_ += "<text x=2 y=" + Number(y + 11) + ">" + check::EscapeHtml(rows[row]) + "</text>";
     }
     out_ += "</svg>";
   }
@@ -159,7 +141,7 @@ class Page {
       const std::string x = Number(X(change.at_ns));
       out_ += "<line class=leader x1=" + x + " x2=" + x + " y1=16 y2=40><title>term " +
               std::to_string(change.term) + "</title></line><text x=" + x + " y=12>" +
-              Escape(change.leader) + "</text>";
+              check::EscapeHtml(change.leader) + "</text>";
     }
     out_ += "</svg>";
   }

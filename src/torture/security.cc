@@ -11,6 +11,7 @@
 #include "tls/certificate_files.h"
 #include "tls/issue.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/requests.h"
 #include "torture/network.h"
 
 namespace raftkv::torture {
@@ -87,8 +88,7 @@ CallResult AddRole(Client* client, const std::string& name, const std::string& p
   authpb::Permission* const permission = grant.mutable_perm();
   permission->set_permtype(authpb::Permission::READWRITE);
   permission->set_key(prefix);
-  permission->set_range_end(prefix);
-  ++permission->mutable_range_end()->back();
+  permission->set_range_end(tools::ctl::PrefixEnd(prefix));
   result = Change(client, &Auth::Stub::RoleGrantPermission, grant);
   if (result.verdict != Verdict::kDone) return result;
   // Some watches have no end.
@@ -99,11 +99,14 @@ CallResult AddRole(Client* client, const std::string& name, const std::string& p
 
 }  // namespace
 
-tools::ctl::ClientOptions ClientOptionsOf(As who, std::vector<std::string> endpoints) {
+Client MakeClient(As who, std::vector<std::string> endpoints, milliseconds dial_timeout,
+                  milliseconds command_timeout) {
   tools::ctl::ClientOptions options;
   options.endpoints = std::move(endpoints);
   options.certificates = who == As::kUser ? ShownCertificates().first : ShownCertificates().second;
-  return options;
+  options.dial_timeout = dial_timeout;
+  options.command_timeout = command_timeout;
+  return Client(std::move(options), tools::ctl::Clock::Real());
 }
 
 bool IsRefusal(const std::string& error) {
@@ -158,9 +161,7 @@ std::vector<std::string> Security::NodeFlags() const {
 
 Status Security::Start(std::vector<std::string> endpoints, const std::string& prefix,
                        uint64_t seed) {
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, endpoints);
-  options.command_timeout = kSetUpTimeout;
-  Client client(std::move(options), tools::ctl::Clock::Real());
+  Client client = MakeClient(As::kRoot, endpoints, std::chrono::seconds(2), kSetUpTimeout);
   const std::function<CallResult()> steps[] = {
       [&] { return AddUser(&client, "root", ""); },
       [&] { return Grant(&client, "root", "root"); },
@@ -185,9 +186,7 @@ void Security::Stop() {
 }
 
 void Security::Run(std::vector<std::string> endpoints, Rng rng) {
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, std::move(endpoints));
-  options.dial_timeout = milliseconds(500);
-  Client client(std::move(options), tools::ctl::Clock::Real());
+  Client client = MakeClient(As::kRoot, std::move(endpoints), kDialTimeout);
   // Tries until the change was certainly made, now or by an earlier try.
   const auto make_sure = [&](const std::function<CallResult()>& change, const char* made_before) {
     while (!stop_) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <thread>
@@ -18,8 +19,13 @@ namespace raftkv::torture {
 
 enum class As { kUser, kRoot };
 
-// Returns the options for a client of this program that runs as `who`. Thread-safe.
-tools::ctl::ClientOptions ClientOptionsOf(As who, std::vector<std::string> endpoints);
+// The load gives up on a node this soon, because nodes are often down.
+inline constexpr std::chrono::milliseconds kDialTimeout{500};
+
+// Returns a client that runs as `who`. Thread-safe.
+tools::ctl::Client MakeClient(As who, std::vector<std::string> endpoints,
+                              std::chrono::milliseconds dial_timeout = std::chrono::seconds(2),
+                              std::chrono::milliseconds command_timeout = std::chrono::seconds(5));
 
 class Security {
  public:

@@ -1,5 +1,5 @@
-// What happened to the keys, revision by revision, as a watch of all of them tells it: what the
-// events of every other watch are measured by.
+// The events of all keys, revision by revision, as one watch reported them. The events of every
+// other watch are compared with these.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ struct KeyVersion {
 
 KeyVersion VersionOf(const mvccpb::KeyValue& kv, bool is_delete);
 
-// A version of a pool. Two that are equal are the same object.
+// A version that is kept in a VersionPool, so equal versions have the same address.
 struct SeenVersion : KeyVersion {
   // When the first client heard of it; NowNs().
   int64_t seen_ns = 0;

@@ -45,7 +45,7 @@ class StreamProof {
   // Waits until all watches have got everything, and reads what that is. Call it when nobody writes
   // any more. An error as of Historian::Finish.
   Status EndWatches(double seconds);
-  // Stops all clients, whatever they are at.
+  // Stops all clients, without waiting for leases to end or for watches to be served.
   void Stop();
 
   // After Stop: judges what is known. It is complete if EndWatches succeeded. `operations`: of the

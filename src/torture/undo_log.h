@@ -46,7 +46,7 @@ struct UndoRecord {
 
 std::string EncodeUndo(const UndoRecord& record);
 
-// The records that are not done with, in order; what a sync covers is left out.
+// Returns the records of the changes that are not synced yet, in order.
 StatusOr<std::vector<UndoRecord>> ReadUndoLog(const std::string& path);
 
 struct PowerCut {

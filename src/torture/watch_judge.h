@@ -24,7 +24,7 @@ struct WatchedKeys {
 struct WatchAnswer {
   int64_t revision = 0;       // in its header: up to here, the watch has now been served
   std::vector<Event> events;  // none: it only reports progress
-  // What events up to this revision replaced may have been compacted, so they can lack a prev_kv.
+  // Events up to this revision may lack a prev_kv, because it may have been compacted.
   int64_t compacted = 0;
 };
 

@@ -8,10 +8,10 @@
 
 #include "common/rng.h"
 #include "tools/ctl/client.h"
+#include "tools/ctl/requests.h"
 #include "torture/observer.h"
 #include "torture/security.h"
 #include "torture/watch_call.h"
-#include "torture/workload.h"
 
 namespace raftkv::torture {
 namespace {
@@ -22,8 +22,8 @@ using etcdserverpb::WatchResponse;
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 using tools::ctl::CallResult;
+using tools::ctl::PrefixEnd;
 
-constexpr milliseconds kDialTimeout{500};
 constexpr uint64_t kStreamMsMin = 300;
 constexpr uint64_t kStreamMsMax = 10'000;
 // The watch that is sometimes cancelled at once, and created again with the same id.
@@ -40,12 +40,6 @@ WatchRequest RequestOf(const WatchedKeys& keys, int64_t from) {
   if (!keys.puts) request.add_filters(WatchCreateRequest::NOPUT);
   if (!keys.deletes) request.add_filters(WatchCreateRequest::NODELETE);
   return create;
-}
-
-tools::ctl::Client WatchClient(const std::vector<std::string>& endpoints) {
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kUser, endpoints);
-  options.dial_timeout = kDialTimeout;
-  return {options, tools::ctl::Clock::Real()};
 }
 
 // Returns the revision of the last event that a watch of these keys must get, or 0.
@@ -73,7 +67,7 @@ class Watchers::Watcher {
       : all_(all),
         name_("w" + std::to_string(number)),
         rng_(all->options_.seed * 1000033 + static_cast<uint64_t>(number)),
-        client_(WatchClient(all->endpoints_)),
+        client_(MakeClient(As::kUser, all->endpoints_, kDialTimeout)),
         resumes_after_header_(number % 2 == 1) {
     const std::string& prefix = all->prefix_;
     const std::string groups = prefix + "g";

@@ -30,7 +30,7 @@ class Watchers {
   ~Watchers();
 
   void Start();
-  // From now on they leave no stream that works.
+  // Makes the clients keep their streams from now on, unless these break.
   void Stay() { stays_ = true; }
   // Waits until every watch has been served to the end of `history`; kDeadlineExceeded, naming one that has
   // not, after `seconds`.

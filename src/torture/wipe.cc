@@ -36,13 +36,6 @@ constexpr std::chrono::seconds kOperationsWithin{5};
 // What the refusal has to name.
 constexpr const char* kAdvice[] = {"member remove", "member add", "--initial-cluster-state"};
 
-tools::ctl::Client MakeClient(const std::vector<std::string>& endpoints) {
-  tools::ctl::ClientOptions options = ClientOptionsOf(As::kRoot, endpoints);
-  options.dial_timeout = milliseconds(500);
-  options.command_timeout = milliseconds(3000);
-  return {options, tools::ctl::Clock::Real()};
-}
-
 Status FromResult(const CallResult& result, const std::string& what) {
   if (result.verdict == Verdict::kDone) return Status::Ok();
   return {Code::kUnavailable, what + ": " + result.error};
@@ -57,7 +50,7 @@ Wipe::Wipe(Cluster* cluster, const Recorder* recorder, Rng* rng,
       say_(std::move(say)),
       victim_(static_cast<int>(rng->Below(static_cast<uint64_t>(cluster->size())))),
       is_stopped_well_(rng->Percent(50) && cluster->is_raftkv()),
-      client_(MakeClient(cluster->Endpoints())) {
+      client_(MakeClient(As::kRoot, cluster->Endpoints(), kDialTimeout, milliseconds(3000))) {
   if (rng->Percent(50)) return;
   // As many as can be down while the others go on.
   const auto first = static_cast<int>(rng->Below(static_cast<uint64_t>(cluster->size())));

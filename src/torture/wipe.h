@@ -23,7 +23,7 @@ namespace raftkv::torture {
 // For one member, once. On the thread that made the cluster.
 class Wipe {
  public:
-  // Draws what is done; all must outlive it. `say`: a line for people.
+  // Chooses the victim at random. The pointers must outlive this object. `say` prints a line.
   Wipe(Cluster* cluster, const Recorder* recorder, Rng* rng,
        std::function<void(const std::string&)> say);
 
@@ -37,16 +37,16 @@ class Wipe {
  private:
   enum class Outcome { kRefused, kServed, kNeither };
 
-  // Stops the wiped node, and those that know what it acknowledged while others were down. Together
-  // with these it would be a majority that has never heard of it.
+  // Stops the victim. If `behind_` is not empty, stops those nodes first, and later all others too:
+  // the victim and they then start as a majority that lacks acknowledged writes.
   Status Stop();
   Status StartAllBut(int except);
-  // What became of the start without data, as far as it shows within `seconds`.
+  // Waits up to `seconds` for the victim to refuse its start without data, or to serve.
   Outcome Look(double seconds);
   Status ExpectRefusal();
   Status Repair();
-  // The next step from the member `old_id` to a new one at the same address; kUnavailable if there
-  // are more.
+  // Takes the next step in replacing the member `old_id` by a new one at the same address. Returns
+  // kUnavailable until that is done.
   Status ChangeMembers(uint64_t old_id);
   // The member at the wiped node's address, as the members say now; id 0: there is none.
   Status Find(etcdserverpb::Member* member);

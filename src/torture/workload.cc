@@ -6,6 +6,7 @@
 
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/requests.h"
 #include "torture/answers.h"
 #include "torture/security.h"
 
@@ -18,9 +19,9 @@ using std::chrono::milliseconds;
 using tools::ctl::Bind;
 using tools::ctl::CallResult;
 using tools::ctl::Client;
+using tools::ctl::PrefixEnd;
 using tools::ctl::Verdict;
 
-constexpr int kClientsOfAKeyMax = 10;
 constexpr uint64_t kOperationsOfAnEpoch = 3000;
 constexpr milliseconds kCallTimeout{1500};     // of a client that tries once
 constexpr milliseconds kSessionTimeout{6000};  // of one that tries again
@@ -52,11 +53,6 @@ void SetResult(const etcdserverpb::RangeResponse& response, check::Step* step) {
 
 }  // namespace
 
-std::string PrefixEnd(std::string prefix) {
-  ++prefix.back();  // it ends in a slash
-  return prefix;
-}
-
 // One client's thread.
 class Workload::Worker {
  public:
@@ -83,10 +79,11 @@ class Workload::Worker {
     if (draw < 63) return Delete(pick());
     if (draw < 80) return Swap(pick());
     if (draw < 90) return Txn(pick(), pick());
-    return Range(prefix_);
+    Range(prefix_);
   }
 
-  void Range(const std::string& prefix) {
+  // Reads all keys with `prefix`. Returns whether it got an answer.
+  bool Range(const std::string& prefix) {
     check::Operation op = Begin("range");
     op.then_steps.push_back(GetStep(prefix));
     op.range_end = PrefixEnd(prefix);
@@ -107,26 +104,19 @@ class Workload::Worker {
       }
       op.succeeded = true;
     });
-    last_failed_ = result.verdict != Verdict::kDone;
+    return result.verdict == Verdict::kDone;
   }
 
-  bool last_failed() const { return last_failed_; }
   void set_endpoint(const std::string& endpoint) { endpoint_ = endpoint; }
-  Rng& rng() { return rng_; }
 
  private:
-  tools::ctl::ClientOptions ClientOptions() {
-    tools::ctl::ClientOptions options = ClientOptionsOf(As::kUser, w_->endpoints_);
-    std::rotate(options.endpoints.begin(),
-                options.endpoints.begin() + static_cast<long>(rng_.Below(options.endpoints.size())),
-                options.endpoints.end());
-    options.dial_timeout = milliseconds(500);
-    options.command_timeout = in_session_ ? kSessionTimeout : kCallTimeout;
-    return options;
-  }
-
   std::unique_ptr<Client> NewClient() {
-    return std::make_unique<Client>(ClientOptions(), tools::ctl::Clock::Real());
+    std::vector<std::string> endpoints = w_->endpoints_;
+    std::rotate(endpoints.begin(),
+                endpoints.begin() + static_cast<long>(rng_.Below(endpoints.size())),
+                endpoints.end());
+    return std::make_unique<Client>(MakeClient(As::kUser, std::move(endpoints), kDialTimeout,
+                                               in_session_ ? kSessionTimeout : kCallTimeout));
   }
 
   const std::string& PickEndpoint() {
@@ -295,7 +285,6 @@ class Workload::Worker {
   std::string prefix_;
   std::string endpoint_;  // empty: any
   std::map<std::string, check::Value> seen_;
-  bool last_failed_ = false;
 };
 
 Workload::Workload(const Options& options, std::vector<std::string> endpoints, Recorder* recorder)
@@ -303,7 +292,7 @@ Workload::Workload(const Options& options, std::vector<std::string> endpoints, R
       endpoints_(std::move(endpoints)),
       recorder_(recorder),
       run_(options.endpoints.empty() ? "" : tools::ctl::NewClientId() + "/") {
-  const int groups = (options.clients + kClientsOfAKeyMax - 1) / kClientsOfAKeyMax;
+  const int groups = options.groups();
   for (int i = 0; i < groups; ++i) {
     groups_.push_back(std::make_unique<Group>());
     groups_.back()->keys = options.keys / groups + (i < options.keys % groups ? 1 : 0);
@@ -346,10 +335,8 @@ Status Workload::ReadAll() {
       const uint64_t epochs = groups_[group]->operations / kOperationsOfAnEpoch + 1;
       for (uint64_t epoch = 0; epoch < epochs; ++epoch) {
         const auto deadline = std::chrono::steady_clock::now() + kFinalTimeout;
-        do {
-          reader.Range(Prefix(group, epoch));
-        } while (reader.last_failed() && std::chrono::steady_clock::now() < deadline);
-        if (reader.last_failed()) {
+        while (!reader.Range(Prefix(group, epoch))) {
+          if (std::chrono::steady_clock::now() < deadline) continue;
           return {Code::kDeadlineExceeded, "the last reads at " + endpoints_[i] + " got no answer"};
         }
       }

@@ -33,18 +33,13 @@ class Workload {
   void Start();
   // Waits for what is under way.
   void Stop();
-  // Every group's keys, linearizably and at each endpoint; kDeadlineExceeded when one can't be
-  // read.
+  // Reads all keys at each endpoint, linearizably. Returns kDeadlineExceeded if one is silent.
   Status ReadAll();
 
  private:
   struct Group {
     int keys = 0;
     std::atomic<uint64_t> operations{0};
-  };
-  struct Seen {  // what a client believes of a key
-    std::string key;
-    check::Value value;
   };
   class Worker;
 
@@ -59,8 +54,5 @@ class Workload {
   std::atomic<bool> stop_{false};
   std::vector<std::thread> threads_;
 };
-
-// The first key that does not start with `prefix`.
-std::string PrefixEnd(std::string prefix);
 
 }  // namespace raftkv::torture

@@ -89,11 +89,9 @@ TEST(Problem, EveryLinkOfAChainMustBeBeforeItsEndWasSeen) {
   Call(10, 15, Get("r", "k", "a2"), &history);
   const Problem problem = Make(history);
   ASSERT_EQ(problem.ops.size(), 5u);
-  const auto deadline = [&](size_t source) {
-    const auto op = std::find_if(problem.ops.begin(), problem.ops.end(),
-                                 [=](const ProblemOp& o) { return o.source == source; });
-    EXPECT_TRUE(op->must);
-    return op->deadline;
+  const auto deadline = [&](size_t link) {
+    EXPECT_TRUE(problem.ops[link].must);
+    return problem.ops[link].deadline;
   };
   EXPECT_EQ(deadline(0), 15);
   EXPECT_EQ(deadline(1), 15);

@@ -15,15 +15,20 @@ InodePtr MakeFile(SimDisk* disk, const std::string& path) {
   return file;
 }
 
+DiskResult Append(SimDisk* disk, const std::string& path, std::string_view bytes) {
+  const InodePtr file = disk->Find(path);
+  return disk->Write(path, file.get(), file->data.size(), bytes);
+}
+
 TEST(SimDiskTest, WhatWasSyncedSurvivesEveryCrash) {
   for (const CrashKind kind : {CrashKind::kProcess, CrashKind::kPower, CrashKind::kHarsh}) {
     for (uint64_t seed = 1; seed <= 50; ++seed) {
       SimDisk disk(seed, 512);
       const InodePtr file = MakeFile(&disk, "/f");
-      ASSERT_EQ(disk.Append("/f", file.get(), std::string(3000, 'a')), DiskResult::kOk);
+      ASSERT_EQ(Append(&disk, "/f", std::string(3000, 'a')), DiskResult::kOk);
       ASSERT_EQ(disk.Sync("/f", file.get()), DiskResult::kOk);
       ASSERT_EQ(disk.SyncDir("/"), DiskResult::kOk);
-      ASSERT_EQ(disk.Append("/f", file.get(), std::string(3000, 'b')), DiskResult::kOk);
+      ASSERT_EQ(Append(&disk, "/f", std::string(3000, 'b')), DiskResult::kOk);
       disk.Kill();
       disk.Restart(kind);
       const InodePtr found = disk.Find("/f");
@@ -38,7 +43,7 @@ TEST(SimDiskTest, AFileWhoseDirectoryWasNotSyncedMayBeLost) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     SimDisk disk(seed, 4096);
     const InodePtr file = MakeFile(&disk, "/f");
-    ASSERT_EQ(disk.Append("/f", file.get(), "x"), DiskResult::kOk);
+    ASSERT_EQ(Append(&disk, "/f", "x"), DiskResult::kOk);
     ASSERT_EQ(disk.Sync("/f", file.get()), DiskResult::kOk);
     disk.Restart(CrashKind::kPower);
     lost += disk.Find("/f") == nullptr ? 1 : 0;
@@ -84,9 +89,9 @@ TEST(SimDiskTest, APowerLossKeepsABeginningAndAHarshOneLeavesHoles) {
     int with_hole = 0;
     for (uint64_t seed = 1; seed <= 100; ++seed) {
       SimDisk disk(seed, 512);
-      const InodePtr file = MakeFile(&disk, "/f");
+      MakeFile(&disk, "/f");
       EXPECT_EQ(disk.SyncDir("/"), DiskResult::kOk);
-      EXPECT_EQ(disk.Append("/f", file.get(), std::string(8 * 512, 'x')), DiskResult::kOk);
+      EXPECT_EQ(Append(&disk, "/f", std::string(8 * 512, 'x')), DiskResult::kOk);
       disk.Restart(kind);
       with_hole += disk.Find("/f")->data.find('\0') != std::string::npos ? 1 : 0;
     }
@@ -100,7 +105,7 @@ TEST(SimDiskTest, AFailedSyncLeavesItsPagesCleanAndUnwritten) {
   SimDisk disk(1, 4096);
   const InodePtr file = MakeFile(&disk, "/f");
   ASSERT_EQ(disk.SyncDir("/"), DiskResult::kOk);
-  ASSERT_EQ(disk.Append("/f", file.get(), "lost"), DiskResult::kOk);
+  ASSERT_EQ(Append(&disk, "/f", "lost"), DiskResult::kOk);
   disk.SetFaultHook([](DiskOp op, const std::string&) {
     return op == DiskOp::kSync ? DiskResult::kIoError : DiskResult::kOk;
   });
@@ -114,10 +119,9 @@ TEST(SimDiskTest, AFailedSyncLeavesItsPagesCleanAndUnwritten) {
 
 TEST(SimDiskTest, AShortReadGivesTheFirstPagesOnly) {
   SimDisk disk(1, 4096);
-  InodePtr file;
-  ASSERT_EQ(disk.Create("/file", &file), DiskResult::kOk);
+  const InodePtr file = MakeFile(&disk, "/file");
   const std::string bytes = std::string(4096, 'a') + std::string(4096, 'b');
-  ASSERT_EQ(disk.Append("/file", file.get(), bytes), DiskResult::kOk);
+  ASSERT_EQ(Append(&disk, "/file", bytes), DiskResult::kOk);
   disk.SetFaultHook([](DiskOp op, const std::string&) {
     return op == DiskOp::kRead ? DiskResult::kShort : DiskResult::kOk;
   });
@@ -146,8 +150,8 @@ TEST(SimDiskTest, ARenamedDirectoryTakesItsFilesAlong) {
 TEST(SimDiskTest, NothingWorksAfterItWasKilled) {
   SimDisk disk(1, 4096);
   disk.KillAfter(1);
-  const InodePtr file = MakeFile(&disk, "/f");
-  EXPECT_EQ(disk.Append("/f", file.get(), "x"), DiskResult::kIoError);
+  MakeFile(&disk, "/f");
+  EXPECT_EQ(Append(&disk, "/f", "x"), DiskResult::kIoError);
   EXPECT_TRUE(disk.dead());
   InodePtr again;
   EXPECT_EQ(disk.Open("/f", &again), DiskResult::kIoError);

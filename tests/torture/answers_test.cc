@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
-#include <filesystem>
 #include <thread>
 
 #include "rpc.grpc.pb.h"
@@ -89,8 +88,7 @@ TEST(Answers, AreLookedAtByEveryClient) {
   Options options;
   options.clients = 1;
   options.endpoints = {server.endpoint()};
-  const std::string path = testing::TempDir() + "raftkv-answers-test.jsonl";
-  auto recorder = Recorder::Make(path).value();
+  const auto recorder = Recorder::Make("/dev/null").value();
   Workload workload(options, options.endpoints, recorder.get());
   workload.Start();
   for (int i = 0; i < 3000 && recorder->malformed().empty(); ++i) {
@@ -99,7 +97,6 @@ TEST(Answers, AreLookedAtByEveryClient) {
   workload.Stop();
   ASSERT_THAT(recorder->malformed(), testing::Not(IsEmpty()));
   EXPECT_THAT(recorder->malformed()[0], HasSubstr("key 'another' was not asked for"));
-  std::filesystem::remove(path);
 }
 
 }  // namespace

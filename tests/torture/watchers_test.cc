@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
-#include <filesystem>
 #include <functional>
 #include <memory>
 #include <thread>
@@ -39,8 +38,7 @@ std::string ComplaintAbout(std::function<grpc::Status(Stream*)> serve) {
   Options options;
   options.watchers = 1;
   options.endpoints = {server.endpoint()};
-  const std::string path = testing::TempDir() + "raftkv-watchers-" + server.endpoint();
-  auto recorder = Recorder::Make(path).value();
+  const auto recorder = Recorder::Make("/dev/null").value();
   VersionPool pool;
   const Historian historian(options, options.endpoints, "k/", 1, &pool);
   Watchers watchers(options, options.endpoints, "k/", 1, &pool, &historian, recorder.get());
@@ -49,7 +47,6 @@ std::string ComplaintAbout(std::function<grpc::Status(Stream*)> serve) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   watchers.Stop();
-  std::filesystem::remove(path);
   return recorder->malformed().empty() ? "" : recorder->malformed()[0];
 }
 
