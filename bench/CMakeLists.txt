@@ -14,7 +14,7 @@ target_link_libraries(ceiling PRIVATE
   raftkv_server raftkv_grpc CLI11::CLI11 absl::synchronization raftkv_allocator raftkv_options)
 set_target_properties(ceiling PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
-# Watches and leases, for bench/compare-watches. Not installed.
+# Watches and leases, for bench/compare. Not installed.
 add_executable(raftkv-watch-bench watch_bench.cc)
 target_link_libraries(raftkv-watch-bench PRIVATE
   raftkv_bench_parts raftkv_grpc absl::synchronization raftkv_allocator raftkv_options)

@@ -1,4 +1,4 @@
-// One client of the load: a request at a time, its messages used again for each.
+// A client of the load generator. It sends one request at a time and reuses its messages.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@
 
 namespace raftkv::bench {
 
-// What the clients of a run draw from.
+// Gives all clients of a run their keys and values.
 struct Sources {
   explicit Sources(const BenchOptions& options);
 
@@ -32,7 +32,7 @@ class Client final : public UnaryCall::Caller {
 
   // Sends a request that was due at `start`; latency counts from there.
   void SendNext(Clock::time_point start, Clock::time_point now);
-  // The same once more.
+  // Sends the last request again.
   void SendAgain(Clock::time_point now);
   // Ends the request as one that took too long.
   void TimeOut();

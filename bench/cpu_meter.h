@@ -1,4 +1,4 @@
-// The CPU that the generator used, and the processes under load, over the measured time.
+// Measures the CPU time of the load generator and of other processes, from Begin to End.
 #pragma once
 
 #include <vector>
@@ -13,12 +13,12 @@ class CpuMeter {
   void Begin() { begin_ = Read(); }
   void End() { end_ = Read(); }
 
-  // Of this process, user and system.
+  // Returns the user and system time of this process.
   double own_seconds() const { return end_.own_seconds - begin_.own_seconds; }
-  // What share of all processors that was.
+  // Returns the same in percent of all processors.
   double own_percent() const;
   bool has_others() const { return !others_.empty(); }
-  // Of each of the others.
+  // Returns the CPU time of each other process.
   std::vector<double> others_seconds() const;
 
  private:

@@ -38,11 +38,10 @@ class Histogram {
     return count_ == 0 ? 0 : static_cast<double>(sum_) / static_cast<double>(count_);
   }
 
-  // The least value that at least the share `p` of all values does not exceed; too large by less
-  // than 1%, never too small. 0 of nothing.
+  // Returns the percentile `p` (0 to 1), rounded up by less than 1%, or 0 if there are no values.
   uint32_t Percentile(double p) const;
 
-  // Those that are not empty, in order.
+  // Returns the buckets that are not empty, in order.
   std::vector<Bucket> buckets() const;
 
  private:

@@ -1,4 +1,4 @@
-"""What bench/endure and bench/measure-node share: nodes on loopback, load on them, and their sizes.
+"""What the scripts in bench/ share: nodes on loopback, load on them, and their sizes.
 
 The nodes are the end-to-end tests' (tests/e2e/harness): processes with their data in a temporary
 directory, ended by their own id. They run with raftkvd's defaults.
@@ -85,12 +85,6 @@ def settle(node):
 def log_span(node):
     values = metrics(node)
     return int(values["raftkv_raft_last_index"] - values["raftkv_raft_first_index"] + 1)
-
-
-def rss_bytes(node):
-    # The node's own process: setpriv, which started it, became it.
-    with open(f"/proc/{node.process.pid}/status", encoding="ascii") as file:
-        return int(re.search(r"VmRSS:\s*(\d+) kB", file.read()).group(1)) * 1024
 
 
 def fields(line):

@@ -1,4 +1,4 @@
-// What raftkv-bench is asked for.
+// The command line of raftkv-bench.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ struct BenchOptions {
   std::string token;  // from a login; empty: none is sent
   double timeout_seconds = 30;
 
-  // An open loop, if it is not 0: then there are as many clients as it takes, but at most these.
+  // Requests a second of an open loop, which adds clients up to `clients_max`. 0: a closed loop.
   double rate = 0;
   Spacing spacing = Spacing::kPoisson;
   int clients_max = 1000;
@@ -61,7 +61,7 @@ struct BenchOptions {
   bool open_loop() const { return rate > 0; }
 };
 
-// Fills `options`; false: end now with `exit_code`, what there was to say was said.
+// Fills `options`. Returns false after printing help or an error: then exit with `exit_code`.
 bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_code);
 
 }  // namespace raftkv::bench

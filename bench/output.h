@@ -1,4 +1,4 @@
-// Lines that say what was measured, for people and for programs.
+// Formats results as text, CSV or JSON.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace raftkv::bench {
 
-// What only the whole run has.
+// Figures that exist for the whole run, but not for an interval.
 struct Totals {
   const CpuMeter* cpu;
   double drain_seconds;  // from the last request sent to the last answer

@@ -227,7 +227,8 @@ def summary(data):
 
 INTRO = """# Benchmarks
 
-This page compares raftkv with etcd. `bench/compare` measures both and writes this page from the results.
+To see how fast raftkv is compared with etcd, look at the ratios under [Three nodes](#three-nodes). [Targets](#targets) lists the
+project's own goals, and which of them are met. `bench/compare` measures both systems and writes this page.
 
 How the comparison works:
 
@@ -256,7 +257,7 @@ AGAIN = """## Repeat the measurement
 
 `--targets` measures only what the table of targets needs, with shorter tests and one round of sustained puts. `--quick` only shows
 that everything works. `--only put-64 get-64` measures just these two tests. See
-[operations.md](operations.md) for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
+[load-generator.md](load-generator.md) for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
 behave as the data grows.
 """
 

@@ -1,4 +1,4 @@
-// What one stretch of a run showed.
+// Collects the latencies and failures of a run, or of one interval of it.
 #pragma once
 
 #include <cstdint>
@@ -12,16 +12,16 @@ namespace raftkv::bench {
 
 class Result {
  public:
-  // `last_answer`: a wait that began before counts in full.
+  // Starts anew. The first gap is measured from `last_answer`, which may be before `now`.
   void Begin(Clock::time_point now, Clock::time_point last_answer);
   Clock::time_point begin() const { return begin_; }
   Clock::time_point last_answer() const { return last_answer_; }
 
-  // `start`: when the request was sent or, in an open loop, was to be sent. `found`: it did what
-  // depends on there being such a key.
+  // Counts a success. `start` is when the request was sent or, in an open loop, was due. For
+  // `found`, see Client::found.
   void Answered(Clock::time_point start, Clock::time_point now, bool found);
   void Failed(const std::string& code, const std::string& message);
-  // It was due, but there was no client to send it.
+  // Counts a request that was due while no client was free to send it.
   void Unstarted() { ++unstarted_; }
 
   // The time since the last answer counts too: nothing at all may have been answered.

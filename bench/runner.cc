@@ -168,8 +168,8 @@ void Runner::AddClient() {
   client->SetOnEnd([this, client] { Take(client); });
 }
 
-// What is due is sent, however late it is, and if there is nobody to send it, it is counted: who
-// waits for a client to be free is not seen by the server, and would make any latency up.
+// Sends what is due, however late. If no client is free, the request is counted as unstarted: a
+// wait for a free client would add latency that the server has not caused.
 void Runner::StartDue(Clock::time_point now) {
   Clock::time_point start;
   while (!Finished(schedule_->next()) && schedule_->TakeDue(now, &start)) {

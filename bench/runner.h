@@ -1,4 +1,4 @@
-// One run: the clients, and what they were answered.
+// Drives the clients of one run, and prints the results.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ class Runner {
   // Prints as it goes and at the end. Once only.
   void Run();
 
-  // Whether everything was answered well, or at least (of a load) at last.
+  // Prints failures to stderr, and returns whether the run counts as a success.
   bool Report() const;
 
  private:

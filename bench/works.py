@@ -1,4 +1,4 @@
-"""The works that bench/compare gives each system, and how one is measured."""
+"""Defines the workloads ("works") of bench/compare, and measures them."""
 
 import dataclasses
 import json

@@ -1,6 +1,7 @@
 """Fixtures: clusters that are always cleaned up, deadlines, and logs of what failed."""
 
 import faulthandler
+import itertools
 import os
 import pathlib
 import re
@@ -16,10 +17,12 @@ from harness.cluster import ETCD, REPO, Cluster
 
 _KEEP_DIR = pathlib.Path(os.environ.get("RAFTKV_E2E_LOGS", REPO / "build/e2e-logs"))
 _DEADLINE_S = 60
+_test_numbers = itertools.count(1)
 
 
 def pytest_configure(config):
     del config
+    os.environ["ETCDCTL_API"] = "3"
     # ctest and people end us with SIGTERM: clean up then as on Ctrl-C.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     # Some tests open thousands of connections, and the usual limit is 1,024.
@@ -104,10 +107,27 @@ def three(make_cluster):
 
 
 @pytest.fixture(scope="module")
-def shared_cluster(request):
+def cluster(request):
     """Three ready nodes for all tests of a module that do them no harm."""
     cluster = Cluster(3, heartbeat_ms=50, election_ms=500)
     try:
         yield cluster.start()
     finally:
         _close(request, cluster)
+
+
+@pytest.fixture
+def node(cluster):
+    """A follower of that cluster, where more can go wrong than at the leader."""
+    return cluster.follower()
+
+
+@pytest.fixture
+def client(node):
+    return node.client
+
+
+@pytest.fixture
+def prefix():
+    """A prefix for the keys of one test, in a cluster that tests share."""
+    return b"test%d/" % next(_test_numbers)

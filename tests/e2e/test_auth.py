@@ -9,7 +9,7 @@ import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
 from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, add_users,
-                          call, enable, log_in, log_in_root, outcome, remove_users, token_of)
+                          enable, log_in, log_in_root, outcome, remove_users, token_of)
 from harness.background import Background
 from harness.client import op_delete, op_put, op_range, op_txn
 from harness.cluster import Cluster
@@ -26,17 +26,14 @@ NOT_ALLOWED = "3 invalid auth management"
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster(3, heartbeat_ms=50, election_ms=500, bcrypt_cost=4)
-    try:
+    with Cluster(3, heartbeat_ms=50, election_ms=500, bcrypt_cost=4) as cluster:
         yield cluster.start()
-    finally:
-        cluster.close()
 
 
 @pytest.fixture
 def client(cluster):
     """A client of a follower, where more can go wrong. There are no users and no keys."""
-    client = cluster.others(cluster.leader())[0].client
+    client = cluster.follower().client
     yield client
     remove_users(client)
     client.delete(b"\0", b"\0")
@@ -329,7 +326,7 @@ def test_what_only_root_may_do(u):
         "its password": (lambda: auth.UserChangePassword(name="u", password="x"), DENIED),
         "status": (u.status, OK),
         "members": (u.members, OK),
-        "alarms": (lambda: call(u, "Maintenance/Alarm"), OK),
+        "alarms": (lambda: u.invoke("Maintenance/Alarm"), OK),
     })
 
 
@@ -337,13 +334,13 @@ def test_what_only_root_may_do(u):
 def test_what_only_root_may_do_here(cluster, u):
     check({
         "compact": (lambda: u.compact(1), DENIED),
-        "defragment": (lambda: call(u, "Maintenance/Defragment"), DENIED),
-        "hash": (lambda: call(u, "Maintenance/Hash"), DENIED),
-        "hash of keys": (lambda: call(u, "Maintenance/HashKV"), DENIED),
+        "defragment": (lambda: u.invoke("Maintenance/Defragment"), DENIED),
+        "hash": (lambda: u.invoke("Maintenance/Hash"), DENIED),
+        "hash of keys": (lambda: u.invoke("Maintenance/HashKV"), DENIED),
         "snapshot": (lambda: u.raw("/etcdserverpb.Maintenance/Snapshot", b""), DENIED),
-        "move the leader": (lambda: call(u, "Maintenance/MoveLeader", targetID=1), DENIED),
+        "move the leader": (lambda: u.invoke("Maintenance/MoveLeader", targetID=1), DENIED),
         "raise an alarm": (
-            lambda: call(u, "Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE"), DENIED),
+            lambda: u.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE"), DENIED),
         "add a member": (lambda: u.member_add("http://127.0.0.1:1"), DENIED),
         "remove a member": (lambda: u.member_remove(1), DENIED),
     })
@@ -525,8 +522,7 @@ def test_locks_and_elections_need_rights_to_their_keys(u):
 def test_a_revoked_right_ends_the_view_of_an_election(root, u):
     election = Service(root, "v3electionpb.Election")
     leader = election.Campaign(name=b"a", value=b"1").leader
-    seen = Service(u, "v3electionpb.Election").stream("Observe", "LeaderRequest", "LeaderResponse",
-                                                      name=b"a")
+    seen = Service(u, "v3electionpb.Election").stream("Observe", name=b"a")
     assert next(seen).kv.value == b"1"
     Auth(root).UserRevokeRole(name="u", role="r")
     election.Proclaim(leader=leader, value=b"secret")

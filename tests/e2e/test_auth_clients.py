@@ -3,7 +3,6 @@
 With RAFTKV_E2E_ETCD these tests run against etcd.
 """
 
-import os
 import subprocess
 
 import etcd3
@@ -23,8 +22,7 @@ class Etcdctl:
 
     def start(self, *words):
         return subprocess.Popen([*self.command, *words], stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True,
-                                env={**os.environ, "ETCDCTL_API": "3"})
+                                stderr=subprocess.STDOUT, text=True)
 
     def __call__(self, *words):
         """Returns what it prints, with the error if it fails."""
@@ -85,7 +83,7 @@ def test_etcdctl(node):
 
     assert "Password updated" in subprocess.run(
         [*root.command, "user", "passwd", "app", "--interactive=false"], input="new\n", text=True,
-        capture_output=True, check=True, env={**os.environ, "ETCDCTL_API": "3"}).stdout
+        capture_output=True, check=True).stdout
     assert "authentication failed" in app("get", "app/a")
     assert Etcdctl(node, "app:new")("get", "app/a") == "app/a\n1\n"
     assert "Authentication Disabled" in root("auth", "disable")

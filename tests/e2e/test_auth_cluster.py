@@ -1,15 +1,14 @@
 """Users and rights on three nodes, some of which lag, are cut off, die or are replaced."""
 
-import os
 import random
 import subprocess
 import threading
 
 import pytest
-from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, call,
-                          enable, log_in, log_in_root, outcome, secure, token_of)
+from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, enable,
+                          log_in, log_in_root, outcome, secure, token_of)
 from harness.ports import free_port
-from harness.tools import raftkvctl
+from harness.tools import restore
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -17,7 +16,6 @@ pytestmark = pytest.mark.raftkv_only
 
 # So that no election on a busy machine changes what a call answers.
 CALM = {"heartbeat_ms": 50, "election_ms": 500}
-
 
 
 @pytest.fixture
@@ -105,7 +103,7 @@ def put_without_a_leader(cluster, node, client, meanwhile):
 def test_a_user_is_deleted_while_its_put_waits_for_a_leader(make_cluster):
     cluster = make_cluster(3, **CALM, proxied=True, bcrypt_cost=4).start()
     u = secure(cluster)
-    node = cluster.others(cluster.leader())[0]
+    node = cluster.follower()
     result = put_without_a_leader(cluster, node, node.client.with_metadata(*u),
                                   lambda root: Auth(root).UserDelete(name="u"))
     assert result in (DENIED, BAD_TOKEN)
@@ -114,7 +112,7 @@ def test_a_user_is_deleted_while_its_put_waits_for_a_leader(make_cluster):
 
 def test_authentication_is_turned_on_while_a_put_waits_for_a_leader(make_cluster):
     cluster = make_cluster(3, **CALM, proxied=True, bcrypt_cost=4).start()
-    node = cluster.others(cluster.leader())[0]
+    node = cluster.follower()
 
     def turn_on(client):
         cluster.metadata = enable(client)[0].metadata
@@ -126,7 +124,7 @@ def test_authentication_is_turned_on_while_a_put_waits_for_a_leader(make_cluster
 def test_a_late_member_refuses_reads_without_login(make_cluster):
     """Once it has applied what a read needs, it knows that authentication is on."""
     cluster = make_cluster(3, **CALM, bcrypt_cost=4).start()
-    late = cluster.others(cluster.leader())[0]
+    late = cluster.follower()
     stranger = late.client.with_metadata()
     assert outcome(stranger.get, b"aa") == OK
     late.pause()
@@ -150,12 +148,11 @@ def test_a_restarted_member_lets_nobody_in_before_it_has_replayed_the_rights(mak
     cluster = make_cluster(3, **CALM, bcrypt_cost=4).start()
     cluster.leader().client.put(b"aa", b"secret")
     u = secure(cluster)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     alone = cluster.nodes[0].start()
     wait_until(lambda: alone.metric("raftkv_applied_index"), "it has replayed what it can")
     stranger = alone.client.with_metadata()
-    wait_until(lambda: outcome(call, stranger, "Maintenance/Status") in (OK, NOBODY), "it answers")
+    wait_until(lambda: outcome(stranger.invoke, "Maintenance/Status") in (OK, NOBODY), "it answers")
     assert outcome(stranger.range, b"aa", serializable=True, timeout_s=1) != OK
     for node in cluster.others(alone):
         node.start()
@@ -204,7 +201,7 @@ def test_kills_between_changes(cluster):
 
 def test_members_change_through_a_follower(cluster):
     """The follower asks the leader, as the client's user."""
-    follower = cluster.others(cluster.leader())[0]
+    follower = cluster.follower()
     url = f"http://127.0.0.1:{free_port()}"
     assert outcome(as_u(follower).member_add, url) == DENIED
     added = follower.client.member_add(url, learner=True)
@@ -235,7 +232,7 @@ def test_a_snapshot_brings_users_and_rights(make_cluster):
     assert outcome(client.range, b"a", b"d", serializable=True) == DENIED
     assert outcome(new.client.with_metadata().get, b"a", serializable=True) == NOBODY
     (identity,) = (m.ID for m in leader.client.members().members if new.peer_url in m.peerURLs)
-    wait_until(lambda: outcome(call, leader.client, "Cluster/MemberPromote", ID=identity) == OK,
+    wait_until(lambda: outcome(leader.client.invoke, "Cluster/MemberPromote", ID=identity) == OK,
                "it votes", poll_s=0.1)
     assert state_of(new) == expected
 
@@ -246,13 +243,10 @@ def test_a_backup_has_users_but_no_tokens(cluster, make_cluster, tmp_path):
     done = subprocess.run(
         ["etcdctl", f"--endpoints={cluster.nodes[0].address}", f"--user=root:{ROOT_PASSWORD}",
          "snapshot", "save", path],
-        env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, timeout=30, check=False)
+        capture_output=True, timeout=30, check=False)
     assert done.returncode == 0, done.stderr.decode()
-    restored = make_cluster(1, bcrypt_cost=4)
-    (node,) = restored.nodes
-    raftkvctl([], "snapshot", "restore", path, "--name", node.name, "--data-dir", node.data_dir,
-              "--initial-cluster", f"{node.name}={node.peer_url}", "--initial-cluster-token", "e2e",
-              "--initial-advertise-peer-urls", node.peer_url)
+    (node,) = make_cluster(1, bcrypt_cost=4).nodes
+    restore(node, path)
     node.start().wait_ready()
     assert outcome(node.client.get, b"aa") == NOBODY
     for metadata in (cluster.u, cluster.metadata):

@@ -113,8 +113,7 @@ def test_no_secret_is_written_down(make_cluster):
     for node in cluster.nodes:
         shown[f"metrics of {node}"] = node.http_get("/metrics")[1]
     # What a killed node leaves is not compressed yet.
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     kept = {path: path.read_bytes() for node in cluster.nodes
             for path in node.data_dir.rglob("*") if path.is_file()}
     cluster.start()

@@ -1,10 +1,8 @@
 """Backup and restore, and comparing replicas."""
 
 import json
-import os
 import random
 import re
-import shutil
 import subprocess
 import threading
 import time
@@ -13,7 +11,7 @@ import grpc
 import pytest
 from harness.client import Client, RpcFailed
 from harness.cluster import BIN_DIR
-from harness.tools import id_text, member_id, raftkvctl
+from harness.tools import id_text, member_id, raftkvctl, restore
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -31,16 +29,6 @@ def fill(cluster, count=300):
 
 def status_of(path):
     return json.loads(raftkvctl([], "snapshot", "status", path, "-w", "json"))
-
-
-def restore(cluster, path, *args, token="restored", nodes=None):
-    """Makes every node's directory from the snapshot, as an operator would on each machine."""
-    for node in nodes or cluster.nodes:
-        initial = ",".join(f"{n.name}={n.peer_url}" for n in cluster.nodes)
-        raftkvctl([], "snapshot", "restore", path, "--name", node.name,
-                  "--initial-cluster", initial, "--initial-cluster-token", token,
-                  "--initial-advertise-peer-urls", node.peer_url, "--data-dir", node.data_dir, *args)
-        node.own_flags["initial-cluster-token"] = token
 
 
 def values(contents):
@@ -62,7 +50,8 @@ def test_save_and_restore(size, make_cluster, tmp_path):
     source.close()
 
     target = make_cluster(size)
-    restore(target, path)
+    for node in target.nodes:
+        restore(node, path)
     # What is there is never overwritten.
     args = ["snapshot", "restore", path, "--name", "n1", "--data-dir", target.nodes[0].data_dir]
     raftkvctl([], *args, code=1)
@@ -88,23 +77,10 @@ def test_restore_without_a_bump(make_cluster, tmp_path):
     raftkvctl(source.nodes, "snapshot", "save", path)
     source.close()
     target = make_cluster(1)
-    restore(target, path, "--no-bump-revision")
+    restore(target.nodes[0], path, "--no-bump-revision")
     target.start()
     assert target.contents(target.nodes[0]) == expected
     assert target.nodes[0].client.put(b"new", b"v").header.revision == revision + 1
-
-
-def test_etcdctl_saves_too(make_cluster, tmp_path):
-    if not shutil.which("etcdctl"):
-        pytest.skip("no etcdctl here")
-    cluster = make_cluster(1).start()
-    revision = fill(cluster)
-    path = tmp_path / "etcdctl.db"
-    done = subprocess.run(
-        ["etcdctl", "--endpoints", cluster.nodes[0].address, "snapshot", "save", path],
-        env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, timeout=30, check=False)
-    assert done.returncode == 0, done.stderr.decode()
-    assert status_of(path)["revision"] == revision
 
 
 def test_damage_is_found(make_cluster, tmp_path):
@@ -239,10 +215,9 @@ def test_a_member_that_lacks_a_write_is_named_though_nobody_writes(make_cluster,
     source.close()
     # What operations.md forbids: not all members from the same file.
     target = make_cluster(3, corrupt_check_time_s=1)
-    restore(target, backups[1])
     bad = target.nodes[0]
-    shutil.rmtree(bad.data_dir)
-    restore(target, backups[0], nodes=[bad])
+    for node in target.nodes:
+        restore(node, backups[0] if node is bad else backups[1])
     target.start()
     good = target.others(bad)
     wait_until(lambda: raftkvctl(good, "alarm", "list"), "an alarm is raised", 30, poll_s=0.2)

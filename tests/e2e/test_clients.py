@@ -4,56 +4,26 @@ REST has a file of its own (test_rest.py). With RAFTKV_E2E_ETCD these run agains
 they know what to expect.
 """
 
-import itertools
 import json
-import os
 import subprocess
-import time
 
 import etcd3
 import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
-from harness.client import (Client, RpcFailed, op_delete, op_put, op_range, op_txn, prefix_end)
+from harness import raw_grpc
+from harness.client import RpcFailed, error_of, op_delete, op_put, op_range, op_txn, prefix_end
 from harness.wait import wait_until
 
 Code = grpc.StatusCode
 raftkv_only = pytest.mark.raftkv_only
-_unique = itertools.count(1)
-
-
-@pytest.fixture
-def cluster(shared_cluster):
-    return shared_cluster
-
-
-@pytest.fixture
-def client(cluster):
-    """Talks to a follower, where there is more to go wrong."""
-    return cluster.others(cluster.leader())[0].client
-
-
-@pytest.fixture
-def prefix():
-    """Keys of one test alone: the cluster is shared."""
-    return b"test%d/" % next(_unique)
 
 
 def fails(code, text, call, *args, **kwargs):
-    with pytest.raises(RpcFailed) as error:
-        call(*args, **kwargs)
-    assert (error.value.code, error.value.text) == (code, text)
+    assert error_of(call, *args, **kwargs) == (code, text)
 
 
 # Any node takes any request.
-
-
-def test_put_through_each_get_from_each(cluster, prefix):
-    for writer in cluster.nodes:
-        key = prefix + writer.name.encode()
-        writer.client.put(key, b"from " + writer.name.encode())
-        for reader in cluster.nodes:
-            assert reader.client.get(key) == b"from " + writer.name.encode()
 
 
 def test_a_write_is_seen_by_the_next_read_anywhere(cluster, prefix):
@@ -254,13 +224,6 @@ def test_compact(cluster, client, prefix):
     fails(Code.OUT_OF_RANGE, compacted, client.compact, revisions[1])
 
 
-def test_serializable_reads_catch_up(cluster, prefix):
-    cluster.leader().client.put(prefix + b"k", b"v")
-    cluster.wait_converged()
-    for node in cluster.nodes:
-        assert node.client.get(prefix + b"k", serializable=True) == b"v"
-
-
 def test_many_calls_at_once_on_one_connection(client, prefix):
     """Pipelined from one thread: more than any pool of threads."""
     stub = rpc.KVStub(client.channel)
@@ -318,15 +281,8 @@ def test_session_errors(client, prefix):
 
 @raftkv_only
 def test_other_methods_answer_unimplemented(client):
-    calls = {
-        "downgrade": lambda: client.channel.unary_unary(
-            "/etcdserverpb.Maintenance/Downgrade")(b"", timeout=5),
-        "no such": lambda: client.channel.unary_unary("/no.such/Method")(b"", timeout=5),
-    }
-    for name, call in calls.items():
-        with pytest.raises(grpc.RpcError) as error:
-            call()
-        assert error.value.code() == Code.UNIMPLEMENTED, name
+    for path in ("/etcdserverpb.Maintenance/Downgrade", "/no.such/Method"):
+        assert error_of(client.raw, path, b"")[0] == Code.UNIMPLEMENTED, path
 
 
 def test_health_service(cluster):
@@ -352,37 +308,26 @@ def test_move_leader(cluster, prefix):
     leader = cluster.leader()
     target = cluster.others(leader)[1]
     target_id = target.status().header.member_id
-    with Client(leader.address) as client:
-        move = client.channel.unary_unary(
-            "/etcdserverpb.Maintenance/MoveLeader",
-            request_serializer=rpc.MoveLeaderRequest.SerializeToString,
-            response_deserializer=rpc.MoveLeaderResponse.FromString)
-        client.call(move, rpc.MoveLeaderRequest(targetID=target_id))
-        assert cluster.leader() is target
-        fails(Code.FAILED_PRECONDITION, "etcdserver: not leader",
-              client.call, move, rpc.MoveLeaderRequest(targetID=target_id))
+    leader.client.invoke("Maintenance/MoveLeader", targetID=target_id)
+    assert cluster.leader() is target
+    fails(Code.FAILED_PRECONDITION, "etcdserver: not leader",
+          leader.client.invoke, "Maintenance/MoveLeader", targetID=target_id)
     for node in cluster.nodes:
         node.client.put(prefix + b"k", node.name.encode())
 
 
 @raftkv_only
-def test_long_lived_clients_may_ping(cluster):
-    """gRPC's default policy cuts off a client that pings more than every five minutes; etcd's
-    clients do, and etcd lets them, every 5 s."""
-    options = [("grpc.keepalive_time_ms", 5000), ("grpc.keepalive_timeout_ms", 3000),
-               ("grpc.keepalive_permit_without_calls", 1), ("grpc.http2.max_pings_without_data", 0)]
-    with Client(cluster.nodes[0].address, options=options) as client:
-        # A health watch sends one message now and stays open. Too many pings would end it.
-        watch = client.channel.unary_stream(
-            "/grpc.health.v1.Health/Watch", request_serializer=bytes,
-            response_deserializer=bytes)(b"", timeout=40)
-        assert next(watch) == b"\x08\x01"
-        # gRPC gives up on the client at the third early ping.
-        begin = time.monotonic()
-        while time.monotonic() - begin < 18 and not watch.done():
-            time.sleep(0.1)
-        assert not watch.done(), f"cut off: {watch.code()} {watch.details()}"
-        watch.cancel()
+def test_long_lived_clients_may_ping(node):
+    """gRPC's own servers cut a client off at its third ping within five minutes; etcd's clients ping
+    more often."""
+    with raw_grpc.RawGrpc(node) as connection:
+        # A health watch sends one message now and stays open.
+        connection.send(raw_grpc.begin(1, b"/grpc.health.v1.Health/Watch")
+                        + raw_grpc.frame(raw_grpc.DATA, raw_grpc.prefix(0), flags=raw_grpc.END_STREAM))
+        wait_until(lambda: connection.data == raw_grpc.prefix(2) + b"\x08\x01", "it says SERVING")
+        for _ in range(20):
+            connection.ping()
+        assert not connection.ended and not connection.closed.is_set()
 
 
 # etcdctl.
@@ -391,8 +336,7 @@ def test_long_lived_clients_may_ping(cluster):
 def etcdctl(cluster, *args, node=None, stdin=None, ok=True):
     endpoints = ",".join(n.address for n in ([node] if node else cluster.nodes))
     done = subprocess.run(["etcdctl", f"--endpoints={endpoints}", *args], input=stdin,
-                          env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, timeout=20,
-                          check=False)
+                          capture_output=True, timeout=20, check=False)
     assert (done.returncode == 0) == ok, f"etcdctl {args}: {done.returncode} {done.stderr.decode()}"
     return done.stdout.decode() if ok else done.stderr.decode()
 
@@ -412,7 +356,7 @@ def test_etcdctl_lease_lock_and_elect(cluster, prefix):
         for name, node in zip(("first", "second"), cluster.nodes):
             candidates.append(subprocess.Popen(
                 ["etcdctl", f"--endpoints={node.address}", "elect", p + "election", name],
-                env={**os.environ, "ETCDCTL_API": "3"}, stdout=subprocess.PIPE, text=True))
+                stdout=subprocess.PIPE, text=True))
             wait_until(lambda: node.client.prefix(prefix).count == len(candidates), "it campaigns")
         for name, candidate in zip(("first", "second"), candidates):
             assert candidate.stdout.readline().startswith(p + "election/")

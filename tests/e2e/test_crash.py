@@ -54,15 +54,11 @@ def break_and_mend(fault, cluster, workload, rng):
 
 def crash_round(cluster, fault, rng, number):
     """Load, SIGKILL, restart, load, compare."""
-    workload = Workload(cluster, rng.randint(0, 1 << 32), prefix=b"round%d" % number).start()
-    try:
+    with Workload(cluster, rng.randint(0, 1 << 32), prefix=b"round%d" % number) as workload:
         workload.wait_acked(rng.randint(50, 400))
         break_and_mend(fault, cluster, workload, rng)
         cluster.wait_ready()
         workload.wait_acked(rng.randint(50, 200))
-        workload.stop()
-    finally:
-        workload.close()
     workload.check_cluster(cluster, rng)
     return workload
 

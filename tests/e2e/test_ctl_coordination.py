@@ -10,7 +10,7 @@ import subprocess
 import threading
 
 import pytest
-from harness.cluster import BIN_DIR, Cluster
+from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 
 
@@ -55,15 +55,6 @@ class Ctl:
 def run(nodes, *args):
     with Ctl(nodes, *args) as ctl:
         return ctl.end(), "".join(ctl.out)
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    cluster = Cluster(3)
-    try:
-        yield cluster.start()
-    finally:
-        cluster.close()
 
 
 def test_watch_prints_changes(cluster):

@@ -9,8 +9,8 @@ import subprocess
 import pytest
 from harness.client import RpcFailed
 from harness.cluster import BIN_DIR, REPO
+from harness.dump import kill_all_mid_load, run_dump
 from harness.tools import raftkvctl
-from harness.workload import Workload
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -19,12 +19,7 @@ _BUMP = 1_000_000_000
 
 def dump(*args, code=0):
     """The records of a run of raftkv-dump, which must end with `code`."""
-    done = subprocess.run([BIN_DIR / "raftkv-dump", *map(str, args), "-o", "jsonl"],
-                          capture_output=True, timeout=120, check=False)
-    assert done.returncode == code, (
-        f"raftkv-dump {args}: {done.returncode}\n{done.stdout.decode()[-3000:]}"
-        f"{done.stderr.decode()}")
-    return [json.loads(line) for line in done.stdout.decode().splitlines()]
+    return run_dump(*args, codes=[code])[1]
 
 
 def record(records, kind):
@@ -45,12 +40,7 @@ def crashed(make_cluster):
     for i in range(300):
         client.put(b"fill/%03d" % (i % 100), b"%d" % i)
     client.delete(b"fill/007")
-    workload = Workload(cluster, seed=4, timeout_s=0.5).start()
-    try:
-        workload.wait_acked(400)
-        node.kill()
-    finally:
-        workload.close()
+    kill_all_mid_load(cluster, seed=4)
     copy = cluster.dir / "crashed"
     shutil.copytree(node.data_dir, copy)
     node.start().wait_ready()
@@ -81,7 +71,7 @@ def values(contents):
 def etcdctl_get_all(node):
     done = subprocess.run(
         ["etcdctl", "--endpoints", node.address, "get", "", "--from-key", "-w", "json"],
-        env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, timeout=30, check=True)
+        capture_output=True, timeout=30, check=True)
     return [(base64.b64decode(kv["key"]), base64.b64decode(kv.get("value", "")))
             for kv in json.loads(done.stdout)["kvs"]]
 
@@ -220,12 +210,7 @@ def test_a_node_starts_on_what_was_salvaged(damage, crashed, make_cluster):
     made = {}
 
     def make(out, flags):
-        done = subprocess.run(
-            [BIN_DIR / "raftkv-dump", "salvage", directory, "--out", out, *flags, "-o", "jsonl"],
-            capture_output=True, timeout=60, check=False)
-        made["code"] = done.returncode
-        made["records"] = [json.loads(line) for line in done.stdout.decode().splitlines()]
-        assert done.returncode in (0, 1), done.stdout.decode() + done.stderr.decode()
+        made["code"], made["records"] = run_dump("salvage", directory, "--out", out, *flags)
 
     target = start_on(make_cluster, make)
     contents = values(target.contents(target.nodes[0]))

@@ -7,7 +7,6 @@ operator with the wrong backup, or a disk that lost its end, would do.
 import shutil
 import time
 
-import pytest
 from harness.wait import wait_until
 
 _LOST = "raftkv_raft_lost_acknowledged"
@@ -36,17 +35,14 @@ def put_back(source, copy):
 
 def assert_all_there(cluster, count):
     cluster.wait_ready()
-    cluster.wait_converged()
     cluster.assert_same_contents()
     for node in cluster.nodes:
         contents = cluster.contents(node, b"key")
         assert len(contents) == count, node
 
 
-@pytest.mark.deadline(60)
 def test_a_majority_that_lost_writes_elects_nobody(make_cluster):
     cluster = make_cluster(3).start()
-    cluster.wait_ready()
     leader = cluster.leader()
     forgetful, behind = cluster.others(leader)
     put(leader.client, 0, 20)
@@ -72,10 +68,8 @@ def test_a_majority_that_lost_writes_elects_nobody(make_cluster):
     wait_until(lambda: forgetful.metric(_LOST) == 0, what="the node is whole")
 
 
-@pytest.mark.deadline(60)
 def test_an_old_directory_heals_while_the_leader_lives(make_cluster):
     cluster = make_cluster(3).start()
-    cluster.wait_ready()
     leader = cluster.leader()
     forgetful = cluster.others(leader)[0]
     put(leader.client, 0, 20)

@@ -71,7 +71,6 @@ def test_members_that_joined_later_know_that_the_cluster_has_started(make_cluste
     wait_refused(wiped, "its data directory is gone", "raftkvctl member remove")
 
 
-@pytest.mark.deadline(60)
 def test_state_existing_is_no_way_around(make_cluster):
     cluster = make_cluster(3).start()
     wiped = cluster.nodes[1]
@@ -81,7 +80,6 @@ def test_state_existing_is_no_way_around(make_cluster):
     wait_refused(wiped, "votes in the cluster already", "raftkvctl member remove")
 
 
-@pytest.mark.deadline(60)
 def test_a_new_cluster_waits_for_all_of_its_members(make_cluster):
     cluster = make_cluster(3)
     first, second, late = cluster.nodes

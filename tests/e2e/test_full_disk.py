@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import pytest
-from harness.client import Client, RpcFailed
+from harness.client import Client, RpcFailed, attempt
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 
@@ -25,14 +25,6 @@ def small_file_system(path, mib=512):
     done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs", path],
                           capture_output=True, check=False)
     return done.returncode == 0
-
-
-def accepts_put(client):
-    try:
-        client.put(b"k2", b"v")
-    except RpcFailed:
-        return False
-    return True
 
 
 @pytest.mark.deadline(90)
@@ -54,7 +46,7 @@ def test_a_full_disk_raises_an_alarm_and_clears_it(make_cluster):
         wait_until(lambda: "NOSPACE" in raftkvctl([node], "alarm", "list"),
                    "the alarm is raised", 30, poll_s=0.2)
         # The node itself notices within a step of its maintenance.
-        wait_until(lambda: not accepts_put(client), "writes are refused", 5)
+        wait_until(lambda: not attempt(client.put, b"k2", b"v"), "writes are refused", 5)
         with pytest.raises(RpcFailed, match="etcdserver: mvcc: database space exceeded"):
             client.put(b"k2", b"v")
         assert client.get(b"k") == b"v"
@@ -63,7 +55,7 @@ def test_a_full_disk_raises_an_alarm_and_clears_it(make_cluster):
         ballast.unlink()
         wait_until(lambda: raftkvctl([node], "alarm", "list") == "", "the alarm clears by itself",
                    30, poll_s=0.2)
-        wait_until(lambda: accepts_put(client), "writes are taken again", 5)
+        wait_until(lambda: attempt(client.put, b"k2", b"v"), "writes are taken again", 5)
     finally:
         cluster.close()
         if mounted:

@@ -17,16 +17,6 @@ _unique = itertools.count(1)
 
 
 @pytest.fixture
-def cluster(shared_cluster):
-    return shared_cluster
-
-
-@pytest.fixture
-def node(cluster):
-    return cluster.others(cluster.leader())[0]
-
-
-@pytest.fixture
 def key():
     return b64(b"gateway%d" % next(_unique))
 

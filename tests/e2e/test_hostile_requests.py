@@ -11,7 +11,7 @@ from harness import random_requests, raw_grpc
 from harness.auth import OK, outcome
 from harness.client import op_range, op_txn
 from harness.gateway import ask, b64
-from harness.messages import message
+from harness.messages import api_paths, message, messages_of
 from harness.raw_http import RawConnection
 
 pytestmark = pytest.mark.raftkv_only
@@ -102,7 +102,7 @@ def test_the_answer_to_head_has_no_body(node):
 
 def test_reflection_does_not_search_for_an_endless_name(node):
     """Protobuf would look up the part before each dot, on the thread that also runs Raft."""
-    request = message("reflection.proto", "grpc.reflection.v1alpha.ServerReflectionRequest")
+    request = message("grpc.reflection.v1alpha.ServerReflectionRequest")
     answer = node.client.raw(_REFLECTION,
                              request(file_containing_symbol="." * 1_000_000).SerializeToString())
     assert b"not found" in answer
@@ -126,7 +126,7 @@ def test_random_requests_with_extreme_values(node):
     print(f"replay: RAFTKV_SEED={_SEED} RAFTKV_ROUNDS={_ROUNDS} "
           "/usr/bin/python3 -m pytest tests/e2e/test_hostile_requests.py -k random")
     rng = random.Random(_SEED)
-    methods = random_requests.methods()
+    methods = {path: messages_of(path)[0] for path in api_paths()}
     # After these the node would refuse most other requests.
     del methods["/etcdserverpb.Auth/AuthEnable"], methods["/etcdserverpb.Maintenance/Alarm"]
     streams = collections.deque()

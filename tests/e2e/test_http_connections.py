@@ -1,7 +1,6 @@
 """What hostile, odd and slow HTTP clients do to others: nothing."""
 
 import itertools
-import pathlib
 import urllib.parse
 
 import pytest
@@ -55,8 +54,8 @@ BODIES = {
 
 
 @pytest.fixture
-def node(shared_cluster):
-    return shared_cluster.leader()
+def node(cluster):
+    return cluster.leader()
 
 
 def cuts(head, body):
@@ -164,12 +163,6 @@ def test_clients_that_take_no_answers_leave_room_for_others(node):
                "requests for keys are taken again")
 
 
-def peak_memory(node):
-    """The most that the process ever held, in bytes."""
-    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text(encoding="ascii")
-    return 1024 * int(status.partition("VmHWM:")[2].split()[0])
-
-
 def test_headers_cost_no_memory(make_cluster):
     """By each of these a server may multiply what it holds."""
     (node,) = make_cluster(1).start().nodes  # one that nobody else's answers take memory of
@@ -177,13 +170,13 @@ def test_headers_cost_no_memory(make_cluster):
     value = b"x" * (1 << 20)
     assert call(node, "PUT", path + "?upsert=true", value).status == 200
     assert call(node, "GET", path).body == value
-    before = peak_memory(node)
+    before = node.memory("VmHWM")
     for headers in ({"Range": "bytes=" + ",".join(["0-"] * 600)}, {"Range": "bytes=5-6"},
                     {"Range": "nonsense"}, {"Accept-Encoding": "gzip, br"}, {"TE": "trailers"}):
         reply = call(node, "GET", path, headers=headers)
         assert (reply.status, reply.body) == (200, value), headers
         assert "content-encoding" not in reply.headers
-    assert peak_memory(node) < before + (32 << 20)
+    assert node.memory("VmHWM") < before + (32 << 20)
 
 
 def test_what_is_too_long_is_refused_and_said(node):

@@ -50,8 +50,7 @@ def test_all_are_there_after_a_kill_of_all(make_cluster):
     cluster = make_cluster(3, **_FREQUENT_CUTS).start()
     with Filler(cluster.nodes, keys=50, value_bytes=_VALUE_BYTES) as filler:
         filler.wait(600)
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill()
     for node in cluster.nodes:
         node.start()
     for node in cluster.nodes:

@@ -4,54 +4,28 @@ The cluster's election timeout is 500 ms, so that the shortest TTL is 1 s. With 
 run against etcd, which is how they know what to expect.
 """
 
-import itertools
 import threading
 import time
 
 import etcd3
 import grpc
 import pytest
-from harness.client import RpcFailed, op_put
-from harness.cluster import Cluster
+from harness.client import error_of, op_put
 from harness.lease import Leases, Renewals
 from harness.wait import wait_until
 
 Code = grpc.StatusCode
 raftkv_only = pytest.mark.raftkv_only
-_unique = itertools.count(1)
 NOT_FOUND = (Code.NOT_FOUND, "etcdserver: requested lease not found")
 
 
 def fails(expected, call, *args, **kwargs):
-    with pytest.raises(RpcFailed) as error:
-        call(*args, **kwargs)
-    assert (error.value.code, error.value.text) == expected
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    """Three nodes for the tests that do them no harm."""
-    cluster = Cluster(3, heartbeat_ms=50, election_ms=500)
-    try:
-        yield cluster.start()
-    finally:
-        cluster.close()
+    assert error_of(call, *args, **kwargs) == expected
 
 
 @pytest.fixture
-def follower(cluster):
-    return cluster.others(cluster.leader())[0]
-
-
-@pytest.fixture
-def leases(follower):
-    """Of a follower, where there is more to go wrong."""
-    return Leases(follower.client)
-
-
-@pytest.fixture
-def prefix():
-    return b"lease%d/" % next(_unique)
+def leases(client):
+    return Leases(client)
 
 
 def gone_after(client, key, since, timeout_s=10):
@@ -157,8 +131,8 @@ def test_time_to_live(cluster, prefix):
         assert (answer.ID, answer.TTL, answer.grantedTTL) == (lease, -1, 0)
 
 
-def test_python_etcd3(follower, prefix):
-    client = etcd3.client(port=follower.client_port)
+def test_python_etcd3(node, prefix):
+    client = etcd3.client(port=node.client_port)
     lease = client.lease(5)
     client.put(prefix + b"k", "v", lease=lease)
     assert lease.keys == [prefix + b"k"]
@@ -272,8 +246,7 @@ def test_leases_outlive_a_restart_of_all(make_cluster, prefix):
     for lease in ids:
         leases.client.put(prefix + b"%d" % lease, b"", lease=lease)
     leases.revoke(5)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.start()
     for node in cluster.nodes:

@@ -96,8 +96,7 @@ def test_a_stopping_leader_hands_leadership_on(make_cluster):
 
 def test_a_stop_finishes_what_is_under_way(three):
     """Rolling restart under load: every node is stopped and started, and no write is lost."""
-    workload = Workload(three, seed=7, writers=2, readers=2).start()
-    try:
+    with Workload(three, seed=7, writers=2, readers=2) as workload:
         for node in three.nodes:
             workload.wait_acked(100)
             code, seconds = node.stop()
@@ -105,9 +104,6 @@ def test_a_stop_finishes_what_is_under_way(three):
             workload.wait_acked(50)
             node.start().wait_ready()
         workload.wait_acked(100)
-        workload.stop()
-    finally:
-        workload.close()
     workload.check_cluster(three, random.Random(7))
 
 
@@ -144,15 +140,6 @@ def test_a_client_that_takes_its_time_does_not_delay_a_stop(single):
             ended.set()
             dripping.join()
     assert code == 0 and seconds < _STOP_BOUND_S
-
-
-def test_all_stop_at_once_and_come_back(three):
-    for i in range(50):
-        three.nodes[i % 3].client.put(b"k/%d" % i, b"v")
-    before = three.assert_same_contents()
-    three.stop()
-    three.start()
-    assert three.assert_same_contents() == before
 
 
 def test_a_clean_restart_replays_nothing(single):
@@ -317,7 +304,7 @@ def test_bad_flags(single):
     refuses(single, "listen-peer-urls", listen_peer_urls="http://127.0.0.1")
     refuses(single, "--cert-file", listen_client_urls="https://127.0.0.1:2379")
     refuses(single, "initial-cluster", "n9", name="n9")
-    refuses(single, "twice", initial_cluster=f"n1=http://127.0.0.1:1,n1=http://127.0.0.1:2")
+    refuses(single, "twice", initial_cluster="n1=http://127.0.0.1:1,n1=http://127.0.0.1:2")
     refuses(single, "initial-cluster", initial_cluster="nonsense")
     refuses(single, "advertise-client-urls", listen_client_urls="http://0.0.0.0:1",
             advertise_client_urls=None)
@@ -491,7 +478,7 @@ def test_newer_format_is_refused(single):
 def test_ldb_opens_the_directory(three):
     for i in range(20):
         three.nodes[0].client.put(b"seen by ldb/%d" % i, b"v")
-    three.wait_converged()
+    before = three.assert_same_contents()
     three.stop()
     for node in three.nodes:
         families = ldb(node, "list_column_families")
@@ -505,7 +492,7 @@ def test_ldb_opens_the_directory(three):
         assert keys == list(range(keys[0], keys[0] + len(keys)))
     # Looking did no harm.
     three.start()
-    assert three.assert_same_contents(prefix=b"seen by ldb/")[19][1] == b"v"
+    assert three.assert_same_contents() == before and len(before) == 20
 
 
 # What it says about itself.

@@ -8,7 +8,7 @@ import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
 from harness.certificates import Authority
-from harness.client import Client, RpcFailed
+from harness.client import Client, attempt
 from harness.lease import Leases
 from harness.raw_grpc import DATA, RESET, RawGrpc, begin, frame, prefix
 from harness.wait import wait_until
@@ -48,13 +48,6 @@ def is_closed(connection):
         return True
 
 
-def peak_memory(node):
-    """The most memory that a node has had, in bytes."""
-    with open(f"/proc/{node.process.pid}/status", encoding="ascii") as status:
-        line = next(line for line in status if line.startswith("VmHWM"))
-    return int(line.split()[1]) * 1024
-
-
 def fill_log_files(client, count=40):
     """Writes until the database needs files that it had not."""
     for i in range(count):
@@ -77,7 +70,7 @@ def test_idle_clients_end_no_node(make_cluster, many_connections):
         many_connections(node.http_port, 400)
     fill_log_files(cluster.leader().client)
     # Its peers can connect to it anew, and it to them.
-    restarted = cluster.others(cluster.leader())[0]
+    restarted = cluster.follower()
     restarted.kill()
     restarted.start().wait_ready()
     for node in cluster.nodes:
@@ -104,10 +97,7 @@ def test_who_comes_too_late_is_refused_at_once(make_cluster, many_connections):
 
 
 def puts(client):
-    try:
-        return client.put(b"k", b"v")
-    except RpcFailed:
-        return False
+    return attempt(client.put, b"k", b"v")
 
 
 @pytest.mark.deadline(120)
@@ -139,10 +129,9 @@ def test_too_few_descriptors_to_run(make_cluster):
 @pytest.mark.parametrize("algorithm", [grpc.Compression.Gzip, grpc.Compression.Deflate])
 def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorithm):
     """A few kilobytes that would become 200 MB."""
-    cluster = make_cluster(1)
-    node = cluster.start().nodes[0]
+    node = make_cluster(1).start().nodes[0]
     node.client.put(b"k", b"v")
-    before = peak_memory(node)
+    before = node.memory("VmHWM")
     bomb = rpc.PutRequest(key=b"k", value=bytes(200 * MEBIBYTE))
     put = rpc.KVStub(node.client.channel).Put
     with pytest.raises(grpc.RpcError) as error:
@@ -154,13 +143,12 @@ def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorith
     for value in (b"text " * 20, b"text " * 200_000):
         put(rpc.PutRequest(key=b"k", value=value), timeout=30, compression=algorithm)
         assert node.client.get(b"k") == value
-    assert peak_memory(node) - before < 50 * MEBIBYTE
+    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
 
 
 def test_compressed_messages_to_the_peers_port(make_cluster):
-    cluster = make_cluster(1)
-    node = cluster.start().nodes[0]
-    before = peak_memory(node)
+    node = make_cluster(1).start().nodes[0]
+    before = node.memory("VmHWM")
     with grpc.insecure_channel(f"127.0.0.1:{node.peer_port}") as channel:
         for name in ("Members", "HashKv"):
             method = channel.unary_unary(f"/raftkv.peer.v1.Peer/{name}")
@@ -172,7 +160,7 @@ def test_compressed_messages_to_the_peers_port(make_cluster):
             list(stream(iter([bytes(200 * MEBIBYTE)]), timeout=30,
                         compression=grpc.Compression.Gzip))
         assert error.value.code() == Code.UNIMPLEMENTED
-    assert peak_memory(node) - before < 50 * MEBIBYTE
+    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
     assert puts(node.client)
 
 
@@ -181,8 +169,7 @@ def test_compressed_messages_to_the_peers_port(make_cluster):
 
 @pytest.mark.parametrize("size, pieces", [(9 << 10, 1), (60 << 10, 1), (200 << 10, 100)])
 def test_large_metadata_harms_no_other_call(make_cluster, size, pieces):
-    cluster = make_cluster(1)
-    node = cluster.start().nodes[0]
+    node = make_cluster(1).start().nodes[0]
     metadata = [(f"header-{i}", "x" * (size // pieces)) for i in range(pieces)]
     kv = rpc.KVStub(node.client.channel)
     kv.Put(rpc.PutRequest(key=b"k", value=b"v"), timeout=5)
@@ -193,8 +180,7 @@ def test_large_metadata_harms_no_other_call(make_cluster, size, pieces):
 
 def test_more_metadata_than_is_taken(make_cluster):
     """It ends the connection, and the next call makes a new one."""
-    cluster = make_cluster(1)
-    node = cluster.start().nodes[0]
+    node = make_cluster(1).start().nodes[0]
     kv = rpc.KVStub(node.client.channel)
     with pytest.raises(grpc.RpcError):
         kv.Range(rpc.RangeRequest(key=b"k"), metadata=[("header", "x" * MEBIBYTE)], timeout=5)
@@ -204,9 +190,8 @@ def test_more_metadata_than_is_taken(make_cluster):
 @pytest.mark.parametrize("port", ["client_port", "peer_port"])
 def test_metadata_without_end(make_cluster, port):
     """One header of 256 MB. gRPC's library would copy what it has of it with each piece that comes."""
-    cluster = make_cluster(1)
-    node = cluster.start().nodes[0]
-    before = peak_memory(node)
+    node = make_cluster(1).start().nodes[0]
+    before = node.memory("VmHWM")
     settings, headers, continuation = 4, 1, 9
     literal_with_length = b"\x00\x01h\x7f\x81\xff\xff\x7f"
     with socket.create_connection(("127.0.0.1", getattr(node, port))) as connection:
@@ -217,7 +202,7 @@ def test_metadata_without_end(make_cluster, port):
             for _ in range(10_000):
                 connection.sendall(frame(continuation, bytes(16_000)))
     assert puts(node.client)
-    assert peak_memory(node) - before < 50 * MEBIBYTE
+    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
 
 
 # Many calls and messages on one connection.
@@ -249,14 +234,14 @@ def long_headers():
 @pytest.mark.parametrize("attack", [unfinished_messages, unread_messages, long_headers])
 def test_a_connection_holds_a_limited_amount_of_memory(make_cluster, attack):
     node = make_cluster(1).start().nodes[0]
-    before = peak_memory(node)
+    before = node.memory("VmHWM")
     with RawGrpc(node) as connection:
         for number, frames in enumerate(attack()):
             connection.send(frames)
             if number % 16 == 0:
                 connection.ping()
         assert puts(node.client)
-    assert peak_memory(node) - before < 500 * MEBIBYTE
+    assert node.memory("VmHWM") - before < 500 * MEBIBYTE
 
 
 def test_rapid_resets_end_the_connection(make_cluster):

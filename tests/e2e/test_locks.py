@@ -6,31 +6,14 @@ import threading
 
 import grpc
 import pytest
-from etcd3 import etcdrpc as rpc
-from harness.client import RpcFailed
-from harness.cluster import Cluster
+from harness.client import RpcFailed, error_of
+from harness.lease import Leases
 from harness.services import Service
 from harness.wait import wait_until
 
 Code = grpc.StatusCode
 raftkv_only = pytest.mark.raftkv_only
 _unique = itertools.count(1)
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    """Three nodes for the tests that do them no harm."""
-    cluster = Cluster(3)
-    try:
-        yield cluster.start()
-    finally:
-        cluster.close()
-
-
-@pytest.fixture
-def client(cluster):
-    """A follower's, where there is more to go wrong."""
-    return cluster.others(cluster.leader())[0].client
 
 
 @pytest.fixture
@@ -48,12 +31,8 @@ def name():
     return b"name%d" % next(_unique)
 
 
-def grant(client, ttl=60):
-    return client.call(rpc.LeaseStub(client.channel).LeaseGrant, rpc.LeaseGrantRequest(TTL=ttl)).ID
-
-
-def revoke(client, lease):
-    client.call(rpc.LeaseStub(client.channel).LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
+def grant(client):
+    return Leases(client).grant(60).ID
 
 
 def queued(client, name, count):
@@ -62,9 +41,7 @@ def queued(client, name, count):
 
 
 def fails(text, call, *args, **kwargs):
-    with pytest.raises(RpcFailed) as error:
-        call(*args, **kwargs)
-    assert (error.value.code, error.value.text) == (Code.UNKNOWN, text)
+    assert error_of(call, *args, **kwargs) == (Code.UNKNOWN, text)
 
 
 def test_a_lock_is_a_key_with_the_lease(client, locks, name):
@@ -82,9 +59,8 @@ def test_a_lock_is_a_key_with_the_lease(client, locks, name):
 def test_a_lock_without_a_lease_gets_one_of_60_s(client, locks, name):
     key = locks.Lock(name=name).key
     lease = client.range(key).kvs[0].lease
-    request = rpc.LeaseTimeToLiveRequest(ID=lease)
-    assert client.call(rpc.LeaseStub(client.channel).LeaseTimeToLive, request).grantedTTL == 60
-    revoke(client, lease)
+    assert Leases(client).time_to_live(lease).grantedTTL == 60
+    Leases(client).revoke(lease)
 
 
 def test_errors(client, locks, elections, name):
@@ -172,7 +148,7 @@ def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
     lease = grant(client)
     waiting = locks.start("Lock", name=name, lease=lease)
     queued(client, name, 2)
-    revoke(client, lease)
+    Leases(client).revoke(lease)
     with pytest.raises(grpc.RpcError):
         waiting.result()
     assert (waiting.code(), waiting.details()) == (Code.UNKNOWN, "mutex: session is expired")
@@ -184,7 +160,7 @@ def test_a_campaigner_whose_lease_ends_is_not_elected(client, elections, name):
     lease = grant(client)
     waiting = elections.start("Campaign", name=name, lease=lease, value=b"b")
     queued(client, name, 2)
-    revoke(client, lease)
+    Leases(client).revoke(lease)
     with pytest.raises(grpc.RpcError):
         waiting.result()
     assert (waiting.code(), waiting.details()) == (Code.UNKNOWN, "election: not leader")
@@ -212,7 +188,7 @@ def test_an_election(client, elections, name):
 
 def test_observing_an_election(cluster, client, elections, name):
     seen = queue.Queue()
-    answers = elections.stream("Observe", "LeaderRequest", "LeaderResponse", name=name)
+    answers = elections.stream("Observe", name=name)
 
     def observe():
         try:

@@ -61,16 +61,12 @@ def test_grow_from_one_to_three_to_five(make_cluster):
 @pytest.mark.deadline(110)
 def test_replace_every_node_under_load(make_cluster):
     cluster = make_cluster(3).start()
-    workload = Workload(cluster, 7).start()
-    try:
+    with Workload(cluster, 7) as workload:
         workload.wait_acked(100)
         for number, old in enumerate(list(cluster.nodes)):
             replace_member(cluster, old, f"r{number}")
             workload.use_nodes(cluster.nodes)
             workload.wait_acked(50)
-        workload.stop()
-    finally:
-        workload.close()
     assert {m["name"] for m in members(cluster.nodes)} == {"r0", "r1", "r2"}
     cluster.wait_ready()
     workload.check_cluster(cluster, random.Random(7))
@@ -134,25 +130,6 @@ def test_a_member_that_never_starts_costs_nothing(three):
     assert len(members(survivors)) == 3
 
 
-def test_a_removed_node_stops_and_says_why(three):
-    cluster = three
-    leader = cluster.leader()
-    gone = cluster.others(leader)[0]
-    raftkvctl([leader], "member", "remove", id_text(member_id([leader], gone)))
-    wait_until(lambda: not gone.running, f"{gone} stops by itself", 20)
-    assert gone.process.returncode == 1
-    assert "removed" in gone.log_tail()
-    rest = cluster.others(gone)
-    term = leader.status().raftTerm
-    gone.start()
-    wait_until(lambda: not gone.running, f"{gone} stops again", 20)
-    assert gone.process.returncode == 1
-    # It disturbed nobody.
-    assert cluster.leader(rest) is leader
-    assert leader.status().raftTerm == term
-    rest[1].client.put(b"k", b"v")
-
-
 def test_a_node_that_was_removed_while_down_is_told(three):
     cluster = three
     leader = cluster.leader()
@@ -168,17 +145,25 @@ def test_a_node_that_was_removed_while_down_is_told(three):
     assert leader.status().raftTerm == term
 
 
-def test_a_removed_member_that_asks_again_is_told(three):
+def test_a_removed_member_stops_and_is_told_how_to_come_back(three):
     cluster = three
     leader = cluster.leader()
     gone = cluster.others(leader)[0]
     raftkvctl([leader], "member", "remove", id_text(member_id([leader], gone)))
     wait_until(lambda: not gone.running, f"{gone} stops by itself", 20)
+    assert gone.process.returncode == 1 and "removed" in gone.log_tail()
+    term = leader.status().raftTerm
+
     # As it is: its directory says so, even before it asks anybody.
     gone.start()
     wait_until(lambda: not gone.running, f"{gone} stops at once", 20)
+    assert gone.process.returncode == 1
     assert "belongs to a member that was removed" in gone.log_tail()
     assert "run raftkvctl member add" in gone.log_tail()
+    # It disturbed nobody.
+    rest = cluster.others(gone)
+    assert cluster.leader(rest) is leader and leader.status().raftTerm == term
+    rest[1].client.put(b"k", b"v")
     # With an empty directory and the URL of old.
     shutil.rmtree(gone.data_dir)
     gone.start(initial_cluster_state="existing")

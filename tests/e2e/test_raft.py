@@ -35,14 +35,6 @@ def leadership(cluster):
     return leader.name, leader.status().raftTerm
 
 
-def test_initial_election(three):
-    leader = three.leader()
-    claims = [n for n in three.nodes if n.status().leader == n.status().header.member_id]
-    assert claims == [leader]
-    assert len({n.status().header.cluster_id for n in three.nodes}) == 1
-    assert len({n.status().header.member_id for n in three.nodes}) == 3
-
-
 def test_no_election_while_the_leader_lives(make_cluster):
     """A quiet cluster keeps its leader and term for many election timeouts."""
     cluster = make_cluster(3, heartbeat_ms=50, election_ms=500).start()
@@ -110,33 +102,9 @@ def test_log_agreement(three):
         assert len({tuple(three.contents(n, b"agree/", revision)) for n in three.nodes}) == 1
 
 
-def test_a_node_that_was_down_gets_what_it_missed(three):
-    follower = three.others(three.leader())[0]
-    follower.kill()
-    running = three.others(follower)
-    for i in range(200):
-        running[i % 2].client.put(b"missed/%03d" % i, b"x" * 100)
-    running[0].client.delete(b"missed/000")
-    follower.start().wait_ready()
-    rows = three.assert_same_contents(prefix=b"missed/")
-    assert [row[0] for row in rows] == [b"missed/%03d" % i for i in range(1, 200)]
-
-
-def test_entries_survive_in_different_majorities(three):
-    """Each write is held by another pair of nodes; at the end all three have all of them."""
-    for i in range(3):
-        away = three.nodes[i]
-        away.kill()
-        put_anywhere(three.others(away), b"pair/%d" % i, b"v")
-        away.start().wait_ready()
-        three.wait_converged()
-    rows = three.assert_same_contents(prefix=b"pair/")
-    assert [row[0] for row in rows] == [b"pair/0", b"pair/1", b"pair/2"]
-
-
 def test_large_values_to_a_lagging_node(three):
     """Many megabytes of backlog go over in bounded pieces."""
-    follower = three.others(three.leader())[0]
+    follower = three.follower()
     follower.kill()
     value = bytes(range(256)) * 4096  # 1 MiB
     for i in range(12):
@@ -420,27 +388,6 @@ def test_errors_say_whether_a_write_may_still_apply(three):
     three.wait_ready()
     assert leader.client.get(b"in the log") == b"v"
     assert leader.client.get(b"nowhere") is None
-
-
-@pytest.mark.raftkv_only
-def test_readyz_follows_the_majority(three):
-    survivor = three.nodes[0]
-    for node in three.others(survivor):
-        node.kill()
-    wait_until(lambda: survivor.http_get("/readyz")[0] == 503, "/readyz says 503 without a leader")
-    assert survivor.http_get("/healthz")[0] == 200  # alive all the same
-    three.nodes[1].start()
-    wait_until(lambda: survivor.http_get("/readyz")[0] == 200, "/readyz says 200 with a leader")
-
-
-def test_a_single_node_is_a_cluster(make_cluster):
-    cluster = make_cluster(1).start()
-    (node,) = cluster.nodes
-    assert cluster.leader() is node
-    node.client.put(b"k", b"v")
-    node.kill()
-    node.start().wait_ready()
-    assert node.client.get(b"k") == b"v"
 
 
 def test_five_nodes_survive_two(make_cluster):

@@ -1,7 +1,6 @@
 """The REST API, by the curl program, against three real nodes; health and metrics too."""
 
 import base64
-import itertools
 import json
 import re
 import subprocess
@@ -13,27 +12,11 @@ from harness.http import call, curl, key_path
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
-_unique = itertools.count(1)
 
 # Every byte value, and what URLs, file paths and C strings trip over.
 ALL_BYTES = bytes(range(256))
 AWKWARD_KEYS = (b"/", b"a/b//c", b"..", b"a/../b", b".", b"a b+c%d?e#f&g=h", b"\0", b"a\0b", b"\n",
                 b"\xff\xfe", "schlüssel".encode(), ALL_BYTES)
-
-
-@pytest.fixture
-def cluster(shared_cluster):
-    return shared_cluster
-
-
-@pytest.fixture
-def node(cluster):
-    return cluster.others(cluster.leader())[0]
-
-
-@pytest.fixture
-def prefix():
-    return b"rest%d/" % next(_unique)
 
 
 def refused(reply, status, code):

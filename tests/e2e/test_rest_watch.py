@@ -1,7 +1,6 @@
 """Watches by REST: server-sent events, by the curl program, against real nodes."""
 
 import itertools
-import pathlib
 import random
 import threading
 
@@ -14,11 +13,6 @@ from harness.raw_http import RawConnection
 pytestmark = pytest.mark.raftkv_only
 _unique = itertools.count(1)
 WATCHES_MAX = 128
-
-
-@pytest.fixture
-def node(shared_cluster):
-    return shared_cluster.others(shared_cluster.leader())[0]
 
 
 @pytest.fixture
@@ -75,13 +69,13 @@ def test_a_watch_may_begin_in_the_past_or_future(node, prefix):
         assert stream.next().id == later[2] == revisions[-1] + 3
 
 
-def test_nothing_is_lost_or_doubled_over_many_connections(shared_cluster, prefix):
+def test_nothing_is_lost_or_doubled_over_many_connections(cluster, prefix):
     """While others write, the client goes on with another node time and again."""
-    begin = put(shared_cluster.leader(), prefix + "begin")
+    begin = put(cluster.leader(), prefix + "begin")
     written = []
 
     def write(writer):
-        node = shared_cluster.nodes[writer % len(shared_cluster.nodes)]
+        node = cluster.nodes[writer % len(cluster.nodes)]
         keys = [f"{prefix}{writer}/{i}".encode() for i in range(3)]
         for i in range(400):
             answer = node.client.txn(success=[op_put(key, b"%d" % i) for key in keys])
@@ -97,7 +91,7 @@ def test_nothing_is_lost_or_doubled_over_many_connections(shared_cluster, prefix
     while len(seen) < 1200:
         connections += 1
         # A browser sends the URL as it was, too: the header counts.
-        node = rng.choice(shared_cluster.nodes)
+        node = rng.choice(cluster.nodes)
         with EventStream(node, f"prefix={prefix}&from={begin}", last_id) as stream:
             for _ in range(min(rng.randrange(100), 1200 - len(seen))):
                 event = stream.next()
@@ -127,22 +121,16 @@ def test_a_compacted_beginning_is_refused(node, prefix):
         assert stream.next().id == new
 
 
-def peak_memory(node):
-    """The most that the process ever held, in bytes."""
-    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text(encoding="ascii")
-    return 1024 * int(status.partition("VmHWM:")[2].split()[0])
-
-
 def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_cluster):
     (node,) = make_cluster(1).start().nodes
     value = random.Random(1).randbytes(1 << 20)
     for _ in range(30):  # what writing alone takes
         put(node, "k", value)
-    before = peak_memory(node)
+    before = node.memory("VmHWM")
     streams = [EventStream(node, "key=k") for _ in range(20)]
     try:
         revisions = [put(node, "k", value) for _ in range(60)]
-        assert peak_memory(node) < before + (300 << 20)  # of 1,600 MB that all of them wait for
+        assert node.memory("VmHWM") < before + (300 << 20)  # of 1,600 MB that all of them wait for
         node.client.compact(revisions[-1])
         for stream in streams:
             seen = []

@@ -33,7 +33,7 @@ def leave_behind(follower, filler, writes):
 @pytest.mark.deadline(90)
 def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, **_SMALL_LOG).start()
-    follower = cluster.others(cluster.leader())[0]
+    follower = cluster.follower()
     rest = cluster.others(follower)
     with Filler(rest, keys=2000) as filler:
         last = leave_behind(follower, filler, 3000)
@@ -52,7 +52,7 @@ def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
 def test_kills_in_the_middle_of_a_snapshot(make_cluster):
     # A slow transfer, so that there is a middle.
     cluster = make_cluster(3, **_SMALL_LOG, snapshot_rate_bytes=3 << 20).start()
-    follower = cluster.others(cluster.leader())[0]
+    follower = cluster.follower()
     rest = cluster.others(follower)
     with Filler(rest, keys=1500) as filler:
         leave_behind(follower, filler, 4000)
@@ -116,14 +116,10 @@ def test_history_stays_linearizable_across_snapshots(make_cluster):
     cluster = make_cluster(3, snapshot_catchup_entries=10, replay_entries_max=50,
                            memtable_bytes=1 << 16).start()
     rng = random.Random(3)
-    workload = Workload(cluster, 3).start()
-    try:
+    with Workload(cluster, 3) as workload:
         for _ in range(4):
             down = rng.choice(cluster.nodes)
             down.kill()
             workload.wait_acked(300)
             down.start().wait_ready(30)
-        workload.stop()
-    finally:
-        workload.close()
     workload.check_cluster(cluster, rng)

@@ -53,8 +53,7 @@ def etcdctl(node, ca, certificate, *words):
     return subprocess.run(
         ["etcdctl", f"--endpoints=https://{node.address}", f"--cacert={ca.cert}", *own,
          "--command-timeout=3s", *words],
-        capture_output=True, text=True, timeout=20, check=False,
-        env={**os.environ, "ETCDCTL_API": "3"})
+        capture_output=True, text=True, timeout=20, check=False)
 
 
 def client_context(ca, certificate, protocol):

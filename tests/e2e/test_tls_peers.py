@@ -8,7 +8,7 @@ import grpc
 import pytest
 from harness.background import Background
 from harness.certificates import Authority
-from harness.client import RpcFailed
+from harness.client import RpcFailed, attempt
 from harness.cluster import ETCD
 from harness.wait import wait_until
 from harness.workload import Workload
@@ -75,13 +75,8 @@ def test_members_use_tls_from_the_first_start(make_cluster, ca):
     cluster.extra_flags["initial-cluster"] += f",n4={https_url(joining)}"
     leader.client.member_add(https_url(joining))
     joining.start().wait_ready()
-
-    def serves():
-        try:
-            return joining.client.get(b"k49") == b"299"
-        except RpcFailed:  # it is a learner until it has caught up
-            return False
-    wait_until(serves, "the member that joined serves reads")
+    # It is a learner until it has caught up.
+    wait_until(lambda: attempt(joining.client.get, b"k49") == b"299", "the new member serves reads")
 
 
 class LongestPause(Background):
@@ -111,7 +106,6 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
     rng = random.Random(53)
     cluster = make_cluster(3).start()
     ids = {node: node.status().header.member_id for node in cluster.nodes}
-    workload = Workload(cluster, 53).start()
 
     def restart_each(change):
         for node in rng.sample(cluster.nodes, 3):
@@ -120,20 +114,15 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
             node.start().wait_ready()
             workload.wait_acked(50)
 
-    try:
-        with LongestPause(cluster) as pause:
-            workload.wait_acked(100)
-            # Each takes both kinds of connections then.
-            restart_each(lambda node: node.own_flags.update(
-                certificate_flags(ca, ca.issue(node.name))))
-            assert all(takes_plain(node) for node in cluster.nodes)
-            for node in cluster.nodes:
-                cluster.leader().client.member_update(ids[node], https_url(node))
-                workload.wait_acked(50)
-            restart_each(use_https)
-        workload.stop()
-    finally:
-        workload.close()
+    with Workload(cluster, 53) as workload, LongestPause(cluster) as pause:
+        workload.wait_acked(100)
+        # Each takes both kinds of connections then.
+        restart_each(lambda node: node.own_flags.update(certificate_flags(ca, ca.issue(node.name))))
+        assert all(takes_plain(node) for node in cluster.nodes)
+        for node in cluster.nodes:
+            cluster.leader().client.member_update(ids[node], https_url(node))
+            workload.wait_acked(50)
+        restart_each(use_https)
     workload.check_cluster(cluster, rng)
     assert not any(takes_plain(node) for node in cluster.nodes)
     # An election takes 0.2 to 0.4 s here, and this machine has other things to do as well.
@@ -158,9 +147,7 @@ def test_a_member_with_anothers_certificate_is_refused(make_cluster, ca):
 
 def open_stream(node, ca, certificate, cluster_id, member_id):
     """Begins the stream of a leader that `node` does not know; returns why it is refused, or None."""
-    credentials = grpc.ssl_channel_credentials(
-        ca.cert.read_bytes(), certificate.key.read_bytes(), certificate.cert.read_bytes())
-    with grpc.secure_channel(f"127.0.0.1:{node.peer_port}", credentials) as channel:
+    with grpc.secure_channel(f"127.0.0.1:{node.peer_port}", ca.credentials(certificate)) as channel:
         stream = channel.stream_stream("/raftkv.peer.v1.Peer/Stream")(
             iter([]), timeout=10,
             metadata=[("raftkv-peer-version", "1"), ("raftkv-cluster", str(cluster_id)),

@@ -2,27 +2,17 @@
 
 import json
 import random
-import subprocess
 
 import pytest
 from harness import history
-from harness.cluster import BIN_DIR
 from harness.dump import dumped, fingerprint, kill_all_mid_load, raftkv_dump, rows
+from harness.tools import raftkvctl
 
 pytestmark = pytest.mark.raftkv_only
 
 
-def raftkvctl(nodes, *args, stdin=None, code=0, timeout_s=20):
-    endpoints = ",".join(node.address for node in nodes)
-    done = subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints={endpoints}", *args], input=stdin,
-                          capture_output=True, timeout=timeout_s, check=False)
-    assert done.returncode == code, (
-        f"raftkvctl {args}: {done.returncode}\n{done.stdout.decode()}{done.stderr.decode()}")
-    return (done.stdout if code == 0 else done.stderr).decode()
-
-
-def test_ctl_keys(shared_cluster):
-    nodes = shared_cluster.nodes
+def test_ctl_keys(cluster):
+    nodes = cluster.nodes
     for node in nodes:
         assert raftkvctl([node], "put", "ctl/" + node.name, "v-" + node.name) == "OK\n"
     assert raftkvctl(nodes, "get", "ctl/n2") == "ctl/n2\nv-n2\n"
@@ -41,16 +31,16 @@ def test_ctl_keys(shared_cluster):
     raftkvctl(nodes, "no-such-command", code=2)
 
 
-def test_ctl_cluster(shared_cluster):
-    nodes = shared_cluster.nodes
+def test_ctl_cluster(cluster):
+    nodes = cluster.nodes
     for node in nodes:
         assert node.name in raftkvctl(nodes, "member", "list")
         assert node.address in raftkvctl(nodes, "status", "-w", "table")
         assert node.address in raftkvctl([nodes[0]], "health", "--cluster")
-    leader = shared_cluster.leader()
-    target = shared_cluster.others(leader)[0]
+    leader = cluster.leader()
+    target = cluster.others(leader)[0]
     raftkvctl([leader], "move-leader", f"{target.status().header.member_id:x}")
-    assert shared_cluster.leader() is target
+    assert cluster.leader() is target
 
 
 def test_ctl_goes_round_a_dead_node(three):

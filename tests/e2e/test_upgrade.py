@@ -3,10 +3,10 @@
 import random
 import subprocess
 
-import grpc
 import pytest
-from etcd3 import etcdrpc as rpc
+from harness.client import attempt, error_of
 from harness.cluster import ETCD, REPO
+from harness.lease import Leases
 from harness.wait import wait_until
 from harness.workload import Workload
 
@@ -63,13 +63,9 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
         node.binary = previous
     cluster.start()
     for number, binary in enumerate((new, previous, new)):
-        workload = Workload(cluster, number, prefix=b"step%d" % number).start()
-        try:
+        with Workload(cluster, number, prefix=b"step%d" % number) as workload:
             workload.wait_acked(100)
             restart_each(cluster, binary, workload, rng)
-            workload.stop()
-        finally:
-            workload.close()
         workload.check_cluster(cluster, rng)
         # All of a cluster know what the members have in common.
         for node in cluster.nodes if binary == new else ():
@@ -91,23 +87,15 @@ def test_leases_wait_until_all_members_know_them(make_cluster):
     for node in (asked, other):
         wait_until(lambda node=node: node.metric("raftkv_feature_level") == 1,
                    f"{node} knows that one is old", 10)
-    leases = rpc.LeaseStub(asked.client.channel)
-    with pytest.raises(grpc.RpcError) as error:
-        leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=60), timeout=10)
-    assert "version" in error.value.details()
+    leases = Leases(asked.client)
+    assert "version" in error_of(leases.grant, 60)[1]
     assert old.running
     old.stop()
     old.binary = new
     old.start().wait_ready()
     wait_until(lambda: asked.metric("raftkv_feature_level") == LEVEL, "all members know leases", 10)
-    wait_until(lambda: granted(leases), "a lease is granted", 10)
-
-
-def granted(leases):
-    try:
-        return leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=60), timeout=10).ID
-    except grpc.RpcError:
-        return None  # the leader may not have heard of it yet
+    # The leader may not have heard of it yet.
+    wait_until(lambda: attempt(leases.grant, 60), "a lease is granted", 10)
 
 
 @pytest.mark.deadline(1500)

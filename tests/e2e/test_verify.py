@@ -1,29 +1,18 @@
 """raftkv-dump verify and diff on what real nodes leave: it is whole, and members agree."""
 
 import itertools
-import json
 import random
-import subprocess
 
 import pytest
-from harness.cluster import BIN_DIR
-from harness.dump import fingerprint, kill_all_mid_load
+from harness.dump import fingerprint, kill_all_mid_load, run_dump
 
 pytestmark = pytest.mark.raftkv_only
-
-
-def run(*args):
-    """The exit code and the JSON records."""
-    done = subprocess.run([BIN_DIR / "raftkv-dump", *map(str, args), "-o", "jsonl"],
-                          capture_output=True, timeout=60, check=False)
-    assert done.returncode in (0, 1), f"raftkv-dump {args}: {done.returncode} {done.stderr}"
-    return done.returncode, [json.loads(line) for line in done.stdout.splitlines()]
 
 
 def assert_whole(node):
     before = fingerprint(node.data_dir)
     for args in ([], ["--deep"]):
-        code, records = run("verify", node.data_dir, *args)
+        code, records = run_dump("verify", node.data_dir, *args)
         problems = [record for record in records if record["type"] == "problem"]
         assert code == 0 and not problems, f"{node}: {problems}"
     assert fingerprint(node.data_dir) == before, "verify changed the directory"
@@ -47,7 +36,7 @@ def test_what_three_killed_nodes_leave_is_whole_and_agrees_on_what_was_committed
         for node in cluster.nodes:
             assert_whole(node)
         for a, b in itertools.combinations(cluster.nodes, 2):
-            _, records = run("diff", a.data_dir, b.data_dir, "--replay")
+            _, records = run_dump("diff", a.data_dir, b.data_dir, "--replay")
             for record in records:
                 if record["type"] == "problem":  # tails that no quorum has
                     assert record["check"] == "log" and "must never" not in record["means"], record
@@ -62,6 +51,6 @@ def test_members_agree_after_a_clean_stop(three):
     three.assert_same_contents()
     three.stop()
     for a, b in itertools.combinations(three.nodes, 2):
-        code, records = run("diff", a.data_dir, b.data_dir)
+        code, records = run_dump("diff", a.data_dir, b.data_dir)
         assert code == 0, records
         assert sum(r["type"] == "side" for r in records) == 2

@@ -15,7 +15,6 @@ from harness.cluster import Cluster
 from harness.watch import (NODELETE, NOPUT, PUT, WatchStream, end_of, shape)
 
 raftkv_only = pytest.mark.raftkv_only
-_unique = itertools.count(1)
 _MIB = 1 << 20
 _PROGRESS_S = 0.5
 
@@ -28,20 +27,9 @@ def node():
 
 
 @pytest.fixture
-def client(node):
-    return node.client
-
-
-@pytest.fixture
 def stream(client):
     with WatchStream(client) as stream:
         yield stream
-
-
-@pytest.fixture
-def prefix():
-    """Keys of one test alone: the node is shared."""
-    return b"test%d/" % next(_unique)
 
 
 def now(client):

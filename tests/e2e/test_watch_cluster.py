@@ -1,8 +1,6 @@
 """Watches while nodes come and go, and clients that don't read. test_watch.py has the protocol."""
 
 import itertools
-import os
-import pathlib
 import subprocess
 import time
 
@@ -10,7 +8,7 @@ import grpc
 import pytest
 from harness.background import Background
 from harness.client import Client, RpcFailed, prefix_end
-from harness.tools import raftkvctl
+from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
 from harness.watch import DELETE, WatchStream, end_of, shape
 
@@ -127,7 +125,7 @@ def test_etcdctl_goes_on_elsewhere(make_cluster):
     endpoints = ",".join(node.address for node in cluster.nodes)
     with subprocess.Popen(
             ["etcdctl", f"--endpoints={endpoints}", "watch", "--prefix", "k/", "--rev=1"],
-            stdout=subprocess.PIPE, text=True, env={**os.environ, "ETCDCTL_API": "3"}) as watcher:
+            stdout=subprocess.PIPE, text=True) as watcher:
         def put(number, node):
             node.client.put(b"k/%d" % number, b"value", timeout_s=10)
             lines = [watcher.stdout.readline().strip() for _ in range(3)]
@@ -149,7 +147,7 @@ def test_a_snapshot_fills_the_gap(make_cluster):
     """A follower is cut off until its next entries are gone, and gets a snapshot instead."""
     cluster = make_cluster(3, proxied=True, snapshot_catchup_entries=10, replay_entries_max=50,
                            memtable_bytes=1 << 16).start()
-    follower = cluster.others(cluster.leader())[0]
+    follower = cluster.follower()
     rest = cluster.others(follower)
 
     def fall_behind():
@@ -198,7 +196,7 @@ def test_a_snapshot_fills_the_gap(make_cluster):
 @pytest.mark.deadline(90)
 def test_without_a_leader(make_cluster):
     cluster = make_cluster(3).start()
-    node = cluster.others(cluster.leader())[0]
+    node = cluster.follower()
     with WatchStream(node.client) as patient, WatchStream(
             node.client, metadata=_WANTS_LEADER) as impatient:
         patient.create(b"k")
@@ -240,10 +238,7 @@ def test_a_watch_from_before_a_restore_is_compacted(make_cluster, tmp_path):
     source.close()
     target = make_cluster(1)
     node = target.nodes[0]
-    raftkvctl([], "snapshot", "restore", tmp_path / "backup.db", "--name", node.name,
-              "--initial-cluster", f"{node.name}={node.peer_url}", "--initial-cluster-token", "new",
-              "--initial-advertise-peer-urls", node.peer_url, "--data-dir", node.data_dir)
-    node.own_flags["initial-cluster-token"] = "new"
+    restore(node, tmp_path / "backup.db")
     target.start()
     with WatchStream(node.client) as stream:
         stream.create(b"k", start_revision=revision)
@@ -273,11 +268,6 @@ def test_a_delete_survives_a_crash_during_compaction(make_cluster):
         assert all(shape(event)[::2] == ("delete", deleted) for event in events[:-1])
 
 
-def resident_bytes(node):
-    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text(encoding="ascii")
-    return int(status.split("VmRSS:")[1].split()[0]) * 1024
-
-
 @raftkv_only
 @pytest.mark.deadline(90)
 def test_clients_that_do_not_read(make_cluster):
@@ -300,7 +290,7 @@ def watch_without_reading(node, writer, first, streams):
     for i, stream in enumerate(streams):
         stream.create(b"k/", b"k0", prev_kv=bool(i % 2))
         stream.pause()
-    before = resident_bytes(node)
+    before = node.memory()
     slowest_s = 0.0
     puts = []
     for i in range(300):
@@ -308,7 +298,7 @@ def watch_without_reading(node, writer, first, streams):
         puts.append(writer.put(b"k/%d" % (i % 3), b"%03d" % i * 170_000).header.revision)
         slowest_s = max(slowest_s, time.monotonic() - begin)
     # 30 copies of the events would take 7 GB; one for each kind of watch still 450 MB.
-    assert resident_bytes(node) - before < 300 << 20
+    assert node.memory() - before < 300 << 20
     assert slowest_s < 5, "writers wait for those who don't read"
     streams[0].resume()
     assert [event.kv.mod_revision for event in streams[0].events(300, 30)] == puts

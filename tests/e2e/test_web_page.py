@@ -1,7 +1,7 @@
 """Uses the built-in web page in a real browser."""
 
 import pytest
-from harness.auth import PASSWORD, Auth, call, enable
+from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
 from harness.gateway import ask
 from harness.lease import Leases
@@ -78,8 +78,8 @@ def test_members_and_alarms_change_only_after_a_confirmation(page, cluster):
     page.confirm("Remove")
     assert not member_by_url([new], "http://127.0.0.1:1")
 
-    call(new.client, "Maintenance/Alarm", action="ACTIVATE", alarm="CORRUPT",
-         memberID=third.status().header.member_id)
+    new.client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="CORRUPT",
+                      memberID=third.status().header.member_id)
     page.shows(f"CORRUPT: {third.name}")
     page.click("Clear alarm")
     page.confirm("Clear alarm")
@@ -105,7 +105,7 @@ def test_keys_are_a_live_tree_with_pages_and_search(page, node):
 
 def test_a_page_of_keys_is_read_without_counting_the_rest(node):
     node.client.txn(success=[op_put(b"%02d" % i, b"") for i in range(100)])
-    counted, skipped = (call(node.client, "KV/Range", key=b"0", range_end=b"\0", limit=5, skip_count=skip)
+    counted, skipped = (node.client.invoke("KV/Range", key=b"0", range_end=b"\0", limit=5, skip_count=skip)
                         for skip in (False, True))
     assert (counted.count, skipped.count) == (100, 6)
     assert skipped.kvs == counted.kvs and skipped.more

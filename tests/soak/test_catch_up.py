@@ -51,12 +51,11 @@ def check_same(cluster, keys):
 
 
 def catch_up(cluster, workload, follower, clock):
-    """Waits for the follower; writes must have gone on all the time. Then checks everything."""
+    """Waits for the follower; writes must have gone on all the time."""
     acked = workload.acked
     wait_until(follower.ready, lambda: f"{follower} is ready; {cluster.describe()}", 900, poll_s=0.1)
     clock.step(f"{follower} is ready; {workload.acked - acked} writes and reads went on meanwhile")
     workload.wait_acked(200)
-    workload.stop()
 
 
 def check_all(cluster, workload, keys, clock):
@@ -76,21 +75,18 @@ def test_a_gibibyte_to_an_empty_disk_while_writes_go_on(make_cluster):
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000).start()
     load(cluster.nodes, keys, value_bytes)
     clock.step("1 GiB loaded")
-    old = cluster.others(cluster.leader())[0]
+    old = cluster.follower()
     member_id = old.status().header.member_id
     rest = cluster.others(old)
     cluster.forget_node(old)
     rest[0].client.member_remove(member_id)
-    workload = Workload(cluster, 1).start()
-    try:
+    with Workload(cluster, 1) as workload:
         workload.wait_acked(200)
         new = cluster.prepare_node("n4")
         rest[0].client.member_add(new.peer_url)
         clock.step("member removed, its successor added; writes go on")
         new.start()
         catch_up(cluster, workload, new, clock)
-    finally:
-        workload.close()
     assert new.metric("raftkv_snapshots_installed_total") >= 1
     assert new.metric("raftkv_snapshot_received_bytes_total") >= _GIB
     check_all(cluster, workload, keys, clock)
@@ -101,15 +97,12 @@ def test_down_for_the_whole_of_a_load_of_a_million_keys(make_cluster):
     keys = 1_000_000
     clock = Clock()
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000).start()
-    follower = cluster.others(cluster.leader())[0]
+    follower = cluster.follower()
     rest = cluster.others(follower)
     follower.kill()
-    workload = Workload(cluster, 2).start()
-    try:
+    with Workload(cluster, 2) as workload:
         load(rest, keys, 256)
         clock.step("a million keys loaded, writes beside them")
         follower.start()
         catch_up(cluster, workload, follower, clock)
-    finally:
-        workload.close()
     check_all(cluster, workload, keys, clock)

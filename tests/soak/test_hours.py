@@ -94,8 +94,7 @@ def test_a_cluster_levels_off(make_cluster):
                     run.happen(event, rng)
                 run.report("Running")
             acknowledged = load.counted
-            for node in cluster.nodes:
-                node.kill()
+            cluster.kill()
             cluster.start().assert_same_contents()
             assert cluster.nodes[0].client.range(COUNTER).kvs[0].version >= acknowledged
             run.wait_until_served()

@@ -1,15 +1,7 @@
 """What the end-to-end tests share: real processes, real clients, recorded histories.
 
-cluster   starts, stops, kills and watches nodes (raftkvd, or etcd to check the tests themselves)
-links     TCP proxies in the place of peer links, which a test can cut
-client    a small gRPC client on python3-etcd3's generated stubs, for many threads
-watch     a stream of watches
-lease     the Lease service
-auth      users, roles and rights, and a cluster that has some
-messages  protobuf classes made from proto/, for what those stubs lack
-http      REST through http.client, and through the curl program
-history   records what clients did and decides whether it was linearizable
-workload  threads that write and read while a test breaks things
+Begin with cluster.py, which runs nodes, and client.py, which calls them. The first line of each other
+module says what it is for. The fixtures are in ../conftest.py.
 
 Environment:
   RAFTKV_BIN_DIR    where raftkvd, raftkvctl and raftkv-dump are (default: build/release/bin)

@@ -1,7 +1,7 @@
 """etcd's Auth service, and users for tests that need some."""
 
 from harness.client import RpcFailed
-from harness.messages import message
+from harness.messages import messages_of
 from harness.wait import wait_until
 
 # What came of a call, as outcome() says it.
@@ -16,27 +16,12 @@ PASSWORD = "u's password"
 secrets = {ROOT_PASSWORD, PASSWORD, "PRIVATE KEY-----", "$2a$", "$2b$"}
 
 
-def _messages(method):
-    """Returns the classes of a method's request and answer, such as those of "Auth/UserAdd"."""
-    service, name = method.split("/")
-    if service == "Auth" and not name.startswith("Auth"):
-        name = "Auth" + name
-    return (message("rpc.proto", f"etcdserverpb.{name}{kind}") for kind in ("Request", "Response"))
-
-
-def call(client, method, **fields):
-    """Calls a unary method with our own messages: call(client, "Maintenance/Defragment")."""
-    request, response = _messages(method)
-    answer = client.raw(f"/etcdserverpb.{method}", request(**fields).SerializeToString())
-    return response.FromString(answer)
-
-
 def begin(channel, method, metadata=(), **fields):
-    """Begins such a call, for many at a time. Returns its future."""
-    request, response = _messages(method)
-    return channel.unary_unary(
-        f"/etcdserverpb.{method}", request_serializer=request.SerializeToString,
-        response_deserializer=response.FromString).future(request(**fields), metadata=metadata)
+    """Begins a call such as "Auth/UserAdd" without waiting for it. Returns its future."""
+    path = f"/etcdserverpb.{method}"
+    request, response = messages_of(path)
+    call = channel.unary_unary(path, request.SerializeToString, response.FromString)
+    return call.future(request(**fields), metadata=metadata)
 
 
 def outcome(function, *args, **kwargs):
@@ -55,7 +40,7 @@ class Auth:
         self.client = client
 
     def __getattr__(self, method):
-        return lambda **fields: call(self.client, f"Auth/{method}", **fields)
+        return lambda **fields: self.client.invoke(f"Auth/{method}", **fields)
 
     def grant(self, role, key, range_end=b"", kind="READWRITE"):
         self.RoleGrantPermission(
@@ -63,7 +48,7 @@ class Auth:
 
 
 def token_of(client, name="u", password=PASSWORD):
-    token = call(client, "Auth/Authenticate", name=name, password=password).token
+    token = client.invoke("Auth/Authenticate", name=name, password=password).token
     secrets.add(token)
     return token
 

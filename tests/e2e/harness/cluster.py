@@ -220,6 +220,11 @@ class Node:
                 return float(line.split()[1])
         return None
 
+    def memory(self, kind="VmRSS"):
+        """Returns the bytes that the process holds now, or with "VmHWM" the most that it ever held."""
+        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text(encoding="ascii")
+        return 1024 * int(status.partition(f"{kind}:")[2].split()[0])
+
     def log_text(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
@@ -266,8 +271,7 @@ class Cluster:
 
     def close(self, keep_data=False):
         """Ends every process and removes the data. Safe to call twice."""
-        for node in self.nodes:
-            node.kill()
+        self.kill()
         if self.network:
             self.network.close()
             self.network = None
@@ -317,6 +321,13 @@ class Cluster:
             assert code == 0, f"{node.name} ended with code {code} on SIGTERM"
             node.drop_client()
 
+    def kill(self):
+        for node in self.nodes:
+            node.kill()
+
+    def follower(self):
+        return self.others(self.leader())[0]
+
     def others(self, *nodes):
         return [node for node in self.nodes if node not in nodes]
 
@@ -354,8 +365,7 @@ class Cluster:
 
     def leader_other_than(self, old, timeout_s=15.0):
         nodes = [n for n in self.nodes if n is not old and n.running and not n.paused]
-        return wait_until(lambda: self.agreed_leader(nodes),
-                          lambda: f"{nodes} elect a leader; {self.describe()}", timeout_s)
+        return self.leader(nodes, timeout_s)
 
     def describe(self):
         words = []

@@ -19,12 +19,21 @@ def raftkv_dump(*args, code=0):
     return done.stdout.decode() if code == 0 else done.stderr.decode()
 
 
+def run_dump(*args, codes=(0, 1)):
+    """Returns the exit code, which must be one of `codes`, and the records as a list."""
+    done = subprocess.run([BIN_DIR / "raftkv-dump", *map(str, args), "-o", "jsonl"],
+                          capture_output=True, timeout=120, check=False)
+    assert done.returncode in codes, (
+        f"raftkv-dump {args}: {done.returncode}\n{done.stdout.decode()[-3000:]}"
+        f"{done.stderr.decode()}")
+    return done.returncode, [json.loads(line) for line in done.stdout.splitlines()]
+
+
 def dumped(*args):
     """A dump as JSON lines, by the records' type."""
     records = collections.defaultdict(list)
     values = ("--values",) if args[0] in ("keys", "log") else ()
-    for line in raftkv_dump(*args, *values, "-o", "jsonl").splitlines():
-        record = json.loads(line)
+    for record in run_dump(*args, *values, codes=[0])[1]:
         records[record["type"]].append(record)
     return records
 
@@ -46,8 +55,7 @@ def kill_all_mid_load(cluster, seed, calls=400):
     workload = Workload(cluster, seed, timeout_s=0.5).start()
     try:
         workload.wait_acked(calls)
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill()
     finally:
         workload.close()
     # The sessions' threads can't finish now; what they had is not looked at.

@@ -17,7 +17,6 @@ import itertools
 import json
 import math
 import threading
-import time
 
 INFINITY = float("inf")
 ABSENT = None  # the value of a key that does not exist
@@ -59,20 +58,10 @@ class Recorder:
         with self._lock:
             self._ops.append(op)
 
-    @staticmethod
-    def now():
-        return time.monotonic()
-
     @property
     def ops(self):
         with self._lock:
             return list(self._ops)
-
-    def by_key(self):
-        keys = {}
-        for op in self.ops:
-            keys.setdefault(op.key, []).append(op)
-        return keys
 
 
 class NotLinearizable(AssertionError):

@@ -3,7 +3,7 @@
 import queue
 
 from etcd3 import etcdrpc as rpc
-from harness.client import RpcFailed, grpc, parse_varints
+from harness.client import RpcFailed, grpc
 
 
 class Leases:
@@ -29,16 +29,7 @@ class Leases:
             return renewals.renew(lease_id).TTL
 
     def ids(self):
-        """All leases. The stubs are older than this call: the answer's field 2 has messages whose
-        field 1 is an id."""
-        raw = self.client.raw("/etcdserverpb.Lease/LeaseLeases", b"")
-        ids, at = [], 0
-        while at < len(raw):
-            field, size = raw[at] >> 3, raw[at + 1]  # none is longer than 127 bytes
-            if field == 2:
-                ids.append(parse_varints(raw[at + 2:at + 2 + size]).get(1, 0))
-            at += 2 + size
-        return ids
+        return [lease.ID for lease in self.client.invoke("Lease/LeaseLeases").leases]
 
 
 class Renewals:

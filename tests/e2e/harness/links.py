@@ -14,8 +14,7 @@ _CHUNK_BYTES = 64 * 1024
 class Link:
     """One proxy. Its methods may be called from any thread; the rest runs on the loop's thread."""
 
-    def __init__(self, network, name, target_port):
-        self.name = name
+    def __init__(self, network, target_port):
         self.delay_s = 0  # in each direction; set it before the nodes start
         self._network = network
         self._target_port = target_port
@@ -121,7 +120,7 @@ class Network:
 
     def add(self, source, target, target_port):
         """Adds the link over which `source` calls `target`; returns the port to call."""
-        link = Link(self, f"{source}->{target}", target_port)
+        link = Link(self, target_port)
         self.run(link.start())
         self.links[source, target] = link
         return link.port

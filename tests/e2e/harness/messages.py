@@ -11,13 +11,15 @@ import tempfile
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 _PROTO_DIR = pathlib.Path(__file__).resolve().parents[3] / "proto"
+_API_FILES = ("rpc.proto", "lock.proto", "election.proto", "monitor.proto")
 
 
-@functools.lru_cache(maxsize=None)
-def _factory(file):
+@functools.cache
+def _factory():
     with tempfile.NamedTemporaryFile(prefix="raftkv-e2e-") as out:
         subprocess.run(["protoc", f"--proto_path={_PROTO_DIR}", "--include_imports",
-                        f"--descriptor_set_out={out.name}", file], check=True)
+                        f"--descriptor_set_out={out.name}", *_API_FILES, "reflection.proto"],
+                       check=True)
         files = descriptor_pb2.FileDescriptorSet.FromString(out.read())
     pool = descriptor_pool.DescriptorPool()
     for description in files.file:
@@ -25,13 +27,20 @@ def _factory(file):
     return message_factory.MessageFactory(pool)
 
 
-@functools.lru_cache(maxsize=None)
-def message(file, name):
-    """The class of a message, e.g. message("rpc.proto", "etcdserverpb.WatchRequest")."""
-    factory = _factory(file)
-    return factory.GetPrototype(factory.pool.FindMessageTypeByName(name))
+def message(name):
+    """Returns the class of a message, such as "etcdserverpb.WatchRequest"."""
+    return _factory().GetPrototype(_factory().pool.FindMessageTypeByName(name))
 
 
-def services(file):
-    """Returns the descriptors of a file's services."""
-    return _factory(file).pool.FindFileByName(file).services_by_name.values()
+def messages_of(path):
+    """Returns the classes of the request and the answer of a method, such as "/etcdserverpb.KV/Put"."""
+    _, service, name = path.split("/")
+    method = _factory().pool.FindServiceByName(service).methods_by_name[name]
+    return message(method.input_type.full_name), message(method.output_type.full_name)
+
+
+def api_paths():
+    """Returns the path of every method that clients can call."""
+    return [f"/{service.full_name}/{method.name}" for file in _API_FILES
+            for service in _factory().pool.FindFileByName(file).services_by_name.values()
+            for method in service.methods]

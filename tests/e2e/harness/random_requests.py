@@ -2,10 +2,6 @@
 
 from google.protobuf.descriptor import FieldDescriptor
 
-from harness.messages import message, services
-
-_FILES = ("rpc.proto", "lock.proto", "election.proto", "monitor.proto")
-
 # Small values come up more often, so that requests meet the keys, leases and roles of earlier ones.
 _SMALL = (0, 1, 2, 3, 5)
 _SIGNED = (*_SMALL, *_SMALL, -1, -2, 2**31, 2**32, 9_000_000_000, 2**53, 2**63 - 2, 2**63 - 1, -2**63)
@@ -21,12 +17,6 @@ _VALUES = {
     FieldDescriptor.TYPE_UINT32: (*_SMALL, 2**32 - 1),
     FieldDescriptor.TYPE_ENUM: (0, 0, 1, 1, 2, 3, 4, 9, -1),
 }
-
-
-def methods():
-    """Returns the class of each method's request, by the method's path."""
-    return {f"/{service.full_name}/{method.name}": message(file, method.input_type.full_name)
-            for file in _FILES for service in services(file) for method in service.methods}
 
 
 def fill(request, rng, depth=0):

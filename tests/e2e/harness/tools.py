@@ -44,6 +44,15 @@ def id_text(number):
     return f"{number:x}"
 
 
+def restore(node, path, *flags):
+    """Makes a node's directory from a backup, as an operator would on its machine."""
+    initial = ",".join(f"{n.name}={n.peer_url}" for n in node.cluster.nodes)
+    raftkvctl([], "snapshot", "restore", path, "--name", node.name, "--data-dir", node.data_dir,
+              "--initial-cluster", initial, "--initial-cluster-token", "restored",
+              "--initial-advertise-peer-urls", node.peer_url, *flags)
+    node.own_flags["initial-cluster-token"] = "restored"
+
+
 def replace_member(cluster, old, name):
     """raftkvctl member replace, with the new node started once it is listed; `old`, which may be
     down, ends by itself."""

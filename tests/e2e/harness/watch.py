@@ -1,6 +1,5 @@
 """A client's end of a stream of watches, as close to the wire as a test wants to be."""
 
-import collections
 import queue
 import threading
 import time
@@ -9,8 +8,8 @@ import grpc
 from harness.client import RpcFailed
 from harness.messages import message
 
-WatchRequest = message("rpc.proto", "etcdserverpb.WatchRequest")
-WatchResponse = message("rpc.proto", "etcdserverpb.WatchResponse")
+WatchRequest = message("etcdserverpb.WatchRequest")
+WatchResponse = message("etcdserverpb.WatchResponse")
 
 PUT, DELETE = 0, 1  # Event.type
 NOPUT, NODELETE = 0, 1  # WatchCreateRequest.filters
@@ -24,7 +23,6 @@ class WatchStream:
     def __init__(self, client, metadata=()):
         self._requests = queue.SimpleQueue()
         self._responses = queue.SimpleQueue()
-        self._taken_back = collections.deque()
         self._may_read = threading.Event()
         self._may_read.set()
         method = client.channel.stream_stream(
@@ -88,8 +86,6 @@ class WatchStream:
 
     def next(self, timeout_s=_TIMEOUT_S):
         """The next response. Raises RpcFailed if the stream ended with an error instead."""
-        if self._taken_back:
-            return self._taken_back.popleft()
         try:
             response = self._responses.get(timeout=timeout_s)
         except queue.Empty:

@@ -23,10 +23,9 @@ from harness.wait import wait_until
 
 
 class Workload:
-    """Runs until stop(). Every thread has a random generator of its own, derived from the seed."""
+    """Runs during a `with`. Every thread has a random generator of its own, derived from the seed."""
 
-    def __init__(self, cluster, seed, registers=5, writers=3, readers=3, recorders=2, sessions=2,
-                 rest_writers=1, timeout_s=1.5, prefix=b"w"):
+    def __init__(self, cluster, seed, writers=3, readers=3, timeout_s=1.5, prefix=b"w"):
         self.nodes = list(cluster.nodes)
         self.recorder = Recorder()
         self.recorded = {}     # key -> (value, outcome, revision) of the recorders
@@ -34,7 +33,7 @@ class Workload:
         self.timeout_s = timeout_s
         self._seed = seed
         self._prefix = prefix
-        self._registers = [b"%s/register/%d" % (prefix, i) for i in range(registers)]
+        self._registers = [b"%s/register/%d" % (prefix, i) for i in range(5)]
         self._stop = threading.Event()
         self._crashed = []
         self._counts_lock = threading.Lock()
@@ -43,11 +42,10 @@ class Workload:
         self._threads = []
         # A client for each node, shared by all threads; they reconnect by themselves.
         self._clients = {node: Client(node.address, timeout_s) for node in self.nodes}
-        if ETCD:
-            sessions = rest_writers = 0
-        for kind, count in ((self._write, writers), (self._read, readers),
-                            (self._record, recorders), (self._session, sessions),
-                            (self._rest, rest_writers)):
+        kinds = [(self._write, writers), (self._read, readers), (self._record, 2)]
+        if not ETCD:
+            kinds += [(self._session, 2), (self._rest, 1)]
+        for kind, count in kinds:
             for i in range(count):
                 name = f"{kind.__name__.strip('_')}{i}"
                 rng = random.Random(f"{seed}/{name}")
@@ -59,16 +57,22 @@ class Workload:
             thread.start()
         return self
 
-    def stop(self):
-        """Ends the threads. The cluster must be up: sessions retry until they succeed."""
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, failure, *_):
+        """Waits for the threads. The cluster must be up: sessions retry until they succeed."""
         self._stop.set()
-        for thread in self._threads:
-            thread.join(timeout=60)
-            assert not thread.is_alive(), f"{thread.name} is stuck"
-        self.close()
+        try:
+            if failure:
+                return
+            for thread in self._threads:
+                thread.join(timeout=60)
+                assert not thread.is_alive(), f"{thread.name} is stuck"
+        finally:
+            self.close()
         if self._crashed:
             raise self._crashed[0]
-        return self
 
     def close(self):
         """Ends the threads as they come, without waiting for them or for what they began."""
@@ -124,10 +128,10 @@ class Workload:
             n += 1
             node, client = self._pick(rng)
             op = Op("put", rng.choice(self._registers), b"%s-%d" % (name.encode(), n),
-                    Recorder.now(), client=name, node=node.name)
+                    time.monotonic(), client=name, node=node.name)
             try:
                 response = client.put(op.key, op.value)
-                op.end = Recorder.now()
+                op.end = time.monotonic()
                 op.revision = response.header.revision
                 self._count()
             except RpcFailed as error:
@@ -143,7 +147,7 @@ class Workload:
             n += 1
             node, _ = self._pick(rng)
             op = Op("put", rng.choice(self._registers), b"%s-%d" % (name.encode(), n),
-                    Recorder.now(), client=name, node=node.name)
+                    time.monotonic(), client=name, node=node.name)
             if node not in connections:
                 connections[node] = http.client.HTTPConnection(
                     "127.0.0.1", node.http_port, timeout=self.timeout_s)
@@ -156,7 +160,7 @@ class Workload:
                 self._pause_after_error(rng, error)
             else:
                 if reply.status == 200:
-                    op.end = Recorder.now()
+                    op.end = time.monotonic()
                     op.revision = int(reply.headers["x-raftkv-revision"])
                     self._count()
                 else:
@@ -170,14 +174,14 @@ class Workload:
     def _read(self, name, rng):
         while not self._stop.is_set():
             node, client = self._pick(rng)
-            op = Op("get", rng.choice(self._registers), None, Recorder.now(), client=name,
+            op = Op("get", rng.choice(self._registers), None, time.monotonic(), client=name,
                     node=node.name)
             try:
                 response = client.range(op.key)
             except RpcFailed as error:
                 self._pause_after_error(rng, error)
                 continue
-            op.end = Recorder.now()
+            op.end = time.monotonic()
             op.revision = response.header.revision
             if response.kvs:
                 op.value = response.kvs[0].value
@@ -208,7 +212,7 @@ class Workload:
         sequence = 0
         while not self._stop.is_set():
             sequence += 1
-            op = Op("put", key, b"%d" % sequence, Recorder.now(), client=name)
+            op = Op("put", key, b"%d" % sequence, time.monotonic(), client=name)
             give_up = None
             while True:
                 node, client = self._pick(rng)
@@ -224,7 +228,7 @@ class Workload:
                     assert give_up is None or time.monotonic() < give_up, (
                         f"{client_id} could not finish {sequence}: {error}")
                     time.sleep(rng.uniform(0.005, 0.03))
-            op.end = Recorder.now()
+            op.end = time.monotonic()
             op.node = node.name
             # A retry gets the first answer, so its revision lies within the call's interval too.
             op.revision = response.header.revision
@@ -241,7 +245,7 @@ class Workload:
             self.check_node(cluster, node, rng)
         self.check_history()
 
-    def check_node(self, cluster, node, rng, history_samples=60):
+    def check_node(self, cluster, node, rng):
         """What one node itself holds must include everything that was acknowledged."""
         held = {key: (value, mod, version) for key, value, _, mod, version in
                 cluster.contents(node, self._prefix + b"/")}
@@ -268,7 +272,7 @@ class Workload:
                     "one session, each of which must apply exactly once")
         # Overwritten values are still there at their revisions.
         puts = [op for op in self.recorder.ops if op.kind == "put" and op.outcome == history.OK]
-        for op in rng.sample(puts, min(history_samples, len(puts))):
+        for op in rng.sample(puts, min(60, len(puts))):
             kvs = node.client.range(op.key, serializable=True, revision=op.revision).kvs
             found = (kvs[0].value, kvs[0].mod_revision) if kvs else None
             assert found == (op.value, op.revision), (

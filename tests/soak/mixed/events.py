@@ -7,20 +7,14 @@ import json
 import shutil
 import time
 
-from harness.client import RpcFailed
+from harness.client import attempt
 from harness.cluster import Cluster
-from harness.tools import id_text, member_by_url, member_id, raftkvctl
+from harness.tools import id_text, member_by_url, member_id, raftkvctl, restore
 from harness.wait import wait_until
 
 
 def _eventually(call, what):
-    def attempt():
-        try:
-            return call()
-        except RpcFailed:
-            return None
-
-    return wait_until(attempt, what, 60, poll_s=0.2)
+    return wait_until(lambda: attempt(call), what, 60, poll_s=0.2)
 
 
 def _lead(cluster, node):
@@ -36,9 +30,7 @@ def backup_and_restore(cluster, rng):
     expected = cluster.contents(cluster.nodes[0], revision=revision)
     with Cluster(1) as restored:
         (node,) = restored.nodes
-        raftkvctl([], "snapshot", "restore", path, "--no-bump-revision", "--name", node.name,
-                  "--initial-cluster", f"{node.name}={node.peer_url}", "--initial-cluster-token", "e2e",
-                  "--initial-advertise-peer-urls", node.peer_url, "--data-dir", node.data_dir)
+        restore(node, path, "--no-bump-revision")
         is_equal = restored.start().contents(node, revision=revision) == expected
         assert is_equal, f"the restored backup differs from the cluster at revision {revision}"
     path.unlink()
