@@ -83,6 +83,28 @@ TEST_F(DumpLeasesTest, AStateWithLeasesIsWhole) {
   ExpectWhole({"verify", "--deep"});
 }
 
+TEST_F(DumpLeasesTest, AReplayStopsAtItsRevisionAlthoughOneEntryMakesSeveral) {
+  MakeNodeWithLeases();
+  const store::LeaseExpiry expiry{Term(2), {{0x7b, Index(10)}, {5, Index(14)}}};
+  // The put at 15 makes revision 10, and the expiry 11 and 12.
+  AppendAndApply({Grant(14, 5), PutWith(15, "l3", 5),
+                  RawCommandEntry(16, 2, store::CommandType::kLeaseExpire,
+                                  store::EncodeLeaseExpiry(expiry), /*session=*/{}),
+                  PutWith(17, "a", 0), PutWith(18, "b", 0), PutWith(19, "c", 0)});
+  Crash();
+  const auto replay_to = [this](int revision) {
+    const std::string name = std::to_string(revision);
+    return Dump({"replay", "--to", "revision:" + name, "--out", temp_.path() + "/" + name, "--name",
+                 "fresh", "-o", "json"});
+  };
+  for (const auto& [revision, index] : {std::pair(10, 15), {12, 16}, {13, 17}, {14, 18}}) {
+    EXPECT_EQ(json::parse(replay_to(revision).out)["index"], index) << revision;
+  }
+  const ProgramResult within = replay_to(11);
+  EXPECT_NE(within.exit_code, kExitFine);
+  EXPECT_THAT(within.out + within.err, HasSubstr("use revision:10 or revision:12"));
+}
+
 TEST_F(DumpLeasesTest, AKeyThatIsNotListedUnderItsLease) {
   MakeNodeWithLeases();
   node_->Remove(Kv(), store::LeaseAttachmentKey(0x7b, "l1"));

@@ -17,6 +17,9 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 using testing::HasSubstr;
 
+constexpr const char* kLiveCommands[] = {"meta",    "summary",  "log",    "keys",
+                                         "members", "sessions", "leases", "users"};
+
 class DumpLiveTest : public DumpTest {
  protected:
   void SetUp() override {
@@ -30,7 +33,7 @@ class DumpLiveTest : public DumpTest {
 };
 
 TEST_F(DumpLiveTest, WithoutItTheMessageSaysSo) {
-  for (const char* command : {"meta", "summary", "log", "keys", "members", "sessions"}) {
+  for (const char* command : kLiveCommands) {
     const ProgramResult refused = Dump({command});
     EXPECT_EQ(refused.exit_code, kExitCouldNotRun) << command;
     EXPECT_THAT(refused.err, HasSubstr("with --live"));
@@ -59,7 +62,7 @@ TEST_F(DumpLiveTest, ChangesNoByte) {
   const std::string scratch = temp_.path() + "/scratch";
   fs::create_directory(scratch);
   setenv("TMPDIR", scratch.c_str(), 1);
-  for (const char* command : {"meta", "summary", "log", "keys", "members", "sessions"}) {
+  for (const char* command : kLiveCommands) {
     EXPECT_EQ(Dump({command, "--live"}).exit_code, kExitFine) << command;
     EXPECT_EQ(Snapshot(directory_), before) << command;
   }

@@ -18,6 +18,8 @@ struct DescribeOptions {
 std::string_view EntryKindName(EntryKind kind);
 
 inline std::string Text(Index index) { return std::to_string(index.value()); }
+inline std::string Text(Term term) { return std::to_string(term.value()); }
+inline std::string Text(uint64_t number) { return std::to_string(number); }
 
 // The fields of a command: its type, session, request and what it does. kCorruption when the
 // payload does not decode.

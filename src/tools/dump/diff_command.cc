@@ -28,9 +28,6 @@ constexpr char kIdentity[] = "identity";
 constexpr char kLog[] = "log";
 constexpr char kState[] = "state";
 
-std::string Number(Index index) { return std::to_string(index.value()); }
-std::string Number(uint64_t n) { return std::to_string(n); }
-
 // One of the two.
 struct Side {
   std::string name;  // "A"
@@ -102,7 +99,7 @@ Json ToJson(const Side& side) {
           {"compact_revision", side.applied.compact_revision}};
 }
 
-std::string ToText(const Json& side) {
+std::string SideText(const Json& side) {
   std::string text = side["side"].get<std::string>() + ":";
   for (const auto& [name, value] : side.items()) {
     if (name == "type" || name == "side") continue;
@@ -160,7 +157,7 @@ class Differ {
     CompareIdentity();
     for (const Side* side : {&a_, &b_}) {
       const Json json = ToJson(*side);
-      report_->Print(ToText(json), json);
+      report_->Print(SideText(json), json);
     }
     RAFTKV_RETURN_IF_ERROR(CompareLogs());
     RAFTKV_RETURN_IF_ERROR(CompareStates());
@@ -205,24 +202,24 @@ class Differ {
       progress.Add();
       if (entry_a != entry_b) EntryDiffers(index, entry_a, entry_b);
     }
-    findings_.Done(kLog, "the logs are the same from index " + Number(from) + " to " +
-                             (first_index_ ? Number(*first_index_ - 1) + " and differ at " +
-                                                 Number(*first_index_)
-                                           : Number(to)));
+    findings_.Done(
+        kLog, "the logs are the same from index " + Text(from) + " to " +
+                  (first_index_ ? Text(*first_index_ - 1) + " and differ at " + Text(*first_index_)
+                                : Text(to)));
     return Status::Ok();
   }
 
   void OnlyOneHas(const Side& one, const Side& other) {
     if (one.bounds.first > one.bounds.last) return;
     if (one.bounds.first < other.bounds.first) {
-      Note(kLog, "only " + one.name + " has index " + Number(one.bounds.first) + " to " +
-                     Number(std::min(one.bounds.last, other.bounds.first - 1)) +
+      Note(kLog, "only " + one.name + " has index " + Text(one.bounds.first) + " to " +
+                     Text(std::min(one.bounds.last, other.bounds.first - 1)) +
                      ": they were cut off in " + other.name);
     }
     if (one.bounds.last > other.bounds.last) {
       Note(kLog, "only " + one.name + " has index " +
-                     Number(std::max(one.bounds.first, other.bounds.last + 1)) + " to " +
-                     Number(one.bounds.last) + ": " + other.name + " has not got that far");
+                     Text(std::max(one.bounds.first, other.bounds.last + 1)) + " to " +
+                     Text(one.bounds.last) + ": " + other.name + " has not got that far");
     }
   }
 
@@ -257,8 +254,8 @@ class Differ {
     for (const Side* side : {&a_, &b_}) {
       if (side->applied.revision > revision) {
         Note(kState, "only " + side->name + " has revision " +
-                         Number(static_cast<uint64_t>(revision + 1)) + " to " +
-                         Number(static_cast<uint64_t>(side->applied.revision)));
+                         Text(static_cast<uint64_t>(revision + 1)) + " to " +
+                         Text(static_cast<uint64_t>(side->applied.revision)));
       }
     }
     const OnDifference report = [this](const StateDifference& difference) {
@@ -280,10 +277,9 @@ class Differ {
       Note(kState,
            "sessions, leases, users, members and alarms were not compared: A was applied up to "
            "index " +
-               Number(a_.applied.position.index) + ", B up to " +
-               Number(b_.applied.position.index));
+               Text(a_.applied.position.index) + ", B up to " + Text(b_.applied.position.index));
     }
-    std::string looked_at = Number(*compared) + " versions of keys, as read at any revision from " +
+    std::string looked_at = Text(*compared) + " versions of keys, as read at any revision from " +
                             std::to_string(floor) + " to " + std::to_string(revision);
     if (first_key_) {
       looked_at += "; the first key that differs is \"" + store::Printable(*first_key_) +
@@ -320,7 +316,7 @@ class Differ {
 
   void LimitsDiffer() {
     const auto text = [](const store::SessionLimits& limits) {
-      return Number(limits.sessions_max) + " for " + Number(limits.ttl_ms) + " ms";
+      return Text(limits.sessions_max) + " for " + Text(limits.ttl_ms) + " ms";
     };
     Problem(kState, {.key = store::AppliedKey()},
             "the session limits are not the same in both: A remembers at most " +
@@ -332,7 +328,7 @@ class Differ {
     report_->Record(
         [&] {
           return findings_.problems() == 0 ? std::string("they agree on all that both have")
-                                           : Number(findings_.problems()) + " difference(s)";
+                                           : Text(findings_.problems()) + " difference(s)";
         },
         [&] {
           Json json{{"type", "end"}, {"differences", findings_.problems()}};

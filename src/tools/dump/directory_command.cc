@@ -13,6 +13,7 @@ DirectoryCommand::DirectoryCommand(CLI::App* parent, const About& about, Live li
 }
 
 Status DirectoryCommand::Prepare() {
+  RAFTKV_RETURN_IF_ERROR(PrepareOptions());
   if (!live_) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(live_scratch_, ScratchDirectory::Make(""));
   return Status::Ok();

@@ -19,11 +19,10 @@ class DirectoryCommand : public Command {
   const std::string& path() const { return path_; }
   bool live() const { return live_; }
 
-  // Makes the scratch directory for --live. A command with Live::kAllowed that overrides it must
-  // call it.
-  Status Prepare() override;
-
  private:
+  // Checks the command's own options, like Command::Prepare.
+  virtual Status PrepareOptions() { return Status::Ok(); }
+
   // Does the work, like Command::Run. Without --live the command fails if a node has started in the
   // meantime, since that may have changed what was read.
   virtual Status RunOn(const NodeDirectory& directory, Report* report) = 0;
@@ -31,6 +30,7 @@ class DirectoryCommand : public Command {
   // Called instead when the directory can't be opened; `why` is what is returned for it.
   virtual Status RunWithout(const Status& why, Report*) { return why; }
 
+  Status Prepare() final;
   Status Run(Report* report) final;
 
   std::string path_;

@@ -90,7 +90,7 @@ class ExportCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override;
+  Status PrepareOptions() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
   Status Write(store::Engine* engine, const store::AppliedRecord& applied, int64_t revision,
                Report* report);
@@ -106,7 +106,7 @@ class ExportCommand : public DirectoryCommand {
   std::vector<std::string> damage_;
 };
 
-Status ExportCommand::Prepare() {
+Status ExportCommand::PrepareOptions() {
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
   return flags_.Prepare();
 }

@@ -25,7 +25,7 @@ Json ToJson(const std::string& type, const Finding& finding) {
   return json;
 }
 
-std::string Text(const Json& record, const char* field) {
+std::string FieldText(const Json& record, const char* field) {
   return record.contains(field) ? record[field].get<std::string>() : "";
 }
 
@@ -39,7 +39,7 @@ std::string PlaceText(const Json& record) {
                                                                   {"key", "key "},
                                                                   {"revision", "revision "}}) {
     if (!record.contains(field)) continue;
-    std::string value = record[field].is_string() ? Text(record, field) : record[field].dump();
+    std::string value = record[field].is_string() ? FieldText(record, field) : record[field].dump();
     if (field == std::string_view("key")) {
       value = "\"" + store::Printable(FromBase64(value).value_or(value)) + "\"";
     }
@@ -49,17 +49,17 @@ std::string PlaceText(const Json& record) {
 }
 
 std::string FindingText(const Json& record) {
-  std::string text = Text(record, "check") + ": " + Text(record, "what");
+  std::string text = FieldText(record, "check") + ": " + FieldText(record, "what");
   if (const std::string place = PlaceText(record); !place.empty()) text += "\n  where: " + place;
-  if (record.contains("means")) text += "\n  means: " + Text(record, "means");
-  if (record.contains("do")) text += "\n  do: " + Text(record, "do");
+  if (record.contains("means")) text += "\n  means: " + FieldText(record, "means");
+  if (record.contains("do")) text += "\n  do: " + FieldText(record, "do");
   return text;
 }
 
 std::string CheckText(const Json& record) {
   const auto problems = record["problems"].get<uint64_t>();
   std::string text = problems == 0 ? "ok" : "BAD, " + std::to_string(problems) + " problem(s)";
-  text += ": " + Text(record, "check") + ": " + Text(record, "looked_at");
+  text += ": " + FieldText(record, "check") + ": " + FieldText(record, "looked_at");
   if (record.contains("not_shown")) {
     text += "; " + record["not_shown"].dump() + " of the problems are not shown (--limit 0 does)";
   }
@@ -95,13 +95,13 @@ void Findings::Done(const std::string& check, const std::string& looked_at) {
 }
 
 void ShowFinding(const Json& record, Report* report) {
-  const std::string type = Text(record, "type");
+  const std::string type = FieldText(record, "type");
   if (type == kProblem) {
     Json fields = record;
     fields.erase("type");
     fields.erase("what");
     const bool text = report->output().format == Format::kText;
-    report->Problem(text ? FindingText(record) : Text(record, "what"), fields);
+    report->Problem(text ? FindingText(record) : FieldText(record, "what"), fields);
     return;
   }
   report->Record([&] { return type == kNote ? "note: " + FindingText(record) : CheckText(record); },

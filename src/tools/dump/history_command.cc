@@ -66,7 +66,7 @@ class HistoryCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override;
+  Status PrepareOptions() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
 
   Status ReadLog(const NodeDirectory& directory, Report* report);
@@ -94,7 +94,7 @@ class HistoryCommand : public DirectoryCommand {
   bool replayed_ = false;
 };
 
-Status HistoryCommand::Prepare() {
+Status HistoryCommand::PrepareOptions() {
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key_));
   return flags_.Prepare();
 }

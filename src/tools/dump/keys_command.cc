@@ -117,7 +117,7 @@ class KeysCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override;
+  Status PrepareOptions() override;
   Status SetThrough();
   Status RunOn(const NodeDirectory& directory, Report* report) override;
   Status Show(store::Engine* engine, int64_t revision, uint64_t* shown, Report* report) const;
@@ -136,8 +136,7 @@ class KeysCommand : public DirectoryCommand {
   RebuildOptions rebuild_;
 };
 
-Status KeysCommand::Prepare() {
-  RAFTKV_RETURN_IF_ERROR(DirectoryCommand::Prepare());
+Status KeysCommand::PrepareOptions() {
   if (revision_ < 0) return Status(Code::kInvalidArgument, "--revision can't be negative");
   if (live() && replay_) {
     return Status(Code::kInvalidArgument,

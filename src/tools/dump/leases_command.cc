@@ -34,7 +34,7 @@ class LeasesCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override;
+  Status PrepareOptions() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
 
   Status CountKeys(store::Engine* engine, Report* report);
@@ -47,7 +47,7 @@ class LeasesCommand : public DirectoryCommand {
   std::map<int64_t, uint64_t> counts_;  // keys by lease
 };
 
-Status LeasesCommand::Prepare() {
+Status LeasesCommand::PrepareOptions() {
   if (id_text_.empty()) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(id_, ctl::ParseLeaseId(id_text_));
   return Status::Ok();

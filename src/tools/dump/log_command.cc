@@ -11,8 +11,6 @@
 namespace raftkv::tools::dump {
 namespace {
 
-std::string Number(uint64_t n) { return std::to_string(n); }
-
 struct LogOptions {
   std::optional<uint64_t> from;  // none: the first entry
   std::optional<uint64_t> to;    // none: the last
@@ -33,8 +31,8 @@ class LogDumper {
   // False when no more are wanted.
   bool Dump(const LogRecord& record) {
     if (!record.missing_to.none()) {
-      report_->Problem("entries " + Number(record.index.value()) + " to " +
-                       Number(record.missing_to.value()) + " are missing");
+      report_->Problem("entries " + Text(record.index.value()) + " to " +
+                       Text(record.missing_to.value()) + " are missing");
       return true;
     }
     if (!record.entry.ok()) {
@@ -58,9 +56,9 @@ class LogDumper {
       Print(record, *command);
     }
     if (entry.term < last_term_) {
-      report_->Problem("entry " + Number(record.index.value()) + " has term " +
-                       Number(entry.term.value()) + ", lower than term " +
-                       Number(last_term_.value()) + " before it");
+      report_->Problem("entry " + Text(record.index.value()) + " has term " +
+                       Text(entry.term.value()) + ", lower than term " + Text(last_term_.value()) +
+                       " before it");
     }
     last_term_ = std::max(last_term_, entry.term);
     return shown_ != options_.limit;
@@ -70,7 +68,7 @@ class LogDumper {
 
  private:
   void Damaged(const LogRecord& record, const Status& why) {
-    report_->Problem("entry " + Number(record.index.value()) + " is damaged: " + why.message());
+    report_->Problem("entry " + Text(record.index.value()) + " is damaged: " + why.message());
   }
 
   bool Wanted(const LogRecord& record, const Json& command) const {
@@ -78,14 +76,15 @@ class LogDumper {
     if (options_.term && entry.term.value() != *options_.term) return false;
     if (!options_.kind.empty() && EntryKindName(entry.kind) != options_.kind) return false;
     if (options_.key && !Touches(command, *options_.key)) return false;
-    return options_.grep.empty() || Text(record, command).find(options_.grep) != std::string::npos;
+    return options_.grep.empty() ||
+           LineOf(record, command).find(options_.grep) != std::string::npos;
   }
 
-  static std::string Text(const LogRecord& record, const Json& command) {
+  static std::string LineOf(const LogRecord& record, const Json& command) {
     const wal::EntryView& entry = *record.entry;
-    std::string line = "index " + Number(record.index.value()) + " term " +
-                       Number(entry.term.value()) + " " + std::string(EntryKindName(entry.kind)) +
-                       ", " + Number(record.raw.size()) + " bytes, crc ok";
+    std::string line = "index " + Text(record.index.value()) + " term " + Text(entry.term.value()) +
+                       " " + std::string(EntryKindName(entry.kind)) + ", " +
+                       Text(record.raw.size()) + " bytes, crc ok";
     if (!command.is_null()) {
       const bool config = entry.kind == EntryKind::kConfig;
       line += ": " + (config ? ConfigText(command) : CommandText(command));
@@ -99,7 +98,7 @@ class LogDumper {
     const bool has_secrets = command.is_object() && command.value("op", "") == "auth";
     const bool shows_bytes = options_.raw && !has_secrets;
     report_->Record(
-        [&] { return Text(record, command) + (shows_bytes ? "\n  " + Hex(record.raw) : ""); },
+        [&] { return LineOf(record, command) + (shows_bytes ? "\n  " + Hex(record.raw) : ""); },
         [&] {
           Json json{{"type", "entry"},
                     {"index", record.index.value()},
@@ -148,15 +147,14 @@ class LogCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override;
+  Status PrepareOptions() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
 
   LogOptions options_;
   bool hex_input_ = false;
 };
 
-Status LogCommand::Prepare() {
-  RAFTKV_RETURN_IF_ERROR(DirectoryCommand::Prepare());
+Status LogCommand::PrepareOptions() {
   if (!hex_input_ || !options_.key) return Status::Ok();
   return FromHexInput(&*options_.key);
 }
@@ -179,10 +177,10 @@ Status LogCommand::RunOn(const NodeDirectory& directory, Report* report) {
           return dumper.Dump(record);
         }));
   }
-  report->Print(Number(dumper.shown()) + " entries; the log is " +
+  report->Print(Text(dumper.shown()) + " entries; the log is " +
                     (bounds.first > bounds.last
                          ? "empty"
-                         : Number(bounds.first.value()) + " to " + Number(bounds.last.value())),
+                         : Text(bounds.first.value()) + " to " + Text(bounds.last.value())),
                 Json{{"type", "end"},
                      {"entries", dumper.shown()},
                      {"first", bounds.first.value()},

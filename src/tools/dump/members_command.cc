@@ -44,7 +44,7 @@ StatusOr<Attributes> ReadAttributes(store::Engine* engine, Report* report) {
 }
 
 // Where a configuration stands, and how final that is.
-std::string PlaceText(const Json& json) {
+std::string ConfigurationPlaceText(const Json& json) {
   if (json["place"] == "applied") return "applied state";
   const std::string position = "index " + json["index"].dump() + " term " + json["term"].dump();
   if (json["place"] == "log_start") return "log start, " + position;
@@ -54,8 +54,8 @@ std::string PlaceText(const Json& json) {
 void ShowConfiguration(Json json, const Membership& membership, Report* report) {
   json["joint"] = membership.IsJoint();
   json.update(MembershipJson(membership));
-  report->Print("configuration (" + PlaceText(json) + (membership.IsJoint() ? ", joint" : "") +
-                    "): " + ConfigText(json),
+  report->Print("configuration (" + ConfigurationPlaceText(json) +
+                    (membership.IsJoint() ? ", joint" : "") + "): " + ConfigText(json),
                 json);
 }
 

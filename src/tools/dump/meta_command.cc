@@ -72,7 +72,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
 }
 
 // One line a field; one line an element for lists of objects.
-std::string ToText(const Json& json) {
+std::string MetaText(const Json& json) {
   std::string out;
   const auto line = [&](const std::string& name, const std::string& value) {
     AppendLine(name, value, &out);
@@ -165,7 +165,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   meta.cluster = store::ReadClusterState(engine->db(), engine->kv());
   meta.auth = store::ReadAuthState(engine->db(), engine->kv());
   const Json json = ToJson(directory, meta);
-  report->Print(ToText(json), json);
+  report->Print(MetaText(json), json);
 
   ReportUnlessOk(meta.log.hard_state.status(), "the hard state", report);
   ReportUnlessOk(meta.log.membership.status(), "the membership", report);

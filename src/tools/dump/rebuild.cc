@@ -6,6 +6,8 @@
 #include <span>
 #include <vector>
 
+#include <fmt/core.h>
+
 #include "common/random_id.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/dump/describe.h"
@@ -19,11 +21,25 @@ namespace {
 // Applied at once: bounds memory, and is large enough for RocksDB's batches to be efficient.
 constexpr uint64_t kReplayBytes = 4 << 20;
 
-void ApplyEntries(const std::vector<Entry>& entries, store::Engine* engine, store::KvStore* kv,
+// Returns whether the entry ends leases, each with a revision of its own. Other entries make one
+// revision at most.
+bool EndsLeases(const Entry& entry) {
+  if (entry.kind != EntryKind::kCommand) return false;
+  const StatusOr<store::Command> command = store::DecodeCommand(*entry.payload);
+  return command.ok() && command->type == store::CommandType::kLeaseExpire;
+}
+
+// Returns the first entries, which together make at most `revisions` revisions, or else just one.
+std::span<const Entry> FirstEntries(std::span<const Entry> entries, uint64_t revisions) {
+  entries = entries.first(std::min<uint64_t>(entries.size(), revisions));
+  const auto count = std::ranges::find_if(entries, EndsLeases) - entries.begin();
+  return entries.first(std::max<size_t>(count, 1));
+}
+
+void ApplyEntries(std::span<const Entry> all, store::Engine* engine, store::KvStore* kv,
                   const RebuildOptions& options) {
   std::vector<store::ApplyResult> results;
-  const std::vector<bool> nobody(entries.size(), false);  // waits for an answer
-  const std::span<const Entry> all(entries);
+  const std::vector<bool> nobody(all.size(), false);  // waits for an answer
   size_t begin = 0;
   for (size_t i = 0; options.alone && i < all.size(); ++i) {
     if (!options.alone(all[i])) continue;
@@ -75,20 +91,27 @@ StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, 
                      last > applied ? last - applied : 0);
   }
   std::vector<Entry> entries;
-  for (Index applied = kv->applied().position.index; applied < last;
-       applied = kv->applied().position.index) {
-    Index to = last;
-    if (revision != 0) {
-      // Assumes that an entry raises the revision by one at most.
-      const auto missing = static_cast<uint64_t>(revision - kv->revision());
-      if (missing == 0) break;
-      if (to - applied > missing) to = applied + missing;
+  std::span<const Entry> rest;  // of `entries`, not yet applied
+  while (kv->applied().position.index < last && kv->revision() != revision) {
+    if (rest.empty()) {
+      entries.clear();
+      RAFTKV_RETURN_IF_ERROR(
+          log.Read(kv->applied().position.index + 1, last, kReplayBytes, &entries));
+      rest = entries;
     }
-    entries.clear();
-    RAFTKV_RETURN_IF_ERROR(log.Read(applied + 1, to, kReplayBytes, &entries));
-    ApplyEntries(entries, engine, kv, options);
-    count += entries.size();
-    if (progress) progress->Add(entries.size());
+    const int64_t before = kv->revision();
+    const std::span<const Entry> next =
+        revision == 0 ? rest : FirstEntries(rest, revision - before);
+    ApplyEntries(next, engine, kv, options);
+    if (revision != 0 && kv->revision() > revision) {
+      return Status(Code::kOutOfRange,
+                    fmt::format("the log cannot be stopped at revision {}: entry {} ends several "
+                                "leases at once; use revision:{} or revision:{}",
+                                revision, Text(next.back().index), before, kv->revision()));
+    }
+    rest = rest.subspan(next.size());
+    count += next.size();
+    if (progress) progress->Add(next.size());
   }
   return count;
 }

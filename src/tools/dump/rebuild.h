@@ -92,7 +92,8 @@ class RebuiltState {
 store::EngineOptions ScratchEngineOptions(const std::string& path);
 
 // Applies the entries of `log` to `kv`, which is of `engine`, up to `last` or up to the entry that
-// made `revision` (0: no such bound). Returns how many it applied.
+// made `revision` (0: no such bound). Returns how many it applied. kOutOfRange if that entry
+// makes later revisions too.
 StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
                              Index last, int64_t revision, const RebuildOptions& options);
 

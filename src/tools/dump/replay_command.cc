@@ -27,7 +27,7 @@ class ReplayCommand : public DirectoryCommand {
   }
 
  private:
-  Status Prepare() override {
+  Status PrepareOptions() override {
     RAFTKV_RETURN_IF_ERROR(CheckOutDirectory(out_, path()));
     RAFTKV_ASSIGN_OR_RETURN(restore_, NewClusterOptions(cluster_, out_));
     return flags_.Prepare();

@@ -122,7 +122,7 @@ std::string WalText(const Json& wal) {
   return text;
 }
 
-std::string ToText(const Json& json) {
+std::string SummaryText(const Json& json) {
   std::string out;
   const auto line = [&](const std::string& label, const std::string& words) {
     AppendLine(label, words, &out);
@@ -307,7 +307,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
 
 Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const Json json, Read(directory, report));
-  report->Print(ToText(json), json);
+  report->Print(SummaryText(json), json);
   for (const std::string& problem : problems_) report->Problem(problem);
   return Status::Ok();
 }

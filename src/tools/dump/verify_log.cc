@@ -15,6 +15,7 @@
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
 #include "store/tables/cluster_state.h"
+#include "tools/dump/describe.h"
 #include "tools/dump/log_reader.h"
 #include "tools/dump/state_reader.h"
 #include "wal/keys.h"
@@ -28,9 +29,6 @@ constexpr char kApplied[] = "applied";
 
 constexpr char kLostEntries[] =
     "entries that were acknowledged are lost: this node must not vote or lead as it is";
-
-std::string Number(Index index) { return std::to_string(index.value()); }
-std::string Number(Term term) { return std::to_string(term.value()); }
 
 template <typename Request>
 bool Parses(std::string_view body) {
@@ -100,13 +98,13 @@ class LogVerifier {
     if (first_ <= last_) ReadEntries();
     findings_->Done(kLog, first_ > last_ ? "it is empty"
                                          : std::to_string(entries_) + " entries, index " +
-                                               Number(first_) + " to " + Number(last_));
+                                               Text(first_) + " to " + Text(last_));
     CheckHardState();
     findings_->Done(kMeta, "identity, hard state, membership, the log's start");
     CheckApplied();
     CheckConfiguration();
     findings_->Done(kApplied, applied_.ok()
-                                  ? "applied up to index " + Number(applied_->position.index) +
+                                  ? "applied up to index " + Text(applied_->position.index) +
                                         ", revision " + std::to_string(applied_->revision)
                                   : "nothing was flushed yet");
   }
@@ -159,9 +157,9 @@ class LogVerifier {
     if (!record.missing_to.none()) {
       const uint64_t missing = record.missing_to.value() - record.index.value() + 1;
       return findings_->Damage(kLog, place,
-                               missing == 1 ? "entry " + Number(record.index) + " is missing"
-                                            : "entries " + Number(record.index) + " to " +
-                                                  Number(record.missing_to) + " are missing",
+                               missing == 1 ? "entry " + Text(record.index) + " is missing"
+                                            : "entries " + Text(record.index) + " to " +
+                                                  Text(record.missing_to) + " are missing",
                                kLostEntries);
     }
     if (!record.entry.ok()) {
@@ -173,8 +171,8 @@ class LogVerifier {
     if (entry.term < last_term_) {
       findings_->Damage(
           kLog, place,
-          "the entry is of term " + Number(entry.term) + ", the one before it of term " +
-              Number(last_term_),
+          "the entry is of term " + Text(entry.term) + ", the one before it of term " +
+              Text(last_term_),
           "terms never go back in a log: an old entry came back in the place of a newer one");
     }
     last_term_ = std::max(last_term_, entry.term);
@@ -209,14 +207,14 @@ class LogVerifier {
     const Place place{.family = "raft_meta", .key = std::string(wal::kHardStateKey)};
     if (meta_.hard_state->term < last_term_) {
       findings_->Damage(kMeta, place,
-                        "the hard state is of term " + Number(meta_.hard_state->term) +
-                            ", but the log has an entry of term " + Number(last_term_),
+                        "the hard state is of term " + Text(meta_.hard_state->term) +
+                            ", but the log has an entry of term " + Text(last_term_),
                         "an older term and vote came back: the node could vote twice in one term");
     }
     if (meta_.hard_state->commit > last_) {
       findings_->Damage(kMeta, place,
-                        "entries up to index " + Number(meta_.hard_state->commit) +
-                            " were committed, but the log ends at " + Number(last_),
+                        "entries up to index " + Text(meta_.hard_state->commit) +
+                            " were committed, but the log ends at " + Text(last_),
                         kLostEntries);
     }
   }
@@ -228,7 +226,7 @@ class LogVerifier {
         if (first_ > Index(1)) {
           findings_->Damage(
               kApplied, {.family = engine_->kv()->GetName()},
-              "there is no applied record, but the log begins at index " + Number(first_),
+              "there is no applied record, but the log begins at index " + Text(first_),
               "the state that the entries before it made is lost");
         }
         return;
@@ -241,14 +239,14 @@ class LogVerifier {
     const Place place{.family = engine_->kv()->GetName(), .index = applied.index};
     if (applied.index > last_) {
       findings_->Damage(kApplied, place,
-                        "the state was applied up to index " + Number(applied.index) +
-                            ", but the log ends at " + Number(last_),
+                        "the state was applied up to index " + Text(applied.index) +
+                            ", but the log ends at " + Text(last_),
                         kLostEntries);
     } else if (applied.index + 1 < first_) {
       findings_->Damage(
           kApplied, place,
-          "the state was applied up to index " + Number(applied.index) +
-              ", but the log begins at " + Number(first_),
+          "the state was applied up to index " + Text(applied.index) + ", but the log begins at " +
+              Text(first_),
           "the entries between them are in neither: the state can't be brought up to date");
     }
     if (applied.index + 1 == first_ && meta_.before_first.ok()) {
@@ -256,9 +254,9 @@ class LogVerifier {
     }
     if (applied_term_ && *applied_term_ != applied.term) {
       findings_->Damage(kApplied, place,
-                        "the state was applied up to index " + Number(applied.index) + " of term " +
-                            Number(applied.term) + ", but in the log that is of term " +
-                            Number(*applied_term_),
+                        "the state was applied up to index " + Text(applied.index) + " of term " +
+                            Text(applied.term) + ", but in the log that is of term " +
+                            Text(*applied_term_),
                         "the state was made by another log than this one");
     }
   }
@@ -271,7 +269,7 @@ class LogVerifier {
     // A record that can't be read is a finding about the records of kv.
     if (!state.ok() || !applied_.ok() || applied_->position.index + 1 < first_) return;
     std::optional<Membership> expected = configuration_;
-    std::string source = "entry " + Number(configured_at_);
+    std::string source = "entry " + Text(configured_at_);
     if (!expected && state->configuration && meta_.membership.ok()) {
       expected = *meta_.membership;
       source = "the record of the membership at the log's start";
