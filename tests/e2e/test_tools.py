@@ -2,9 +2,11 @@
 
 import json
 import random
+import subprocess
 
 import pytest
 from harness import history
+from harness.cluster import BIN_DIR
 from harness.dump import dumped, fingerprint, kill_all_mid_load, raftkv_dump, rows
 from harness.tools import raftkvctl
 
@@ -41,6 +43,14 @@ def test_ctl_cluster(cluster):
     target = cluster.others(leader)[0]
     raftkvctl([leader], "move-leader", f"{target.status().header.member_id:x}")
     assert cluster.leader() is target
+
+
+def test_ctl_whose_output_is_lost_says_whether_it_changed_something(node):
+    for command, code in [("lease grant 60", 3), ("put k v", 3), ("get k", 1), ("member list", 1)]:
+        with open("/dev/full", "wb") as full:
+            done = subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints={node.address}",
+                                   *command.split()], stdout=full, timeout=30, check=False)
+        assert done.returncode == code, command
 
 
 def test_ctl_goes_round_a_dead_node(three):

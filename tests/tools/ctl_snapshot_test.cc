@@ -140,6 +140,13 @@ class CtlSnapshotTest : public CtlTest {
     return flags;
   }
 
+  bool HasPartFile() const {
+    for (const auto& entry : fs::directory_iterator(fs::path(path_).parent_path())) {
+      if (entry.path().extension() == ".part") return true;
+    }
+    return false;
+  }
+
   std::string directory_;
   std::string bytes_;
   std::string path_;
@@ -149,7 +156,7 @@ TEST_F(CtlSnapshotTest, SaveWritesTheFileAndStatusSaysWhatIsInIt) {
   FakeNode node(bytes_);
   ASSERT_EQ(Save({node.endpoint()}), kExitOk) << err_.str();
   EXPECT_EQ(fs::file_size(path_), bytes_.size());
-  EXPECT_FALSE(fs::exists(path_ + ".part"));
+  EXPECT_FALSE(HasPartFile());
   out_.str("");
   EXPECT_EQ(RunSnapshotStatus(output_, path_), kExitOk) << err_.str();
   EXPECT_THAT(out_.str(), testing::ContainsRegex("^[0-9a-f]{8}, 4, 3, "));
@@ -164,7 +171,7 @@ TEST_F(CtlSnapshotTest, ABrokenStreamLeavesTheOldFileAlone) {
   fails.status = {grpc::StatusCode::UNAVAILABLE, "going down"};
   EXPECT_EQ(Save({fails.endpoint()}), kExitFailed);
   EXPECT_EQ(fs::file_size(path_), std::string("the old one").size());
-  EXPECT_FALSE(fs::exists(path_ + ".part"));
+  EXPECT_FALSE(HasPartFile());
   FakeNode good(bytes_);
   EXPECT_EQ(Save({fails.endpoint(), good.endpoint()}), kExitOk) << err_.str();
   EXPECT_EQ(fs::file_size(path_), bytes_.size());

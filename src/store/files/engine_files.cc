@@ -105,6 +105,19 @@ Status EmptyFile(const std::string& path, rocksdb::Env* env) {
   return FromRocksDb(status.ok() ? closed : status, "cannot sync " + path);
 }
 
+Status MakeDirectories(const std::string& path) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  std::vector<fs::path> missing;
+  fs::path at = fs::absolute(path, error);
+  for (; !error && !fs::exists(at, error); at = at.parent_path()) missing.push_back(at);
+  if (!error) fs::create_directories(path, error);
+  if (error) return {Code::kIoError, "can't make the directory " + path + ": " + error.message()};
+  // A new directory is there after a power failure only if the one that holds it was synced.
+  for (const fs::path& made : missing) RAFTKV_RETURN_IF_ERROR(SyncDirectory(made.parent_path()));
+  return Status::Ok();
+}
+
 Status ReplaceFile(const std::string& path, std::string_view bytes, rocksdb::Env* env) {
   rocksdb::FileSystem& fs = FileSystemOf(env);
   const std::string beside = path + ".new";

@@ -16,6 +16,9 @@ namespace raftkv::store {
 // Makes a directory's entries durable.
 Status SyncDirectory(const std::string& path, rocksdb::Env* env = nullptr);
 
+// Makes a directory and the missing ones above it, so that they survive a power failure.
+Status MakeDirectories(const std::string& path);
+
 // Makes every file in a directory durable, then the directory's entries. Includes subdirectories.
 Status SyncTree(const std::string& path, rocksdb::Env* env = nullptr);
 

@@ -183,7 +183,8 @@ StatusOr<std::vector<HeldCertificate>> CertificateDirectory::List() const {
   return out;
 }
 
-Status CertificateDirectory::Keep(const std::string& file_name, const std::string& certificate) {
+Status CertificateDirectory::Keep(const std::string& file_name, const std::string& certificate,
+                                  const std::string& new_key) {
   RAFTKV_ASSIGN_OR_RETURN(const auto parsed, tls::ParseCertificates(certificate));
   std::string issued;
   if (IsThere(In("ca.issued"))) {
@@ -192,6 +193,9 @@ Status CertificateDirectory::Keep(const std::string& file_name, const std::strin
   issued += tls::SerialNumber(parsed.front().get()) + " " +
             UtcText(tls::Expiry(parsed.front().get())) + " " + file_name + "\n";
   RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.issued"), issued, kForAll));
+  if (!new_key.empty()) {
+    RAFTKV_RETURN_IF_ERROR(ReplaceText(In(file_name + ".key"), new_key, kSecret));
+  }
   return ReplaceText(In(file_name + ".crt"), certificate, kForAll);
 }
 
@@ -221,8 +225,7 @@ StatusOr<bool> CertificateDirectory::Provide(const tls::CertificateRequest& requ
     return true;
   }
   RAFTKV_ASSIGN_OR_RETURN(const tls::PemPair pair, authority.Issue(request));
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In(file_name + ".key"), pair.key, kSecret));
-  RAFTKV_RETURN_IF_ERROR(Keep(file_name, pair.certificate));
+  RAFTKV_RETURN_IF_ERROR(Keep(file_name, pair.certificate, pair.key));
   return true;
 }
 

@@ -76,9 +76,10 @@ class CertificateDirectory {
   Status MakeAuthority(std::chrono::days days);
   StatusOr<tls::Authority> LoadAuthority() const;
   StatusOr<std::vector<Issued>> ReadIssued() const;
-  // Records the certificate in ca.issued, then writes it. In this order, no certificate exists
-  // that could not be revoked.
-  Status Keep(const std::string& file_name, const std::string& certificate);
+  // Records the certificate in ca.issued, then writes its key, if that is new, and the certificate.
+  // In this order, no file exists that could not be revoked or would be taken for somebody else's.
+  Status Keep(const std::string& file_name, const std::string& certificate,
+              const std::string& new_key = "");
   // Adds serial numbers to ca.crl, and creates the file if it does not exist.
   Status ExtendList(const std::vector<std::string>& serials);
   std::string In(const std::string& file) const { return path_ + "/" + file; }

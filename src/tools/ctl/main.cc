@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <iterator>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -186,6 +187,14 @@ void SilenceGrpc() {
   if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
 }
 
+// Returns whether the parsed command is known to change nothing.
+bool OnlyReads(const CLI::App& app) {
+  static const std::set<std::string> kReads = {"doctor", "get",        "hashkv", "health", "list",
+                                               "status", "timetolive", "top",    "watch"};
+  const std::vector<CLI::App*> given = app.get_subcommands();
+  return given.empty() ? kReads.contains(app.get_name()) : OnlyReads(*given.front());
+}
+
 int Main(int argc, char** argv) {
   SilenceGrpc();
   Flags flags;
@@ -234,10 +243,7 @@ int Main(int argc, char** argv) {
   std::cout.flush();
   if (!std::cout && code == kExitOk) {
     std::cerr << "raftkvctl: done, but the output could not be written\n";
-    for (const char* name : {"put", "del", "txn", "compact"}) {
-      if (app.got_subcommand(name)) return kExitUnknown;
-    }
-    return kExitFailed;
+    return OnlyReads(app) ? kExitFailed : kExitUnknown;
   }
   return code;
 }

@@ -144,8 +144,8 @@ Status CheckNewDirectory(const std::string& data_dir) {
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build) {
   RAFTKV_RETURN_IF_ERROR(CheckNewDirectory(data_dir));
   std::error_code error;
-  const bool is_new = fs::create_directories(data_dir, error);
-  if (error) return Status(Code::kIoError, "can't make " + data_dir + ": " + error.message());
+  const bool is_new = !fs::exists(data_dir, error);
+  RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(data_dir));
   if (const Status status = build(); !status.ok()) {
     // What could not be finished must not look like a node's directory, nor take up space. All that
     // is in it was made here.
@@ -157,8 +157,8 @@ Status MakeNewDirectory(const std::string& data_dir, const std::function<Status(
     return status;
   }
   RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(data_dir));
-  const fs::path parent = fs::absolute(data_dir).lexically_normal().parent_path();
-  return store::SyncDirectory(parent.string());
+  // The user may have made the directory a moment ago.
+  return store::SyncDirectory(data_dir + "/..");
 }
 
 std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir) {
