@@ -15,6 +15,7 @@
 #include <cstdio>
 #include <cstring>
 #include <memory>
+#include <mutex>
 #include <nlohmann/json.hpp>
 #include <numeric>
 #include <string>
@@ -62,12 +63,18 @@ class Counts {
   void Add(Clock::time_point start) {
     if (!counting_.load(std::memory_order_relaxed)) return;
     const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
+    const std::lock_guard lock(mutex_);
     us_.Add(static_cast<uint32_t>(std::max<int64_t>(took.count(), 0)));
   }
-  const Histogram& us() const { return us_; }
+  // Returns what has been counted so far, while calls go on.
+  Histogram us() const {
+    const std::lock_guard lock(mutex_);
+    return us_;
+  }
 
  private:
   std::atomic<bool> counting_{false};
+  mutable std::mutex mutex_;
   Histogram us_;
 };
 
@@ -253,7 +260,7 @@ void Drive(grpc::CompletionQueue* queue) {
 void Sleep(double seconds) { std::this_thread::sleep_for(std::chrono::duration<double>(seconds)); }
 
 nlohmann::ordered_json Summary(const Counts& counts, double seconds) {
-  const Histogram& us = counts.us();
+  const Histogram us = counts.us();
   return {{"count", us.count()},
           {"per_s", static_cast<double>(us.count()) / seconds},
           {"p50_us", us.Percentile(0.5)},

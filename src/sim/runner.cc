@@ -1,5 +1,6 @@
 #include "sim/runner.h"
 
+#include <poll.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include <map>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <spdlog/spdlog.h>
 
@@ -109,13 +111,30 @@ RunResult ReadReport(const Child& child) {
   return result;
 }
 
-// Takes the outcome from the child's status, as wait(2) gives it.
-void SetOutcome(int status, RunResult* result) {
+// Waits for the child's end. Reads its pipe first, because a child with much to say waits for that.
+RunResult Collect(pid_t pid, const Child& child) {
+  RunResult result = ReadReport(child);
+  int status = 0;
+  waitpid(pid, &status, 0);
   if (WIFEXITED(status)) {
-    result->outcome = static_cast<Outcome>(WEXITSTATUS(status));
+    result.outcome = static_cast<Outcome>(WEXITSTATUS(status));
   } else {
-    result->outcome = Outcome::kCrash;
-    result->message = std::string("ended by signal ") + strsignal(WTERMSIG(status));
+    result.outcome = Outcome::kCrash;
+    result.message = std::string("ended by signal ") + strsignal(WTERMSIG(status));
+  }
+  return result;
+}
+
+// Waits until one of the children reports or ends, and returns its id.
+pid_t AwaitAny(const std::map<pid_t, Child>& running) {
+  std::vector<pollfd> pipes;
+  for (const auto& [pid, child] : running) pipes.push_back({child.pipe, POLLIN, 0});
+  for (;;) {
+    poll(pipes.data(), pipes.size(), -1);
+    auto polled = pipes.begin();
+    for (const auto& [pid, child] : running) {
+      if (polled++->revents != 0) return pid;
+    }
   }
 }
 
@@ -123,12 +142,7 @@ void SetOutcome(int status, RunResult* result) {
 
 RunResult RunApart(const Plan& plan, bool trace) {
   const auto [pid, child] = Launch(plan, trace);
-  // The pipe first: a child with much to say would wait for us.
-  RunResult result = ReadReport(child);
-  int status = 0;
-  waitpid(pid, &status, 0);
-  SetOutcome(status, &result);
-  return result;
+  return Collect(pid, child);
 }
 
 void RunMany(size_t processes, const std::function<std::optional<Plan>()>& next,
@@ -145,13 +159,8 @@ void RunMany(size_t processes, const std::function<std::optional<Plan>()>& next,
       running.insert(Launch(*plan, /*trace=*/false));
     }
     if (running.empty()) return;
-    int status = 0;
-    const pid_t pid = waitpid(-1, &status, 0);
-    const auto child = running.find(pid);
-    if (child == running.end()) continue;
-    RunResult result = ReadReport(child->second);
-    SetOutcome(status, &result);
-    running.erase(child);
+    const pid_t pid = AwaitAny(running);
+    const RunResult result = Collect(pid, running.extract(pid).mapped());
     if (!done(result)) go_on = false;
   }
 }

@@ -84,6 +84,10 @@ std::string ReplayCommand(const Options& options) {
       options.faults.empty() ? std::string("none") : Join(FaultNames(options.faults), ","));
   if (options.system == "etcd") command += " --system etcd";
   if (options.system == "other") command += " --start " + ShellWord(options.start);
+  if (options.is_raftkv() && !options.raftkvd.empty()) {
+    command += " --raftkvd " + ShellWord(options.raftkvd);
+  }
+  if (!options.endpoints.empty()) command += " --endpoints " + Join(options.endpoints, ",");
   for (const std::string& flag : options.node_flags) command += " --node-flag=" + ShellWord(flag);
   if (options.ignore_progress) command += " --ignore-progress";
   if (options.secure) command += " --secure";

@@ -414,7 +414,7 @@ class TortureRun {
     const int code = ExitCode(report_);
     std::error_code error;
     const bool wanted =
-        options().history.starts_with(temporary_) && options().report.starts_with(temporary_);
+        options().history.starts_with(temporary_) || options().report.starts_with(temporary_);
     if (!temporary_.empty() && code == 0) {
       // The reports are what one wants to look at; the data has done its duty.
       for (int i = 1; i <= options().nodes; ++i) {

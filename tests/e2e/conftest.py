@@ -69,7 +69,8 @@ def pytest_runtest_makereport(item, call):
     report = outcome.get_result()
     if not report.failed or call.excinfo is None:
         return
-    item.stash_failed = True
+    for node in item.listchain():  # the module too, whose tests may share a cluster
+        node.stash_failed = True
     directory = _KEEP_DIR / re.sub(r"[^\w.-]+", "_", item.nodeid.split("/")[-1])
     for cluster in cluster_module.live_clusters:
         directory.mkdir(parents=True, exist_ok=True)

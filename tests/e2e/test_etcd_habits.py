@@ -157,8 +157,9 @@ def test_probes_say_which_check_failed(make_cluster):
 
     cluster.nodes[1].kill()
     wait_until(lambda: node.status().leader == 0, "there is no leader")
-    lines = node.http_get("/readyz")[1].decode().splitlines()
-    assert [line for line in lines if line.startswith("[-]")] == [
+    status, body = node.http_get("/readyz")
+    assert status == 503
+    assert [line for line in body.decode().splitlines() if line.startswith("[-]")] == [
         "[-]linearizable_read failed: etcdserver: no leader"]
     assert node.http_get("/readyz/linearizable_read")[0] == 503
     assert node.http_get("/readyz/serializable_read")[0] == 200
