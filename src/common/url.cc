@@ -66,7 +66,8 @@ StatusOr<Url> ParseUrl(const std::string& text) {
 }
 
 bool Url::IsLoopback() const {
-  return host == "localhost" || host == "::1" || host.starts_with("127.");
+  const bool is_ipv4 = host.find_first_not_of("0123456789.") == std::string::npos;
+  return host == "localhost" || host == "::1" || (is_ipv4 && host.starts_with("127."));
 }
 
 StatusOr<Url> ParseReachableUrl(const std::string& text) {

@@ -37,6 +37,16 @@ def test_calls_are_counted_under_etcds_names(make_cluster):
         assert f"# TYPE {name} " in metrics
 
 
+def test_only_the_leader_reports_its_followers(three):
+    def followers_of(node):
+        return node.http_get("/metrics")[1].count(b"\nraftkv_raft_peer_match_index{")
+
+    old = three.leader()
+    assert followers_of(old) >= 2
+    old.client.invoke("Maintenance/MoveLeader", targetID=three.follower().status().header.member_id)
+    wait_until(lambda: followers_of(old) == 0, "the old leader reports no followers", 5)
+
+
 def test_alerts_fire_when_they_should():
     subprocess.run(["promtool", "check", "rules", CONFIG / "alerts.yml"], check=True)
     subprocess.run(["promtool", "test", "rules", REPO / "tests/testdata/alerts_test.yml"], check=True)

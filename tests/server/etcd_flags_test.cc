@@ -105,6 +105,7 @@ TEST(EtcdFlags, MembersAreComparedAsOftenAsTheyAsk) {
   EXPECT_EQ(parsed->options.corrupt_check_time_s, 120u);
   EXPECT_EQ(ParseFlags({"--corrupt-check-time=0s"})->options.corrupt_check_time_s, 0u);
   ExpectBadFlags({"--corrupt-check-time=1h", "--corrupt-check-time-s=60"}, "give one");
+  ExpectBadFlags({"--corrupt-check-time=nans"}, "is no duration");
 }
 
 TEST(EtcdEnvironment, SetsFlagsThatTheCommandLineDoesNot) {

@@ -24,6 +24,12 @@ TEST(ExposureTest, NothingIsSaidOfANodeThatOnlyThisMachineReaches) {
   }
 }
 
+TEST(ExposureTest, ANameThatLooksLikeALoopbackAddressIsNone) {
+  EXPECT_THAT(
+      DescribeExposure(ListeningAt("http://127.example.com:2379", "http://127.0.0.1:2380"), false),
+      HasSubstr("every key"));
+}
+
 TEST(ExposureTest, AnOpenNodeIsToldWhatStrangersCanDo) {
   const ServerOptions options = ListeningAt("http://10.0.0.1:2379", "http://0.0.0.0:2380");
   EXPECT_THAT(

@@ -19,7 +19,7 @@ std::string DurationToMs(std::string& text) {
     const std::string_view after(end, static_cast<size_t>(rest.data() + rest.size() - end));
     const auto unit = std::ranges::find_if(
         kUnits, [after](const auto& each) { return after.starts_with(each.first); });
-    if (error != std::errc() || number <= 0 || unit == std::end(kUnits)) {
+    if (error != std::errc() || !(number > 0) || unit == std::end(kUnits)) {
       return "'" + text + "' is no duration; write it like 5s, 500ms or 1m30s";
     }
     total += number * unit->second;

@@ -158,9 +158,15 @@ void Metrics::CollectRaft(const RaftStatus& status) {
   SetCounter("raftkv_raft_reads_total", "Linearizable reads confirmed", status.reads);
   SetCounter("raftkv_peer_batches_dropped_total", "Peer batches dropped because too many waited",
              status.peer_batches_dropped);
+  auto& matches = prometheus::BuildGauge()
+                      .Name("raftkv_raft_peer_match_index")
+                      .Help("Highest index a follower is known to hold")
+                      .Register(registry_);
+  // A former leader must not go on to report its followers.
+  for (prometheus::Gauge* gauge : std::exchange(peer_matches_, {})) matches.Remove(gauge);
   for (const raft::PeerStatus& peer : status.peers) {
-    SetGauge("raftkv_raft_peer_match_index", "Highest index a follower is known to hold",
-             peer.match.value(), {{"peer", std::to_string(peer.id.value())}});
+    peer_matches_.push_back(&matches.Add({{"peer", std::to_string(peer.id.value())}}));
+    peer_matches_.back()->Set(peer.match.value());
   }
 }
 

@@ -91,6 +91,7 @@ class Metrics {
   prometheus::Histogram* sync_seconds_;
   prometheus::Histogram* apply_seconds_;
   std::map<UpkeepTask, prometheus::Histogram*> upkeep_seconds_;
+  std::vector<prometheus::Gauge*> peer_matches_;  // of the last scrape
 };
 
 }  // namespace raftkv::server

@@ -62,7 +62,6 @@ void Transport::Stop() {
 void Transport::SetMembers(const Membership& membership) {
   std::lock_guard lock(mutex_);
   if (stopped_) return;
-  std::erase_if(ending_, [](const auto& link) { return link->has_ended(); });
   std::set<NodeId> members = membership.All();
   members.erase(self_);
   // A former member's link stays as a contact's: the configuration may not be committed yet, and
@@ -138,6 +137,7 @@ void Transport::CloseLink(NodeId id) {
   const auto it = links_.find(id);
   it->second.link->Cancel();
   dropped_before_ += it->second.link->dropped();
+  std::erase_if(ending_, [](const auto& link) { return link->has_ended(); });
   ending_.push_back(std::move(it->second.link));
   links_.erase(it);
 }
