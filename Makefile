@@ -5,8 +5,8 @@ SHELL := /bin/bash
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
 	@scripts/install-deps
-	@scripts/build release raftkvd raftkvctl
-	@RAFTKV_TLS=$(or $(TLS),0) exec scripts/run-cluster
+	@scripts/build release raftkvd $(if $(filter-out 0,$(TLS)),raftkvctl)
+	@RAFTKV_TLS=$(or $(TLS),0) RAFTKV_BUILD_CTL=1 exec scripts/run-cluster
 
 test: build ## Install what is missing, build, and run every test; what has time for it under sanitizers too
 	@scripts/install-deps --test

@@ -11,6 +11,17 @@ target_compile_options(raftkv_options INTERFACE
   $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 target_include_directories(raftkv_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 
+# Trades the compiler's memory for time, unless the machine has little of it. Each unit of a library
+# costs 5 to 10 s for the headers and templates of protobuf, RocksDB and gRPC alone. And by default
+# g++ collects its garbage from 128 MiB on, which takes a tenth of its time.
+cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+if(memory_mib GREATER 3500)
+  set(RAFTKV_FILES_PER_UNIT 28)
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
+else()
+  set(RAFTKV_FILES_PER_UNIT 7)  # parts of the same units, so that no other names collide
+endif()
+
 # Known bugs that can be switched on, for scripts/sim-mutations alone (src/common/mutation.h).
 option(RAFTKV_MUTATIONS "Build with known bugs to put back" OFF)
 if(RAFTKV_MUTATIONS)
@@ -28,6 +39,7 @@ endif()
 function(raftkv_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
   add_library(${name} STATIC ${ARG_SOURCES})
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
   target_link_libraries(${name} PUBLIC ${ARG_DEPENDS} PRIVATE raftkv_options)
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
 endfunction()

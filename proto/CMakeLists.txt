@@ -3,7 +3,6 @@ set(generated ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated})
 
 set(messages "")
-set(services "")
 foreach(name auth kv rpc rights lock election monitor raft health reflection)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
@@ -11,13 +10,12 @@ foreach(name auth kv rpc rights lock election monitor raft health reflection)
     DEPENDS ${name}.proto VERBATIM)
   list(APPEND messages ${generated}/${name}.pb.cc)
 endforeach()
-foreach(name rpc lock election monitor raft health reflection)
+foreach(name rpc lock monitor health raft)
   add_custom_command(
     OUTPUT ${generated}/${name}.grpc.pb.cc ${generated}/${name}.grpc.pb.h
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}
             --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin> ${name}.proto
     DEPENDS ${name}.proto ${generated}/${name}.pb.h VERBATIM)
-  list(APPEND services ${generated}/${name}.grpc.pb.cc)
 endforeach()
 
 # Messages only: what the store's vocabulary needs, without gRPC.
@@ -27,5 +25,12 @@ set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD OFF)
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(raftkv_proto PUBLIC protobuf::libprotobuf)
 
-add_library(raftkv_grpc STATIC ${services})
+# The calls between members. A node serves its clients without generated code (src/rpc).
+add_library(raftkv_peer_grpc STATIC ${generated}/raft.grpc.pb.cc)
+target_link_libraries(raftkv_peer_grpc PUBLIC raftkv_proto gRPC::grpc++)
+
+# The calls of clients, for tools and tests.
+add_library(raftkv_grpc STATIC
+  ${generated}/rpc.grpc.pb.cc ${generated}/lock.grpc.pb.cc ${generated}/monitor.grpc.pb.cc
+  ${generated}/health.grpc.pb.cc)
 target_link_libraries(raftkv_grpc PUBLIC raftkv_proto gRPC::grpc++)

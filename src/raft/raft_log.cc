@@ -11,7 +11,7 @@
 namespace raftkv::raft {
 namespace {
 
-std::string Str(Index index) { return std::to_string(index.value()); }
+std::string IndexText(Index index) { return std::to_string(index.value()); }
 
 void CheckState(const PersistentState& state) {
   const std::vector<TermRun>& terms = state.terms;
@@ -37,12 +37,12 @@ void CheckState(const PersistentState& state) {
     config = entry.index;
   }
   RAFTKV_CHECK(state.hard_state.term >= term, "the hard state is older than the log");
-  RAFTKV_CHECK(state.applied.index >= before_first, "entries up to " + Str(before_first) +
-                                                        " were cut off, but only those up to " +
-                                                        Str(state.applied.index) + " are applied");
-  RAFTKV_CHECK(
-      state.applied.index <= state.last,
-      "entry " + Str(state.applied.index) + " is applied, but the log ends at " + Str(state.last));
+  RAFTKV_CHECK(state.applied.index >= before_first,
+               "entries up to " + IndexText(before_first) + " were cut off, but only those up to " +
+                   IndexText(state.applied.index) + " are applied");
+  RAFTKV_CHECK(state.applied.index <= state.last, "entry " + IndexText(state.applied.index) +
+                                                      " is applied, but the log ends at " +
+                                                      IndexText(state.last));
 }
 
 }  // namespace
@@ -63,7 +63,7 @@ RaftLog::RaftLog(const PersistentState& state, const LogReader* reader, uint64_t
       submitted_(state.last) {
   CheckState(state);
   RAFTKV_CHECK(Contains(state.applied),
-               "the entry applied at " + Str(applied_) + " is not the one in the log");
+               "the entry applied at " + IndexText(applied_) + " is not the one in the log");
 }
 
 LogPosition RaftLog::last_position() const {
@@ -122,8 +122,9 @@ std::vector<Entry> RaftLog::Merge(std::span<Entry> entries) {
 }
 
 void RaftLog::Truncate(Index from, std::vector<Entry>* removed) {
-  RAFTKV_CHECK(from > commit_, "entry " + Str(from) + " of another term than the leader's is " +
-                                   "committed (up to " + Str(commit_) + ")");
+  RAFTKV_CHECK(from > commit_, "entry " + IndexText(from) +
+                                   " of another term than the leader's is " + "committed (up to " +
+                                   IndexText(commit_) + ")");
   // Entries read back from disk after a restart are not in memory; nobody waits for those.
   const Index in_memory = std::max(from, tail_first());
   const auto begin = tail_.begin() + static_cast<ptrdiff_t>(in_memory - tail_first());
@@ -192,9 +193,9 @@ void RaftLog::TakeInstall() {
 
 void RaftLog::CommitTo(Index index) {
   if (index <= commit_) return;
-  RAFTKV_CHECK(index <= last_, "entry " + Str(index) +
+  RAFTKV_CHECK(index <= last_, "entry " + IndexText(index) +
                                    " is committed, but the log, which must hold it, ends at " +
-                                   Str(last_) + ": acknowledged entries were lost");
+                                   IndexText(last_) + ": acknowledged entries were lost");
   commit_ = index;
   TrimCache();
 }
@@ -214,7 +215,7 @@ void RaftLog::Read(Index from, Index to, uint64_t bytes_max, uint64_t entries_ma
     for (size_t i = before; i < out->size(); ++i) {
       const Entry& entry = (*out)[i];
       RAFTKV_CHECK(entry.index == from && Contains(entry.position()),
-                   "reading back entry " + Str(from) + " of the log returned another");
+                   "reading back entry " + IndexText(from) + " of the log returned another");
       ++from;
       bytes += EntryBytes(entry);
     }
@@ -267,7 +268,7 @@ std::vector<Entry> RaftLog::TakeApply(uint64_t bytes_max) {
 
 void RaftLog::OnApplied(Index index) {
   if (index <= applied_) return;
-  RAFTKV_CHECK(index <= applying_, "entry " + Str(index) + " was applied unasked");
+  RAFTKV_CHECK(index <= applying_, "entry " + IndexText(index) + " was applied unasked");
   applied_ = index;
   while (!applying_tasks_.empty() && applying_tasks_.front().last <= index) {
     applying_bytes_ -= applying_tasks_.front().bytes;

@@ -1,11 +1,17 @@
 pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
 
+# The flags. In one unit with hot code, CLI11 would use up the compiler's budget for inlining.
+raftkv_library(raftkv_server_flags
+  SOURCES config/auth_flags.cc config/duration.cc config/environment.cc config/etcd_flags.cc
+          config/options.cc config/tls_flags.cc
+  DEPENDS raftkv_common CLI11::CLI11)
+target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
+
 # What reads bytes from outside and needs neither threads nor sockets for it: tests/fuzz feeds it.
 raftkv_library(raftkv_server_decoders
-  SOURCES config/auth_flags.cc config/duration.cc config/environment.cc config/etcd_flags.cc config/options.cc config/tls_flags.cc http/http_request.cc http/http_target.cc
-          http/site_guard.cc net/client_hello.cc peer/peer_codec.cc
-  DEPENDS raftkv_raft raftkv_proto CLI11::CLI11)
-target_compile_definitions(raftkv_server_decoders PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
+  SOURCES http/http_request.cc http/http_target.cc http/site_guard.cc net/client_hello.cc
+          peer/peer_codec.cc
+  DEPENDS raftkv_server_flags raftkv_raft raftkv_proto)
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
@@ -18,10 +24,11 @@ raftkv_library(raftkv_replica
 # Everything of a node but main, so that tests can use it.
 raftkv_library(raftkv_server
   SOURCES
-    app.cc app_threads.cc
-    auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc auth/tokens.cc
+    app.cc app_threads.cc run_node.cc
+    auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
+    auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/change_waiter.cc api/cluster_api.cc api/contend_call.cc api/election_api.cc api/gate.cc
-    api/kv_api.cc api/member_client.cc api/lease_api.cc api/local_stream.cc api/lock_api.cc
+    api/kv_api.cc api/lease_api.cc api/local_stream.cc api/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
@@ -29,7 +36,7 @@ raftkv_library(raftkv_server
     http/json_gateway.cc http/web_page.cc
     loop/lease_loop.cc loop/raft_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc
-    net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc
+    net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
     net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc
     peer/caller_check.cc peer/first_start_wait.cc peer/join.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
     peer/transport.cc
@@ -40,7 +47,7 @@ raftkv_library(raftkv_server
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/upkeep.cc upkeep/upkeep_plan.cc
   DEPENDS
-    raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_grpc raftkv_rpc raftkv_web
+    raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")

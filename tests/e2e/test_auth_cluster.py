@@ -7,6 +7,7 @@ import threading
 import pytest
 from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, enable,
                           log_in, log_in_root, outcome, secure, token_of)
+from harness.cluster import BIN_DIR
 from harness.ports import free_port
 from harness.tools import restore
 from harness.wait import wait_until
@@ -154,11 +155,48 @@ def test_a_restarted_member_lets_nobody_in_before_it_has_replayed_the_rights(mak
     stranger = alone.client.with_metadata()
     wait_until(lambda: outcome(stranger.invoke, "Maintenance/Status") in (OK, NOBODY), "it answers")
     assert outcome(stranger.range, b"aa", serializable=True, timeout_s=1) != OK
+    assert not any(member.peerURLs for member in stranger.invoke("Cluster/MemberList").members)
     for node in cluster.others(alone):
         node.start()
     cluster.wait_ready()
     assert outcome(stranger.get, b"aa", serializable=True) == NOBODY
     assert alone.client.with_metadata(*u).get(b"aa", serializable=True) == b"secret"
+
+
+def test_a_survivor_that_refuses_backups_is_replayed_offline(make_cluster):
+    """This is the way that docs/operations.md gives."""
+    cluster = make_cluster(3, **CALM, bcrypt_cost=4).start()
+    cluster.leader().client.put(b"aa", b"secret")
+    secure(cluster)
+    cluster.kill()
+    (node,) = make_cluster(1, bcrypt_cost=4).nodes
+    subprocess.run([BIN_DIR / "raftkv-dump", "replay", cluster.nodes[0].data_dir, "--to", "last",
+                    "--out", node.data_dir, "--name", node.name, "--initial-cluster-token", "new",
+                    "--initial-advertise-peer-urls", node.peer_url], check=True, timeout=30)
+    node.start(initial_cluster_token="new").wait_ready()
+    assert outcome(node.client.get, b"aa") == NOBODY
+    assert log_in(node.client).get(b"aa") == b"secret"
+
+
+def test_a_joining_member_lets_nobody_in_while_it_catches_up(make_cluster):
+    """Its log begins with a time without authentication, and is long enough to take a while."""
+    cluster = make_cluster(1, **CALM, bcrypt_cost=4).start()
+    (first,) = cluster.nodes
+    first.client.put(b"aa", b"secret")
+    for number in range(60):
+        first.client.put(b"filler%d" % number, b"x" * 200_000)
+    secure(cluster)
+    new = cluster.prepare_node("new")
+    first.client.invoke("Cluster/MemberAdd", peerURLs=[new.peer_url], isLearner=True)
+    new.start()
+
+    def refused():
+        new.drop_client()  # so that no backoff makes the stranger late
+        result = outcome(new.client.with_metadata().range, b"aa", serializable=True)
+        assert result != OK
+        return result == NOBODY
+
+    wait_until(refused, "it knows that authentication is on", poll_s=0)
 
 
 def state_of(node):

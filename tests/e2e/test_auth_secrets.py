@@ -5,6 +5,7 @@ import hashlib
 import hmac
 import json
 import re
+import resource
 import subprocess
 import threading
 
@@ -15,6 +16,7 @@ from harness.client import grpc
 from harness.cluster import BIN_DIR
 from harness.gateway import ask, b64
 from harness.http import call as rest
+from harness.wait import wait_until
 from harness.watch import WatchStream
 
 pytestmark = pytest.mark.raftkv_only
@@ -138,6 +140,25 @@ def test_no_secret_is_written_down(make_cluster):
     found |= {(word, where) for where, text in shown.items()
               for word in inner if any(form in text for form in forms(word))}
     assert not found
+
+
+def test_a_node_with_users_writes_no_core_file(make_cluster):
+    """The kernel writes no core below one page, and pipes none to a program at a limit of 1."""
+    cluster = make_cluster(1, bcrypt_cost=4).start()
+    (node,) = cluster.nodes
+
+    def core_limit():
+        return resource.prlimit(node.process.pid, resource.RLIMIT_CORE)[0]
+
+    hard = resource.getrlimit(resource.RLIMIT_CORE)[1]
+    if hard == 0:
+        pytest.skip("this machine allows no core files")
+    resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (hard, hard))
+    secure(cluster)
+    wait_until(lambda: core_limit() == 1, "it forbids core files")
+    cluster.kill()
+    cluster.start()
+    assert core_limit() == 1
 
 
 # --- Many logins ----------------------------------------------------------------------------------

@@ -89,6 +89,9 @@ LAYERS = {
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[2:]},
+    # Serves every protocol alike, so it knows none.
+    "server/api": Layer([*MEMBER, *SERVER[:SERVER.index("server/api") + 1]],
+                        r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h"),
     "sim": Layer(["sim/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,

@@ -58,6 +58,7 @@ class CheckLayersTest(unittest.TestCase):
                                '"rpc.grpc.pb.h"', '"raft.pb.h"', "<grpcpp/grpcpp.h>", "<httplib.h>"],
             "src/store/records/x.cc": ['"store/kv_store.h"', '"store/mvcc/txn.h"'],
             "src/server/x.cc": ['"tools/ctl/format.h"'],
+            "src/server/api/x.cc": ["<grpcpp/grpcpp.h>", "<httplib.h>", '"rpc.grpc.pb.h"'],
             "src/server/net/x.cc": ['"server/app.h"', '"server/api/backend.h"'],
             "src/server/replica/x.cc": ['"server/net/event_loop.h"', "<grpcpp/grpcpp.h>"],
             "src/sim/x.cc": ['"server/app.h"', '"server/loop/raft_loop.h"'],

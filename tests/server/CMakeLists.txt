@@ -4,9 +4,9 @@ raftkv_test(server_test
           lease_keeper_test.cc lease_relay_test.cc
           snapshot_transfer_test.cc http_request_test.cc http_server_test.cc site_guard_test.cc
           client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc
-  DEPENDS raftkv_server)
+  DEPENDS raftkv_server raftkv_grpc)
 raftkv_test(server_auth_test
-  SOURCES tokens_test.cc jwt_test.cc logins_test.cc audit_log_test.cc auth_flags_test.cc exposure_test.cc gate_test.cc
+  SOURCES tokens_test.cc jwt_test.cc logins_test.cc recent_logins_test.cc audit_log_test.cc auth_flags_test.cc exposure_test.cc gate_test.cc
   DEPENDS raftkv_server)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc

@@ -36,6 +36,34 @@ struct Expectation {
 constexpr char kNobody[] = "user name is empty";
 constexpr char kDenied[] = "permission denied";
 
+// A call whose request is given as text. Offers the gate a shortcut if `recent` is not null.
+class TextCall final : public ServerCall {
+ public:
+  TextCall(std::string text, const std::string& token, RecentLogins* recent)
+      : text_(std::move(text)), recent_(recent) {
+    context.credentials.token = token;
+  }
+  void ReadCredentials() override { has_full_check = true; }
+  Shortcut GetShortcut() const override { return {context.credentials.token, recent_}; }
+  bool Read(Message* message) override {
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text_, message)) << text_;
+    return true;
+  }
+  bool Write(const Message&) override { return true; }
+  void OnFinish(const Status& status, Message* message) override {
+    if (status.ok() && message != nullptr) response = message->ShortDebugString();
+    answer.set_value(status);
+  }
+
+  bool has_full_check = false;
+  std::string response;
+  std::promise<Status> answer;
+
+ private:
+  const std::string text_;
+  RecentLogins* const recent_;
+};
+
 // Node 1 with its whole API.
 class WholeApiTest : public RaftLoopTest {
  protected:
@@ -92,26 +120,7 @@ class WholeApiTest : public RaftLoopTest {
 
   // Calls a method that takes one request.
   std::string Call(const std::string& path, const std::string& request, const std::string& token) {
-    class TextCall final : public ServerCall {
-     public:
-      explicit TextCall(std::string text) : text_(std::move(text)) {}
-      bool Read(Message* message) override {
-        EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text_, message)) << text_;
-        return true;
-      }
-      bool Write(const Message&) override { return true; }
-      void OnFinish(const Status& status, Message* message) override {
-        if (status.ok() && message != nullptr) response = message->ShortDebugString();
-        answer.set_value(status);
-      }
-      std::string response;
-      std::promise<Status> answer;
-
-     private:
-      const std::string text_;
-    };
-    TextCall call(request);
-    call.context.credentials.token = token;
+    TextCall call(request, token, recent_ ? &*recent_ : nullptr);
     const Method* method = FindMethod(api_->methods(), path);
     EXPECT_NE(method, nullptr) << path;
     method->serve(&call);
@@ -166,7 +175,8 @@ class WholeApiTest : public RaftLoopTest {
   WorkerPool readers_;
   std::optional<Logins> logins_;
   std::optional<NodeApi> api_;
-  std::string response_;  // to the last Call, as text
+  std::optional<RecentLogins> recent_;  // if set, Call offers the gate a shortcut
+  std::string response_;                // to the last Call, as text
 };
 
 // Otherwise no lease would end, and no lock become free, until that member is removed.
@@ -300,6 +310,66 @@ TEST_F(GateTest, EveryMethodLetsInWhoItShould) {
     EXPECT_EQ(call(expected, root_), expected.root) << expected.path << " by root";
   }
   for (const auto& [path, count] : calls) EXPECT_GT(count, 0) << path << " is not tested";
+}
+
+// The user may read and write the keys from a to c. The parameter says whether calls offer the
+// gate a shortcut, which must not change any answer.
+class KeyRightsTest : public GateTest, public testing::WithParamInterface<bool> {
+ protected:
+  static constexpr char kGet[] = "/etcdserverpb.KV/Range";
+  static constexpr char kRevoke[] = "role: 'r' key: 'a' range_end: 'c'";
+
+  KeyRightsTest() {
+    if (GetParam()) recent_.emplace();
+    Change("RoleGrantPermission", "name: 'r' perm { permType: READWRITE key: 'a' range_end: 'c' }");
+    Change("UserGrantRole", "user: 'u' role: 'r'");
+  }
+
+  void Change(const std::string& method, const std::string& request) {
+    ASSERT_EQ(Call("/etcdserverpb.Auth/" + method, request, root_), "");
+  }
+
+  // Returns the result of a read by the user, which is allowed and then overtaken by a change.
+  std::string ReadDuring(const std::string& method, const std::string& request) {
+    std::promise<void> go_on;
+    readers_.Post([until = go_on.get_future().share()] { until.wait(); });
+    TextCall read("key: 'a' range_end: 'c'", user_, recent_ ? &*recent_ : nullptr);
+    FindMethod(api_->methods(), kGet)->serve(&read);
+    EXPECT_EQ(read.has_full_check, !GetParam());
+    Change(method, request);
+    go_on.set_value();
+    return TextOf(Await(read.answer.get_future()));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Shortcut, KeyRightsTest, testing::Bool());
+
+TEST_P(KeyRightsTest, AnAllowedCallAllowsNoOther) {
+  EXPECT_EQ(Call(kGet, "key: 'k'", root_), "");
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_), "");
+  EXPECT_EQ(Call("/etcdserverpb.KV/Put", "key: 'a'", user_), "");
+  EXPECT_EQ(Call(kGet, "key: 'k'", user_), kDenied);
+  EXPECT_EQ(Call(kGet, "key: 'a'", ""), kNobody);
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_ + "x"), "invalid auth token");
+  // Only the check when it is applied sees that the lease holds a key of root's.
+  EXPECT_EQ(Call("/etcdserverpb.KV/Put", "key: 'a' lease: 5", user_), kDenied);
+}
+
+TEST_P(KeyRightsTest, ARevokedRightEndsAtOnce) {
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_), "");
+  Change("RoleRevokePermission", kRevoke);
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_), kDenied);
+}
+
+TEST_P(KeyRightsTest, ATokenEndsWhenAuthenticationIsTurnedOffAndOn) {
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_), "");
+  Change("AuthDisable", "");
+  Change("AuthEnable", "");
+  EXPECT_EQ(Call(kGet, "key: 'a'", user_), "invalid auth token");
+}
+
+TEST_P(KeyRightsTest, AReadIsCheckedAgainIfRightsChangeMeanwhile) {
+  EXPECT_EQ(ReadDuring("RoleAdd", "name: 'other'"), "");
+  EXPECT_EQ(ReadDuring("RoleRevokePermission", kRevoke), kDenied);
 }
 
 // A member that lags takes calls before it knows that authentication is on.

@@ -19,8 +19,8 @@ def cpu_us_per_request(node, operation, *flags):
 
 
 @pytest.mark.deadline(600)
-@pytest.mark.parametrize("operation, most", [("put", 1.08), ("get", 1.15)])  # measured: 1.03, 1.09
-def test_checking_rights_takes_little_cpu(make_cluster, operation, most):
+@pytest.mark.parametrize("operation", ["put", "get"])
+def test_checking_rights_takes_little_cpu(make_cluster, operation):
     """Short runs take turns, because the speed of a machine drifts by more than the difference."""
     (node,) = make_cluster(1, **DEFAULTS, bcrypt_cost=4).start().nodes
     add_users(node.client)
@@ -34,7 +34,7 @@ def test_checking_rights_takes_little_cpu(make_cluster, operation, most):
         Auth(log_in_root(node.client)).AuthDisable()
     ratio = statistics.median(ratios)
     print(f"\n{operation}: {ratio:.3f} times the CPU with authentication")
-    assert ratio < most
+    assert ratio < 1.05
 
 
 @pytest.mark.deadline(600)

@@ -62,7 +62,3 @@ raftkv_test(store_switch_test
 raftkv_test(store_cluster_state_test
   SOURCES cluster_state_test.cc
   DEPENDS raftkv_store_harness)
-
-# Not a test: run it by hand, in a release build.
-add_executable(store_apply_bench EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/bench/store_apply_bench.cc)
-target_link_libraries(store_apply_bench PRIVATE raftkv_store_harness raftkv_options)

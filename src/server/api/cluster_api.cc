@@ -9,7 +9,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/identity.h"
-#include "server/api/member_client.h"
+#include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
 
 namespace raftkv::server {

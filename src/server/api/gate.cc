@@ -55,6 +55,19 @@ StatusOr<const store::User*> Gate::FindAsker(const store::AuthState& state,
   return user->rights->is_root ? nullptr : user;
 }
 
+const RecentLogins::Login* Gate::FindLogin(const ServerCall::Shortcut& shortcut,
+                                           uint64_t stamp) const {
+  const auto& [token, recent] = shortcut;
+  if (recent == nullptr || stamp == 0 || parts_.audit != nullptr || !KnowsRights()) return nullptr;
+  if (const auto* login = recent->Find(token, stamp, RecentLogins::Clock::now())) return login;
+  RequestContext context;
+  context.credentials.token = token;
+  const StatusOr<std::shared_ptr<const store::Rights>> rights = RightsOf(&context);
+  // Without a caller, authentication has just been turned off.
+  if (!rights.ok() || !context.caller) return nullptr;
+  return recent->Add(token, {*context.caller, *rights});
+}
+
 StatusOr<std::shared_ptr<const store::Rights>> Gate::RightsOf(RequestContext* context) const {
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
   if (!state->enabled()) return std::shared_ptr<const store::Rights>();

@@ -28,6 +28,7 @@
 #include "server/api/request_path.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
+#include "server/auth/recent_logins.h"
 #include "store/kv_store.h"
 #include "store/validate.h"
 
@@ -103,7 +104,6 @@ class Gate {
     ServerCall* call;
     CallKind kind;
     Request request;
-    uint64_t stamp = 0;     // KvStore::auth_stamp() before the check
     std::string keys = {};  // for the audit log
     bool is_read = false;
     bool ignored_credentials = false;
@@ -122,6 +122,15 @@ class Gate {
   template <typename Response, typename Request, typename Serve>
   void PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
                     const Serve& serve) const;
+  // Returns whether a call about keys is allowed by the login that its edge remembers, and then
+  // sets the caller. False means that it needs the full check, not that it is refused.
+  template <typename Request>
+  bool AllowsByShortcut(ServerCall* call, const Request& request) const;
+  const RecentLogins::Login* FindLogin(const ServerCall::Shortcut& shortcut, uint64_t stamp) const;
+  // Serves a call that AllowsByShortcut has allowed.
+  template <typename Response, typename Request, typename Serve>
+  void PassAllowed(ServerCall* call, const CallKind& kind, Request request,
+                   const Serve& serve) const;
   // Identifies the caller. Returns its user, or null if it may do everything.
   StatusOr<const store::User*> FindAsker(const store::AuthState& state,
                                          RequestContext* context) const;
@@ -241,7 +250,8 @@ template <typename Response>
 Status Gate::Limit(RequestContext* context, Response* response) const {
   if constexpr (requires(const Asker* asker) { LimitAnswer(asker, *parts_.store, response); }) {
     const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
-    if (!state->enabled()) return Status::Ok();
+    // A member that replays old rights may still find that authentication is on.
+    if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
     const StatusOr<const store::User*> user = FindAsker(*state, context);
     if (!user.ok()) return LimitAnswer(nullptr, *parts_.store, response);
     if (*user == nullptr) return Status::Ok();
@@ -284,16 +294,48 @@ void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
   });
 }
 
+template <typename Request>
+bool Gate::AllowsByShortcut(ServerCall* call, const Request& request) const {
+  const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->context.auth_stamp);
+  if (login == nullptr) return false;
+  if (login->rights != nullptr && !store::Authorize(*login->rights, request).ok()) return false;
+  call->context.caller = login->caller;
+  return true;
+}
+
+template <typename Response, typename Request, typename Serve>
+void Gate::PassAllowed(ServerCall* call, const CallKind& kind, Request request,
+                       const Serve& serve) const {
+  if (!IsRead(request, kind, call->context)) {
+    serve(std::move(request), call->context,
+          [call](Status status, Response&& response) { call->Finish(status, &response); });
+    return;
+  }
+  serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
+    if (status.ok() && parts_.store->auth_stamp() != call->context.auth_stamp) {
+      Request again;
+      status = call->Read(&again) ? Decide(&call->context, again) : ErrAskAgain();
+    }
+    call->Finish(status, &response);
+  });
+}
+
 template <typename Response, typename Request, typename Serve>
 void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const {
   if (!kNeedsLatestRights<Request> && is_open()) {
     PassUnjudged<Response>(call, kind, std::move(request), serve);
     return;
   }
+  call->context.auth_stamp = parts_.store->auth_stamp();
+  if constexpr (std::derived_from<Right<Request>, ByKeys>) {
+    if (AllowsByShortcut(call, request)) {
+      PassAllowed<Response>(call, kind, std::move(request), serve);
+      return;
+    }
+  }
   call->ReadCredentials();
   // A plain pointer, so that the callback fits into std::function without an allocation.
-  auto* checked =
-      new CheckedCall<Request>{call, kind, std::move(request), parts_.store->auth_stamp()};
+  auto* checked = new CheckedCall<Request>{call, kind, std::move(request)};
   if (parts_.audit != nullptr) checked->keys = KeysOf(checked->request);
   Admit(&call->context, &checked->request, [this, checked, serve](const Status& admitted) {
     if (!admitted.ok()) {
@@ -319,7 +361,8 @@ void Gate::Finish(CheckedCall<Request>* checked, Status status, Response* respon
   const std::unique_ptr<CheckedCall<Request>> owner(checked);
   RequestContext* const context = &checked->call->context;
   if (status.ok() && checked->is_read) {
-    if (parts_.store->auth_stamp() != checked->stamp) status = Decide(context, checked->request);
+    const bool has_changed = parts_.store->auth_stamp() != context->auth_stamp;
+    if (has_changed) status = Decide(context, checked->request);
     if (status.ok()) status = Limit(context, response);
   }
   if (checked->ignored_credentials) status = ExcuseIgnoredCredentials(std::move(status));

@@ -20,6 +20,8 @@
 
 namespace raftkv::server {
 
+class RecentLogins;
+
 // One call of one method. The edge makes it; Finish ends it.
 class ServerCall {
  public:
@@ -31,6 +33,14 @@ class ServerCall {
   // Returns whether the client has sent credentials, without reading them. Call it before
   // Method::serve returns.
   virtual bool HasCredentials() const { return !context.credentials.empty(); }
+  // Lets the gate check a call without ReadCredentials. An edge that offers this must let Read be
+  // called again, on any thread, until the call is finished.
+  struct Shortcut {
+    std::string_view token;
+    RecentLogins* logins = nullptr;  // of the calling thread; null: there is no shortcut
+  };
+  // The result is valid until ReadCredentials is called or Method::serve returns.
+  virtual Shortcut GetShortcut() const { return {}; }
   // Reads the request into `request`, which is of the method's request type. Returns false if the
   // bytes are no such message. Call it before Method::serve returns.
   virtual bool Read(google::protobuf::Message* request) = 0;

@@ -4,8 +4,8 @@
 #include <thread>
 #include <utility>
 
-#include "server/api/member_client.h"
 #include "server/config/options.h"
+#include "server/net/member_client.h"
 #include "server/process/logging.h"
 
 namespace raftkv::server {

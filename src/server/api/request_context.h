@@ -1,7 +1,8 @@
-// What an edge (gRPC, HTTP) knows about a request besides the request itself.
+// Holds what an edge (gRPC, HTTP) knows about a request besides the request itself.
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string_view>
@@ -27,6 +28,8 @@ struct RequestContext {
   // The user that the gate (gate.h) has identified. Clients can't set it. Unset while
   // authentication is off.
   std::optional<store::Caller> caller;
+  // KvStore::auth_stamp() from before the gate checked the call.
+  uint64_t auth_stamp = 0;
 };
 
 // Returns the context for what a member does by itself. It may do everything.

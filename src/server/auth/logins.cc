@@ -8,6 +8,7 @@
 
 #include "common/etcd_errors.h"
 #include "server/auth/hmac.h"
+#include "server/auth/recent_logins.h"
 
 namespace raftkv::server {
 namespace {
@@ -38,7 +39,8 @@ void LowerPriority() {
 Logins::Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt)
     : options_(options),
       jwt_(std::move(jwt)),
-      tokens_(options_.token_ttl),
+      // Tokens does not see the uses that RecentLogins answers, so the last one may be that late.
+      tokens_(options_.token_ttl + RecentLogins::Period(1)),
       own_key_(RandomKey()),
       workers_(kWorkers) {}
 

@@ -27,7 +27,7 @@ class Tokens {
 
   // A token is valid for `ttl` after the login and, on each member, for `ttl` after it was last
   // used there.
-  explicit Tokens(std::chrono::seconds ttl) : ttl_(ttl) {}
+  explicit Tokens(std::chrono::milliseconds ttl) : ttl_(ttl) {}
 
   // Returns a new token for a user who has logged in.
   std::string Make(const store::AuthState& state, const store::Caller& caller,
@@ -48,7 +48,7 @@ class Tokens {
   static StatusOr<Known> Open(const std::string& key, const std::string& token);
   void Remember(const std::string& token, const Known& known, Clock::time_point now);
 
-  const std::chrono::seconds ttl_;
+  const std::chrono::milliseconds ttl_;
   std::mutex mutex_;
   std::string key_;                               // that signed the tokens in known_
   std::unordered_map<std::string, Known> known_;  // valid tokens that were used here

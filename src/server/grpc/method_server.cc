@@ -35,13 +35,17 @@ struct MethodServer::CallFields {
   bool requires_leader = false;
   bool forwarded = false;
 
-  // Moves the token out, so it can be called only once.
-  Credentials TakeCredentials(const rpc::Caller& caller) {
-    Credentials credentials;
-    // Of several tokens the first counts, as in etcd.
-    if (auto& sent = token ? token : authorization) credentials.token = std::move(*sent);
+  // Returns the token, or "". Of several the first counts, as in etcd.
+  std::string_view Token() const {
     constexpr std::string_view kBearer = "Bearer ";
-    if (credentials.token.starts_with(kBearer)) credentials.token.erase(0, kBearer.size());
+    const std::optional<std::string>& sent = token ? token : authorization;
+    if (!sent) return {};
+    return std::string_view(*sent).substr(sent->starts_with(kBearer) ? kBearer.size() : 0);
+  }
+
+  Credentials MakeCredentials(const rpc::Caller& caller) const {
+    Credentials credentials;
+    credentials.token = Token();
     // A member that passes a call on shows its own certificate, which is not the user's.
     if (!forwarded) credentials.certificate_name = caller.certificate_name;
     credentials.address = caller.address;
@@ -76,12 +80,13 @@ class MethodServer::Served {
 // The stream of a call. Finds the method, and passes on the rest.
 class MethodServer::Incoming final : public rpc::Stream {
  public:
-  Incoming(const MethodServer* server, std::shared_ptr<const rpc::Caller> caller)
+  Incoming(MethodServer* server, std::shared_ptr<const rpc::Caller> caller)
       : server_(server), caller_(std::move(caller)) {}
 
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
-  Credentials TakeCredentials() { return fields_.TakeCredentials(*caller_); }
+  RecentLogins* recent_logins() const { return &server_->recent_logins_; }
+  Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const {
     return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
   }
@@ -135,7 +140,7 @@ class MethodServer::Incoming final : public rpc::Stream {
     if (!*field) *field = value;
   }
 
-  const MethodServer* const server_;
+  MethodServer* const server_;
   const std::shared_ptr<const rpc::Caller> caller_;
   const Method* method_ = nullptr;
   std::string unknown_path_;
@@ -161,6 +166,9 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       return;
     }
     request_ = message;
+    if (message.size() <= kKeptBytesMax && !stream_->fields().Token().empty()) {
+      request_ = kept_request_.emplace(std::move(message));
+    }
     method_runs_ = true;
     const Method& method = *stream_->method();
     if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
@@ -179,8 +187,12 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   }
 
   // ServerCall
-  void ReadCredentials() override { context.credentials = stream_->TakeCredentials(); }
+  void ReadCredentials() override { context.credentials = stream_->MakeCredentials(); }
   bool HasCredentials() const override { return stream_->HasCredentials(); }
+  Shortcut GetShortcut() const override {
+    if (!kept_request_) return {};
+    return {stream_->fields().Token(), stream_->recent_logins()};
+  }
   bool Read(Message* request) override {
     return request->ParseFromArray(request_.data(), static_cast<int>(request_.size()));
   }
@@ -200,6 +212,9 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   Incoming* stream_;  // null: the client has gone
 
  private:
+  // A larger request is freed at once. It costs so much that the gate's shortcut gains nothing.
+  static constexpr size_t kKeptBytesMax = 1024;
+
   // Ends the call for the client. The method goes on, so a write may still take effect.
   void Expire() {
     stream_->Finish(ToGrpcCode(Code::kDeadlineExceeded), "context deadline exceeded",
@@ -207,7 +222,8 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   }
 
   rpc::EventLoop::Timer deadline_;
-  std::string_view request_;  // valid while Method::serve runs
+  std::optional<std::string> kept_request_;  // for the gate's shortcut
+  std::string_view request_;  // unless it is kept, valid only while Method::serve runs
   bool has_request_ = false;
   bool method_runs_ = false;
 };
@@ -294,7 +310,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
       const auto left = context.deadline - std::chrono::system_clock::now();
       timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] { Leave(); });
     }
-    context.credentials = stream_->TakeCredentials();
+    context.credentials = stream_->MakeCredentials();
     method.serve_stream(this);
   }
 

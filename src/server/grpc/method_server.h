@@ -9,6 +9,7 @@
 #include "rpc/event_loop.h"
 #include "rpc/server.h"
 #include "server/api/methods.h"
+#include "server/auth/recent_logins.h"
 
 namespace raftkv::server {
 
@@ -35,6 +36,7 @@ class MethodServer {
 
   rpc::EventLoop* const loop_;
   std::unordered_map<std::string_view, const Method*> methods_;  // by path
+  RecentLogins recent_logins_;                                   // for the loop's thread
   rpc::Server server_;
 };
 

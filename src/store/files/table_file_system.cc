@@ -29,7 +29,7 @@ constexpr uint64_t kFooterHandles = 1;
 constexpr uint64_t kFooterVersion = 41;
 constexpr uint64_t kTableMagic = 0x88e241b785f4cff7;
 // What TableOptions (engine_options.cc) asks for.
-constexpr uint32_t kFormatVersion = 5;
+constexpr uint32_t kTableFormatVersion = 5;
 constexpr uint8_t kXxh3 = 4;
 // Behind each block: u8 compression type, u32 checksum of both.
 constexpr uint64_t kBlockTrailerBytes = 5;
@@ -84,7 +84,7 @@ class TableTail {
     ConsumeLittleEndian64(&rest, &magic);
     if (magic != kTableMagic) return IOStatus::OK();
     // RocksDB would read it as one of the older version that a flipped bit makes of it.
-    if (version != kFormatVersion || static_cast<uint8_t>(footer[0]) != kXxh3) {
+    if (version != kTableFormatVersion || static_cast<uint8_t>(footer[0]) != kXxh3) {
       return Damaged("it is not of the format that raftkv's tables have");
     }
 

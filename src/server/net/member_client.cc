@@ -1,4 +1,4 @@
-#include "server/api/member_client.h"
+#include "server/net/member_client.h"
 
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/impl/client_unary_call.h>
