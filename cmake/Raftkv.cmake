@@ -16,11 +16,14 @@ target_include_directories(raftkv_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 # g++ collects its garbage from 128 MiB on, which takes a tenth of its time.
 cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
 if(memory_mib GREATER 3500)
-  set(RAFTKV_FILES_PER_UNIT 28)
+  set(RAFTKV_FILES_PER_UNIT 40)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 else()
-  set(RAFTKV_FILES_PER_UNIT 7)  # parts of the same units, so that no other names collide
+  set(RAFTKV_FILES_PER_UNIT 8)  # parts of the same units, so that no other names collide
 endif()
+
+# The options for code that runs seldom and takes long to optimize.
+set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
 
 # Known bugs that can be switched on, for scripts/sim-mutations alone (src/common/mutation.h).
 option(RAFTKV_MUTATIONS "Build with known bugs to put back" OFF)

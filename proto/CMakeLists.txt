@@ -22,12 +22,17 @@ endforeach()
 add_library(raftkv_proto STATIC ${messages})
 # protoc gives the same names to static variables of every file.
 set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD OFF)
+# These messages are rare, so the time to optimize them fully is not worth it.
+foreach(name auth rights lock election monitor health reflection)
+  set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_COLD_CODE}")
+endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(raftkv_proto PUBLIC protobuf::libprotobuf)
 
 # The calls between members. A node serves its clients without generated code (src/rpc).
 add_library(raftkv_peer_grpc STATIC ${generated}/raft.grpc.pb.cc)
 target_link_libraries(raftkv_peer_grpc PUBLIC raftkv_proto gRPC::grpc++)
+target_compile_options(raftkv_peer_grpc PRIVATE ${RAFTKV_COLD_CODE})
 
 # The calls of clients, for tools and tests.
 add_library(raftkv_grpc STATIC

@@ -5,6 +5,7 @@ raftkv_library(raftkv_server_flags
   SOURCES config/auth_flags.cc config/duration.cc config/environment.cc config/etcd_flags.cc
           config/options.cc config/tls_flags.cc
   DEPENDS raftkv_common CLI11::CLI11)
+target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 # What reads bytes from outside and needs neither threads nor sockets for it: tests/fuzz feeds it.
@@ -32,8 +33,6 @@ raftkv_library(raftkv_server
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
-    http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
-    http/json_gateway.cc http/web_page.cc
     loop/lease_loop.cc loop/raft_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
@@ -46,6 +45,9 @@ raftkv_library(raftkv_server
     snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/upkeep.cc upkeep/upkeep_plan.cc
+    # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
+    http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
+    http/json_gateway.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11

@@ -12,7 +12,7 @@
 namespace raftkv::store {
 namespace {
 
-constexpr uint64_t kSecondMs = 1000;
+constexpr uint64_t kMsPerSecond = 1000;
 
 void CheckOk(const rocksdb::Status& status) { RAFTKV_CHECK(status.ok(), status.ToString()); }
 void CheckOk(const Status& status) { RAFTKV_CHECK(status.ok(), status.ToString()); }
@@ -20,8 +20,8 @@ void CheckOk(const Status& status) { RAFTKV_CHECK(status.ok(), status.ToString()
 // The index knows the second only, so the whole of it must be over: a session lives for its ttl
 // after its last use, and up to a second more.
 bool Expired(uint64_t second_ms, uint64_t ttl_ms, uint64_t now_ms) {
-  return now_ms >= kSecondMs && second_ms <= now_ms - kSecondMs &&
-         now_ms - kSecondMs - second_ms >= ttl_ms;
+  return now_ms >= kMsPerSecond && second_ms <= now_ms - kMsPerSecond &&
+         now_ms - kMsPerSecond - second_ms >= ttl_ms;
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ std::optional<SessionRecord> SessionTable::Find(const std::string& client) {
 }
 
 void SessionTable::Touch(const std::string& client, SessionRecord* record, uint64_t now_ms) {
-  if (record->last_used_ms / kSecondMs != now_ms / kSecondMs) {
+  if (record->last_used_ms / kMsPerSecond != now_ms / kMsPerSecond) {
     changed_times_[SessionTimeKey(record->last_used_ms, client)] = false;
     changed_times_[SessionTimeKey(now_ms, client)] = true;
   }
@@ -105,7 +105,7 @@ void SessionTable::Expire(uint64_t ttl_ms, uint64_t now_ms, uint64_t* sessions) 
     const std::string oldest = OldestTimeKey();
     if (oldest.empty()) {
       floor_ = SessionTimeKey(now_ms, "");  // whoever comes next comes now or later
-      floor_ms_ = now_ms / kSecondMs * kSecondMs;
+      floor_ms_ = now_ms / kMsPerSecond * kMsPerSecond;
       return;
     }
     std::string_view client;

@@ -187,13 +187,14 @@ class Examination {
         "renew'); the node loads them without a restart.";
     for (const std::string port : {"client", "peer"}) {
       const double expiry = MetricOf(member, "raftkv_" + port + "_certificate_expiry_seconds");
-      const double days = (expiry - static_cast<double>(member.report().time_ms()) / 1000) / 86'400;
-      if (expiry == 0 || days > 30) continue;
+      const double days_left =
+          (expiry - static_cast<double>(member.report().time_ms()) / 1000) / 86'400;
+      if (expiry == 0 || days_left > 30) continue;
       const std::string which = "the certificate of " + NameOf(member) + "'s " + port + " port";
-      if (days <= 0) {
+      if (days_left <= 0) {
         Problem(which + " has expired", kAdvice);
       } else {
-        Warning(fmt::format("{} expires in {:.1f} days", which, days), kAdvice);
+        Warning(fmt::format("{} expires in {:.1f} days", which, days_left), kAdvice);
       }
     }
   }
