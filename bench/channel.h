@@ -1,4 +1,4 @@
-// A connection to one server, which is made anew when it has ended.
+// Keeps a connection to one server, and reconnects when the connection has ended.
 #pragma once
 
 #include <chrono>
@@ -17,27 +17,27 @@
 
 namespace raftkv::bench {
 
-// Works on the loop's thread only.
+// Use this class only on the loop's thread.
 class Channel final : public rpc::EventLoop::Socket {
  public:
   struct Options {
     Url server;
-    rpc::Fields metadata;  // of each call
-    // What becomes of calls that wait while no connection can be made: they go on waiting, or fail
-    // with each attempt.
+    rpc::Fields metadata;  // sent with each call
+    // Whether calls go on waiting while no connection can be made. If false, they fail with each
+    // failed attempt.
     bool keeps_waiting = false;
   };
 
-  // `loop` and `streams` must outlive this object.
+  // Creates a channel without connecting. `loop` and `streams` must outlive this object.
   Channel(rpc::EventLoop* loop, rpc::ByteStreams* streams, Options options);
   ~Channel() override;
 
-  // Makes the first connection, and all others when they are due.
+  // Makes the first connection. Later ones are made automatically when they are due.
   void Connect();
   // Returns whether the server has answered on this connection.
   bool is_connected() const { return is_connected_; }
 
-  // Sends a call, or has it wait for a connection. Never ends it at once.
+  // Sends a call, or queues it until there is a connection. Never ends the call before returning.
   void Begin(UnaryCall* call);
   // Ends a call that was begun, without telling its caller.
   void Cancel(std::unique_ptr<UnaryCall> call);
@@ -66,7 +66,7 @@ class Channel final : public rpc::EventLoop::Socket {
   uint32_t events_ = 0;
   bool is_to_flush_ = false;
   bool is_connected_ = false;
-  std::vector<UnaryCall*> waiting_;  // for a connection
+  std::vector<UnaryCall*> waiting_;  // calls that wait for a connection
   std::optional<rpc::Connection> connection_;
 };
 

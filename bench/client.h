@@ -1,4 +1,4 @@
-// A client of the load generator. It sends one request at a time and reuses its messages.
+// Sends the requests of one client of the load generator, one at a time, and reuses its messages.
 #pragma once
 
 #include <functional>
@@ -25,7 +25,7 @@ struct Sources {
 
 class Client final : public UnaryCall::Caller {
  public:
-  // Everything must outlive the client.
+  // Creates an idle client. All arguments must outlive it.
   Client(const BenchOptions& options, Sources* sources, Channel* channel);
   // Sets what runs after each answer or failure.
   void SetOnEnd(std::function<void()> on_end) { on_end_ = std::move(on_end); }
@@ -37,13 +37,13 @@ class Client final : public UnaryCall::Caller {
   // Ends the request as one that took too long.
   void TimeOut();
 
-  // When the request was due, and when it was sent last.
+  // These return when the request was due, and when it was last sent.
   Clock::time_point start() const { return start_; }
   Clock::time_point sent() const { return sent_; }
-  // How it ended: gRPC's code, and what the server said of an error.
+  // These return how the request ended: gRPC's status code, and the server's error message.
   int code() const { return code_; }
   const std::string& error() const { return error_; }
-  // Whether a read or a delete found a key, or a comparison held.
+  // Returns whether a read or a delete found a key, or a comparison held.
   bool found() const;
 
  private:

@@ -15,7 +15,7 @@ class CpuMeter {
 
   // Returns the user and system time of this process.
   double own_seconds() const { return end_.own_seconds - begin_.own_seconds; }
-  // Returns the same in percent of all processors.
+  // Returns own_seconds in percent of the time of all processors.
   double own_percent() const;
   bool has_others() const { return !others_.empty(); }
   // Returns the CPU time of each other process.

@@ -1,4 +1,5 @@
-// Which keys and values a load uses, each from a seed: the same run twice sends the same requests.
+// Generates the keys and values of a load from a seed, so that a repeated run sends the same
+// requests.
 #pragma once
 
 #include <cstddef>
@@ -10,15 +11,16 @@
 
 namespace raftkv::bench {
 
-// Eight bytes, as in the figures of docs/benchmarks: hexadecimal, so that keys sort as numbers.
+// Returns key number `n`. Keys have eight bytes, as in the figures of docs/benchmarks, and are
+// hexadecimal, so that they sort as numbers.
 std::string KeyOf(uint64_t n);
 
-// The numbers below `count`, each once, scattered: neighbours in the order are far apart.
+// Permutes the numbers below `count`, so that neighbours end up far apart.
 class Scatter {
  public:
   explicit Scatter(uint64_t count);
   uint64_t count() const { return count_; }
-  // A bijection.
+  // Returns the number at position `n`. Each number below `count` has exactly one such position.
   uint64_t At(uint64_t n) const { return n % count_ * stride_ % count_; }
 
  private:
@@ -26,8 +28,8 @@ class Scatter {
   uint64_t stride_;
 };
 
-// Each key once, scattered over the whole range: as keys come in real life, and harder on the
-// store than keys in order, whose tables never overlap.
+// Yields each key once, scattered over the whole range. Keys come like this in real life. It is
+// harder on the store than keys in order, whose tables never overlap.
 class LoadOrder {
  public:
   explicit LoadOrder(uint64_t keys) : scatter_(keys) {}
@@ -39,17 +41,18 @@ class LoadOrder {
   uint64_t taken_ = 0;
 };
 
-// Ranks below `count`, of which rank r has a probability in proportion to 1 / (r + 1)^theta. By the
-// method of Gray et al. ("Quickly Generating Billion-Record Synthetic Databases", 1994), which YCSB
-// uses too: no table, one number drawn; exact for the first two ranks and near enough behind them.
+// Draws ranks below `count`; rank r has a probability in proportion to 1 / (r + 1)^theta. Uses the
+// method of Gray et al. ("Quickly Generating Billion-Record Synthetic Databases", 1994), as YCSB
+// does. It needs no table and one random number. It is exact for the first two ranks, and close
+// enough for the others.
 class Zipf {
  public:
-  // 0 < theta < 1.
+  // Requires 0 < theta < 1.
   Zipf(uint64_t count, double theta);
   uint64_t Next(Rng* rng) const;
 
-  // The sum of 1 / i^theta for i in [1, count]: exact for the terms that matter, and by the
-  // Euler-Maclaurin formula for those behind, which billions of keys would take minutes to add up.
+  // Returns the sum of 1 / i^theta for i in [1, count]. Adds the largest terms exactly. Estimates
+  // the rest by the Euler-Maclaurin formula, because adding billions of terms would take minutes.
   static double Zeta(uint64_t count, double theta);
 
  private:
@@ -62,14 +65,14 @@ class Zipf {
 
 enum class Distribution { kUniform, kSequential, kZipf };
 
-// The keys of one run's requests, over all its clients.
+// Chooses the keys for the requests of all clients of a run.
 class KeyChooser {
  public:
   KeyChooser(Distribution distribution, uint64_t keys, double theta, uint64_t seed)
       : distribution_(distribution), rng_(seed), scatter_(keys), zipf_(keys, theta) {}
 
-  // The popular keys of a Zipf distribution are scattered: next to each other they would share
-  // blocks and pages, which flatters every cache.
+  // Returns the number of the next key. The popular keys of a Zipf distribution are scattered,
+  // because as neighbours they would share blocks and pages, which flatters every cache.
   uint64_t Next() {
     switch (distribution_) {
       case Distribution::kSequential:
@@ -90,13 +93,13 @@ class KeyChooser {
   Zipf zipf_;
 };
 
-// Values of one size: one letter repeated, or bytes that do not compress. The latter are pieces of
-// one block of random bytes: making 64 KiB anew for each request would cost the generator more than
-// sending them, and a block or page of a store hardly ever holds the same bytes twice.
+// Generates values of one size: one letter repeated, or random bytes that do not compress. Random
+// values are pieces of one block of random bytes, because making 64 KiB anew for each request would
+// cost more than sending them. A block or page of a store hardly ever holds the same bytes twice.
 class Values {
  public:
   Values(size_t value_bytes, bool random, uint64_t seed);
-  // Valid until the object goes.
+  // Returns the next value, which is valid as long as this object.
   std::string_view Next() {
     const std::string_view all = source_;
     return all.substr(random_ ? rng_.Below(source_.size() - value_bytes_ + 1) : 0, value_bytes_);

@@ -1,5 +1,5 @@
-// Latencies in buckets, so that a run of any length takes the same memory and each answer costs a
-// shift and an addition. (Debian 12 has no HdrHistogram for C++.)
+// Counts latencies in buckets, so that a run of any length takes the same memory and each answer
+// costs a shift and an addition. (Debian 12 has no HdrHistogram for C++.)
 #pragma once
 
 #include <algorithm>
@@ -10,13 +10,13 @@
 
 namespace raftkv::bench {
 
-// Log-linear: values below 256 have a bucket each; above, each power of two is cut into 128 equal
-// buckets, so a bucket is never wider than 1/128 of what is in it.
+// The buckets are log-linear. Values below 256 have a bucket each. Above that, each power of two is
+// cut into 128 equal buckets, so a bucket is never wider than 1/128 of the values in it.
 class Histogram {
  public:
   struct Bucket {
     uint32_t low;   // the least value that belongs here
-    uint32_t high;  // the largest
+    uint32_t high;  // the largest value that belongs here
     uint64_t count;
   };
 

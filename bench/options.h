@@ -1,4 +1,4 @@
-// The command line of raftkv-bench.
+// Parses the command line of raftkv-bench.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ struct BenchOptions {
 
   std::string endpoints = "127.0.0.1:2379";
   std::vector<Url> servers;  // the endpoints, taken apart
-  // With one of these, connections use TLS unless an endpoint begins with http://.
+  // The files for TLS. If one is set, connections use TLS unless an endpoint begins with http://.
   std::string ca_file;
   std::string cert_file;
   std::string key_file;

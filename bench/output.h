@@ -9,18 +9,19 @@
 
 namespace raftkv::bench {
 
-// Figures that exist for the whole run, but not for an interval.
+// Holds the figures that exist for the whole run, but not for an interval.
 struct Totals {
   const CpuMeter* cpu;
   double drain_seconds;  // from the last request sent to the last answer
 };
 
-// Each returns whole lines. `totals` is null for an interval.
+// Formats results as the options say. Each method returns whole lines. `totals` is null for an
+// interval.
 class Output {
  public:
   explicit Output(const BenchOptions& options) : options_(options) {}
 
-  std::string Header() const;  // of CSV; otherwise empty
+  std::string Header() const;  // Returns the header of CSV; empty for other formats.
   std::string Line(const Result& result, const Totals* totals) const;
 
  private:

@@ -6,17 +6,17 @@
 
 namespace raftkv::bench {
 
-// The loop itself waits in whole milliseconds, and a request that starts a millisecond late would
-// look slow.
+// This timer is needed because the loop itself waits in whole milliseconds, and a request that
+// starts a millisecond late would look slow.
 class PreciseTimer final : public rpc::EventLoop::Socket {
  public:
   explicit PreciseTimer(rpc::EventLoop* loop);
-  ~PreciseTimer() override;  // on the loop's thread, or when that has ended
+  ~PreciseTimer() override;  // runs on the loop's thread, or after that thread has ended
 
-  // Has the loop begin a round at `when`. On the loop's thread.
+  // Makes the loop begin a round at `when`. Call it on the loop's thread.
   void Set(Clock::time_point when);
 
-  void OnReady(uint32_t) override {}  // the turn of the same round does the work
+  void OnReady(uint32_t) override {}  // the work is done later in the same round of the loop
 
  private:
   rpc::EventLoop* const loop_;

@@ -24,7 +24,8 @@ class Result {
   // Counts a request that was due while no client was free to send it.
   void Unstarted() { ++unstarted_; }
 
-  // The time since the last answer counts too: nothing at all may have been answered.
+  // Ends the measurement. The time since the last answer counts as a gap too, because nothing at
+  // all may have been answered.
   void End(Clock::time_point now);
 
   double seconds() const { return std::chrono::duration<double>(end_ - begin_).count(); }
@@ -32,7 +33,7 @@ class Result {
     return seconds() > 0 ? static_cast<double>(latencies_us_.count()) / seconds() : 0;
   }
   const Histogram& latencies_us() const { return latencies_us_; }
-  // The longest time in which no request was answered.
+  // Returns the longest time in which no request was answered.
   uint32_t gap_us() const { return gap_us_; }
   uint64_t found() const { return found_; }
   uint64_t unstarted() const { return unstarted_; }

@@ -22,15 +22,15 @@
 
 namespace raftkv::bench {
 
-// One thread drives all clients: the load generator shares the machine with what it measures and
-// must stay light.
+// One thread drives all clients, because the load generator shares the machine with what it
+// measures and must stay light.
 class Runner {
  public:
-  // `certificates` may be null if no server's certificate needs a CA of its own. Otherwise they must
-  // outlive this object.
+  // Prepares a run. `certificates` may be null if no server's certificate needs a CA of its own.
+  // Otherwise they must outlive this object.
   Runner(const BenchOptions& options, const tls::CertificateFiles* certificates);
 
-  // Prints as it goes and at the end. Once only.
+  // Runs the load, and prints results as it goes and at the end. Call it only once.
   void Run();
 
   // Prints failures to stderr, and returns whether the run counts as a success.
@@ -41,16 +41,17 @@ class Runner {
 
   // These run on the loop's thread.
 
-  // Begins, ends, and does what is due; returns when something will be due again.
+  // Begins or ends the run, and does whatever else is due. Returns when something will be due
+  // again.
   Clock::time_point Turn();
   bool IsConnected() const;
   void Begin(Clock::time_point now);
   void End(Clock::time_point now);
   void AddClient();
   void StartDue(Clock::time_point now);
-  // Has the first idle client send a request.
+  // Makes the first idle client send a request.
   void SendNext(Clock::time_point start, Clock::time_point now);
-  // Takes the answer.
+  // Counts the answer or failure that a client got, and sends the next request if one is due.
   void Take(Clients::iterator client);
   void NoteTime(Clock::time_point now);
   bool Finished(Clock::time_point now) const;
@@ -65,8 +66,8 @@ class Runner {
   Clients idle_;  // those that sent last come first
   Clients busy_;  // in the order in which they sent their requests
   std::vector<std::unique_ptr<Channel>> channels_;
-  std::optional<PreciseTimer> timer_;  // of an open loop
-  std::optional<Schedule> schedule_;   // of an open loop
+  std::optional<PreciseTimer> timer_;  // only in an open loop
+  std::optional<Schedule> schedule_;   // only in an open loop
   Clock::time_point connect_until_;
   enum class Phase { kConnecting, kRunning, kEnded } phase_ = Phase::kConnecting;
   Clock::time_point count_from_;

@@ -1,5 +1,5 @@
-// When the requests of an open loop are to start. Time comes in from outside, so that tests drive
-// it by hand.
+// Decides when the requests of an open loop start. The caller passes in the time, so that tests can
+// control it.
 #pragma once
 
 #include <chrono>
@@ -17,20 +17,20 @@ inline Clock::duration Seconds(double seconds) {
 
 enum class Spacing { kFixed, kPoisson };
 
-// Starts at a rate that does not depend on the answers: if the server stalls, requests go on
-// falling due, as they do with users who do not know of each other.
+// Schedules requests at a rate that does not depend on the answers. If the server stalls, requests
+// go on falling due, as they do with users who do not know of each other.
 class Schedule {
  public:
-  // `rate`: starts a second.
+  // Schedules `rate` requests a second, from `begin` on.
   Schedule(double rate, Spacing spacing, uint64_t seed, Clock::time_point begin)
       : rate_(rate), spacing_(spacing), rng_(seed), begin_(begin) {
     if (spacing_ == Spacing::kPoisson) Advance();
   }
 
-  // The next start that was not taken.
+  // Returns the next start time that has not been taken.
   Clock::time_point next() const { return begin_ + Seconds(next_seconds_); }
 
-  // Takes it if it is due.
+  // Takes the next start time and stores it in `start`. Returns false if it is not due yet.
   bool TakeDue(Clock::time_point now, Clock::time_point* start) {
     if (next() > now) return false;
     *start = next();

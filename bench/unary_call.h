@@ -1,4 +1,4 @@
-// One request to a server, and its answer.
+// Sends one request to a server, and receives its answer.
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -12,7 +12,7 @@
 
 namespace raftkv::bench {
 
-// gRPC's status codes that a client gives itself, besides those in rpc/connection.h.
+// The gRPC status codes that the client itself sets, besides those in rpc/connection.h.
 inline constexpr int kUnknownCode = 2;
 inline constexpr int kDeadlineExceededCode = 4;
 
@@ -21,11 +21,11 @@ class UnaryCall final : public rpc::Stream {
   class Caller {
    public:
     virtual ~Caller() = default;
-    // The call has ended. It may be destroyed in here.
+    // Reports that the call has ended. This function may destroy the call.
     virtual void OnCallEnd() = 0;
   };
 
-  // `path` names the method and must outlive the call, as `caller` must.
+  // Creates a call of the method that `path` names. `path` and `caller` must outlive the call.
   UnaryCall(std::string_view path, const google::protobuf::Message& request, Caller* caller);
 
   std::string_view path() const { return path_; }
@@ -36,7 +36,7 @@ class UnaryCall final : public rpc::Stream {
   // Ends a call that a connection has taken, without telling the caller.
   static void Cancel(std::unique_ptr<UnaryCall> call);
 
-  // Return how the call has ended.
+  // These return how the call has ended.
   int code() const { return code_; }
   const std::string& error() const { return error_; }
   const std::string& answer() const { return answer_; }  // encoded

@@ -1,7 +1,8 @@
-// The checker: could one key-value store, that does one thing at a time, have given these answers?
+// Checks whether a single key-value store that does one thing at a time could have given the
+// answers in a history.
 //
-// Linearizability composes (Herlihy and Wing 1990, theorem 1), so keys that no operation has in
-// common are checked apart.
+// Linearizability composes (Herlihy and Wing 1990, theorem 1), so groups of keys that share no
+// operation are checked separately.
 #pragma once
 
 #include <chrono>
@@ -18,35 +19,38 @@ struct CheckOptions {
   // The time limit for the verdict. Shrinking takes up to 10 s more for each violation.
   std::chrono::milliseconds time_max{60'000};
   uint64_t memory_bytes = uint64_t{1} << 30;
-  uint64_t seed = 1;  // of the memo's fingerprints
+  uint64_t seed = 1;  // seeds the fingerprints of the search (check/search.h)
   bool revisions = true;
 };
 
-// What is wrong, in as few operations as could be found: no order of these explains their answers,
-// whatever the rest of the history was.
+// Describes what is wrong, in as few operations as could be found. No order of these operations
+// explains their answers, whatever the rest of the history was.
 struct Violation {
   std::string why;
   std::vector<size_t> ops;        // positions in the history, by invocation
-  std::vector<std::string> keys;  // that these operations share
+  std::vector<std::string> keys;  // the keys that these operations share
 };
 
 struct CheckReport {
   Verdict verdict = Verdict::kOk;
   std::string why;  // when the verdict is kUnknown: the first reason
-  // One for each impossible answer, and for each group of keys that is illegal without those.
+  // One violation for each impossible answer, and one for each group of keys that is illegal even
+  // without the impossible answers.
   std::vector<Violation> violations;
-  size_t groups = 0;         // of keys that were checked together
-  size_t largest_group = 0;  // operations of the one that has most
+  size_t groups = 0;         // the number of groups of keys that were checked together
+  size_t largest_group = 0;  // the number of operations in the largest group
   size_t unknown_groups = 0;
   uint64_t configurations = 0;
 };
 
-// Operations as positions in the history, one list for each group of keys that operations have in
-// common, in no particular order. Refused operations count: a value they wrote may have been seen.
+// Splits the history into groups of keys that operations use together. Returns the positions of
+// each group's operations, in no particular order. Refused operations count, because a value that
+// they wrote may have been seen.
 std::vector<std::vector<size_t>> SplitByKeys(const History& history);
 
-// kIllegal when any answer is impossible by itself, any group of keys is illegal, or the revisions
-// are (check/revisions.h); else kUnknown when any group could not be decided; else kOk.
+// Checks a history. The verdict is kIllegal if an answer is impossible by itself, a group of keys
+// is illegal, or the revisions are illegal (check/revisions.h). Otherwise it is kUnknown if a group
+// could not be decided, and kOk if all could.
 CheckReport Check(const History& history, const CheckOptions& options);
 
 }  // namespace raftkv::check

@@ -1,7 +1,7 @@
-// What clients did and saw: the input of the checker.
+// Describes what clients did and saw, which is the input of the checker.
 //
 // Every operation is a transaction in etcd's sense: compares, and one of two lists of steps. A put,
-// get or delete is one step without compares, a compare-and-swap one compare and one put.
+// get or delete is one step without compares, and a compare-and-swap is one compare and one put.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace raftkv::check {
 
-// What a key holds; nothing: there is no such key.
+// Holds a key's value, or nothing if there is no such key.
 using Value = std::optional<std::string>;
 
 // The return time of an operation that never returned.
@@ -32,10 +32,10 @@ struct Step {
   Value value;                  // put: what is written; get: what was read, if `known`
   bool known = false;           // get: the answer has this step's result
   std::optional<bool> deleted;  // delete: whether there was such a key, if the answer says
-  int64_t mod_revision = 0;     // get: of what was read; 0: not recorded
+  int64_t mod_revision = 0;     // get: the revision of what was read; 0: not recorded
 };
 
-// Holds while the key has this value.
+// Describes a condition that is true while the key has this value.
 struct Compare {
   std::string key;
   Value value;
@@ -49,14 +49,15 @@ struct Operation {
   Outcome outcome = Outcome::kUnknown;
   std::vector<Compare> compares;
   std::vector<Step> then_steps;   // when all compares hold (or there are none)
-  std::vector<Step> else_steps;   // when not
-  std::optional<bool> succeeded;  // which of them ran, if the answer says
+  std::vector<Step> else_steps;   // when a compare fails
+  std::optional<bool> succeeded;  // whether then_steps ran, if the answer says
   int64_t revision = 0;           // the store's, from the answer; 0: not recorded
-  // Of a "range" whose steps are not spelled out: they are its start, and what was found.
+  // The end of a "range" that is not expanded into gets. Its steps are then the start of the range,
+  // followed by what was found.
   std::optional<std::string> range_end;
   size_t line = 0;  // in its file; 0: none
 
-  // The steps that ran, if that is known; else null.
+  // Returns the steps that ran, or null if that is not known.
   const std::vector<Step>* taken() const {
     if (compares.empty()) return &then_steps;
     if (!succeeded) return nullptr;
@@ -66,18 +67,19 @@ struct Operation {
 
 using History = std::vector<Operation>;
 
-// Whether a range from `first` asks for `key`. As in etcd: no `end` asks for that one key, and a
-// zero byte for all keys from `first` on.
+// Returns whether a range from `first` asks for `key`. As in etcd, an empty `end` asks for that one
+// key, and a zero byte asks for all keys from `first` on.
 bool IsInRange(const std::string& key, const std::string& first, const std::string& end);
 
-// Why no store can have given this answer, whatever it held: a key that was not asked for, or is
-// there twice. Empty where one can.
+// Returns why no store can have given this answer, whatever it held: a key was not asked for, or is
+// there twice. Returns "" if the answer is possible.
 std::string WhyImpossible(const Operation& op);
 
-// One line: "[+1.234 ms +2.345 ms] c1 put "k" = "v" -> ok". Times relative to `zero_ns`.
+// Describes an operation in one line: its times relative to `zero_ns`, its client, what it asked,
+// and the answer.
 std::string Describe(const Operation& op, int64_t zero_ns);
 
-// "key" quoted and escaped; (absent) for no value; long values cut.
+// Returns the value quoted and escaped, or "(absent)" if there is none. Cuts long values.
 std::string Quote(const Value& value);
 
 }  // namespace raftkv::check

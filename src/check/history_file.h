@@ -1,4 +1,4 @@
-// Histories as JSON lines, one operation a line: docs/history-format.md.
+// Reads and writes histories as JSON lines, one operation a line (docs/history-format.md).
 #pragma once
 
 #include <istream>
@@ -14,15 +14,15 @@ namespace raftkv::check {
 // unknown field is refused, because a misspelt one would silently make the check weaker.
 StatusOr<History> ReadHistory(std::istream& in);
 
-// One line of the file. A line's number is not set, and "range" is left as it is.
+// Parses one line of the file. Does not set the line number, and does not expand a "range".
 StatusOr<Operation> ParseOperation(std::string_view line);
 
-// Replaces each "range" by a get of every key of the history that lies in it, but for those that
-// are impossible. ReadHistory has done that.
+// Replaces each "range" by a get of every key of the history that lies in the range. Leaves ranges
+// with impossible answers as they are. ReadHistory calls this itself.
 void ExpandRanges(History* history);
 
-// The operation as a line, without a line feed. The inverse of ParseOperation; a range that was
-// expanded becomes a transaction of gets.
+// Returns the operation as a line, without a line feed. This is the inverse of ParseOperation. A
+// range that was expanded becomes a transaction of gets.
 std::string FormatOperation(const Operation& op);
 
 }  // namespace raftkv::check

@@ -1,4 +1,4 @@
-// An illegal history as a picture.
+// Draws an illegal history as a picture.
 #pragma once
 
 #include <string>
@@ -8,11 +8,12 @@
 
 namespace raftkv::check {
 
-// One HTML page that needs nothing else: for each violation the operations on its keys around it,
-// a row a client and a bar an operation, those that make up the violation marked.
+// Returns a self-contained HTML page. For each violation, it shows the nearby operations on the
+// same keys, with a row for each client and a bar for each operation. The operations that make up
+// the violation are marked.
 std::string Picture(const History& history, const CheckReport& report, const std::string& title);
 
-// Returns `text` with the characters escaped that have a meaning in HTML.
+// Escapes the characters of `text` that have a meaning in HTML.
 std::string EscapeHtml(const std::string& text);
 
 }  // namespace raftkv::check

@@ -1,5 +1,5 @@
-// A history's operations compiled for the search: names replaced by numbers, and everything that
-// can be known without searching applied.
+// Compiles a history's operations for the search. Replaces names by numbers, and applies everything
+// that can be known without searching.
 #pragma once
 
 #include <chrono>
@@ -12,10 +12,11 @@
 
 namespace raftkv::check {
 
-// A value of one key, by number; equal numbers of different keys mean nothing.
+// Identifies a value of one key by a number. The numbers of different keys are unrelated.
 using ValueId = uint32_t;
 inline constexpr ValueId kAbsent = 0;
-// All values that no answer and no compare mentions: to the history they are the same.
+// The number for all values that no answer and no compare mentions. The history can't tell such
+// values apart.
 inline constexpr ValueId kUnmentioned = 1;
 
 struct KeyValue {
@@ -38,53 +39,55 @@ struct ProblemStep {
 };
 
 struct ProblemOp {
-  // What it does. `succeeded` as in Operation; without compares true.
+  // What the operation does. `succeeded` is as in Operation, and is true if there are no compares.
   std::vector<KeyValue> compares;
   std::vector<ProblemStep> then_steps;
   std::vector<ProblemStep> else_steps;
   std::optional<bool> succeeded;
 
-  // It takes effect at a time from `invoke` to `deadline`, ends included. If it may also never take
-  // effect, `must` is false and `deadline` is kNever.
+  // The operation takes effect at a time from `invoke` to `deadline`, ends included. If it may also
+  // never take effect, `must` is false and `deadline` is kNever.
   int64_t invoke = 0;
   int64_t deadline = kNever;
   bool must = false;
 
-  // Changes nothing in any state in which it can have had its answer.
+  // Whether the operation changes nothing, in any state that fits its answer.
   bool pure = false;
-  // What its answer says was there just before it; empty where the answer leaves that open.
+  // The values that the keys held just before the operation, as far as its answer shows them.
   std::vector<KeyValue> observes;
-  // What it may write, on either branch.
+  // What the operation may write, on either branch.
   std::vector<KeyValue> writes;
-  // Only set if `must` is false: an earlier one that does exactly the same. In any order
-  // that explains the history the two can be swapped, so this one waits for that one.
+  // An earlier operation that does exactly the same; only set if `must` is false. The two can be
+  // swapped in any order that explains the history, so the search takes the earlier one first.
   std::optional<uint32_t> twin;
 };
 
 struct Problem {
-  std::vector<uint32_t> values;  // of each key: how many value numbers there are
+  std::vector<uint32_t> values;  // the number of value ids of each key
   std::vector<ProblemOp> ops;    // by invocation
   // Says why no order can exist, if that shows without a search; else empty.
   std::string contradiction;
   // False if compiling ran out of time. Then only `contradiction` can be used.
   bool is_complete = true;
-  uint64_t steps = 0;  // that compiling took
+  uint64_t steps = 0;  // the number of steps that compiling took
 };
 
-// What becomes of unacknowledged writes of which nothing was seen.
+// Says what to do with unacknowledged writes of which nothing was seen.
 enum class Unseen {
-  // They are left out. An order of the rest is an order of all, since they need not have taken
-  // effect; but where there is none, there may still be one with them.
+  // Leaves them out. An order of the other operations explains the whole history, because these
+  // writes need not have taken effect. But if there is no such order, there may still be one with
+  // these writes.
   kLeaveOut,
-  // Kept where some answer says that a key did *not* have some value, which may be their doing.
-  // Leaving out the others can't make an order wrong.
+  // Keeps them if some answer says that a key did *not* have some value, because they may be the
+  // cause. Leaving out the others can't make an order wrong.
   kKeepWhereItMatters,
 };
 
-// Compiles operations that share keys. All keys are absent before the first. What is applied here:
+// Compiles operations that share keys. All keys are absent before the first operation. Applies
+// these rules:
 // - refused operations and reads without an answer are left out;
-// - a write whose value only it can have written, and that was seen, must have taken effect by the
-//   return of the first that saw it, whether or not it was acknowledged;
+// - if a value was seen and only one write can have written it, that write must have taken effect
+//   by the return of the first operation that saw the value, even if it was not acknowledged;
 // - an unacknowledged write of which nothing was seen is left out, as `unseen` says.
 Problem MakeProblem(const std::vector<const Operation*>& ops, Unseen unseen,
                     std::chrono::steady_clock::time_point deadline);

@@ -1,4 +1,4 @@
-// The smallest illegal part of an illegal history.
+// Finds the smallest illegal part of an illegal history.
 #pragma once
 
 #include <chrono>
@@ -9,11 +9,11 @@
 
 namespace raftkv::check {
 
-// `ops` are illegal (positions in `history`). Returns some of them that are illegal by themselves:
-// those up to the first return at which it shows, less all that could be left out one after the
-// other until `deadline`. An operation is only left out, or part of its answer ignored, where a
-// good history stays good without it, so what is returned is a proof. Operations that return after
-// the window count as unanswered in it.
+// Returns a part of `ops` that is illegal by itself. `ops` are positions in `history`, and must be
+// illegal. First cuts the history at the first return that shows the violation; operations that
+// return later count as unanswered. Then leaves out one operation after the other, until
+// `deadline`. An operation is left out, or a part of its answer ignored, only if that can't make a
+// good history illegal. So the result is a proof.
 std::vector<size_t> Shrink(const History& history, const std::vector<size_t>& ops, uint64_t seed,
                            std::chrono::steady_clock::time_point deadline);
 

@@ -1,4 +1,4 @@
-// Invariants that hold in release builds too.
+// Checks invariants, in release builds too.
 #pragma once
 
 #include <string>
@@ -6,7 +6,7 @@
 namespace raftkv {
 
 // Writes where and why to stderr and aborts. A process whose invariants are broken must not go on
-// acknowledging writes: a restart from disk is the safe continuation.
+// acknowledging writes. The safe way to continue is a restart from disk.
 [[noreturn]] void CheckFailed(const char* file, int line, const char* condition,
                               const std::string& message);
 

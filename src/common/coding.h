@@ -9,7 +9,8 @@
 
 namespace raftkv {
 
-// The compiler turns each of these loops into one store, with a byte swap if needed.
+// Write `v` to `out` in big-endian or little-endian order. The compiler turns each loop into one
+// store, with a byte swap if needed.
 template <typename Unsigned>
 void StoreBigEndian(char* out, Unsigned v) {
   for (size_t i = 0; i < sizeof(v); ++i) out[i] = static_cast<char>(v >> (8 * (sizeof(v) - 1 - i)));
@@ -60,7 +61,7 @@ inline void AppendLengthPrefixed(std::string* out, std::string_view bytes) {
   out->append(bytes);
 }
 
-// Each Consume* takes a value off the front of `in`. They return false, and leave `in` and `v`
+// Take a value off the front of `in`. All these functions return false, and leave `in` and `v`
 // unspecified, when there are not enough bytes or the encoding is malformed.
 bool ConsumeByte(std::string_view* in, uint8_t* v);
 bool ConsumeBigEndian64(std::string_view* in, uint64_t* v);

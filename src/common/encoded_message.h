@@ -1,4 +1,4 @@
-// A message that is ready to be sent.
+// Holds a message that is ready to be sent.
 #pragma once
 
 #include <memory>

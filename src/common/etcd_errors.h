@@ -1,4 +1,4 @@
-// etcd's error texts. Clients match on them, so they are part of the API.
+// Makes errors with etcd's texts. Clients match on these texts, so they are part of the API.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,7 @@ Status ErrBadLeaderTransferee();  // etcdserver: bad leader transferee
 Status ErrNoSpace();              // etcdserver: mvcc: database space exceeded
 Status ErrCorrupt();              // etcdserver: corrupt cluster
 
-// Changes of the members.
+// Return the errors about membership changes.
 Status ErrMemberExists();        // etcdserver: member ID already exist
 Status ErrPeerUrlExists();       // etcdserver: Peer URLs already exists
 Status ErrNotEnoughStarted();    // etcdserver: re-configuration failed due to not enough ...
@@ -43,7 +43,7 @@ Status ErrTooManyLearners();     // etcdserver: too many learner members in clus
 Status ErrUnhealthy();           // etcdserver: unhealthy cluster
 Status ErrLearnerUnsupported();  // etcdserver: rpc not supported for learner
 
-// Users, roles and rights.
+// Return the errors about users, roles and rights.
 Status ErrPermissionDenied();      // etcdserver: permission denied
 Status ErrInvalidAuthToken();      // etcdserver: invalid auth token
 Status ErrAuthOldRevision();       // etcdserver: revision of auth store is old
@@ -62,41 +62,47 @@ Status ErrRoleNotGranted();        // etcdserver: role is not granted to the use
 Status ErrPermissionNotGranted();  // etcdserver: permission is not granted to the role
 Status ErrPermissionNotGiven();    // etcdserver: permission not given
 
-// For a request that began before its member knew that authentication is on. Ours, not etcd's.
+// Returns the error for a request that began before its member knew that authentication is on. etcd
+// has no such error.
 Status ErrAskAgain();
-// For a member that has just started or joined, and can't check rights yet. Ours, not etcd's.
+// Returns the error of a member that has just started or joined, and can't check rights yet. etcd
+// has no such error.
 Status ErrCatchingUp();
 // Returns whether `status` means that the caller may not do this, or must log in first.
 bool IsRefusedByRights(const Status& status);
 
-// For a write that would delete more than these limits (delete_count.h). Ours, not etcd's.
+// Returns the error for a write that would delete more than these limits (delete_count.h). etcd has
+// no such error.
 Status ErrTooManyDeletes(uint64_t keys_max, uint64_t key_bytes_max);
 
-// For a write that some member could not apply, because it runs an older version. Ours, not etcd's.
+// Returns the error for a write that some member could not apply, because that member runs an older
+// version. etcd has no such error.
 Status ErrMembersTooOld();
 
-// Errors about sessions (ours, not etcd's).
+// Return the errors about sessions. etcd has no such errors.
 Status ErrSessionSequenceStale();  // an older write than the session's last; its answer is gone
 Status ErrSessionUnknown();        // sequence above 1 for a session that does not exist (expired)
 Status ErrTooManySessions();
-// For a repeated write whose first answer was too large to keep. The write was applied once, and
-// that answer reported `revision`.
+// Returns the error for a repeated write whose first answer was too large to keep. The write was
+// applied once, and that answer reported `revision`.
 Status ErrSessionAnswerTooLarge(int64_t revision);
 
-// For a repeated write that was applied once, at `revision`, before authentication was turned on.
+// Returns the error for a repeated write that was applied once, at `revision`, before
+// authentication was turned on.
 Status ErrSessionAnswerWithheld(int64_t revision);
 
-// For a write whose answer held more than kWriteAnswerBytesMax (answer_room.h). The write was
-// applied, and the answer would have reported `revision`. Ours, not etcd's.
+// Returns the error for a write whose answer held more than kWriteAnswerBytesMax (answer_room.h).
+// The write was applied, and the answer would have reported `revision`. etcd has no such error.
 Status ErrAnswerTooLarge(int64_t revision);
-// For a read whose answer would take more memory than `bytes_max`. Ours, not etcd's.
+// Returns the error for a read whose answer would take more memory than `bytes_max`. etcd has no
+// such error.
 Status ErrReadTooLarge(size_t bytes_max);
 
 // Returns an error with `status`'s text, which clients match on, and the code kOutcomeUnknown,
 // which says that the write may still be applied.
 Status OutcomeUnknown(const Status& status);
 
-// Whether `status` says that the write was applied, although it is an error.
+// Returns whether `status` says that the write was applied, although it is an error.
 bool SaysApplied(const Status& status);
 
 }  // namespace raftkv

@@ -11,8 +11,9 @@
 
 namespace raftkv {
 
-// A member's id depends on the cluster token and the member's name, not on its addresses, because a
-// member may move. The cluster's id depends on the token and all names.
+// Derive the id of a member and of a cluster. A member's id depends on the cluster token and the
+// member's name, not on its addresses, because a member may move. The cluster's id depends on the
+// token and all names.
 NodeId DeriveNodeId(const std::string& token, const std::string& name);
 ClusterId DeriveClusterId(const std::string& token, const std::set<std::string>& names);
 

@@ -8,8 +8,8 @@ namespace raftkv {
 
 class LogPause {
  public:
-  // Whether a line may be logged now: true at the first call, and then at most once a minute.
-  // Thread-safe.
+  // Returns whether a line may be logged now: true at the first call, and then at most once a
+  // minute. Thread-safe.
   bool Over() {
     const auto now = std::chrono::steady_clock::now();
     std::lock_guard lock(mutex_);

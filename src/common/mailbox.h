@@ -1,5 +1,5 @@
-// A queue by which threads hand items to the thread that owns it. It is bounded where the sender
-// can be refused, and wakes the owner once for everything that waits.
+// Queues items that other threads hand to the thread that owns the queue. The queue is bounded for
+// senders that can be refused. It wakes the owner once for everything that waits.
 #pragma once
 
 #include <chrono>
@@ -12,12 +12,12 @@
 
 namespace raftkv {
 
-// Many producers, one consumer. The consumer takes everything at once.
+// Serves many producers and one consumer. The consumer takes everything at once.
 template <typename T>
 class Mailbox {
  public:
-  // `capacity` limits only TryPush. Push is for producers whose number of items in flight is
-  // limited elsewhere (completions).
+  // Creates an empty mailbox. `capacity` limits only TryPush. Push is for producers whose number of
+  // items in flight is limited elsewhere (completions).
   explicit Mailbox(size_t capacity) : capacity_(capacity) {}
 
   // Adds `item`. Returns false, and leaves `item` untouched, when the mailbox is full or closed.
@@ -61,7 +61,7 @@ class Mailbox {
     return !out->empty() || !closed_;
   }
 
-  // Like Drain, but does not wait, so `out` may be empty.
+  // Works like Drain, but does not wait, so `out` may be empty.
   bool Take(std::vector<T>* out) {
     out->clear();
     std::lock_guard lock(mutex_);

@@ -1,5 +1,5 @@
-// The members of a cluster: which vote, which only listen, where they are reached, and which were
-// removed for good.
+// Lists the members of a cluster: which vote, which only listen, where they are reached, and which
+// were removed for good.
 #pragma once
 
 #include <cstdint>
@@ -12,27 +12,28 @@
 
 namespace raftkv {
 
-// What the cluster knows about a member besides its vote. This is part of the configuration, so
-// that a node that learns of a member also learns where to reach it.
+// Holds what the cluster knows about a member, apart from whether it votes. This is part of the
+// configuration, so that a node that learns of a member also learns where to reach it.
 struct MemberInfo {
   std::vector<std::string> peer_urls;  // "http://host:port"
   // Set for a learner that was added to become a voter. The leader promotes it once it has caught
-  // up; until then it can't cost the quorum.
+  // up; until then it does not count for the quorum.
   bool promote = false;
 
   bool operator==(const MemberInfo&) const = default;
 };
 
-// A configuration. While `outgoing` is not empty, the configuration is a joint one: decisions need
-// a majority of `voters` and a majority of `outgoing` (paper, section 6).
+// Describes a configuration of the cluster. While `outgoing` is not empty, the configuration is a
+// joint one: decisions need a majority of `voters` and a majority of `outgoing` (paper, section 6).
 struct Membership {
   std::set<NodeId> voters;
   std::set<NodeId> outgoing;
-  // A learner may also be in `outgoing`: it votes until the joint configuration is left.
+  // The members that only listen. A learner that is also in `outgoing` still votes until the joint
+  // configuration is left.
   std::set<NodeId> learners;
-  // By member. A member without an entry (in a directory of an older version) is reached at the
-  // address that --initial-cluster gives. Removed members keep their entries, so that they can be
-  // told that they were removed.
+  // The details of each member. A member without an entry (in a directory of an older version) is
+  // reached at the address that --initial-cluster gives. Removed members keep their entries, so
+  // that they can be told that they were removed.
   std::map<NodeId, MemberInfo> info;
   // Members that were removed. Ids are never used again, so that any member can tell a removed node
   // that comes back that it was removed.
@@ -42,7 +43,7 @@ struct Membership {
   bool IsLearner(NodeId id) const { return learners.contains(id) && !IsVoter(id); }
   bool Contains(NodeId id) const { return IsVoter(id) || learners.contains(id); }
   bool IsJoint() const { return !outgoing.empty(); }
-  // All members, in order of id.
+  // Returns all members, in order of id.
   std::set<NodeId> All() const;
 
   bool operator==(const Membership&) const = default;

@@ -23,11 +23,11 @@ namespace raftkv {
 
 inline constexpr uint8_t kMembershipVersion = 2;
 
-// The result starts with the version byte.
+// Encodes `membership`. The result starts with the version byte.
 std::string EncodeMembership(const Membership& membership);
 
-// Decodes `bytes`, all of which must be one membership. kInvalidArgument when malformed,
-// kFailedPrecondition when of a newer version.
+// Decodes `bytes`, all of which must be one membership. Returns kInvalidArgument when they are
+// malformed, and kFailedPrecondition when they have a newer version.
 StatusOr<Membership> DecodeMembership(std::string_view bytes);
 
 // Decodes the body of version 1; none when it is malformed.

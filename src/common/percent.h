@@ -1,4 +1,4 @@
-// Percent-encoding (RFC 3986), binary-safe.
+// Converts any bytes to and from percent-encoding (RFC 3986).
 #pragma once
 
 #include <optional>
@@ -7,11 +7,11 @@
 
 namespace raftkv {
 
-// Bytes for which `encoded` stands, or nothing when a % is not followed by two hex digits. '+'
-// stands for itself.
+// Returns the bytes for which `encoded` stands, or nothing when a % is not followed by two hex
+// digits. '+' stands for itself.
 std::optional<std::string> PercentDecode(std::string_view encoded);
 
-// Everything but letters, digits, '-', '.', '_' and '~' encoded.
+// Encodes every byte except letters, digits, '-', '.', '_' and '~'.
 std::string PercentEncode(std::string_view bytes);
 
 }  // namespace raftkv

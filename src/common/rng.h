@@ -1,12 +1,13 @@
-// A small random number generator with a seed, from which every random choice can be replayed.
+// Generates random numbers from a seed, so that every random choice can be replayed.
 #pragma once
 
 #include <cstdint>
 
 namespace raftkv {
 
-// splitmix64: one 64-bit word of state, good enough for timeouts and test schedules, and the same
-// sequence on every platform and standard library (std::uniform_int_distribution is not).
+// Implements splitmix64, which has one 64-bit word of state and is good enough for timeouts and
+// test schedules. Unlike std::uniform_int_distribution, it gives the same sequence on every
+// platform and standard library.
 class Rng {
  public:
   explicit Rng(uint64_t seed) : state_(seed) {}
@@ -24,7 +25,7 @@ class Rng {
   // Returns a number in [low, high].
   uint64_t Between(uint64_t low, uint64_t high) { return low + Below(high - low + 1); }
 
-  // True with probability `percent` in a hundred.
+  // Returns true with a probability of `percent` in a hundred.
   bool Percent(uint64_t percent) { return Below(100) < percent; }
 
  private:

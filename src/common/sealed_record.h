@@ -1,5 +1,5 @@
-// The seal: a checksum at the end of every record that this project stores, whatever the record's
-// version.
+// Adds and checks the seal, which is a checksum at the end of every record that this project
+// stores, whatever the record's version.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace raftkv {
 
-// Bytes that Seal adds.
+// The number of bytes that Seal adds.
 inline constexpr size_t kSealBytes = 4;
 
 // Returns the checksum of the key followed by the body. So a record does not verify if any bit
@@ -27,7 +27,7 @@ inline void Seal(std::string_view key, std::string* body) {
 }
 
 // Returns the body of a sealed record, pointing into `record`; nothing when the seal is wrong.
-// Check the seal before looking at a version number: newer formats keep the seal in the same place,
+// Check the seal before looking at a version number. Newer formats keep the seal in the same place,
 // so a flipped bit in the version byte is not mistaken for a newer version.
 inline std::optional<std::string_view> OpenSealed(std::string_view key, std::string_view record) {
   if (record.size() < kSealBytes) return std::nullopt;

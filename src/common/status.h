@@ -1,5 +1,5 @@
-// How functions return expected failures: a code that says what the caller may do, and a message
-// for people.
+// Lets functions return expected failures, as a code that says what the caller may do, and a
+// message for people.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,8 @@
 
 namespace raftkv {
 
-// A write that did not succeed has one of three outcomes, which are kept apart on purpose:
+// Says what kind of failure occurred. A write that did not succeed has one of three outcomes, which
+// are kept apart on purpose:
 //   kNotLeader       nothing was proposed; try another node.
 //   kDropped         proposed, but another entry was committed in its place: it is not applied.
 //   kOutcomeUnknown  proposed, and its fate was not learned in time: it may still be applied.
@@ -39,7 +40,7 @@ enum class Code {
   kOutcomeUnknown,
 };
 
-// The code's name in lower snake case, for logs and JSON. Never fails.
+// Returns the code's name in lower snake case, for logs and JSON. Never fails.
 std::string_view CodeName(Code code);
 
 class [[nodiscard]] Status {
@@ -53,7 +54,7 @@ class [[nodiscard]] Status {
   Code code() const { return code_; }
   const std::string& message() const { return message_; }
 
-  // "code_name: message", or "ok".
+  // Returns "code_name: message", or "ok".
   std::string ToString() const;
 
   bool operator==(const Status&) const = default;

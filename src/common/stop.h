@@ -22,7 +22,7 @@ inline bool WaitForStop(const std::stop_token& stop, std::chrono::nanoseconds du
   return stop.stop_requested();
 }
 
-// The error of an operation that ended early because a stop was requested.
+// Returns the error of an operation that ended early because a stop was requested.
 inline Status ErrStopRequested() { return {Code::kCancelled, "a stop was requested"}; }
 
 }  // namespace raftkv

@@ -1,4 +1,5 @@
-// A 64-bit unsigned integer type for each purpose, so that the compiler rejects mixing them up.
+// Gives each purpose its own 64-bit unsigned integer type, so that the compiler rejects mixing them
+// up.
 #pragma once
 
 #include <compare>
@@ -8,8 +9,8 @@
 
 namespace raftkv {
 
-// Tag is an empty struct that makes each instantiation its own type. A value of 0 means "none"
-// for every type built from it: terms, indexes and node ids all start at 1.
+// Wraps a uint64_t. Tag is an empty struct that makes each instantiation its own type. A value of 0
+// means "none" for every type built from it: terms, indexes and node ids all start at 1.
 template <typename Tag>
 class StrongInt {
  public:

@@ -9,16 +9,16 @@
 
 namespace raftkv {
 
-// A URL taken apart. Only scheme, host and port are allowed.
+// Holds the parts of a URL. Only scheme, host and port are allowed.
 struct Url {
   std::string host;
   uint16_t port = 0;
   bool is_https = false;  // TLS is spoken there
 
-  std::string HostPort() const;  // "127.0.0.1:2379", IPv6 in brackets
-  std::string ToString() const;  // "http://127.0.0.1:2379"
-  // Whether the host is an address such as 0.0.0.0 or [::]. A server that listens there is reached
-  // at every address of its machine, but nobody else can connect to that address itself.
+  std::string HostPort() const;  // Returns e.g. "127.0.0.1:2379"; IPv6 is in brackets.
+  std::string ToString() const;  // Returns e.g. "http://127.0.0.1:2379".
+  // Returns whether the host is an address such as 0.0.0.0 or [::]. A server that listens there is
+  // reached at every address of its machine, but nobody else can connect to that address itself.
   bool IsUnspecified() const;
   // Returns whether only this machine can connect to the host.
   bool IsLoopback() const;
@@ -26,7 +26,8 @@ struct Url {
 };
 
 StatusOr<Url> ParseUrl(const std::string& text);
-// Like ParseUrl, for a URL to which others connect: it may not be unspecified.
+// Parses a URL to which others connect. Works like ParseUrl, but refuses an unspecified host (see
+// Url::IsUnspecified).
 StatusOr<Url> ParseReachableUrl(const std::string& text);
 
 // Splits `text` at commas, and leaves out empty parts.

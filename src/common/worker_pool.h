@@ -1,5 +1,5 @@
-// Threads for work that takes long, such as reading a large range, so that it does not hold up the
-// raft thread, the apply thread, or the threads that take requests off the network.
+// Runs slow work, such as reading a large range, on separate threads, so that the work does not
+// hold up the raft thread, the apply thread, or the threads that take requests off the network.
 #pragma once
 
 #include <condition_variable>
@@ -17,7 +17,7 @@ class WorkerPool {
   ~WorkerPool();
 
   // Runs `work` on one of the threads. If the pool has stopped, runs it at once on the caller's
-  // thread. Any thread. The queue is bounded by the number of requests let in
+  // thread. Thread-safe. The queue is bounded by the number of requests let in
   // (RaftLoopOptions::inflight_max).
   void Post(std::function<void()> work);
 

@@ -1,13 +1,14 @@
 // Tracks whether a node still has the entries that it acknowledged.
 //
-// Raft relies on that: a leader commits an entry once a majority has acknowledged it, and a vote is
-// safe because two majorities share a node that has the entry (paper, 5.4.3). A node whose disk
-// lost entries after it acknowledged them breaks this rule, and can't tell by its log alone. Two
-// things outside the log keep it from doing harm: a record that the node keeps (src/wal/fence.h),
-// and its leader, who says in every message which of the node's entries it has counted.
+// Raft relies on nodes keeping such entries. A leader commits an entry once a majority has
+// acknowledged it, and a vote is safe because two majorities share a node that has the entry
+// (paper, 5.4.3). A node whose disk lost entries after it acknowledged them breaks this rule, and
+// can't tell by its log alone. Two things outside the log keep it from doing harm: a record that
+// the node keeps (src/wal/fence.h), and the leader's messages, each of which says which of the
+// node's entries the leader has counted.
 //
 // A node that lost entries still keeps its promise: it votes only for candidates that have at least
-// what it acknowledged, as if it still had that itself, and never asks for votes. What it
+// what it acknowledged, as if it still had those entries, and never asks for votes. What it
 // acknowledges from then on is true again. So it may be counted for commits, and catches up like
 // any follower that is behind. docs/durability.md has the argument.
 #pragma once
@@ -16,42 +17,43 @@
 
 namespace raftkv::raft {
 
-// Bounds, both included, of the highest position that a node has ever acknowledged. Positions are
-// ordered as logs are compared (paper, 5.4.1: the later term, then the longer log). None: nothing
-// is known.
+// Holds inclusive bounds for the highest position that a node has ever acknowledged. Positions are
+// ordered as logs are compared (paper, 5.4.1: the later term, then the longer log). The bounds are
+// none if nothing is known.
 struct AckBounds {
   LogPosition at_least;
   LogPosition at_most;
-  // Entries are known to be missing, up to a position between the two bounds. A log that has grown
-  // to the lower bound may then still be incomplete; only one that has reached the upper bound is
-  // complete for sure.
+  // True if entries are known to be missing, up to a position between the two bounds. A log that
+  // has grown to the lower bound may then still be incomplete; only one that has reached the upper
+  // bound is complete for sure.
   bool missing = false;
 
   bool operator==(const AckBounds&) const = default;
 };
 
-// Whether a log that ends in `a` is behind one that ends in `b`.
+// Returns whether a log that ends in `a` is behind one that ends in `b`.
 inline bool IsBehind(LogPosition a, LogPosition b) {
   return a.term < b.term || (a.term == b.term && a.index < b.index);
 }
 
-// Whether a log that ends in `last` lacks acknowledged entries, given the bounds `known`.
+// Returns whether a log that ends in `last` lacks acknowledged entries, given the bounds `known`.
 inline bool IsShort(LogPosition last, const AckBounds& known) {
   return IsBehind(last, known.at_least) || (known.missing && IsBehind(last, known.at_most));
 }
 
-// Owned by the core, on its thread. `last` is always the last position in the log.
+// The core owns this object and uses it on its thread. In all functions, `last` is the last
+// position in the log.
 class Acknowledged {
  public:
   Acknowledged(const AckBounds& known, LogPosition last);
 
-  // Whether acknowledged entries are missing.
+  // Returns whether acknowledged entries are missing.
   bool lost() const { return owed_ != AckBounds{}; }
-  // The bounds of what this node acknowledged but no longer has; none unless entries are missing.
-  // Must be stored outside the log as they are, because the log alone may no longer show that
-  // entries are missing.
+  // Returns the bounds of what this node acknowledged but no longer has, or none if no entries are
+  // missing. The bounds must be stored outside the log as they are, because the log alone may no
+  // longer show that entries are missing.
   const AckBounds& owed() const { return owed_; }
-  // The position at which a candidate's log must end, at least, to get this node's vote.
+  // Returns the position that a candidate's log must reach to get this node's vote.
   LogPosition VoteFloor(LogPosition last) const;
 
   // Handles what the leader of `term`, the node's current term, says in each message: it has

@@ -1,4 +1,4 @@
-// The configurations of a log: the one at its start, and those of its configuration entries.
+// Keeps the configurations of a log: the one at its start, and those of its configuration entries.
 #pragma once
 
 #include <cstdint>
@@ -11,25 +11,25 @@
 
 namespace raftkv::raft {
 
-// A configuration is in force from the moment its entry is in the log, committed or not (thesis
-// 4.1). If that entry is overwritten, the configuration before it is in force again. That is why
-// all of them are kept, not only the last.
+// Keeps all configurations, not only the last. A configuration is in force from the moment its
+// entry is in the log, committed or not (thesis 4.1). If that entry is overwritten, the
+// configuration before it is in force again.
 //
-// Part of RaftLog, which reports every change of the log here.
+// RaftLog owns this object and reports every change of the log to it.
 class ConfigHistory {
  public:
-  // `configs` must be in order of index.
+  // Starts with `base` and the log's `configs`, which must be in order of index.
   ConfigHistory(Membership base, const std::vector<ConfigEntry>& configs);
 
-  // The configuration in force.
+  // Returns the configuration in force.
   const Membership& current() const {
     return entries_.empty() ? base_ : entries_.back().membership;
   }
-  // The index of its entry; none if it is the configuration at the log's start.
+  // Returns the index of the entry that holds current(), or none if that is base().
   Index index() const { return entries_.empty() ? Index() : entries_.back().index; }
-  // Changes whenever current() may have changed.
+  // Returns a number that changes whenever current() may have changed.
   uint64_t version() const { return version_; }
-  // The configuration at the log's start.
+  // Returns the configuration at the log's start.
   const Membership& base() const { return base_; }
   const std::deque<ConfigEntry>& entries() const { return entries_; }
 

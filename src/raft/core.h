@@ -1,4 +1,5 @@
-// The consensus algorithm as a deterministic state machine: inputs in, one Output out.
+// Implements the Raft consensus algorithm as a deterministic state machine, which takes inputs and
+// returns what to do as an Output.
 //
 // It does no I/O, reads no clock, starts no thread, and draws every random number from the
 // generator it was given: the same inputs give the same outputs. Sources: Ongaro and Ousterhout,
@@ -37,11 +38,12 @@ std::string_view RoleName(Role role);
 
 struct Options {
   NodeId id;
-  // The number of this start of the node: not 0, and higher than at every earlier start. It tells
-  // leaders that a follower was restarted.
+  // The number of this start of the node. It must not be 0, and must be higher than at every
+  // earlier start. It tells leaders that a follower was restarted.
   uint64_t run = 1;
-  // Both are in ticks. An election times out after a random number of ticks: at least
-  // election_ticks, and less than twice that. election_ticks must exceed heartbeat_ticks.
+  // The election timeout and the heartbeat interval, in ticks. An election times out after a random
+  // number of ticks: at least election_ticks, and less than twice that. election_ticks must exceed
+  // heartbeat_ticks.
   uint32_t election_ticks = 10;
   uint32_t heartbeat_ticks = 1;
   // One AppendRequest carries at most this many bytes and entries (always at least one entry).
@@ -57,16 +59,16 @@ struct Options {
   // The most bytes of entries that are handed out to be applied and not yet reported by OnApplied
   // (always at least one entry).
   uint64_t apply_bytes_max = 4 << 20;
-  // The most bytes of recent entries kept in memory although they need not be. They feed followers
-  // without disk reads.
+  // The most bytes of recent entries kept in memory although they need not be. They can be sent to
+  // followers without disk reads.
   uint64_t cache_bytes_max = 32 << 20;
-  // A leader tells followers of a commit with the next append or heartbeat, instead of at once by a
-  // message of its own. If you set this, call TellCommit() when followers must learn of a commit
-  // sooner.
+  // If true, a leader tells followers of a commit with the next append or heartbeat, instead of at
+  // once by a message of its own. If you set this, call TellCommit() when followers must learn of a
+  // commit sooner.
   bool defer_commit = false;
 };
 
-// Where the log begins, and the configuration in force there.
+// Says where the log begins, and which configuration is in force there.
 struct LogStart {
   LogPosition before_first;
   Membership membership;
@@ -74,11 +76,11 @@ struct LogStart {
   bool operator==(const LogStart&) const = default;
 };
 
-// One disk write. The log writer makes all of it durable, in this order: it removes the entries at
-// and above `truncate_from`, writes hard state and entries in the same batch, sends `after_sync`,
-// and reports OnAppended(seq). Tasks complete in order; one sync may serve many. A task without
-// entries, hard state and truncate_from writes nothing itself: its messages wait for the tasks
-// before it.
+// Describes one disk write. The log writer makes all of it durable, in this order: it removes the
+// entries at and above `truncate_from`, writes hard state and entries in the same batch, sends
+// `after_sync`, and reports OnAppended(seq). Tasks complete in order; one sync may serve many. A
+// task without entries, hard state and truncate_from writes nothing itself; its messages only wait
+// for the tasks before it.
 using AppendSeq = uint64_t;
 struct AppendTask {
   AppendSeq seq = 0;
@@ -97,18 +99,18 @@ struct AppendTask {
   AckBounds owed;
   LogPosition last;  // the log's last position after this task
   std::vector<Entry> entries;
-  // Messages that make a promise: they may leave only when this task, and so every task before it,
-  // is on disk. They are part of the task so that no caller can send them too early.
+  // Messages that promise something. They may leave only when this task, and so every task before
+  // it, is on disk. They are part of the task so that no caller can send them too early.
   std::vector<Message> after_sync;
 };
 
-// Entries to apply, in order. They are committed and on the local disk, and follow those of the
-// previous task.
+// Lists the entries to apply, in order. They are committed and on the local disk, and follow those
+// of the previous task.
 struct ApplyTask {
   std::vector<Entry> entries;
 };
 
-// The read may be served once the state machine has applied `index`.
+// Says that a read may be served once the state machine has applied `index`.
 struct ReadReady {
   ReadToken token = 0;
   Index index;
@@ -123,8 +125,9 @@ struct RoleChange {
 };
 
 // Reports a leader that contradicts what this node knows to be true. Raft rules that out as long as
-// no member forgets what it promised. So some member lost its data and voted all the same. The node
-// accepts nothing from that leader and keeps its own data, which may be the last copy of a write.
+// no member forgets what it promised, so some member must have lost its data and still voted. The
+// node accepts nothing from that leader and keeps its own data, which may be the last copy of a
+// write.
 struct Contradiction {
   NodeId leader;
   Term term;
@@ -136,8 +139,8 @@ struct Contradiction {
 struct Output {
   std::vector<Message> send;  // may go at once; may be lost
   std::optional<AppendTask> append;
-  // The snapshot has replaced the log (its AppendTask is on disk). The state machine must switch to
-  // it before it carries out `apply`, and then report OnApplied(install->last.index).
+  // A snapshot that has replaced the log (its AppendTask is on disk). The state machine must switch
+  // to it before it carries out `apply`, and then report OnApplied(install->last.index).
   std::optional<SnapshotMeta> install;
   std::optional<ApplyTask> apply;
   std::vector<ReadReady> reads;
@@ -156,7 +159,7 @@ struct Output {
   std::optional<Contradiction> contradiction;  // once for each leader and term
 };
 
-// A follower's progress as its leader sees it, for status pages.
+// Describes a follower's progress as its leader sees it, for status pages.
 struct PeerStatus {
   NodeId id;
   Index match;
@@ -166,11 +169,12 @@ struct PeerStatus {
   bool learner = false;
 };
 
-// Not thread-safe; owned by the raft thread. Never blocks, except while LogReader reads.
+// Runs Raft for one node. Not thread-safe; owned by the raft thread. Never blocks, except while
+// LogReader reads.
 class Core {
  public:
-  // `log` must outlive the core, which reads only entries that OnAppended has reported. `rng` must
-  // be seeded differently at every start of the node (see FollowerReads).
+  // Starts from `state`. `log` must outlive the core, which reads only entries that OnAppended has
+  // reported. `rng` must be seeded differently at every start of the node (see FollowerReads).
   Core(const Options& options, const PersistentState& state, const LogReader& log, Rng rng);
   ~Core();
 
@@ -208,26 +212,27 @@ class Core {
   // term yet, or leadership is being transferred; kFailedPrecondition: another change is under way;
   // kInvalidArgument: `target` has no voter, or brings back a removed member.
   StatusOr<LogPosition> ProposeConfig(const Membership& target);
-  // Whether `learner` could vote without holding up commits, because it stores what the leader has
-  // in less than an election timeout. False unless this node leads and has measured that time.
+  // Returns whether `learner` could vote without delaying commits, that is, whether it needs less
+  // than an election timeout to store what the leader has. Returns false unless this node leads and
+  // has measured that time.
   bool IsCaughtUp(NodeId learner) const;
 
   // Cuts the entries up to `index` off the log. The caller no longer needs them, because the
-  // applied state that contains them is on disk. Entries that are not applied stay. Cheap: the cut
-  // is written with the next AppendTask, which this call causes.
+  // applied state that contains them is on disk. Entries that are not applied stay. The call is
+  // cheap, because it only causes an AppendTask that writes the cut.
   void CutLog(Index index);
 
   // Reports that the snapshot for `to` (Output::snapshots_wanted) was delivered, up to `last`. If
   // `last` is none, sending was given up, and the core asks for a snapshot again when it next hears
   // from `to`.
   void OnSnapshotSent(NodeId to, Index last);
-  // The snapshot being installed, from its acceptance until OnApplied reports it; at most one at a
-  // time. If an InstallSnapshot message announced data that is not named here afterwards, the
-  // snapshot was not accepted, and its data may be discarded.
+  // Returns the snapshot that is being installed, from its acceptance until OnApplied reports it.
+  // There is at most one at a time. If an InstallSnapshot message announced data that is not named
+  // here afterwards, the snapshot was not accepted, and its data may be discarded.
   const std::optional<SnapshotMeta>& installing() const { return installing_; }
 
-  // Starts an election at once, without waiting for the timeout. For a one-node cluster at start,
-  // and for tests.
+  // Starts an election at once, without waiting for the timeout. Used by a one-node cluster at its
+  // start, and by tests.
   void Campaign();
 
   // Reports that the task `seq`, and all before it, are on disk.
@@ -236,8 +241,9 @@ class Core {
   // Reports that the state machine has applied the entries up to `index`.
   void OnApplied(Index index);
 
-  // For a leader with Options::defer_commit. OwesCommit returns whether some follower has committed
-  // entries without having been told that they are committed; TellCommit tells those followers.
+  // OwesCommit returns whether some follower was sent entries that are now committed, and has not
+  // been told of that commit. TellCommit tells those followers. Both are for a leader with
+  // Options::defer_commit.
   bool OwesCommit() const;
   void TellCommit();
 
@@ -245,7 +251,7 @@ class Core {
   // Returns everything to do since the last call. Tasks must be carried out in order.
   Output TakeOutput();
 
-  // The current state. Cheap.
+  // Return the current state. These calls are cheap.
   NodeId id() const { return options_.id; }
   Role role() const { return role_; }
   Term term() const { return hard_state_.term; }
@@ -256,22 +262,24 @@ class Core {
   // is not known. It is a hint for CutLog: a member that needs earlier entries gets a snapshot.
   Index held_by_all() const { return held_by_all_; }
   Index applied() const { return log_.applied(); }
-  // Whether this node leads and the state machine has applied all that was in the log at its
-  // election.
+  // Returns whether this node leads and the state machine has applied all that was in the log at
+  // its election.
   bool HasAppliedFormerTerms() const {
     return role_ == Role::kLeader && applied() + 1 >= term_start_;
   }
   Index first_index() const { return log_.first(); }
   Index last_index() const { return log_.last(); }
   Index durable_index() const { return log_.durable(); }
-  // Tells whether the log lacks entries that this node acknowledged before it was started.
+  // Returns the object that knows whether the log lacks entries that this node acknowledged before
+  // it was started.
   const Acknowledged& acknowledged() const { return acknowledged_; }
   NodeId transfer_target() const { return transfer_target_; }
-  // The configuration in force: the last one in the log, committed or not.
+  // Returns the configuration in force: the last one in the log, committed or not.
   const Membership& membership() const { return log_.configs().current(); }
-  // The index of the entry that holds it; none if it is the configuration at the log's start.
+  // Returns the index of the entry that holds membership(), or none if that is the configuration at
+  // the log's start.
   Index config_index() const { return log_.configs().index(); }
-  // The followers' progress; empty unless this node leads.
+  // Returns the followers' progress, which is empty unless this node leads.
   std::vector<PeerStatus> Peers() const;
   const RaftLog& log() const { return log_; }
 
@@ -280,7 +288,7 @@ class Core {
   void CheckInvariants() const;
 
  private:
-  // A hard state that was handed out to be written.
+  // Records a hard state that was handed out to be written.
   struct HardStateWrite {
     AppendSeq seq = 0;
     HardState state;
@@ -359,7 +367,8 @@ class Core {
 
   const Options options_;
   Rng rng_;
-  // `commit` is set only in the copies that are written; log_ has the current commit index.
+  // The current term and vote. `commit` is set only in the copies that are written; log_ has the
+  // current commit index.
   HardState hard_state_;
   HardState submitted_hard_state_;  // as of the last write handed out
   HardState durable_hard_state_;    // as of the last write reported
@@ -369,8 +378,8 @@ class Core {
   RaftLog log_;
   Acknowledged acknowledged_;
   AckBounds submitted_owed_;
-  // The log is known to equal that of the term's leader up to here, from comparisons made since
-  // this node was started.
+  // The index up to which the log is known to equal the log of this term's leader, from comparisons
+  // made since this node was started.
   Index agreed_;
   std::optional<SnapshotMeta> installing_;
 
@@ -384,20 +393,19 @@ class Core {
 
   // Used by a leader only; `peers_` is empty otherwise.
   std::map<NodeId, Progress> peers_;
-  uint64_t ticks_led_ = 0;  // since the election; the time given to Progress
+  uint64_t ticks_led_ = 0;  // ticks since the election; the time given to Progress
   uint32_t heartbeat_elapsed_ = 0;
   Index term_start_;        // the no-op entry that began the term
   bool replicate_ = false;  // there may be something to send to followers
   NodeId transfer_target_;
   uint32_t transfer_elapsed_ = 0;
-  Index stalled_at_;              // its own disk, behind the others', is stuck here...
-  uint32_t stalled_elapsed_ = 0;  // ...for this many ticks
+  Index stalled_at_;              // where the leader's disk is stuck, behind the others'
+  uint32_t stalled_elapsed_ = 0;  // ticks for which the disk has been at stalled_at_
   LeaderReads leader_reads_;
 
   // The terms that this process led and whose entries may be uncommitted, and the positions of its
-  // entries that were overwritten here. An overwritten entry is not settled by that alone: another
-  // node may still hold it, be elected and commit it (as in the paper's figure 8), and then it
-  // comes back.
+  // entries that were overwritten here. An overwritten entry may still come back, because another
+  // node may hold it, be elected and commit it (as in the paper's figure 8).
   std::vector<Term> led_terms_;
   std::set<LogPosition> overwritten_;
 

@@ -1,4 +1,4 @@
-// How the core reads entries that are no longer in memory.
+// Lets the core read entries that are no longer in memory.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ class LogReader {
 
   // Appends the durable entries from `from` up to and including `to` to `out`, in order. Stops
   // early once `bytes_max` (by EntryBytes) would be exceeded, but always reads at least one entry.
-  // A missing or damaged entry is kCorruption.
+  // Returns kCorruption if an entry is missing or damaged.
   virtual Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const = 0;
 };
 

@@ -1,4 +1,5 @@
-// The messages between nodes (paper, figure 2; thesis sections 3, 6.4 and 9.6).
+// Declares the messages that nodes send each other (paper, figure 2; thesis sections 3, 6.4 and
+// 9.6).
 #pragma once
 
 #include <cstdint>
@@ -11,8 +12,9 @@
 
 namespace raftkv::raft {
 
-// RequestVote. With `pre_vote` nothing is promised: the sender only asks whether it could win, and
-// the message's term is the one that it would campaign in (thesis 9.6).
+// Asks for a vote (the paper's RequestVote). With `pre_vote` nothing is promised. The sender then
+// only asks whether it could win, and the message's term is the one that it would campaign in
+// (thesis 9.6).
 struct VoteRequest {
   bool pre_vote = false;
   // Set when the leader asked for this election by TimeoutNow. Voters then skip the check that
@@ -30,7 +32,8 @@ struct VoteResponse {
   bool operator==(const VoteResponse&) const = default;
 };
 
-// AppendEntries. Entries are contiguous and follow `previous`.
+// Asks a follower to append entries (the paper's AppendEntries). The entries are contiguous and
+// follow `previous`.
 struct AppendRequest {
   LogPosition previous;
   Index commit;
@@ -39,9 +42,10 @@ struct AppendRequest {
   uint64_t heard_run = 0;  // see Heartbeat
 };
 
-// `match` is the last index known to be on the follower's disk and equal to the leader's log. A
-// rejection carries in `hint` the highest position of the follower's log that may still agree, so
-// that the leader skips a whole term a round (paper, end of 5.3).
+// Answers an AppendRequest. `match` is the last index known to be on the follower's disk and equal
+// to the leader's log. A rejection carries in `hint` the highest position of the follower's log
+// that may still agree, so that the leader skips a whole term in each round trip (paper, end of
+// 5.3).
 struct AppendResponse {
   bool rejected = false;
   Index match;
@@ -52,7 +56,7 @@ struct AppendResponse {
 
 // Keeps a leader in office and confirms reads. `commit` is already capped at what the follower is
 // known to hold. `counted` is the last position for which the leader has counted this follower in
-// its term: a follower whose log ends before it has lost entries (src/raft/acknowledged.h).
+// its term. A follower whose log ends before `counted` has lost entries (src/raft/acknowledged.h).
 // `heard_run` is the latest start of the follower (Options::run) that the leader has heard of. The
 // leader no longer counts what the follower acknowledged before that start.
 struct Heartbeat {
@@ -81,9 +85,9 @@ struct ReadIndexResponse {
   Index index;  // none: the leader can't serve it (it has no commit in its term, or stepped down)
 };
 
-// The state that a snapshot holds: the state machine after `last`, and the configuration then. The
-// data travels on a stream of its own. `id` names the data on this node once it is there
-// (src/store/engine/engine.h) and means nothing to the core.
+// Describes a snapshot, which holds the state machine after `last` and the configuration at that
+// position. The data travels on a stream of its own. `id` names the data on this node once it is
+// there (src/store/engine/engine.h) and means nothing to the core.
 struct SnapshotMeta {
   LogPosition last;
   Membership membership;

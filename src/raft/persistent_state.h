@@ -1,4 +1,4 @@
-// What a core is built from: the state that was on disk when the node started.
+// Holds the state that was on disk when the node started. A core is built from it.
 #pragma once
 
 #include <vector>
@@ -10,8 +10,8 @@
 
 namespace raftkv::raft {
 
-// A configuration entry in the log. It is in force from the moment it is in the log, committed or
-// not (thesis 4.1).
+// Describes a configuration entry in the log. The configuration is in force from the moment it is
+// in the log, committed or not (thesis 4.1).
 struct ConfigEntry {
   Index index;
   Membership membership;
@@ -26,7 +26,7 @@ struct PersistentState {
   Index first;  // the first entry in the log; first == last + 1 when it is empty
   Index last;
   LogPosition before_first;    // the entry just before `first`, cut off by a snapshot; 0 if none
-  std::vector<TermRun> terms;  // of entries first..last
+  std::vector<TermRun> terms;  // the terms of the entries first..last
   LogPosition applied;         // the state machine's position
   AckBounds acknowledged;      // what this node acknowledged, as recorded outside the log
 };

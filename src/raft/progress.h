@@ -1,4 +1,4 @@
-// What a leader knows about one follower, and how much it may send there.
+// Tracks what a leader knows about one follower, and how much it may send there.
 #pragma once
 
 #include <cstdint>
@@ -9,18 +9,18 @@
 
 namespace raftkv::raft {
 
-// The most that may be sent to one follower and not yet acknowledged.
+// Limits how much may be sent to one follower and not yet acknowledged.
 struct InflightLimits {
   uint32_t messages_max = 0;
   uint64_t bytes_max = 0;
 };
 
-// Whether a follower is reachable. kAwaited: it has not been heard from in this term, but an
-// election timeout has not passed yet. It is not called silent then, as it may never have been
-// asked.
+// Says whether a follower is reachable. kAwaited means that it has not been heard from in this
+// term, but an election timeout has not passed yet. It is not called silent then, as it may never
+// have been asked.
 enum class Contact : uint8_t { kAwaited, kHeard, kSilent };
 
-// The replication state of one follower:
+// Tracks the replication to one follower, which is in one of three states:
 //
 //   kProbe      The start. One append is sent at a time, until one is accepted and shows where the
 //               logs agree.
@@ -33,37 +33,42 @@ class Progress {
  public:
   enum class State : uint8_t { kProbe, kReplicate, kSnapshot };
 
-  // `now`, here and below, is the number of ticks since the term's leader was elected.
+  // Starts in kProbe, with `next` as the next entry to send. In all functions, `now` is the number
+  // of ticks since the term's leader was elected.
   explicit Progress(Index next, uint64_t now = 0)
       : next_(next), contact_at_(now), round_last_(next - 1), round_began_at_(now) {}
 
   State state() const { return state_; }
   std::string_view state_name() const;
-  // The last index known to be on the follower's disk and equal to the leader's log.
+  // Returns the last index known to be on the follower's disk and equal to the leader's log.
   Index match() const { return match_; }
-  // The next entry to send.
+  // Returns the index of the next entry to send.
   Index next() const { return next_; }
 
-  // Whether an append with entries may be sent now; while probing, also an empty one.
+  // Returns whether an append with entries may be sent now. While probing, the result also applies
+  // to an empty append.
   bool CanSend(const InflightLimits& limits) const;
-  // Whether an empty append is due, to find out whether earlier ones arrived.
+  // Returns whether an empty append is due, to find out whether earlier ones arrived.
   bool owes_append() const { return owes_append_ && state_ == State::kReplicate; }
-  // Whether the follower still has to be told of `commit`, or of the part of it that it was sent.
+  // Returns whether the follower has yet to be told that entries it was sent, up to `commit`, are
+  // committed.
   bool OwesCommit(Index commit) const;
   // Records that an append was sent with entries up to `last` (next - 1 if it has none), of
   // `bytes`, and with the commit index `commit`.
   void OnSent(Index last, uint64_t bytes, Index commit);
 
   // Records an answer from the start `run` (Options::run) of the follower. Returns false if the
-  // follower has been restarted since: the answer must then be ignored. After a restart, entries
-  // that the follower stored before are no longer assumed to be there; `counted` remembers them.
+  // follower has been restarted since; the caller must then ignore the answer. After a restart,
+  // entries that the follower stored before are no longer assumed to be there; `counted` remembers
+  // them.
   bool OnHeard(uint64_t run);
   // Records that a message arrived from the follower, after OnHeard returned true for it.
   void OnContact(uint64_t now);
-  // kSilent if nothing was heard from the follower for `timeout` ticks.
+  // Returns whether the follower is reachable: kSilent if nothing was heard from it for `timeout`
+  // ticks.
   Contact contact(uint64_t now, uint64_t timeout) const;
-  // Records that the follower stored everything up to `match`, an entry of `term`. True if that was
-  // news, or ended probing.
+  // Records that the follower stored everything up to `match`, an entry of `term`. Returns true if
+  // that was not known yet, or if it ended probing.
   bool OnAccepted(Index match, Term term);
   // Records that the follower does not have the entry `previous`; `retry` is the best guess for the
   // next one to send. Returns false, and changes nothing, if the answer is older than what is
@@ -73,7 +78,7 @@ class Progress {
   void OnCutOff();
   // Records that a snapshot up to `last` was delivered, so that the entries after it may be tried.
   // If `last` is none, it was not delivered, and may be asked for again once the follower answers a
-  // heartbeat. True if there is something to send.
+  // heartbeat. Returns true if there is something to send.
   bool OnSnapshotSent(Index last);
 
   // Records that a regular heartbeat was sent. Its answer may set off one append (see
@@ -90,13 +95,14 @@ class Progress {
   // takes about as long as commits would wait for the follower if it voted, whatever the load and
   // the link. Call this with each tick, and after an acceptance.
   void MeasureRound(Index last, uint64_t now, uint64_t timeout);
-  // Whether the last round took less than `timeout`, and the current one has not taken longer so
-  // far.
+  // Returns whether the last round took less than `timeout`, and the current one has not taken
+  // longer so far.
   bool KeepsUp(uint64_t now, uint64_t timeout) const;
 
-  // The highest position that the follower has stored in this term, before or after a restart.
+  // Returns the highest position that the follower has stored in this term, before or after a
+  // restart.
   LogPosition counted() const { return counted_; }
-  // The latest start of the follower (Options::run) that was heard of; 0: none.
+  // Returns the latest start of the follower (Options::run) that the leader has heard of, or 0.
   uint64_t run() const { return run_; }
 
   // Whether the follower was heard from since the last quorum check (thesis 6.2), which resets
@@ -122,9 +128,9 @@ class Progress {
   Index match_;
   Index next_;
   LogPosition counted_;
-  uint64_t run_ = 0;  // the latest one heard of
+  uint64_t run_ = 0;  // the follower's latest known start
   bool heard_ = false;
-  uint64_t contact_at_;  // when it was last heard from, or else became a follower
+  uint64_t contact_at_;  // when the follower was last heard from, or else when it was added
   Index round_last_;     // the round is over when this is stored
   uint64_t round_began_at_;
   bool last_round_was_short_ = false;

@@ -20,10 +20,11 @@ enum class VoteResult : uint8_t { kPending, kWon, kLost };
 // has not answered.
 VoteResult TallyVotes(const Membership& membership, const std::map<NodeId, bool>& votes);
 
-// Whether the voters for which `holds` is true form a quorum.
+// Returns whether the voters for which `holds` is true form a quorum.
 bool HasQuorum(const Membership& membership, const std::function<bool(NodeId)>& holds);
 
-// The highest value that a quorum has reached, given that each voter has reached `value_of` it.
+// Returns the highest value that a quorum has reached. `value_of` returns the value that one voter
+// has reached.
 uint64_t QuorumValue(const Membership& membership, const std::function<uint64_t(NodeId)>& value_of);
 
 }  // namespace raftkv::raft

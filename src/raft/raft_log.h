@@ -1,4 +1,4 @@
-// The log as the core sees it: which entries it has, how far they are durable, committed and
+// Tracks the log for the core: which entries it has, how far they are durable, committed and
 // applied, and which of them are in memory.
 #pragma once
 
@@ -17,26 +17,28 @@
 
 namespace raftkv::raft {
 
-// Four positions move up along the log:
+// Keeps these positions, which move up along the log:
 //
 //   applied <= applying <= min(commit, durable)     commit <= last, durable <= submitted <= last
 //
-// `commit` and `durable` are independent: a leader may learn that two followers stored an entry
-// before its own disk did (thesis 10.2.1), and an entry on the local disk may not be committed yet.
+// `commit` and `durable` are independent, because a leader may learn that two followers stored an
+// entry before its own disk did (thesis 10.2.1), and an entry on the local disk may not be
+// committed yet.
 //
 // A snapshot that replaces the log moves the log's start beyond these positions. The snapshot
-// counts as durable once its write is, and as applied once the state machine has reported it. Until
-// then nothing else is handed out to be applied.
+// counts as durable once it is on disk, and as applied once the state machine has reported it.
+// Until then nothing else is handed out to be applied.
 //
 // An entry stays in memory until it is both durable and committed, and after that while the cache
-// has room. Older entries are read back from the LogReader, also to apply them where applying lags
-// behind. Terms always come from the term runs, so that no decision waits for the disk.
+// has room. Older entries are read back from the LogReader, also in order to apply them when
+// applying lags behind. Terms always come from memory (TermRun), so that no decision waits for the
+// disk.
 //
 // Owned by the core, on its thread.
 class RaftLog {
  public:
-  // `reader` must outlive the log. Aborts if `state` contradicts itself: such a node must not
-  // start.
+  // Starts from `state`. `reader` must outlive the log. Aborts if `state` contradicts itself,
+  // because such a node must not start.
   RaftLog(const PersistentState& state, const LogReader* reader, uint64_t cache_bytes_max);
 
   Index first() const { return before_first_.index + 1; }
@@ -44,26 +46,27 @@ class RaftLog {
   Index commit() const { return commit_; }
   Index durable() const { return durable_; }
   Index applied() const { return applied_; }
-  // The last entry handed out to be applied, whether reported as applied or not.
+  // Returns the last entry handed out to be applied, whether reported as applied or not.
   Index applying() const { return applying_; }
   LogPosition before_first() const { return before_first_; }
-  // The configurations in the log, and the one at its start.
+  // Returns the configurations in the log, and the one at its start.
   const ConfigHistory& configs() const { return configs_; }
   LogPosition last_position() const;
 
-  // The term of the entry at `index`. The entry cut off just before first() is known too.
+  // Returns the term of the entry at `index`. Also knows the term of the entry that was cut off
+  // just before first().
   std::optional<Term> TermAt(Index index) const;
-  // Whether the log has the entry with this index and term (or it is the one cut off just before
-  // first()).
+  // Returns whether the log has the entry with this index and term (or it is the one cut off just
+  // before first()).
   bool Contains(LogPosition position) const;
 
-  // The highest position at or below `index` whose term is at most `term`. Nothing above it can
-  // agree with a log that has `term` at `index`, so a leader can skip whole terms (paper, end of
-  // 5.3). If the answer lies where the log was cut off, its term is none: the logs can only agree
-  // below the cut.
+  // Returns the highest position at or below `index` whose term is at most `term`. Nothing above it
+  // can agree with a log that has `term` at `index`, so a leader can skip whole terms (paper, end
+  // of 5.3). If the answer lies where the log was cut off, its term is none, and the logs can only
+  // agree below the cut.
   LogPosition LastAtOrBelow(Index index, Term term) const;
 
-  // Adds an entry that this node made as leader at the end.
+  // Appends an entry that this node made as leader.
   void Append(Entry entry);
 
   // Makes the log hold `entries`, which are contiguous and follow an entry that is in the log.
@@ -81,16 +84,17 @@ class RaftLog {
   // commit(), and an earlier snapshot, if any, must have been applied. Returns the entries in
   // memory that were not committed.
   std::vector<Entry> Install(LogPosition last, const Membership& membership);
-  // Whether a snapshot was installed and is not applied yet.
+  // Returns whether a snapshot was installed and is not applied yet.
   bool Installing() const { return applied_ < before_first_.index; }
-  // Whether that snapshot is on disk and has yet to be handed to the state machine.
+  // Returns whether the installed snapshot is on disk and has yet to be handed to the state
+  // machine.
   bool HasInstall() const {
     return applying_ < before_first_.index && durable_ >= before_first_.index;
   }
-  // Marks that snapshot as handed out.
+  // Marks the installed snapshot as handed to the state machine.
   void TakeInstall();
 
-  // Raises the commit index; never lowers it. Aborts beyond last().
+  // Raises the commit index; never lowers it. Aborts if `index` is beyond last().
   void CommitTo(Index index);
 
   // Appends the entries from `from` to at most `to` to `out`. Stops before `bytes_max` or
@@ -99,16 +103,16 @@ class RaftLog {
   void Read(Index from, Index to, uint64_t bytes_max, uint64_t entries_max,
             std::vector<Entry>* out) const;
   bool InMemory(Index index) const { return index >= tail_first() && index <= last_; }
-  // The entry at `index`, which must be in memory.
+  // Returns the entry at `index`, which must be in memory.
   const Entry& At(Index index) const { return tail_[index - tail_first()]; }
 
-  // Whether entries, a truncation, a new start or a snapshot wait to be written.
+  // Returns whether entries, a truncation, a new start or a snapshot wait to be written.
   bool HasWrite() const {
     return !truncate_from_.none() || submitted_ < last_ || cut_unwritten_ || install_unwritten_;
   }
-  // Whether the next write must begin by replacing the log with the installed snapshot.
+  // Returns whether the next write must begin by replacing the log with the installed snapshot.
   bool WritesInstall() const { return install_unwritten_; }
-  // Whether the next write must store before_first() as the log's new start.
+  // Returns whether the next write must store before_first() as the log's new start.
   bool WritesCut() const { return cut_unwritten_; }
   // Hands out what waits to be written as part of the disk write `seq`; numbers of writes increase.
   // `truncate_from` is left alone when there is nothing to remove.
@@ -116,27 +120,27 @@ class RaftLog {
   // Reports that the write `seq`, and those before it, are on disk.
   void OnWritten(uint64_t seq);
 
-  // Whether TakeApply would return something, while less than `bytes_max` is in flight.
+  // Returns whether TakeApply would return something, while less than `bytes_max` is in flight.
   bool HasApply(uint64_t bytes_max) const;
   // Returns the next entries to apply, which are committed and durable. The bytes handed out and
   // not yet reported exceed `bytes_max` by less than one entry.
   std::vector<Entry> TakeApply(uint64_t bytes_max);
-  // Reports that the state machine has applied up to `index`; ignored if that is not news. Aborts
-  // beyond applying().
+  // Reports that the state machine has applied up to `index`; does nothing if that was known
+  // already. Aborts if `index` is beyond applying().
   void OnApplied(Index index);
 
   uint64_t applying_bytes() const { return applying_bytes_; }
-  // The bytes of the entries in memory that could be dropped, and of those that could not.
+  // Return the bytes of the entries in memory that could be dropped, and of those that could not.
   uint64_t cached_bytes() const { return cached_bytes_; }
   uint64_t held_bytes() const { return held_bytes_; }
 
-  // See core.h.
+  // Aborts unless the fields agree with each other (see Core::CheckInvariants).
   void CheckInvariants() const;
 
  private:
-  // A write handed out and not yet reported. `last` is how far the log is on disk once the write is
-  // done. A later truncation lowers `last`, so that this write's completion can't vouch for entries
-  // that replaced those it wrote.
+  // Records a write that was handed out and not yet reported. `last` is how far the log is on disk
+  // once the write is done. A later truncation lowers `last`, so that this write's completion does
+  // not mark entries as durable that have replaced the ones it wrote.
   struct Write {
     uint64_t seq = 0;
     Index last;
@@ -166,9 +170,9 @@ class RaftLog {
   Index applying_;
 
   std::deque<Entry> tail_;     // the entries up to last_ that are in memory
-  Index cached_to_;            // entries in memory up to here are durable and committed...
-  uint64_t cached_bytes_ = 0;  // ...and this large
-  uint64_t held_bytes_ = 0;    // the size of the others in memory
+  Index cached_to_;            // entries in memory up to here are durable and committed
+  uint64_t cached_bytes_ = 0;  // the size of the entries in memory up to cached_to_
+  uint64_t held_bytes_ = 0;    // the size of the entries in memory after cached_to_
 
   Index submitted_;      // the last entry handed out to be written
   Index truncate_from_;  // the next write removes the entries from here on; none: nothing

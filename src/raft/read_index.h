@@ -1,4 +1,5 @@
-// Linearizable reads without writing to the log (thesis 6.4): the leader's side and the follower's.
+// Tracks linearizable reads on the leader and on followers. Such reads do not write to the log
+// (thesis 6.4).
 #pragma once
 
 #include <cstdint>
@@ -13,14 +14,16 @@ namespace raftkv::raft {
 // Names one ReadIndex call of this node.
 using ReadToken = uint64_t;
 
-// The leader's side. Reads wait for a round of heartbeats that a quorum answers, which shows that
-// nobody had replaced the leader when the round started. One round is in flight at a time. It
-// serves every read that came before it started; reads that come meanwhile share the next round.
+// Tracks the reads on a leader. They wait for a round of heartbeats that a quorum answers, which
+// shows that nobody had replaced the leader when the round started. One round is in flight at a
+// time. It serves every read that came before it started; reads that come meanwhile share the next
+// round.
 //
 // Owned by the core, on its thread; emptied when leadership ends.
 class LeaderReads {
  public:
-  // `from` is this node for its own clients, or a follower that asks for its clients.
+  // Identifies a read. `from` is this node if the read is for its own clients, and otherwise the
+  // follower that asked.
   struct Read {
     NodeId from;
     uint64_t token = 0;
@@ -33,17 +36,17 @@ class LeaderReads {
   };
 
   void Add(Read read) { waiting_.push_back(read); }
-  // Whether reads wait and no round is in flight.
+  // Returns whether reads wait and no round is in flight.
   bool WantsRound() const { return !waiting_.empty() && in_flight_.reads.empty(); }
   // Starts the next round; its reads will be served at `commit`, which must be an entry of the
   // leader's term or follow one.
   void StartRound(Index commit);
-  // The number of the last round started, which heartbeats carry. 0: none yet.
+  // Returns the number of the last round that was started, or 0. Heartbeats carry this number.
   uint64_t round() const { return round_; }
   // Reports that a quorum has confirmed the rounds up to `round`. Returns the reads that may now be
   // served, if any.
   std::optional<Confirmed> Confirm(uint64_t round);
-  // Gives up on all of them.
+  // Removes and returns all reads, in order to give them up.
   std::vector<Read> TakeAll();
 
   bool empty() const { return waiting_.empty() && in_flight_.reads.empty(); }
@@ -54,14 +57,14 @@ class LeaderReads {
   std::vector<Read> waiting_;
 };
 
-// The follower's side. All reads asked for since the last request go to the leader in one request
-// with its own id. A request that gets no answer fails after a while.
+// Tracks the reads on a follower. All reads asked for since the last request go to the leader in
+// one request with its own id. A request that gets no answer fails after a while.
 //
 // Owned by the core, on its thread.
 class FollowerReads {
  public:
-  // `first_id` must be random, so that a late answer from before a restart never matches a new
-  // request.
+  // Numbers the requests from `first_id`, which must be random so that a late answer from before a
+  // restart never matches a new request.
   FollowerReads(uint64_t first_id, uint32_t timeout_ticks)
       : next_id_(first_id), timeout_ticks_(timeout_ticks) {}
 
@@ -74,7 +77,7 @@ class FollowerReads {
   std::vector<ReadToken> TakeAnswered(uint64_t id);
   // Counts one tick. Returns the reads that have waited too long.
   std::vector<ReadToken> Tick();
-  // Gives up on all of them.
+  // Removes and returns all reads, in order to give them up.
   std::vector<ReadToken> TakeAll();
 
   bool empty() const { return waiting_.empty() && requests_.empty(); }

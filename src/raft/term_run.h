@@ -1,13 +1,13 @@
-// The terms of a stretch of the log, in little memory however long it is.
+// Stores the terms of a part of the log in little memory, however long that part is.
 #pragma once
 
 #include "common/types.h"
 
 namespace raftkv::raft {
 
-// The entries from `first` up to the next run's `first` have the term `term`. Runs are in order,
-// and both fields increase strictly, so that a binary search finds the term of any index without a
-// disk read.
+// Says that the entries from `first` up to the next run's `first` have the term `term`. Runs are in
+// order, and both fields increase strictly, so that a binary search finds the term of any index
+// without a disk read.
 struct TermRun {
   Index first;
   Term term;

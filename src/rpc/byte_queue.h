@@ -1,4 +1,4 @@
-// Bytes that wait to be sent.
+// Queues bytes that wait to be sent.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,8 @@
 
 namespace raftkv::rpc {
 
-// Copies short pieces together, so that one system call sends many, and refers to long ones.
+// Copies short pieces together, so that one system call sends many, and keeps pointers to long
+// ones.
 class ByteQueue {
  public:
   void Add(std::string_view bytes);
@@ -25,9 +26,9 @@ class ByteQueue {
   void MoveTo(size_t size, ByteQueue* other);
 
  private:
-  // Longer pieces are not copied.
+  // The size of the longest shared piece that is copied.
   static constexpr size_t kCopiedMax = 8 << 10;
-  // No more is added to a copied piece of this size.
+  // The size at which a copied piece stops growing.
   static constexpr size_t kPieceMax = 64 << 10;
 
   struct Piece {

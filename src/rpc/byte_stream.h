@@ -24,10 +24,10 @@ class ByteStream {
   // Returns whether the TLS handshake is complete. Always true without TLS. Read makes the
   // handshake.
   virtual bool is_open() const = 0;
-  // Returns the certificate that the other side has shown, or null. Valid as long as the stream.
-  // Once open.
+  // Returns the certificate that the other side has shown, or null. The certificate is valid as
+  // long as the stream. Call this only once is_open() is true.
   virtual X509* PeerCertificate() const = 0;
-  // Returns the common name in that certificate, or "".
+  // Returns the common name in PeerCertificate(), or "".
   std::string PeerName() const;
   // Returns the number of bytes read: 0 if none have arrived yet, and std::nullopt if no more
   // will.
@@ -45,13 +45,13 @@ class ByteStream {
 // Creates streams for new connections, with the certificates that are in force. Not thread-safe.
 class ByteStreams {
  public:
-  // For a server's connections. `certificates` may be null if none uses TLS. Otherwise they must
-  // outlive this object and all streams.
+  // Prepares for a server's connections. `certificates` may be null if no connection uses TLS.
+  // Otherwise they must outlive this object and all streams.
   explicit ByteStreams(const tls::CertificateFiles* certificates, bool needs_tls_1_3 = false,
                        tls::Protocol protocol = tls::Protocol::kHttp1)
       : certificates_(certificates), needs_tls_1_3_(needs_tls_1_3), protocol_(protocol) {}
-  // For a client's connections, which offer `protocols` with ALPN. `certificates` are as in
-  // tls::MakeClientContext.
+  // Prepares for a client's connections, which offer `protocols` with ALPN. `certificates` are as
+  // in tls::MakeClientContext.
   ByteStreams(const tls::CertificateFiles* certificates, std::vector<std::string> protocols)
       : certificates_(certificates), client_protocols_(std::move(protocols)) {}
 

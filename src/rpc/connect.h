@@ -15,16 +15,16 @@ struct Address {
   socklen_t size;
 };
 
-// Returns the address if `host` is one, and nothing if it is a name. Does not block.
+// Parses `host` as an IP address. Returns nothing if it is a name. Does not block.
 std::vector<Address> ParseAddress(const std::string& host, uint16_t port);
 // Returns the addresses of a host name, or nothing. Blocks for as long as name servers take.
 std::vector<Address> LookUpName(const std::string& host, uint16_t port);
 
-// Returns a non-blocking socket that is connecting, and which the caller owns, or -1 and errno. It is
-// ready to write once it is connected. It fails after a few seconds if there is no connection, or if
-// the other machine stops confirming what it receives.
+// Begins to connect, and returns a non-blocking socket that the caller owns. On failure, returns -1
+// and sets errno. The socket is ready to write once it is connected. It fails after a few seconds
+// if there is no connection, or if the other machine stops confirming what it receives.
 int BeginConnect(const Address& address);
-// Makes the system close a connection whose other machine gives no sign of life for so long.
+// Makes the system close a connection whose other machine gives no sign of life for `longest`.
 void NoticeSilence(int socket, std::chrono::seconds longest);
 // Returns the address and port of the other side, such as "127.0.0.1:50712", or "".
 std::string AddressOf(int socket);

@@ -1,9 +1,9 @@
-// gRPC calls on one HTTP/2 connection, for the client's side and the server's.
+// Carries gRPC calls on one HTTP/2 connection, for the client's side and the server's.
 //
-// gRPC's own library needs several times as many instructions for a small call (docs/performance.md),
-// and it copies and checks headers in ways that a hostile client can use. So the calls and streams
-// that are frequent do without it. nghttp2 implements HTTP/2; this adds what gRPC puts on top of it
-// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+// gRPC's own library needs several times as many instructions for a small call
+// (docs/performance.md), and it copies and checks headers in ways that a hostile client can use. So
+// the calls and streams that are frequent do without it. nghttp2 implements HTTP/2; this adds what
+// gRPC puts on top of it (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 //
 // Nothing here is thread-safe. All functions return at once.
 #pragma once
@@ -27,7 +27,7 @@ namespace raftkv::rpc {
 
 class Connection;
 
-// Metadata, or other header fields.
+// Holds metadata, or other header fields.
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 // gRPC's status codes, as far as this library needs them.
@@ -37,44 +37,46 @@ inline constexpr int kUnimplementedCode = 12;
 inline constexpr int kInternalCode = 13;
 inline constexpr int kUnavailableCode = 14;
 
-// One call. A connection uses a stream until OnClosed, and does not own it.
+// Sends and receives the messages of one call. A connection uses a stream until OnClosed, and does
+// not own it.
 class Stream {
  public:
   virtual ~Stream() = default;
 
-  // Sends a message behind those before. Ignored after the end of the stream.
+  // Sends a message after the earlier ones. Ignored after the end of the stream.
   void Send(const EncodedMessage& message);
-  // On a server: ends the call behind the messages that wait. `message` explains an error; `trailers`
-  // are sent with it. No more messages are reported.
+  // Ends the call after the messages that wait to be sent; servers only. `message` explains an
+  // error; `trailers` are sent with it. No more incoming messages are reported.
   void Finish(int code, std::string_view message = {}, const Fields& trailers = {});
-  // On a client: says that no more messages follow.
+  // Tells the server that no more messages follow; clients only.
   void EndMessages();
   // Ends the call at once. OnClosed follows.
   void Cancel();
 
   // Keeps the other side from sending much more, or lets it go on.
   void HoldMessages(bool hold);
-  // Counts memory that the call keeps, such as messages it has not handled, towards the connection's
-  // limit. A negative number gives it back, and so does the end of the call.
+  // Counts memory that the call keeps, such as messages it has not handled, towards the
+  // connection's limit. A negative number gives it back, and so does the end of the call.
   void CountKept(ptrdiff_t bytes);
   // Returns how many bytes of messages wait to be sent.
   size_t unsent_bytes() const { return unsent_.size(); }
-  // Returns null after OnClosed.
+  // Returns the stream's connection, or null after OnClosed.
   Connection* connection() const { return connection_; }
 
  protected:
-  // These report events. They run within Connection::Receive or Connection::Send.
+  // The following functions report events. They run within Connection::Receive or Connection::Send.
 
   // Reports a header field, or one of the trailers.
   virtual void OnField(std::string_view name, std::string_view value) = 0;
-  // All header fields have come; on a server, the call has begun.
+  // Reports that all header fields have come; on a server, the call has begun.
   virtual void OnHeaders() {}
   virtual void OnMessage(std::string message) = 0;
-  // The other side sends no more messages. On a client, all trailers have come.
+  // Reports that the other side sends no more messages. On a client, all trailers have come.
   virtual void OnMessagesEnd() = 0;
-  // All messages have left for the socket.
+  // Reports that all messages have left for the socket.
   virtual void OnSent() {}
-  // The last event. The stream may be destroyed in it.
+  // Reports that the stream is closed. This is the last event, and the function may destroy the
+  // stream.
   virtual void OnClosed() = 0;
 
  private:
@@ -86,7 +88,7 @@ class Stream {
   void Refuse(int code, const std::string& message);
   // Returns whether a server has ended the call. It takes no more messages then.
   bool is_finished() const;
-  // Has the connection send what was added.
+  // Makes the connection send what was added.
   void Resume();
 
   Connection* connection_ = nullptr;
@@ -110,8 +112,8 @@ class Stream {
   bool is_half_closed_ = false;  // the other side sends no more
   bool is_held_ = false;
   size_t kept_bytes_ = 0;
-  size_t others_share_ = 0;  // of unsent_, where other calls send the same buffers
-  size_t held_bytes_ = 0;    // that the other side is not told to have been read
+  size_t others_share_ = 0;  // the part of unsent_ that counts for other calls sharing it
+  size_t held_bytes_ = 0;    // bytes received but not yet reported to the sender as read
 };
 
 class Connection {
@@ -119,17 +121,19 @@ class Connection {
   enum class Side { kClient, kServer };
   struct Options {
     Side side = Side::kServer;
-    uint32_t calls_max = 20'000;          // that a client may have open at a time
-    size_t message_bytes_max = 4 << 20;   // that arrive
-    size_t header_bytes_max = 256 << 10;  // of one call
-    // While the headers and messages of all calls take more than this, because the other side is slow
-    // to send or to read, new calls are refused, and those that send more are ended.
+    uint32_t calls_max = 20'000;          // the most calls that a client may have open
+    size_t message_bytes_max = 4 << 20;   // the limit for one incoming message
+    size_t header_bytes_max = 256 << 10;  // the limit for the headers of one call
+    // The limit on the memory for the headers and messages of all calls. They pile up when the
+    // other side is slow to send or to read. Above the limit, new calls are refused, and calls that
+    // send more are ended.
     size_t buffered_bytes_max = 256 << 20;
-    // HTTP/2 settings that are sent besides the usual ones. Unknown ones are ignored by others.
+    // HTTP/2 settings that are sent besides the usual ones. The other side ignores those that it
+    // does not know.
     std::vector<nghttp2_settings_entry> settings;
     // Makes the stream for a call that arrives; servers only. Null refuses the call.
     std::function<Stream*()> accept;
-    // Called when there is something to be sent, outside Receive: call Send soon. May be null.
+    // Asks the owner to call Send soon, when there is output outside Receive. May be null.
     std::function<void()> wants_to_send;
   };
 
@@ -139,20 +143,21 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  // Takes what has arrived. Returns false when the connection is over.
+  // Reads and handles what has arrived. Returns false when the connection is over.
   bool Receive();
   // Sends as much as the socket takes. Returns false when the connection is over.
   bool Send();
   // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
   uint32_t events() const;
 
-  // Begins a call; clients only. `host` is the server's address, as in the URL. Returns false if the
-  // connection takes no more calls. OnClosed follows if the connection ends before the call.
+  // Begins a call; clients only. `host` is the server's address, as in the URL. Returns false if
+  // the connection takes no more calls. OnClosed follows if the connection ends before the call
+  // does.
   bool Call(Stream* stream, std::string_view path, std::string_view host, const Fields& metadata);
 
   // Asks the other side for a sign of life.
   void Ping();
-  // Returns whether no answer to the last Ping has come.
+  // Returns whether the last Ping is still unanswered.
   bool waits_for_ping() const { return waits_for_ping_; }
 
   // Refuses new calls. The connection is over once all calls have ended; servers only.
@@ -167,7 +172,7 @@ class Connection {
 
  private:
   friend class Stream;
-  // The functions that nghttp2 calls; in connection.cc.
+  // Holds the functions that nghttp2 calls (see connection.cc).
   struct Callbacks;
 
   void Add(Stream* stream, int32_t id);
@@ -181,9 +186,9 @@ class Connection {
   nghttp2_session* session_ = nullptr;
   Stream* first_ = nullptr;
   size_t streams_ = 0;
-  size_t header_bytes_ = 0;  // of the headers that are arriving
+  size_t header_bytes_ = 0;  // the size of the headers that are arriving
   size_t buffered_bytes_ = 0;
-  size_t others_share_ = 0;   // the sum of those of the streams
+  size_t others_share_ = 0;   // the sum of Stream::others_share_ over all streams
   size_t unpack_budget_ = 0;  // bytes that this call of Receive may still unpack
   bool has_begun_ = false;
   bool waits_for_ping_ = false;

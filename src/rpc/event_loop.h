@@ -1,8 +1,8 @@
-// The thread of a node that waits for its clients and peers, and on which Raft runs.
+// Runs the thread that waits for a node's clients and peers. Raft runs on this thread too.
 //
-// It repeats four steps: handle the sockets that have news, run what other threads have posted, let
-// Raft take its turn, and send what all of this has left to be sent. So one system call sends the
-// answers to many requests.
+// The thread repeats a round of four steps: handle the sockets that are ready, run what other
+// threads have posted, let Raft take its turn, and send what all of this has left to be sent. So
+// one system call sends the answers to many requests.
 #pragma once
 
 #include <sys/epoll.h>
@@ -29,18 +29,19 @@ class EventLoop {
   // Runs once a round, on the loop's thread. Returns the time by which it must run again.
   using Turn = std::function<Clock::time_point()>;
 
-  // The loop's view of a socket. Its functions run on the loop's thread and must not block.
+  // Receives the events of one socket from the loop. Its functions run on the loop's thread and
+  // must not block.
   class Socket {
    public:
     virtual ~Socket() = default;
-    // `events` are epoll's, such as EPOLLIN.
+    // Handles `events`, which are epoll's, such as EPOLLIN.
     virtual void OnReady(uint32_t events) = 0;
     // Sends what waits; see FlushSoon.
     virtual void Flush() {}
   };
 
   EventLoop();
-  ~EventLoop();  // Stops.
+  ~EventLoop();  // Calls Stop.
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
@@ -49,24 +50,26 @@ class EventLoop {
   // Idempotent.
   void Stop();
 
-  // Begins to report `events` of a socket, which the caller goes on to own. Returns false if the system
+  // Begins to report `events` of a socket, which the caller still owns. Returns false if the system
   // can't watch any more sockets. Thread-safe.
   bool Watch(int descriptor, uint32_t events, Socket* socket);
-  // Reports these events instead of those before. Thread-safe.
+  // Changes which events of a watched socket are reported. Thread-safe.
   bool ChangeEvents(int descriptor, uint32_t events, Socket* socket);
-  // No function of `socket` is called after this. Call it on the loop's thread, or before Start.
+  // Stops watching a socket. No function of `socket` is called after this. Call it on the loop's
+  // thread, or before Start.
   void Remove(int descriptor, Socket* socket);
-  // Lets a watched socket go first when there is more to do than one round has time for. Its OnReady
-  // may then be called though nothing has arrived. On the loop's thread.
+  // Lets a watched socket go first when there is more to do than one round has time for. Its
+  // OnReady may then be called though nothing has arrived. Call it on the loop's thread.
   void Prefer(Socket* socket) { preferred_.push_back(socket); }
-  // Has socket->Flush called once at the end of this round. On the loop's thread.
+  // Makes the loop call socket->Flush once at the end of this round. Call it on the loop's thread.
   void FlushSoon(Socket* socket) { to_flush_.push_back(socket); }
 
   // Runs `task` on the loop's thread, after those posted before. Thread-safe.
   void Post(Task task);
-  // Runs `task` at `when`, unless it is cancelled before. On the loop's thread.
+  // Runs `task` at `when`, unless it is cancelled before. Call it on the loop's thread.
   Timer SetTimer(Clock::time_point when, Task task);
-  // Does nothing if the timer was never set or has run. On the loop's thread.
+  // Cancels a timer. Does nothing if the timer was never set or has run. Call it on the loop's
+  // thread.
   void CancelTimer(const Timer& timer) { timers_.erase(timer); }
 
   // Sets the function to run in each round, and runs it soon. Null removes it, after a running call
@@ -79,8 +82,8 @@ class EventLoop {
     return running_on_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
   // Returns whether the caller may do a few microseconds of non-blocking work right here instead of
-  // waking another thread. This is so on the loop's thread, until it has spent kAtOnceMax on the
-  // current events or turn: Raft must run in time.
+  // waking another thread. Returns true only on the loop's thread, and only until that thread has
+  // spent kAtOnceMax on the current events or turn, because Raft must run in time.
   bool HasTime() const { return IsThisThread() && Clock::now() - busy_since_ < kAtOnceMax; }
 
  private:
@@ -116,7 +119,7 @@ class EventLoop {
   std::vector<Socket*> to_flush_;
   std::map<Timer, Task> timers_;
   uint64_t last_timer_ = 0;
-  bool turn_taken_ = false;  // in this round
+  bool turn_taken_ = false;  // whether turn_ has run in this round
   Clock::time_point busy_since_;
 
   std::atomic<bool> stopping_{false};

@@ -1,4 +1,4 @@
-// The connections of a server for gRPC calls, on an event loop.
+// Serves gRPC calls on a server's connections, using an event loop.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,8 @@
 
 namespace raftkv::rpc {
 
-// Who has connected. Calls may keep it longer than the connection lives.
+// Identifies the client of a connection. Calls may keep this object longer than the connection
+// lives.
 struct Caller {
   std::string address;           // such as 127.0.0.1:50712
   std::string certificate_name;  // the common name in its certificate, or ""
@@ -30,23 +31,24 @@ class Server {
   using Accept = std::function<Stream*(const std::shared_ptr<const Caller>& caller)>;
 
   struct Options {
-    size_t message_bytes_max = 0;  // of a client's message
+    size_t message_bytes_max = 0;  // the limit for one message from a client
     // When all connections together buffer more than this, the one that buffers most is closed.
     size_t buffered_bytes_max = size_t{2} << 30;
-    // Connections that have made a call go first when the loop is overloaded.
+    // If true, connections that have made a call go first when the loop is overloaded.
     bool is_urgent = false;
   };
 
-  // `loop` must outlive this object.
+  // Serves calls on `loop`, which must outlive this object.
   Server(EventLoop* loop, ByteStreams streams, const Options& options, Accept accept);
   // Shuts down, if that was not done.
   ~Server();
 
-  // Serves a connection that was accepted elsewhere, and takes ownership of its socket. Thread-safe.
+  // Serves a connection that was accepted elsewhere, and takes ownership of its socket.
+  // Thread-safe.
   void Take(int socket, bool is_tls);
 
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
-  // The loop must run; not to be called on its thread. Idempotent.
+  // The loop must be running. Do not call this on the loop's thread. Idempotent.
   void Shutdown(std::chrono::system_clock::time_point deadline);
 
  private:
@@ -55,7 +57,7 @@ class Server {
   void Add(int socket, bool is_tls);
   void Remove(Client* client);
   void RemoveLargestIfFull();
-  void CountDown();  // of open_
+  void CountDown();  // Decrements open_ and wakes Shutdown.
 
   EventLoop* const loop_;
   const Options options_;
@@ -64,12 +66,13 @@ class Server {
   // Used by the loop's thread only.
   ByteStreams streams_;
   std::unordered_set<Client*> clients_;
-  size_t buffered_bytes_ = 0;  // of all clients, as of their last Flush
+  size_t buffered_bytes_ = 0;  // the sum over all clients, as of their last Flush
   bool refuses_ = false;
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  // Connections, also those that the loop has not taken yet, and tasks that it has still to run.
+  // The number of connections, including those that the loop has not taken yet, plus the tasks that
+  // the loop has still to run.
   size_t open_ = 0;
 };
 

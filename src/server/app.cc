@@ -313,7 +313,7 @@ Status App::Recover() {
   return Status::Ok();
 }
 
-// --- Edges ------------------------------------------------------------------------------------
+// --- Front ends -------------------------------------------------------------------------------
 
 Status App::StartPeerServer() {
   RAFTKV_RETURN_IF_ERROR(StartSnapshotReceiver());

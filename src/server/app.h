@@ -1,4 +1,4 @@
-// The composition root: what a node consists of, and in which order it starts and stops.
+// Builds a node from its parts, and starts and stops them in the right order.
 #pragma once
 
 #include <atomic>
@@ -40,30 +40,31 @@
 
 namespace raftkv::server {
 
-// One node. Start and Stop belong to the main thread.
+// Call Start and Stop on the main thread only.
 class App {
  public:
-  // `on_end` is called once, on any thread, when the node can't go on and wants to be stopped:
-  // end_reason() then says why. It must not block. `stop` interrupts Start.
+  // Creates a node without starting it. `on_end` is called once, on any thread, when the node can't
+  // go on and must be stopped; end_reason() then says why. `on_end` must not block. `stop`
+  // interrupts Start.
   explicit App(ServerOptions options, std::function<void()> on_end = nullptr,
                std::stop_token stop = {});
   ~App();
 
   // Opens (or bootstraps) the data directory, verifies it, recovers, binds and serves. On failure
-  // nothing is left running and the message says what to do. kCancelled when a stop was requested;
-  // what RocksDB does meanwhile can't be interrupted.
+  // nothing is left running and the message says what to do. Returns kCancelled if a stop was
+  // requested, but can't interrupt RocksDB.
   Status Start();
 
-  // Hands leadership on, takes no new requests, finishes what is under way (for a second at most),
-  // flushes, closes. OK when all data is flushed. What the disk holds up takes its time: ending the
-  // process is safe at any point of it (StopSignals does that).
+  // Transfers leadership, refuses new requests, finishes those under way (for a second at most),
+  // flushes and closes. Returns OK if all data is flushed. A slow disk can delay this, but it is
+  // safe to end the process at any point, as StopSignals does.
   Status Stop();
 
   // Runs `work` on the thread that serves clients and runs Raft, when that thread gets to it. Call
   // it only between Start and Stop.
   void PostToEventLoop(std::function<void()> work) { event_loop_->Post(std::move(work)); }
 
-  // Empty while all is well. Any thread.
+  // Returns why the node can't go on, or "" while all is well. Thread-safe.
   std::string end_reason() const;
 
  private:
@@ -102,8 +103,8 @@ class App {
   void HandLeadershipOn();
   void FinishCalls(std::chrono::system_clock::time_point deadline);
 
-  // Its ids are those of the directory once that is open: a member that joined has ids that its
-  // flags don't give.
+  // The node's options. Once the data directory is open, they hold the ids stored there, because
+  // the ids of a member that joined can't be derived from its flags.
   ServerOptions options_;
   const std::function<void()> on_end_;
   const std::stop_token stop_;
@@ -114,7 +115,7 @@ class App {
   std::unique_ptr<ConnectionLimit> client_connections_;
   std::unique_ptr<ConnectionLimit> peer_connections_;
 
-  // In the order in which they start; destroyed the other way round.
+  // The parts of the node, in the order in which they start. They are destroyed in reverse.
   PortCertificates client_certificates_;  // for clients, HTTP and metrics
   PortCertificates peer_certificates_;
   std::unique_ptr<AuditLog> audit_;  // null: there is none
@@ -126,7 +127,7 @@ class App {
   std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<WorkerPool> readers_;
-  // One thread for what takes long and can wait: hashes, comparisons.
+  // One thread for slow work that can wait, such as hashes and comparisons.
   std::unique_ptr<WorkerPool> background_;
   std::unique_ptr<Defragmenter> defragmenter_;
   std::atomic<bool> stopping_{false};
@@ -146,7 +147,7 @@ class App {
   std::unique_ptr<ClientApi> client_api_;
   std::unique_ptr<HttpApi> http_api_;
 
-  // Set by Start once the servers exist: callbacks may come before.
+  // The gRPC server. Null until Start has made the servers; callbacks may run before that.
   std::atomic<ClientApi*> serving_{nullptr};
   // The entries that this start replays, and when it began; for the log and the metric.
   Index replay_from_;

@@ -6,8 +6,8 @@
 
 namespace raftkv::server {
 
-// Starts a node, and blocks until `signals` asks it to stop or it can't go on. Returns the exit code
-// for the process.
+// Starts a node, and blocks until `signals` asks it to stop or it can't go on. Returns the exit
+// code for the process.
 int RunNode(const ServerOptions& options, StopSignals* signals);
 
 }  // namespace raftkv::server

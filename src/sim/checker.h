@@ -15,19 +15,19 @@
 
 namespace raftkv::sim {
 
-// A safety promise was broken; what() says which.
+// Signals that a safety promise was broken; what() says which.
 class Violation : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
 };
 
-// A copy of a node's durable log and hard state, kept outside the simulated disk: every successful
-// sync is repeated here. A start must find exactly this state, possibly with the one batch that was
-// being written.
+// Keeps a copy of a node's durable log and hard state outside the simulated disk. Every successful
+// sync is repeated here. A starting node must find exactly this state, possibly with the one batch
+// that was being written.
 struct Shadow {
   HardState hard;
   LogPosition before_first;
-  std::vector<Term> terms;  // of the entries after before_first
+  std::vector<Term> terms;  // the terms of the entries after before_first
 
   Index last() const { return before_first.index + terms.size(); }
   bool Holds(LogPosition position) const;
@@ -36,7 +36,7 @@ struct Shadow {
   bool operator==(const Shadow&) const = default;
 };
 
-// A client's operation that was answered successfully.
+// Describes a client's operation that was answered successfully.
 struct Finished {
   bool is_read = false;
   std::string key;
@@ -49,7 +49,7 @@ struct Finished {
 // Counts majorities with its own code, so that it can find mistakes in the core's.
 class Checker : public NodeObserver {
  public:
-  // `first` is the configuration with which the nodes are bootstrapped.
+  // Creates a checker. `first` is the configuration with which the nodes are bootstrapped.
   explicit Checker(const Membership& first);
 
   void OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
@@ -73,8 +73,8 @@ class Checker : public NodeObserver {
   // return the value at its revision. And no operation may have a revision below one that was
   // answered before the operation began.
   void OnFinished(const Finished& operation);
-  // Check that the node's data is the result of applying the log, and that the log on its disk is
-  // the committed log.
+  // These check that the node's data is the result of applying the log, and that the log on its
+  // disk is the committed log.
   void CheckState(const SimNode& node) const;
   void CheckLog(const SimNode& node) const;
   // Compares hashes of the live keys, and of all records except versions of keys (sessions,
@@ -109,10 +109,10 @@ class Checker : public NodeObserver {
   void CheckOverlap(const SimNode& node, const Membership& membership);
 
   std::map<NodeId, Shadow> shadows_;
-  std::map<NodeId, std::vector<Shadow>> promised_;  // by nodes whose disks were damaged later
+  std::map<NodeId, std::vector<Shadow>> promised_;  // each node's shadows before disk damage
   std::map<NodeId, std::vector<raft::AppendTask>> writing_;
   std::vector<GhostEntry> ghost_;             // the committed log
-  Index stored_;                              // up to here, found on the disks of a majority
+  Index stored_;                              // the last index found on a majority's disks
   std::map<Term, LogPosition> committed_in_;  // the last entry that the term's leader committed
   std::map<Term, NodeId> leaders_;
   std::map<std::pair<NodeId, Term>, NodeId> votes_;
@@ -131,7 +131,7 @@ class Checker : public NodeObserver {
     bool operator==(const StateHash&) const = default;
   };
   std::map<Index, StateHash> hashes_;
-  std::map<NodeId, Index> commit_seen_;    // of the running nodes
+  std::map<NodeId, Index> commit_seen_;    // the commit index of each running node
   std::optional<uint64_t> first_time_ms_;  // the first timestamp of a command
   uint64_t acknowledged_ = 0;
   uint64_t hashes_compared_ = 0;

@@ -1,11 +1,11 @@
-// Simulated time.
+// Keeps the simulated time.
 #pragma once
 
 #include <cstdint>
 
 namespace raftkv::sim {
 
-// A node's clocks, in microseconds. The simulator sets them.
+// Holds a node's clocks, in microseconds. The simulator sets them.
 struct SimClock {
   uint64_t micros = 0;  // the wall clock: it may jump
   uint64_t steady = 0;  // never goes back, but may be fast or slow

@@ -20,12 +20,12 @@
 
 namespace raftkv::sim {
 
-// The cluster did not work again after the faults had stopped.
+// Signals that the cluster did not work again after the faults had stopped.
 class Stuck : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
 };
-// A node ended or refused to start, although its disk was intact.
+// Signals that a node ended or refused to start, although its disk was intact.
 class Crashed : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
@@ -56,11 +56,11 @@ std::string ToString(const RunSummary& summary);
 
 class Cluster {
  public:
-  // If `trace` is true, prints every event to stdout.
+  // Sets up the simulation. If `trace` is true, every event is printed to stdout.
   Cluster(const Plan& plan, bool trace);
   ~Cluster();
 
-  // Throws Violation, Stuck or Crashed.
+  // Runs the simulation to its end. Throws Violation, Stuck or Crashed.
   RunSummary Run();
   RunSummary summary() const;
 
@@ -100,7 +100,7 @@ class Cluster {
   void Maintain(Host* host);
   Host* HostOf(NodeId id);
   Host* Leader();
-  // Returns null if there is no leader, or if it is paused.
+  // Returns the leader, or null if there is none or it is paused.
   Host* RunningLeader();
   bool IsMember(const Host& host);
   void Trace(const std::string& event) const;
@@ -129,7 +129,8 @@ class Cluster {
   bool StopToDamage(Host* host, uint64_t down, Fault fault);
   void LoseTail(Rng* rng, bool when_it_matters);
   void LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down);
-  // `lose` stops a running node and damages its disk.
+  // Cuts off a minority, and later calls `lose` for a follower and moves it to that minority's
+  // side. `lose` stops a running node and damages its disk.
   void LoseWhenItMatters(Rng* rng, const std::function<void(Host*)>& lose);
   void Wipe(Host* host, uint64_t down);
   void Rot(Rng* rng);
@@ -221,7 +222,7 @@ class Cluster {
   std::set<std::pair<NodeId, NodeId>> cut_;
   uint64_t isolate_us_ = 0;  // not 0: cuts off the next leader that takes a write
   uint64_t flaky_until_ = 0;
-  std::map<uint64_t, std::function<void(const Answer&)>> requests_;  // that wait for an answer
+  std::map<uint64_t, std::function<void(const Answer&)>> requests_;  // the unanswered requests
   uint64_t last_request_ = 0;
   uint64_t last_value_ = 0;
   uint64_t last_snapshot_ = 0;

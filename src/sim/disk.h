@@ -1,5 +1,5 @@
-// A simulated disk that can lose power. Synced data is safe; of unsynced data, chance decides what
-// is kept.
+// Simulates a disk that can lose power. Synced data is safe. Chance decides which unsynced data is
+// kept.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace raftkv::sim {
 
-// The result of a disk operation.
+// Says how a disk operation ended.
 enum class DiskResult {
   kOk,
   kNotFound,
@@ -40,14 +40,15 @@ enum class DiskOp : uint8_t {
   kSyncDir
 };
 
-// The kinds of crashes. They differ in what is kept of pages that were written, but not synced.
+// Lists the kinds of crashes. They differ in what is kept of pages that were written, but not
+// synced.
 enum class CrashKind {
   kProcess,  // only the process ends: nothing is lost
   kPower,    // only the first unsynced pages of each file are kept; the last one may be torn
   kHarsh,    // any of the pages are kept, some torn, with zeros in the holes
 };
 
-// A file or directory, independent of its names.
+// Holds a file or directory, independent of its names.
 struct Inode {
   bool is_directory = false;
   std::string data;                // what a reader sees
@@ -56,13 +57,13 @@ struct Inode {
 };
 using InodePtr = std::shared_ptr<Inode>;
 
-// A summary of a disk's operations, to compare runs.
+// Summarizes a disk's operations, so that runs can be compared.
 struct DiskTrace {
   uint64_t hash = 0;
   uint64_t operations = 0;
 };
 
-// Not thread-safe. Names are absolute paths; "/" always exists.
+// This class is not thread-safe. Names are absolute paths; "/" always exists.
 //
 // For each file, the disk keeps two versions, as written and as synced, and the set of pages in
 // which they may differ. Names are handled separately: the entries of a directory become durable
@@ -70,8 +71,8 @@ struct DiskTrace {
 // promises no more.
 class SimDisk {
  public:
-  // `page_bytes` is the unit in which data is lost or kept. A torn page is cut at a multiple of 512
-  // bytes, or anywhere if the page is no larger than that.
+  // Creates an empty disk. `page_bytes` is the unit in which data is lost or kept. A torn page is
+  // cut at a multiple of 512 bytes, or anywhere if the page is no larger than that.
   SimDisk(uint64_t seed, uint32_t page_bytes);
 
   // --- File system operations. ---
@@ -95,7 +96,7 @@ class SimDisk {
   // --- Faults. ---
   // Makes every operation fail until Restart.
   void Kill() { dead_ = true; }
-  // Kills the disk at the operation that makes the `changes`-th change from now.
+  // Lets `changes` more operations other than reads happen, and kills the disk at the next one.
   void KillAfter(uint64_t changes) { changes_left_ = changes; }
   // Returns whether KillAfter has taken effect since the last Restart.
   bool power_failed() const { return power_failed_; }
@@ -114,8 +115,8 @@ class SimDisk {
   void SyncEverything();
   // Cuts a file to its first `size` bytes, durably.
   void LoseTail(const std::string& path, uint64_t size);
-  // Copies the files in a directory, as they are read now; and replaces the files in a directory by
-  // such a copy, durably.
+  // CopyOf copies the files in a directory, as they are read now. PutBack replaces the files in a
+  // directory by such a copy, durably.
   using Copy = std::map<std::string, std::string>;
   Copy CopyOf(const std::string& directory) const;
   void PutBack(const std::string& directory, const Copy& copy);
@@ -124,7 +125,7 @@ class SimDisk {
   // Makes the disk work again, with what a crash of this kind leaves.
   void Restart(CrashKind kind);
 
-  // Returns the summary of all operations since the start. It includes reads, unless they failed.
+  // Returns the summary of all operations since the start, except those on a dead disk.
   const DiskTrace& trace() const { return trace_; }
   uint64_t bytes() const;
   std::vector<std::string> Files() const;
@@ -132,7 +133,7 @@ class SimDisk {
   bool IsDurable(const std::string& path) const;
 
  private:
-  // A change of names that is not durable yet.
+  // Describes a change of names that is not durable yet.
   struct NameChange {
     enum class Kind { kAdd, kRemove, kRename } kind;
     std::string path;
@@ -141,7 +142,7 @@ class SimDisk {
   };
   using Names = std::map<std::string, InodePtr>;
 
-  // Called before every operation. If the result is not kOk, it is the result of the operation.
+  // Runs before every operation. If the result is not kOk, it is the result of the operation.
   DiskResult Begin(DiskOp op, const std::string& path, uint64_t offset, uint64_t bytes);
   void Change(NameChange change);
   static void Apply(const NameChange& change, Names* names);

@@ -16,8 +16,8 @@
 
 namespace raftkv::sim {
 
-// Belongs to one node and stays the same when the node restarts. All calls come from the
-// simulator's thread.
+// An environment belongs to one node and stays the same when the node restarts. All calls come from
+// the simulator's thread.
 //
 // RunOne runs background work that RocksDB has scheduled. The simulator calls it between its steps.
 // It is also called whenever RocksDB would wait for background work (in a flush with wait=true, or
@@ -25,8 +25,8 @@ namespace raftkv::sim {
 // determines the order of everything.
 class SimEnv : public rocksdb::EnvWrapper {
  public:
-  // `disk` and `clock` must outlive this object. `wal_fill_bytes` is passed to NewWalFileSystem,
-  // which is used here as in a real node.
+  // Creates the environment. `disk` and `clock` must outlive this object. `wal_fill_bytes` is
+  // passed to NewWalFileSystem, which is used here as in a real node.
   SimEnv(SimDisk* disk, SimClock* clock, uint64_t seed, uint64_t wal_fill_bytes);
   ~SimEnv() override;
 
@@ -48,7 +48,8 @@ class SimEnv : public rocksdb::EnvWrapper {
    private:
     SimEnv* const before_;
   };
-  // Null outside any Scope, and on other threads.
+  // Returns the environment of the innermost Scope. Returns null outside any Scope, and on other
+  // threads.
   static SimEnv* Current();
 
   void Schedule(void (*function)(void*), void* arg, Priority pri, void* tag,

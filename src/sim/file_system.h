@@ -11,7 +11,8 @@
 
 namespace raftkv::sim {
 
-// Both arguments must outlive the file system and all files that it opened.
+// Returns a file system that keeps its files on `disk`. Both arguments must outlive the file system
+// and all files that it opened.
 std::shared_ptr<rocksdb::FileSystem> NewSimFileSystem(SimDisk* disk, const SimClock* clock);
 
 // Returns a logger that drops RocksDB's log, because the log contains addresses and times, which

@@ -1,4 +1,4 @@
-// The parts of a Cluster that its source files share.
+// Declares the parts of a Cluster that its source files share.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,8 @@
 
 namespace raftkv::sim {
 
-// The users in whose names clients write. They share few names, so that each is several clients'.
+// The number of users in whose names clients write. It is small, so that several clients share each
+// user.
 inline constexpr size_t kUsers = 3;
 std::string UserName(size_t number);
 
@@ -23,9 +24,9 @@ struct Cluster::Host {
   uint64_t epoch = 0;  // grows with every crash, which cancels what was scheduled before
   uint64_t paused_until = 0;
   uint64_t tick_us = 0;           // the length of a tick on this node's steady clock
-  uint64_t wake_at = UINT64_MAX;  // on that clock: the next wake-up
+  uint64_t wake_at = UINT64_MAX;  // the next wake-up, on the node's steady clock
   int64_t clock_offset_us = 0;
-  uint64_t slow_until = 0;   // until then its disk is slow
+  uint64_t slow_until = 0;   // the time until which its disk is slow
   bool disk_failed = false;  // an operation has failed since the start
   bool at_risk = false;      // its disk loses synced data: the node may refuse to start
   bool damaged = false;      // synced data was damaged: the node may also end when it notices
@@ -45,9 +46,9 @@ struct Cluster::Host {
 };
 
 struct Cluster::Client {
-  // kSwap is a transaction that puts the key if it has the expected value, and reads it otherwise.
-  // kPutTwo and kClear change several keys in one revision: they put the key and another one, and
-  // delete all keys from the key on.
+  // Lists a client's operations. kSwap is a transaction that puts the key if it has the expected
+  // value, and reads it otherwise. kPutTwo and kClear change several keys in one revision: kPutTwo
+  // puts the key and another one, and kClear deletes all keys from the key on.
   enum class Kind { kPut, kPutTwo, kDelete, kClear, kSwap, kGet };
 
   size_t number = 0;
@@ -70,15 +71,15 @@ struct Cluster::Client {
   uint64_t proposals = 0;  // attempts that may have reached a log
 };
 
-// A client that holds one lease at a time.
+// Simulates a client that holds one lease at a time.
 struct Cluster::LeaseHolder {
   std::string user;
   int64_t id = 0;  // 0: none
   bool is_busy = false;
 };
 
-// A client that watches keys, with its stream to a node. What is under way on the stream waits in
-// order.
+// Simulates a client that watches keys, and its stream to a node. Requests and responses that are
+// under way on the stream wait in order.
 struct Cluster::WatchClient {
   WatchClient(uint64_t seed, const KeyHistory* history, WatchCounts* counts)
       : watcher(seed, history, counts) {}

@@ -1,5 +1,6 @@
-// The history of all keys, as it must be by the committed log. It is made with the simulator's own
-// understanding of the commands, to compare with what nodes and clients see.
+// Works out from the committed log what the history of all keys must be. It interprets the commands
+// with the simulator's own code, so that the result can be compared with what nodes and clients
+// see.
 #pragma once
 
 #include <cstddef>
@@ -31,8 +32,9 @@ std::string ToString(const std::optional<std::string>& value);
 
 class KeyHistory {
  public:
-  // Adds what a command changed, and compares its result with that. Returns what is wrong with the
-  // result, or nothing. `result` must be a success, and not the repeated answer of a session.
+  // Adds the changes that a command makes, and compares `result` with them. Returns what is wrong
+  // with the result, or nothing. `result` must be a success, and not the repeated answer of a
+  // session.
   std::optional<std::string> Apply(LogPosition position, const store::Command& command,
                                    const store::ApplyResult& result);
 
@@ -55,7 +57,7 @@ class KeyHistory {
   std::vector<std::string> Keys() const;
 
  private:
-  // The changes of the next revision.
+  // Collects the changes of the next revision.
   class Writer;
 
   void Commit(Writer* writer);

@@ -15,7 +15,7 @@
 
 namespace raftkv::sim {
 
-// What one member sends another about leases.
+// Carries the questions and answers about leases from one member to another.
 struct LeaseFrame {
   std::vector<server::LeaseRelay::Sent> questions;
   std::vector<server::LeaseAnswer> answers;
@@ -25,7 +25,7 @@ class LeaseService final : private server::LeaseIo {
  public:
   using Time = server::LeaseMember::Time;
 
-  // All pointers must outlive the service. Nothing has been applied to `store` yet.
+  // Creates the service. All pointers must outlive it. Nothing has been applied to `store` yet.
   LeaseService(const server::LeaseMemberOptions& options, store::KvStore* store,
                server::Replica* replica, uint64_t seed);
 

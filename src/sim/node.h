@@ -1,5 +1,5 @@
-// A node of the simulated cluster. It consists of the real replica, log, store and engine, and of
-// simple code in place of the threads that normally connect them.
+// Runs a node of the simulated cluster. The node consists of the real replica, log, store and
+// engine, and of simple code in place of the threads that normally connect them.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@
 
 namespace raftkv::sim {
 
-// The settings that all nodes of a run share.
+// Holds the settings that all nodes of a run share.
 struct NodeOptions {
   store::EngineOptions engine;  // except path and env
   raft::Options raft;           // except the id
@@ -42,24 +42,24 @@ struct NodeOptions {
   bool is_timed = false;
 };
 
-// The answer to a client.
+// Holds a node's answer to a client.
 struct Answer {
   uint64_t request = 0;
   Status status;
   int64_t revision = 0;              // from the header
   std::optional<std::string> value;  // the value read; none: no such key
   bool succeeded = true;             // for a transaction
-  int64_t lease_ttl_s = 0;           // of a renewed lease; 0: there is none
+  int64_t lease_ttl_s = 0;           // the TTL of a renewed lease; 0: no such lease
 };
 
-// A snapshot that is being sent.
+// Holds a snapshot that is being sent.
 struct SnapshotData {
   Term term;
   Index last;
   std::vector<std::string> chunks;
 };
 
-// The messages between nodes.
+// These structs hold the messages between nodes.
 struct ForwardedWrites {
   std::vector<std::string> commands;
 };
@@ -79,9 +79,10 @@ class SimNode;
 class NodeObserver {
  public:
   virtual ~NodeObserver() = default;
-  // The node has read this state from the disk at its start.
+  // Reports the state that the node has read from its disk at its start.
   virtual void OnRecovered(const SimNode&, const wal::RecoveredLog&, const store::AppliedRecord&) {}
-  // The log writer, or a start, is about to write these tasks; then it has synced them.
+  // OnWriting reports that the log writer, or a starting node, is about to write these tasks.
+  // OnSynced reports that they have been synced.
   virtual void OnWriting(const SimNode&, const std::vector<raft::AppendTask>&) {}
   virtual void OnSynced(const SimNode&, const Status& /*durable*/) {}
   virtual void OnOutput(const SimNode&, const raft::Output&) {}
@@ -91,14 +92,14 @@ class NodeObserver {
   virtual void AfterInput(const SimNode&) {}
 };
 
-// The process ended because its disk failed, as it should.
+// Signals that the process ended because its disk failed, which is the correct reaction.
 class DiskFailed : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
 };
 
-// After a method throws DiskFailed or ProcessEnd, the node must be crashed. Every method that runs
-// the node may throw them.
+// Every method that runs the node may throw DiskFailed or ProcessEnd. The caller must then call
+// Crash.
 //
 // This class replaces the threads of a real node: the mailbox of RaftLoop, LogWriter, ApplyLoop,
 // Upkeep, the snapshot sender and receiver, and the part of App that opens the directory. So the
@@ -170,25 +171,25 @@ class SimNode : private server::ReplicaIo {
   // Does a part of the apply thread's work.
   bool HasApplyWork() const { return !process_->apply_queue.empty(); }
   void ApplySome();
-  // Reports the results of both to the core, at a later time.
+  // Report tells the core, at a later time, what WriteLog and ApplySome have done.
   bool HasReports() const { return process_->appended || process_->applied_report; }
   void Report();
   void ReportApplied();
   bool HasBackgroundWork() const { return env_.HasWork(); }
   void RunBackgroundWork();
-  // The hub of watches, which has a thread of its own on a real node.
+  // Returns the hub of watches, which has a thread of its own on a real node.
   WatchService& watches() { return *process_->watches; }
   void WorkOnWatches();
   void ReadForWatches();
-  // The node's part in leases, likewise.
+  // These do the work on leases, which has a thread of its own on a real node.
   bool HasLeaseWork() const { return process_->leases->HasWork(); }
   void WorkOnLeases();
-  // Upkeep.
+  // These do the work of Upkeep.
   void FlushKv();
   void CutLog();
   void DeleteLeftovers();
 
-  // Snapshots: the leader makes them, the follower receives them.
+  // These make snapshots on the leader and receive them on a follower.
   StatusOr<SnapshotData> MakeSnapshot(uint64_t id);
   Status TakeSnapshot(NodeId from, const SnapshotData& snapshot);
   void OnSnapshotSent(NodeId to, Index last);
@@ -225,7 +226,7 @@ class SimNode : private server::ReplicaIo {
   Status Recover(Process* process);
   // Checks that every WAL file that a start would need is durable, and its name too.
   Status CheckLogIsDurable(store::Engine* engine) const;
-  // Called after each input to the replica.
+  // Runs after each input to the replica.
   void AfterInput();
   void Work();
   server::Replica::Time SteadyNow() const;

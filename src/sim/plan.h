@@ -1,4 +1,4 @@
-// The plan of one run: everything that the seed decides in advance.
+// Makes the plan of one run, which holds everything that the seed decides in advance.
 #pragma once
 
 #include <array>
@@ -12,15 +12,15 @@
 
 namespace raftkv::sim {
 
-// The kinds of faults. Each kind has its own random number generator, so leaving one out does not
-// change the others.
+// Lists the kinds of faults. Each kind has its own random number generator, so leaving one out does
+// not change the others.
 enum class Fault : uint8_t {
   kPowerLoss,
   kProcessKill,
   kMidIo,      // a power loss in the middle of an operation of RocksDB
   kHarshLoss,  // a power loss that keeps any unsynced pages; only on a fixed minority of nodes
-  kLostTail,   // synced data is lost; only on that minority
-  kBitRot,     // a bit flips, or a file is gone; only on that minority
+  kLostTail,   // synced data is lost; only on the minority of kHarshLoss
+  kBitRot,     // a bit flips, or a file is gone; only on the minority of kHarshLoss
   kPause,
   kPartition,
   kMessageLoss,
@@ -71,7 +71,7 @@ struct Plan {
   uint64_t of(Fault fault) const { return faults[static_cast<size_t>(fault)]; }
 };
 
-// The changes that the command line makes to a plan.
+// Holds the changes that the command line makes to a plan.
 struct PlanLimits {
   std::optional<uint64_t> steps;
   std::optional<size_t> clients;

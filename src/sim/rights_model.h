@@ -1,5 +1,5 @@
-// A simple model of the rules for users and roles, to compare with the store. It works out all
-// rights anew each time, where the store keeps and updates them.
+// Models the rules for users and roles in a simple way, to compare with the store. The model works
+// out all rights anew each time, whereas the store keeps and updates them.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,8 @@ class RightsModel {
   // Returns the keys attached to a lease.
   using LeaseKeys = std::function<std::vector<std::string>(int64_t)>;
 
-  // `keys` are all keys and range ends that requests and permissions will name, in byte order.
+  // Creates the model. `keys` are all keys and range ends that requests and permissions will name,
+  // in byte order.
   explicit RightsModel(std::vector<std::string> keys) : known_(std::move(keys)) {}
 
   // Returns the error if a command must not be applied, else OK.
@@ -39,8 +40,8 @@ class RightsModel {
   uint64_t revision() const { return revision_; }
 
  private:
-  // The set of all keys in pieces: "=a" is the key a, and ">a" are all keys between a and the next
-  // known key.
+  // Describes a set of keys as pieces: "=a" is the key a, and ">a" stands for all keys between a
+  // and the next known key.
   using Pieces = std::set<std::string>;
   struct User {
     uint64_t credential = 0;

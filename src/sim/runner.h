@@ -11,7 +11,7 @@
 
 namespace raftkv::sim {
 
-// The outcome of a run. The values are the program's exit codes.
+// Says how a run ended. The values are the program's exit codes.
 enum class Outcome : int { kOk = 0, kSafety = 10, kLiveness = 11, kCrash = 12 };
 
 struct RunResult {

@@ -8,7 +8,8 @@
 
 namespace raftkv::sim {
 
-// A RAFTKV_CHECK failed in the code under test. On a real node, this would have ended the process.
+// Signals that a RAFTKV_CHECK failed in the code under test. On a real node, this would have ended
+// the process.
 class ProcessEnd : public std::runtime_error {
  public:
   ProcessEnd(const std::string& what, bool of_core) : std::runtime_error(what), of_core_(of_core) {}
@@ -20,8 +21,7 @@ class ProcessEnd : public std::runtime_error {
   bool of_core_;
 };
 
-// Seeds RocksDB's own random number generator, of which each thread has one. Call it once before a
-// run.
+// Seeds RocksDB's own random number generator for the calling thread. Call it once before a run.
 void SeedRocksDb(uint32_t seed);
 
 }  // namespace raftkv::sim

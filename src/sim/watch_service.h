@@ -18,7 +18,7 @@
 
 namespace raftkv::sim {
 
-// Something that a node sends on a client's stream: a response, or why it ended the stream.
+// Holds what a node sends on a client's stream: a response, or why it ended the stream.
 struct WatchOutput {
   uint64_t stream = 0;
   std::variant<etcdserverpb::WatchResponse, Status> body;
@@ -28,11 +28,11 @@ class WatchService final : private store::ChangeObserver, private server::WatchI
  public:
   using Time = server::WatchHub::Clock::time_point;
 
-  // `store` must outlive the service. Nothing has been applied to it yet.
+  // Creates the service. `store` must outlive it, and nothing has been applied to `store` yet.
   WatchService(const server::WatchHubOptions& options, store::KvStore* store, uint64_t seed);
   ~WatchService() override;
 
-  // These come from clients. Streams that have ended ignore them.
+  // These take input from clients. Streams that have ended ignore it.
   void Open(uint64_t stream);
   void Request(uint64_t stream, etcdserverpb::WatchRequest request);
   // Reports that the response sent last has left the node. Until then the hub sends no other.
@@ -65,7 +65,7 @@ class WatchService final : private store::ChangeObserver, private server::WatchI
                           const std::function<void(const store::KeyVersion*)>& use) override;
   void ReadHistory(uint64_t read, store::HistoryRequest request) override;
 
-  // Calls the function with the client on the hub's thread, if it is still there by then.
+  // Calls `run` with the stream's client on the hub's thread, if the client is still there by then.
   void Post(uint64_t stream, std::function<void(Client*)> run);
 
   store::KvStore* const store_;

@@ -1,5 +1,6 @@
-// A client that watches keys over one stream, and checks everything it is told against the history
-// of the keys. When the stream ends, it resumes on any node after the last revision it has seen.
+// Simulates a client that watches keys over one stream, and checks every response against the
+// history of the keys. When the stream ends, the client resumes on any node after the last revision
+// it has seen.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,7 @@ struct WatchCounts {
 
 class Watcher {
  public:
-  // Both must outlive the watcher.
+  // Creates a watcher. `history` and `counts` must outlive it.
   Watcher(uint64_t seed, const KeyHistory* history, WatchCounts* counts)
       : rng_(seed), history_(history), counts_(counts) {}
 
@@ -33,7 +34,8 @@ class Watcher {
   std::vector<etcdserverpb::WatchRequest> OnConnected(int64_t revision);
   // Returns what the client asks for next, which may be an empty request.
   etcdserverpb::WatchRequest Act(int64_t revision);
-  // Takes a response, and returns the requests that follow from it. Throws Violation if it is wrong.
+  // Takes a response, and returns the requests that follow from it. Throws Violation if the
+  // response is wrong.
   std::vector<etcdserverpb::WatchRequest> Take(const etcdserverpb::WatchResponse& response,
                                                int64_t revision);
 
@@ -44,11 +46,12 @@ class Watcher {
  private:
   struct Watch {
     etcdserverpb::WatchCreateRequest request;
-    // The first revision that it has not been told about; 0 until a watch from now on was created.
+    // The first revision that the watch has not been told about. For a watch that starts "now",
+    // this is 0 until the node has created the watch.
     int64_t next = 0;
-    // The revision of the node when this was asked for: "now" is not before it.
+    // The node's revision when the watch was requested. "Now" is not before this revision.
     int64_t asked_at = 0;
-    std::vector<mvccpb::Event> fragments;  // of a response whose last part has not arrived
+    std::vector<mvccpb::Event> fragments;  // the events of a response that is not complete yet
   };
 
   Watch Choose();
@@ -68,7 +71,7 @@ class Watcher {
   WatchCounts* const counts_;
   std::deque<Watch> asked_;           // in the order in which they will be created
   std::map<int64_t, Watch> watches_;  // by id
-  std::map<int64_t, Watch> leaving_;  // a cancel is on its way
+  std::map<int64_t, Watch> leaving_;  // watches whose cancel request is on its way
 };
 
 }  // namespace raftkv::sim

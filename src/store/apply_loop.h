@@ -1,4 +1,4 @@
-// The apply thread: the only writer of the kv column family.
+// Runs the apply thread, which is the only writer of the kv column family.
 #pragma once
 
 #include <atomic>
@@ -20,10 +20,11 @@ namespace raftkv::store {
 // Receives the result of one entry, on the apply thread. Must not block.
 using ApplyCallback = std::function<void(ApplyResult&&)>;
 
-// Consecutive committed entries, and the callbacks that wait for their results.
+// Holds consecutive committed entries, and the callbacks that wait for their results.
 struct ApplyBatch {
   std::vector<Entry> entries;
-  // (position in `entries`, callback), ascending; entries without a waiter are not listed.
+  // Pairs of a position in `entries` and its callback, by ascending position. Entries without a
+  // waiter are not listed.
   std::vector<std::pair<size_t, ApplyCallback>> waiters;
 };
 
@@ -39,27 +40,27 @@ struct ApplyLoopOptions {
 // Owns the apply thread, the only thread that calls the store's Apply and CompactStep.
 class ApplyLoop {
  public:
-  // Called on the apply thread after each batch, with the index up to which the state machine has
+  // Receives, on the apply thread after each batch, the index up to which the state machine has
   // applied, and how many microseconds the batch took.
   using OnApplied = std::function<void(Index applied, uint64_t microseconds)>;
 
-  // Starts the thread. `store` must outlive it.
+  // Starts the thread. `store` must outlive the thread.
   ApplyLoop(KvStore* store, const ApplyLoopOptions& options, OnApplied on_applied);
-  ~ApplyLoop();  // Stops.
+  ~ApplyLoop();  // Calls Stop.
 
   // Queues a batch, whose entries follow those of the previous one. Never blocks. Any thread may
-  // call this, but always the same one.
+  // call this, but all calls must come from the same thread.
   void Submit(ApplyBatch batch);
 
   // Queues the switch to a snapshot that ends at `index` (KvStore::SwitchTo). The switch happens
-  // after the batches submitted before it; batches submitted later follow `index`. Reported by
-  // OnApplied like a batch.
+  // after the batches submitted before it; batches submitted later follow `index`. OnApplied
+  // reports the switch like a batch.
   void SwitchTo(uint64_t staged_id, Index index);
 
   // Returns the index of the last entry that is applied. Any thread.
   Index applied() const { return Index(applied_index_.load()); }
 
-  // AppliedRecord::time_ms of the state at applied(), or of a later state. Any thread.
+  // Returns AppliedRecord::time_ms of the state at applied(), or of a later state. Any thread.
   uint64_t time_ms() const { return time_ms_.load(); }
 
   // Calls `done` on the apply thread once the versions made unreachable by compaction up to
@@ -70,11 +71,11 @@ class ApplyLoop {
   // false. Idempotent.
   void Stop();
 
-  // The number of items that wait for the apply thread.
+  // Returns the number of items that wait for the apply thread.
   size_t queue_depth() const;
 
-  // The CPU time in microseconds spent on applying entries since the start, without the removal of
-  // old versions. Applying the entries again would take about as long. Any thread.
+  // Returns the CPU time in microseconds spent on applying entries since the start, without the
+  // removal of old versions. Applying the entries again would take about as long. Any thread.
   uint64_t apply_cpu_us() const { return apply_cpu_us_.load(std::memory_order_relaxed); }
 
   // Returns the CPU time in microseconds that the last kLeaseExpire command took. It is set before

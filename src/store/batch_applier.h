@@ -22,34 +22,35 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread; lives for one batch. Does not validate requests: the node that
-// proposed an entry has done that, and rules that may differ between versions of this program must
-// not decide what replicas hold.
+// The apply thread owns this object, which lives for one batch. It does not validate requests,
+// because the node that proposed an entry has done that, and because rules that may differ between
+// versions of this program must not decide what replicas hold.
 class BatchApplier {
  public:
-  // `before` and `auth` are the state before the batch. `cluster` and `newest` are kept up to date.
-  // `batch` must be empty, and receives the changes. `changes` is as for BatchWriter.
+  // Starts a batch. `before` and `auth` are the state before the batch. `cluster` and `newest` are
+  // kept up to date. `batch` must be empty, and receives the changes. `changes` is as for
+  // BatchWriter.
   BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
                NewestVersions* newest, const AppliedRecord& before,
                std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
                std::vector<Change>* changes = nullptr);
 
-  // Applies one entry. Aborts if it does not follow the last one or can't be decoded. Unless
-  // `awaited` says that somebody waits for the answer, `result` may lack what would have to be read
-  // for it. The entry must outlive this object, which refers to the value in it.
+  // Applies one entry. Aborts if it does not follow the last one or can't be decoded. `awaited`
+  // says whether somebody waits for the answer. If nobody does, `result` may lack the parts that
+  // need extra reads. The entry must outlive this object, which refers to the entry's value.
   void Apply(const Entry& entry, bool awaited, ApplyResult* result);
 
-  // Whether the next entry should go into another batch, because much memory is in use: by the
-  // changes until this batch is written, or by the answers until they are delivered.
+  // Returns whether the next entry should go into another batch, because much memory is in use: by
+  // the changes until this batch is written, or by the answers until they are delivered.
   bool full() const { return writer_.overlay_bytes() + answer_bytes_ >= kBatchBytesMax; }
 
   // Adds what remains to the batch, including the applied record. Call this once, last.
   void Finish();
 
   const AppliedRecord& applied() const { return applied_; }
-  // Whether the batch changed the configuration or the alarms.
+  // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
-  // What happened to leases, in order.
+  // Returns what happened to leases, in order.
   std::vector<LeaseEvent>& lease_events() { return lease_applier_.events(); }
   // Returns the users and roles after the batch, or null if it did not change them. Call it once.
   std::shared_ptr<const AuthState> ChangedAuth() { return rights_applier_.Changed(); }

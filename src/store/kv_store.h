@@ -1,6 +1,6 @@
-// The applied state: a multi-version key-value store with etcd's semantics on RocksDB's kv column
-// family. Memory holds no index of all keys, only the newest versions of the keys written last
-// (newest_versions.h).
+// Holds the applied state, which is a multi-version key-value store with etcd's semantics on
+// RocksDB's kv column family. Memory holds no index of all keys, only the newest versions of the
+// keys written last (newest_versions.h).
 #pragma once
 
 #include <atomic>
@@ -42,11 +42,11 @@ namespace raftkv::store {
 // CompactStep.
 class KvStore {
  public:
-  // Reads the applied record and checks it, also against the newest revision in the revision index.
-  // kCorruption when the record is damaged or of a newer format.
+  // Opens the store. Reads the applied record and checks it, also against the newest revision in
+  // the revision index. Returns kCorruption when the record is damaged or of a newer format.
   static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine);
 
-  // The state as of the last Apply that returned. Any thread.
+  // Return the state as of the last Apply that returned. Any thread.
   AppliedRecord applied() const;
   int64_t revision() const;
   int64_t compact_revision() const;
@@ -62,13 +62,13 @@ class KvStore {
   // replica diverge.
   //
   // `awaited` says for each position whether somebody waits for the answer. Other answers may lack
-  // what would have to be read for them, so that a follower or a replay does not pay for that.
+  // the parts that need extra reads, so that a follower or a replay does not pay for those reads.
   size_t ApplySome(std::span<const Entry> entries, size_t first, const std::vector<bool>& awaited,
                    std::vector<ApplyResult>* results);
-  // Applies all of them.
+  // Applies all entries, as ApplySome does.
   void Apply(std::span<const Entry> entries, const std::vector<bool>& awaited,
              std::vector<ApplyResult>* results);
-  // Applies all of them, with complete answers.
+  // Applies all entries, with complete answers.
   void Apply(std::span<const Entry> entries, std::vector<ApplyResult>* results);
 
   // Removes old versions that the compact revision made unreachable, but never the version that a
@@ -81,10 +81,11 @@ class KvStore {
   // state is damaged, since the snapshot was verified before. Apply thread only.
   void SwitchTo(uint64_t staged_id);
 
-  // Has `observer` follow all changes from now on. It must outlive the store's last Apply.
+  // Reports all changes to `observer` from now on. The observer must outlive the store's last
+  // Apply.
   void SetObserver(ChangeObserver* observer) { observer_ = observer; }
 
-  // Past changes, or that some of them are gone.
+  // Holds past changes, or says that some of them are gone.
   struct History {
     // If not 0: `from` lies below this compact revision, and `changes` is null.
     int64_t compacted = 0;
@@ -102,31 +103,32 @@ class KvStore {
   // null.
   std::shared_ptr<const AuthState> auth() const;
   // Returns 0 while authentication is off, else a number that changes whenever users or roles
-  // change. It changes before any later write can be read. So if it is the same before and after a
-  // read, the read has returned nothing that was written after a change of rights.
+  // change. The number changes before any later write can be read. So if it is the same before and
+  // after a read, the read has returned nothing that was written after a change of rights.
   uint64_t auth_stamp() const { return auth_stamp_.load(); }
   // Sets a function that the apply thread calls when auth_stamp() has changed, before
   // ChangeObserver learns of later writes. It must not block. Call this before the first Apply.
   void SetAuthObserver(std::function<void()> observer) { auth_observer_ = std::move(observer); }
 
-  // The last configuration applied; none before the first.
+  // Returns the last configuration applied, or nothing before the first.
   std::optional<Membership> Configuration() const;
-  // The alarms that are raised.
+  // Returns the alarms that are raised.
   std::vector<etcdserverpb::AlarmMember> Alarms() const;
 
-  // Returns a hash of the logical state at `revision` (0: the current one): every live key with its
-  // value, lease, version and revisions, in order. It is equal on all nodes, whatever each has
-  // compacted or flushed. Reads everything. Errors as for a read at that revision; kCancelled if
-  // `stop`, which is called now and then, returns true.
+  // Holds the result of HashAt.
   struct Hash {
     uint32_t hash = 0;
     int64_t revision = 0;
     int64_t compact_revision = 0;
-    // The hash of the leases, their keys, and the users and roles. These have no revisions, so it
-    // is as of the applied index `leases_index`.
+    // The hash of the leases, their keys, and the users and roles. These have no revisions, so the
+    // hash is as of the applied index `leases_index`.
     uint32_t leases_hash = 0;
     Index leases_index;
   };
+  // Returns a hash of the logical state at `revision` (0: the current one): every live key with its
+  // value, lease, version and revisions, in order. The hash is equal on all nodes, whatever each
+  // has compacted or flushed. Reads everything. Fails as a read at that revision would. Calls
+  // `stop` now and then, and returns kCancelled if it returns true.
   StatusOr<Hash> HashAt(int64_t revision, const std::function<bool()>& stop) const;
 
   // Reads at one consistent revision. Errors: ErrCompacted; ErrFutureRevision; ErrReadTooLarge when
@@ -148,15 +150,15 @@ class KvStore {
   template <typename Request>
   Status CheckDeletes(const Request& request) const;
 
-  // Leases, as of the last Apply that returned. Any thread; they may wait for the disk. An error is
-  // kCorruption, or that of the disk.
+  // The next four functions read leases as of the last Apply that returned. Any thread may call
+  // them, and they may wait for the disk. They fail with kCorruption or with the disk's error.
   //
-  // The lease with this id, if it exists.
+  // Returns the lease with this id, if it exists.
   StatusOr<std::optional<Lease>> FindLease(int64_t id) const;
-  // Up to `max` leases by ascending id, from the first one whose id is above `after`.
+  // Returns up to `max` leases by ascending id, from the first one whose id is above `after`.
   StatusOr<std::vector<Lease>> Leases(std::optional<int64_t> after, size_t max) const;
-  // The keys attached to a lease, in byte order. ErrReadTooLarge when they would take more memory
-  // than kReadAnswerBytesMax.
+  // Returns the keys attached to a lease, in byte order. Returns ErrReadTooLarge when they would
+  // take more memory than kReadAnswerBytesMax.
   StatusOr<std::vector<std::string>> LeaseKeys(int64_t id) const;
   // Returns whether the lease has a key that is not in `keys`.
   StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;
@@ -165,13 +167,13 @@ class KvStore {
   // first Apply.
   void SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer);
 
-  // The attributes that members published (name, client URLs), by node id. Open has already read
-  // all of them; a record that was damaged since then aborts the process.
+  // Returns the attributes that members published (name, client URLs), by node id. Open has already
+  // read all of them; a record that was damaged since then aborts the process.
   std::vector<etcdserverpb::Member> Members() const;
 
  private:
-  // A column family, and the bounds that its readers use (take_view.h explains their order). They
-  // are one object, so that nobody can read one family with the bounds of another.
+  // Holds a column family and the bounds that its readers use (take_view.h explains their order).
+  // They are one object, so that nobody can read one family with the bounds of another.
   struct Served {
     Served(FamilyHandle family, std::shared_ptr<const NewestVersions> written,
            const AppliedRecord& applied)
@@ -181,12 +183,12 @@ class KvStore {
           compact_revision(applied.compact_revision) {}
 
     const FamilyHandle kv;
-    const std::shared_ptr<const NewestVersions> newest;  // of this family
+    const std::shared_ptr<const NewestVersions> newest;  // the newest versions in `kv`
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
   };
 
-  // What a column family holds besides the data.
+  // Holds what a column family contains besides the data.
   struct Contents {
     AppliedRecord applied;
     ClusterState cluster;
@@ -214,8 +216,8 @@ class KvStore {
   std::function<void(std::vector<LeaseEvent>)> lease_observer_;
   std::function<void()> auth_observer_;
 
-  // Used by the apply thread only. The last four belong to one column family, and are made anew
-  // for another.
+  // Used by the apply thread only. sessions_, leases_, compactor_ and newest_ belong to one column
+  // family, and are made anew for another.
   AppliedRecord current_;
   rocksdb::WriteBatch batch_;  // kept, so that the next batch reuses its memory
   ClusterState cluster_;
@@ -223,7 +225,7 @@ class KvStore {
   std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
   std::shared_ptr<NewestVersions> newest_;
-  std::vector<Change> changes_;  // of the current batch, for the observer
+  std::vector<Change> changes_;  // the current batch's changes, for the observer
 
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};

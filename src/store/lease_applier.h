@@ -15,14 +15,15 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread; lives for one batch. Responses get the revision of their header.
+// The apply thread owns this object, which lives for one batch. The functions set the revision in
+// the header of their response.
 //
-// A lease may have more keys than one command can delete (DeleteLimits). Then the first of them go,
-// the lease is ending, and further revokes or expiries delete the rest.
+// A lease may have more keys than one command can delete (DeleteLimits). Then the command deletes
+// the first keys and marks the lease as ending, and further revokes or expiries delete the rest.
 class LeaseApplier {
  public:
-  // `applied` is kept up to date; its position must be that of the command's entry. `limits` are constants of the state
-  // machine; only tests give others.
+  // Starts a batch. `applied` is kept up to date; its position must be that of the command's entry.
+  // `limits` are constants of the state machine; only tests give others.
   LeaseApplier(LeaseTable* leases, BatchWriter* writer, AppliedRecord* applied,
                const DeleteLimits& limits = {})
       : leases_(leases), writer_(writer), applied_(applied), limits_(limits) {}
@@ -31,11 +32,11 @@ class LeaseApplier {
                etcdserverpb::LeaseGrantResponse* response);
   // Deletes the lease and, in one revision, its keys in byte order.
   Status Revoke(int64_t id, etcdserverpb::LeaseRevokeResponse* response);
-  // The same for each lease of the list, each in a revision of its own.
+  // Revokes each lease of the list, each in a revision of its own.
   void Expire(const LeaseExpiry& expiry);
   void Checkpoint(const LeaseCheckpoint& checkpoint);
 
-  // What happened in this batch, in order.
+  // Returns what happened to leases in this batch, in order.
   std::vector<LeaseEvent>& events() { return events_; }
 
  private:

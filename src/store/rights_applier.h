@@ -16,17 +16,17 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread; lives for one batch. The member that received a command has checked it
-// too, but rights may have changed since. All replicas decide the same, because they use only what
-// is in the log.
+// The apply thread owns this object, which lives for one batch. The member that received a command
+// has checked it too, but rights may have changed since. All replicas decide the same, because they
+// use only what is in the log.
 class RightsApplier {
  public:
-  // `before` is the state before the batch.
+  // Starts a batch. `before` is the state before the batch.
   RightsApplier(std::shared_ptr<const AuthState> before, const LeaseTable* leases,
                 AppliedRecord* applied)
       : before_(std::move(before)), leases_(leases), applied_(applied) {}
 
-  // Returns an error if the command must not be applied, else OK. `request` is its body.
+  // Returns an error if the command must not be applied, else OK. `request` is the command's body.
   template <typename Request>
   Status Check(const Command& command, const Request& request) const;
 
@@ -48,9 +48,10 @@ class RightsApplier {
   Status CheckRights(const Rights& rights, const etcdserverpb::TxnRequest& request) const;
   Status CheckRights(const Rights& rights, const etcdserverpb::LeaseGrantRequest& request) const;
   Status CheckRights(const Rights& rights, const etcdserverpb::LeaseRevokeRequest& request) const;
-  // All other requests need the role root.
+  // Refuses all other requests, because they need the role root.
   Status CheckRights(const Rights& rights, const google::protobuf::Message& request) const;
-  // To revoke a lease, or to attach a key to it, a user must be allowed to write all its keys.
+  // Checks that the user may write all keys of the lease. A user needs this right to revoke the
+  // lease or to attach a key to it.
   Status CheckLease(const Rights& rights, int64_t id) const;
 
   const std::shared_ptr<const AuthState> before_;

@@ -22,13 +22,13 @@
 
 namespace raftkv::tls {
 
-// The content of the files at one moment. Immutable.
+// Holds the content of the files at one moment. Immutable.
 struct Certificates {
   std::string identity_pem;  // the certificate chain and its key
   std::string ca_pem;
   // The revoked certificates: the issuer's name in DER, and the serial number.
   std::set<std::pair<std::string, std::string>> revoked;
-  std::chrono::system_clock::time_point expiry;  // of the certificate in identity_pem
+  std::chrono::system_clock::time_point expiry;  // when the certificate in identity_pem expires
 
   bool operator==(const Certificates&) const = default;
 };
@@ -72,7 +72,7 @@ class CertificateFiles {
   CertificateFiles(const TlsConfig& config, Side side);
 
   std::string Stamp() const;
-  // Each sets its part of `certificates`, or leaves it unchanged if a file can't be used.
+  // Set their part of `certificates`, or leave that part unchanged if a file can't be used.
   Status LoadIdentity(Certificates* certificates) const;
   Status LoadRevoked(Certificates* certificates) const;
 

@@ -21,16 +21,16 @@ std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(const Certificate
 // the channel connects to. `files` must outlive all channels.
 std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const CertificateFiles* files);
 
-// What is spoken inside TLS.
+// Selects the protocol that is spoken inside TLS.
 enum class Protocol { kHttp1, kHttp2 };
 
 // Returns a context for servers with the certificates that are in force now. When files->current()
 // changes, make a new context. `files` must outlive the context.
 StatusOr<SslContextPtr> MakeServerContext(const CertificateFiles* files, Protocol protocol);
 
-// The same for clients, which speak HTTP/2. They offer `protocols`, the preferred one first. `files`
-// may be null: then servers' certificates must come from the system's CAs. Call SetServerHost for
-// each connection.
+// Returns a context like MakeServerContext's, but for clients, which speak HTTP/2. They offer
+// `protocols`, the preferred one first. `files` may be null: then servers' certificates must come
+// from the system's CAs. Call SetServerHost for each connection.
 StatusOr<SslContextPtr> MakeClientContext(const CertificateFiles* files,
                                           const std::vector<std::string>& protocols);
 // Makes a handshake fail unless the server's certificate is valid for `host`, which must outlive

@@ -1,5 +1,6 @@
 // Creates certificate authorities, issues certificates and writes revocation lists. All keys are
-// ECDSA P-256: a TLS handshake with such a key costs a server a twentieth of one with RSA.
+// ECDSA P-256, because a TLS handshake with such a key costs a server a twentieth of what it costs
+// with RSA.
 #pragma once
 
 #include <chrono>
@@ -12,7 +13,7 @@
 
 namespace raftkv::tls {
 
-// A certificate and its key in PEM.
+// Holds a certificate and its key in PEM.
 struct PemPair {
   std::string certificate;
   std::string key;  // secret
@@ -35,7 +36,7 @@ struct CertificateRequest {
 // name in lower case, which may begin with "*.". Returns std::nullopt if the text is neither.
 std::optional<std::string> ParseHost(const std::string& text);
 
-// A certificate authority. Not thread-safe.
+// Acts as a certificate authority: issues and revokes certificates. Not thread-safe.
 class Authority {
  public:
   // Creates an authority, and returns its self-signed certificate and its key.

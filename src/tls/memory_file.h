@@ -10,8 +10,9 @@ namespace raftkv::tls {
 
 class MemoryFile {
  public:
-  // The file is never closed, even when this object is destroyed: gRPC's threads may read the path
-  // after the last connection has ended, and by then it could belong to another file.
+  // Creates no file yet; the first Set does. The file is never closed, even when this object is
+  // destroyed, because gRPC's threads may read the path after the last connection has ended. If the
+  // file were closed, the path could by then belong to another file.
   MemoryFile() = default;
   MemoryFile(const MemoryFile&) = delete;
   MemoryFile& operator=(const MemoryFile&) = delete;

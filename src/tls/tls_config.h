@@ -1,4 +1,4 @@
-// The TLS settings of a server or a client. The fields hold the values of flags.
+// Holds the TLS settings of a server or a client. The fields hold the values of flags.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// What an answer must look like, whatever the keys hold. The checker sees keys and values only.
+// Checks the form that an answer must have, whatever the keys hold. The linearizability checker
+// can't do this, because it sees only keys and values.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The nodes: processes of this machine, whose peers call each other through a Network.
+// Runs the nodes as processes of this machine, which call each other through a Network.
 #pragma once
 
 #include <atomic>
@@ -21,33 +21,34 @@ namespace raftkv::torture {
 
 struct Node {
   std::string name;
-  std::string directory;  // of its own; its data is in "data" there
+  std::string directory;  // the node's own directory; its data is in "data" there
   std::string endpoint;   // host:port for clients
   int client_port = 0;
   int peer_port = 0;    // where it listens
-  int called_port = 0;  // where the others call it: there, or at the proxy
+  int called_port = 0;  // where the others call it: peer_port, or a port of the proxy
   int http_port = 0;
   bool paused = false;
   MountedDisk disk;  // for power cuts of other systems
   Process process;
   std::atomic<int64_t>* clock_offset = nullptr;  // shared with the shim; null: no shim
   bool small_disk = false;                       // its directory is a tmpfs, which can be filled
-  bool full = false;                             // that disk is full now
+  bool full = false;                             // its small disk is full now
   // After the disk was emptied, a write that failed earlier may still end the node until this time.
   std::chrono::steady_clock::time_point full_until;
   size_t log_bytes_before = 0;  // the size of its log when it last started, or its disk was filled
   int lives = 0;                // how often it was started
-  bool joins = false;           // it was added to the cluster that is there
+  bool joins = false;           // it was added to the running cluster
 };
 
-// Libraries that are loaded into the nodes; empty: that one is not.
+// Names the libraries that are loaded into the nodes. A library with an empty path is not loaded.
 struct NodeLibraries {
   std::string shim;    // notes what is not synced, and moves the clock
-  std::string caller;  // tells the proxy between the nodes who calls; without it there is none
+  std::string caller;  // tells the proxy which node calls; without it there is no proxy
   std::string disk;    // the FUSE program that holds the data of another system (disk_main.cc)
 };
 
-// Not thread-safe; every call from the thread that made it, since nodes die with that thread.
+// This class is not thread-safe. Make every call from the thread that created the cluster, because
+// the nodes die with that thread.
 class Cluster {
  public:
   // Makes the directories, and starts nothing.
@@ -60,13 +61,14 @@ class Cluster {
   Node& node(int i) { return *nodes_[i]; }
   Network& network() { return network_; }
   std::vector<std::string> Endpoints() const;
-  // The node whose disk can be filled, or -1 where no small disk could be mounted.
+  // Returns the node whose disk can be filled, or -1 if no small disk could be mounted.
   int small_disk() const;
 
   bool is_raftkv() const { return options_.is_raftkv(); }
   // Returns whether the running node reads the shim's clock. Statically linked programs don't.
   bool HasMovableClock(int i) const;
-  // Mounts the first node's disk, if it needs one. After an error, all nodes run without.
+  // Mounts the first node's disk, if it needs one. After an error, all nodes run without such a
+  // disk.
   Status TryDisk();
 
   Status Start(int i);
@@ -75,7 +77,7 @@ class Cluster {
   void Resume(int i);
   // Stops the node and its disk, without waiting. CutPower must follow.
   void PullPlug(int i);
-  // Kills it, and takes back what it had not synced.
+  // Kills the node, and undoes the changes that it had not synced.
   StatusOr<PowerCut> CutPower(int i, Rng* rng);
   // Removes the whole data directory of a node that does not run.
   Status WipeData(int i);
@@ -94,21 +96,21 @@ class Cluster {
   Status CheckRunning();
   // Returns how often a full disk ended a node.
   int ended_by_full_disk() const { return ended_by_full_disk_; }
-  // Has nodes started with these flags too, for TLS. Call it before the first start.
+  // Adds these TLS flags to the command line of every node. Call it before the first start.
   void UseTls(std::vector<std::string> flags);
-  // The end of a node's log.
+  // Returns the end of a node's log.
   std::string LogTail(int i) const;
   // Returns a node's log since it last started, or its disk was last filled.
   std::string LogOfThisLife(int i) const;
-  // Where the others call it.
+  // Returns the URL at which the other nodes call this node.
   std::string PeerUrl(int i) const;
-  // Ends all nodes by SIGTERM; kUnavailable when one does not end well, kDeadlineExceeded when it
-  // does not end.
+  // Ends all nodes by SIGTERM. Returns kUnavailable if one does not exit with code 0, and
+  // kDeadlineExceeded if one does not end.
   Status Stop();
 
  private:
   Cluster(const Options& options, NodeLibraries libraries);
-  // Whether a full disk ended the node, and it said so.
+  // Returns whether a full disk ended the node, and the node said so.
   bool FullDiskEnded(int i, int status) const;
   // Returns the outside cause that ended the node; empty if none is known.
   std::string EndedFromOutside(int i, int status) const;
@@ -126,7 +128,7 @@ class Cluster {
   // Returns the variables that make the shim note what is not synced.
   std::vector<std::string> UndoEnvironment(int i) const;
   std::vector<std::string> Environment(int i) const;
-  // The URL of a port that speaks TLS if the nodes do.
+  // Returns the URL of a port that uses TLS if the nodes do.
   std::string SecureUrl(int port) const;
 
   const Options options_;

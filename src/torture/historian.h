@@ -1,4 +1,4 @@
-// Follows what happens to all keys of a run, and makes the store forget what has been read.
+// Records what happens to all keys of a run, and compacts the history that it has read.
 #pragma once
 
 #include <atomic>
@@ -15,34 +15,36 @@
 
 namespace raftkv::torture {
 
-// Reads the history with a new watch every few seconds, at any node. In a cluster of its own it also
-// compacts, so that watches from the past are cancelled.
+// Reads the history with a new watch every few seconds, at any node. If this program started the
+// cluster, it also compacts, so that watches from the past are cancelled.
 class Historian {
  public:
-  // Follows the keys with `prefix` from revision `first` on, before which there are none; `pool`
-  // must outlive it.
+  // Follows the keys with `prefix` from revision `first` on. No such key may exist before that
+  // revision. `pool` must outlive this object.
   Historian(const Options& options, std::vector<std::string> endpoints, std::string prefix,
             int64_t first, VersionPool* pool);
   ~Historian();
 
   void Start();
-  // Waits for what is under way.
+  // Stops reading, and waits for the calls that are under way.
   void Stop();
-  // After Stop, when nobody writes any more: reads the rest, and from every node all that it still
-  // has. kCorruption when they tell different histories, or one that does not fit what they hold.
+  // Reads the rest of the history, and then from every node all the history that it still has.
+  // Returns kCorruption if the histories differ, or don't fit the keys that the nodes hold. Call it
+  // after Stop, when nobody writes any more.
   Status Finish(double seconds);
 
-  // After Stop: what was read so far.
+  // Returns what was read so far. Call it after Stop.
   const StoreHistory& history() const { return history_; }
-  // After Stop: returns how the history contradicted a read of the keys; empty if it did not.
+  // Returns how the history contradicted a read of the keys; empty if it did not. Call it after
+  // Stop.
   const std::string& wrong() const { return wrong_; }
-  // Every compaction that was asked for is at or below this revision. Thread-safe.
+  // Returns an upper bound for the revisions of all compactions requested so far. Thread-safe.
   int64_t compacted() const { return compacted_; }
 
  private:
   void Run();
-  // Writes a key and returns the revision. Its event shows where a reading ends, so the history does
-  // not depend on progress notifications, which are under test.
+  // Writes a key and returns the revision. Its event shows where a reading ends, so the history
+  // does not depend on progress notifications, which are under test.
   StatusOr<int64_t> PutMark();
   // Reads from `endpoint` up to `last`, and compares the outcome with what the keys hold then.
   Status Follow(const std::string& endpoint, int64_t last, double seconds);

@@ -1,5 +1,5 @@
-// The clients that hold leases: each grants one, attaches keys, renews it for a while, and then lets
-// it run out or revokes it.
+// Runs the clients that hold leases. Each client grants a lease, attaches keys, renews the lease
+// for a while, and then lets it expire or revokes it.
 #pragma once
 
 #include <atomic>
@@ -18,20 +18,20 @@ namespace raftkv::torture {
 
 class LeaseHolders {
  public:
-  // Uses keys that start with `prefix`, which only they may write. Answers that are wrong in
-  // themselves go to `recorder`, which must outlive it.
+  // Uses keys that start with `prefix`, which only these clients may write. Answers that are wrong
+  // in themselves go to `recorder`, which must outlive this object.
   LeaseHolders(const Options& options, std::vector<std::string> endpoints, std::string prefix,
                Recorder* recorder);
   ~LeaseHolders();
 
   void Start();
-  // Renews nothing any more, and waits for what is under way.
+  // Stops renewing, and waits for the calls that are under way.
   void Stop();
-  // After Stop: waits until no node knows any of the leases; kDeadlineExceeded, naming one, after
-  // `seconds`.
+  // Waits until no node knows any of the leases. After `seconds`, returns kDeadlineExceeded and
+  // names a lease that remains. Call it after Stop.
   Status WaitUntilOver(double seconds) const;
 
-  // After Stop.
+  // Returns what the clients saw of each lease. Call it after Stop.
   const std::vector<LeaseRecord>& records() const { return records_; }
 
  private:

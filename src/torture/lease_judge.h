@@ -1,4 +1,5 @@
-// Whether leases lasted as long as clients were told, and took their keys with them.
+// Checks that leases lasted as long as clients were told, and that their keys were deleted with
+// them.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +11,15 @@
 
 namespace raftkv::torture {
 
-// What its holder knows of one lease. Times are those of NowNs().
+// Records what the holder of one lease knows about it. Times are those of NowNs().
 struct LeaseRecord {
-  // An answer with a TTL: the lease lasts that long from the question on, at least.
+  // Records an answer with a TTL. The lease lasts at least that long from the time of the request.
   struct Promise {
     int64_t asked_ns = 0;
     int64_t until_ns = 0;
     std::string by;  // "grant", "renewal", ...
   };
-  // An answer that shows that the lease, or a key that was attached to it, is gone.
+  // Records an answer that shows that the lease, or a key that was attached to it, is gone.
   struct Loss {
     int64_t seen_ns = 0;
     std::string what;
@@ -30,16 +31,16 @@ struct LeaseRecord {
   int64_t revoked_ns = check::kNever;  // when the holder asked to end it
 };
 
-// How all leases fared.
+// Holds the verdict on all leases.
 struct LeaseVerdict {
-  std::vector<std::string> wrong;  // the first few
+  std::vector<std::string> wrong;  // the first few violations
   // The longest time from the promised end of a lease until somebody saw that it was over. Revoked
   // leases do not count.
   int64_t latest_end_ns = 0;
 };
 
-// Judges the leases by what their holders saw and by when watches reported deletions. The keys with
-// `prefix` may have been deleted by the end of their leases only.
+// Judges the leases by what their holders saw and by when watches reported deletions. Nothing but
+// the end of its lease may have deleted a key with `prefix`.
 LeaseVerdict JudgeLeases(const StoreHistory& history, const std::string& prefix,
                          const std::vector<LeaseRecord>& leases);
 

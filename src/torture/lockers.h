@@ -1,8 +1,8 @@
-// The clients that contend for a lock, and check that no two of them hold it at once.
+// Runs the clients that contend for a lock, and checks that no two of them hold it at once.
 //
-// A holder may lose its lease without knowing it, so the times at which clients believed to hold the
-// lock prove nothing. Instead, each holder writes its name to a shared key and reads it back, in
-// transactions that succeed only while its lock key exists. It must find its own name.
+// A holder may lose its lease without knowing it, so the times at which clients believed that they
+// held the lock prove nothing. Instead, each holder writes its name to a shared key and reads it
+// back, in transactions that succeed only while its lock key exists. It must find its own name.
 #pragma once
 
 #include <atomic>
@@ -21,14 +21,16 @@ namespace raftkv::torture {
 // Each client has a thread of its own. Call the methods from one thread.
 class Lockers {
  public:
-  // Uses keys that start with `prefix`. Violations go to `recorder`, which must outlive this object.
+  // Uses keys that start with `prefix`. Violations go to `recorder`, which must outlive this
+  // object.
   Lockers(const Options& options, std::vector<std::string> endpoints, std::string prefix,
           Recorder* recorder);
   ~Lockers() { Stop(); }
 
   void Start();
   void Stop();
-  // Stops the clients, and waits until nobody holds the lock or waits for it. Returns kDeadlineExceeded after `seconds`.
+  // Stops the clients, and waits until nobody holds the lock or waits for it. Returns
+  // kDeadlineExceeded after `seconds`.
   Status Finish(double seconds);
   // Returns how often the lock was held and checked.
   uint64_t checked() const { return checked_; }

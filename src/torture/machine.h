@@ -9,7 +9,7 @@
 
 namespace raftkv::torture {
 
-// Time of processors, in any unit.
+// Holds the busy and the total time of processors, in any unit.
 struct ProcessorTimes {
   double busy = 0;
   double all = 0;
@@ -33,7 +33,7 @@ std::string WhyLess(const MachineUse& use);
 // Measures from its construction on. Not thread-safe.
 class MachineMeter {
  public:
-  // `network` must outlive it; null: there are no links.
+  // Starts measuring. `network` must outlive this object, and is null if there are no links.
   explicit MachineMeter(const Network* network);
   MachineUse Use() const;
 

@@ -1,4 +1,4 @@
-// Breaks things, one fault after the other, as the seed says.
+// Injects faults, one after the other, as the seed decides.
 #pragma once
 
 #include <chrono>
@@ -14,10 +14,10 @@
 
 namespace raftkv::torture {
 
-// On the thread that made the cluster.
+// Use this class only on the thread that made the cluster.
 class Nemesis {
  public:
-  // `say` prints a line of progress.
+  // Prepares to inject faults into `cluster`. `say` prints a line of progress.
   Nemesis(const Options& options, Cluster* cluster, Recorder* recorder,
           std::function<void(const std::string&)> say);
 
@@ -31,16 +31,16 @@ class Nemesis {
 
  private:
   Fault Choose();
-  // Begins a fault; says what it is in `span`.
+  // Begins a fault, and describes it in `span`.
   Status Begin(Fault fault, FaultSpan* span);
   Status BeginCut(FaultSpan* span);
   Status BeginDelay(FaultSpan* span);
   Status BeginPower(const std::vector<int>& nodes);
-  // One node, a majority or all, in a random order.
+  // Returns one node, a majority or (only with `all_too`) all nodes, in a random order.
   std::vector<int> SomeNodes(bool all_too);
   std::string Names(const std::vector<int>& nodes) const;
   Status StayCalm(std::chrono::steady_clock::time_point deadline);
-  // Waits, and watches that nodes live.
+  // Waits, and checks meanwhile that no node ends unexpectedly.
   Status Wait(std::chrono::milliseconds time, std::chrono::steady_clock::time_point deadline);
   void WaitUntilServed(FaultSpan* span, std::chrono::steady_clock::time_point deadline);
 

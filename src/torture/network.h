@@ -1,8 +1,8 @@
-// The links between nodes: TCP connections through a proxy that can hold them up.
+// Carries the TCP connections between nodes through a proxy that can hold them up.
 //
-// All nodes call a node at the same address, because they tell each other addresses. Who calls is
-// told by where the call comes from: every node has an address of its own on the loopback network,
-// and shim_caller.cc makes its calls come from there.
+// All nodes call a given node at the same address, because they tell each other addresses. The
+// proxy recognizes the caller by its source address. Every node has an address of its own on the
+// loopback network, and shim_caller.cc makes the node's calls come from there.
 #pragma once
 
 #include <array>
@@ -30,7 +30,8 @@ enum class LinkState {
   kReset,    // connections break, and new ones are closed at once
 };
 
-// Thread-safe. One thread carries all bytes, and does nothing that could hold them up.
+// All methods are thread-safe. One thread carries all bytes, and does nothing that could hold them
+// up.
 class Network {
  public:
   Network();
@@ -38,25 +39,26 @@ class Network {
   Network(const Network&) = delete;
   Network& operator=(const Network&) = delete;
 
-  // The address that node `from` (0 to 253) has to call the others from. Calls from anywhere else
-  // are refused.
+  // Returns the source address from which node `from` (0 to 253) must call the others. Calls from
+  // any other address are refused.
   static std::string AddressOf(int from);
 
-  // Tells callers apart by `finder` instead of by their addresses. It gets an accepted socket on the
-  // network's thread, and returns the node. Call this before Add.
+  // Tells callers apart by `finder` instead of by their addresses. `finder` gets an accepted socket
+  // on the network's thread, and returns the node. Call this before Add.
   using CallerFinder = std::function<std::optional<int>(int fd)>;
   void FindCallersBy(CallerFinder finder) { finder_ = std::move(finder); }
 
-  // Node `to` listens at `port` of this machine; returns the port at which the others call it.
+  // Adds node `to`, which listens at `port` of this machine. Returns the port at which the others
+  // call it.
   StatusOr<int> Add(int to, int port);
 
   // These change the link over which `from` calls `to`, for the bytes of both directions.
   void Set(int from, int to, LinkState state);
   void Delay(int from, int to, std::chrono::milliseconds delay);
-  // All links are open and without delay again.
+  // Opens all links, and removes their delays.
   void Heal();
 
-  // Whether bytes were carried on time, by the thread that does it.
+  // Returns the measure of how late the network's thread was in carrying bytes.
   const Punctuality& punctuality() const { return punctuality_; }
   // Returns why a connection could not be accepted, or that its caller was unknown; else empty.
   std::string trouble() const;
@@ -70,7 +72,7 @@ class Network {
   };
   struct Connection {
     int from = 0;
-    int near = -1;  // the caller's
+    int near = -1;  // the socket to the caller
     int far = -1;
     bool connected = false;
     bool dead = false;
@@ -92,9 +94,10 @@ class Network {
 
   void Run();
   void Wake();
-  // Has `ready` set when something happens at the socket.
+  // Registers the socket, so that `*ready` is set when something happens at it.
   void Watch(int fd, bool* ready) const;
-  // These need mutex_.
+  // The functions below need mutex_ to be held.
+
   // Accepts connections and moves the bytes that are due. Returns when it must be called again.
   Clock::time_point Round(Clock::time_point now);
   void Accept(int to, Target* target);
@@ -118,8 +121,8 @@ class Network {
   std::thread thread_;
 };
 
-// A port of this machine that nobody listens at, and that no other run of this program will choose
-// while this one goes on; another one each time. One thread at a time.
+// Returns a port of this machine that nobody listens at, a different one each time. No other run of
+// this program chooses the port while this run goes on. Only one thread at a time may call this.
 StatusOr<int> FreePort();
 
 }  // namespace raftkv::torture

@@ -1,4 +1,4 @@
-// What the nodes say of themselves: who leads, and whether they hold the same.
+// Asks the nodes which of them leads, and checks that they hold the same data.
 #pragma once
 
 #include <atomic>
@@ -17,12 +17,12 @@ namespace raftkv::torture {
 // Asks every node all the time, on a thread of its own.
 class Observer {
  public:
-  // `names` of the nodes at `endpoints`, for people.
+  // Starts asking the nodes at `endpoints`. `names` are their names in messages.
   Observer(std::vector<std::string> endpoints, std::vector<std::string> names);
   ~Observer();
 
   void Stop();
-  // After Stop.
+  // Returns the changes of the leader. Call it after Stop.
   const std::vector<LeaderChange>& leader_changes() const { return changes_; }
   // Describes a term that had two leaders; empty if there was none.
   const std::string& two_leaders() const { return two_leaders_; }
@@ -44,14 +44,14 @@ class Observer {
 // kDeadlineExceeded with the last message.
 Status Until(double seconds, const std::function<Status()>& done);
 
-// Waits until every node serves reads; kDeadlineExceeded, naming one that does not. Asks `watch`
-// meanwhile, and gives up at its first error.
+// Waits until every node serves reads. After `seconds`, returns kDeadlineExceeded and names a node
+// that does not. Calls `watch` meanwhile, and gives up at its first error.
 Status WaitUntilAllServe(
     const std::vector<std::string>& endpoints, double seconds,
     const std::function<Status()>& watch = [] { return Status::Ok(); });
 
 // Waits until every node has applied what the newest one had at the call, and compares the hashes
-// of what they hold at that revision. kCorruption when they differ.
+// of what they hold at that revision. Returns kCorruption if the hashes differ.
 Status CompareHashes(const std::vector<std::string>& endpoints, double seconds);
 
 }  // namespace raftkv::torture

@@ -1,4 +1,4 @@
-// What raftkv-torture is asked to do.
+// Parses the command line of raftkv-torture.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,8 @@ std::string FaultName(Fault fault);
 std::vector<std::string> FaultNames(const std::set<Fault>& faults);
 
 struct Options {
-  // Returns whether the nodes are raftkv's. Other systems are held only to what etcd's API promises.
+  // Returns whether the nodes are raftkv's. Other systems are held only to what etcd's API
+  // promises.
   bool is_raftkv() const { return system == "raftkv"; }
   // Returns how many groups the clients form. A group has at most ten, and keys of its own.
   int groups() const { return (clients + 9) / 10; }
@@ -50,12 +51,12 @@ struct Options {
   std::string report;   // without ending: .txt, .json and .html are added; empty: in the directory
   std::string raftkvd;  // empty: beside this program
   std::vector<std::string> node_flags;
-  std::vector<std::string> endpoints;  // of a cluster that is there; then there are no faults
+  std::vector<std::string> endpoints;  // an existing cluster to test, without faults
   double check_seconds = 600;
   uint64_t check_megabytes = 4096;
-  // TLS, authentication, and users that change meanwhile (security.h).
+  // Whether to use TLS and authentication, and to change users during the run (security.h).
   bool secure = false;
-  // Syncs do nothing, so that a power cut takes acknowledged writes: the run must fail.
+  // Whether syncs do nothing. A power cut then loses acknowledged writes, so the run must fail.
   bool lying_disk = false;
 };
 

@@ -1,4 +1,4 @@
-// A child process that can be killed and stopped.
+// Runs a child process that can be killed and stopped.
 #pragma once
 
 #include <sys/types.h>
@@ -12,10 +12,10 @@
 
 namespace raftkv::torture {
 
-// A status of wait(2), for people.
+// Describes a status of wait(2) in words.
 std::string HowItEnded(int status);
 
-// Dies with the thread that started it. Not thread-safe.
+// The process dies with the thread that started it. This class is not thread-safe.
 class Process {
  public:
   Process() = default;
@@ -23,19 +23,20 @@ class Process {
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
 
-  // `environment`: NAME=value, beside this process's own. Output is appended to `log_path`.
+  // Starts `command`, and appends its output to `log_path`. `environment` holds NAME=value entries,
+  // which are added to this process's own.
   Status Start(const std::vector<std::string>& command, const std::vector<std::string>& environment,
                const std::string& log_path);
-  // SIGKILL, and waits until it is gone.
+  // Sends SIGKILL, and waits until the process is gone.
   void Kill();
   void Signal(int number) const;
-  // Sends SIGTERM; the exit code, or nothing when it did not end within `seconds`.
+  // Sends SIGTERM. Returns the exit code, or nothing if the process did not end within `seconds`.
   std::optional<int> Stop(double seconds);
 
   bool started() const { return pid_ > 0; }
-  // 0 while there is none. Any thread.
+  // Returns the process id, or 0 while there is no process. Any thread may call this.
   pid_t pid() const { return pid_; }
-  // How it ended (as wait(2) has it), if it ended without having been told to; asks once.
+  // Returns the status of wait(2) if the process has ended by itself. Returns it only once.
   std::optional<int> Ended();
 
  private:

@@ -11,7 +11,7 @@ class Punctuality {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // How often the thread has to be here.
+  // How often the thread must call Here.
   static constexpr std::chrono::milliseconds kEvery{10};
   // A delay that nodes don't mind: two heartbeats, a fifth of an election timeout.
   static constexpr std::chrono::milliseconds kTolerated{100};
@@ -23,10 +23,10 @@ class Punctuality {
     due_ = now + kEvery;
   }
 
-  // When the thread has to be here again.
+  // Returns when the thread must call Here again.
   Clock::time_point due() const { return due_; }
 
-  // The sum of all delays above kTolerated, and of the one that goes on at `now`.
+  // Returns the sum of all delays above kTolerated, including a delay that still lasts at `now`.
   Clock::duration Late(Clock::time_point now) const {
     const Clock::duration delay = now - due_.load();
     return late_.load() + (delay > kTolerated ? delay : Clock::duration::zero());

@@ -1,4 +1,4 @@
-// What clients asked and saw, and what the report is made of.
+// Records what clients asked and saw, and the figures for the report.
 #pragma once
 
 #include <chrono>
@@ -15,18 +15,18 @@
 
 namespace raftkv::torture {
 
-// Nanoseconds of one monotonic clock, from the first call of the program on.
+// Returns the nanoseconds since the program first called this, on a monotonic clock.
 int64_t NowNs();
 
-// One second of the run.
+// Counts the operations of one second of the run.
 struct Second {
   uint64_t ok = 0;
   uint64_t failed = 0;
   uint64_t unknown = 0;
-  std::vector<uint32_t> latencies_us;  // of those that succeeded
+  std::vector<uint32_t> latencies_us;  // one for each operation that succeeded
 };
 
-// A fault, from its start to its end.
+// Describes a fault, from its start to its end.
 struct FaultSpan {
   std::string name;
   std::string what;  // which nodes or links
@@ -35,7 +35,7 @@ struct FaultSpan {
   int64_t served_ns = 0;  // when an operation first succeeded after the end; 0: not yet
 };
 
-// The time in which nothing was broken.
+// Sums up the time in which no fault was active.
 struct CalmTime {
   double seconds = 0;
   uint64_t ok = 0;  // operations that succeeded in it
@@ -47,20 +47,21 @@ struct LeaderChange {
   uint64_t term = 0;
 };
 
-// Counts a client's writes. Reads show no progress: a client whose session is refused for ever can
-// still read.
+// Counts a client's writes. Reads show no progress, because a client whose session is refused for
+// ever can still read.
 struct ClientProgress {
   uint64_t writes_ok = 0;
-  std::string last_error;  // of a write
+  std::string last_error;  // the error of the last write, if it failed
 };
 
-// Thread-safe.
+// Collects the operations of all clients. Thread-safe.
 class Recorder {
  public:
-  // The history is written to `path` as it grows, so that it is there whatever happens.
+  // Creates a recorder that writes the history to `path` as it grows, so that the file is there
+  // whatever happens.
   static StatusOr<std::unique_ptr<Recorder>> Make(const std::string& path);
 
-  // `error`: why it did not succeed.
+  // Records an operation. If it did not succeed, `error` says why.
   void Add(check::Operation op, int64_t end_ns, const std::string& error);
 
   // Records an answer that is wrong whatever the keys hold. The first few are kept.
@@ -72,7 +73,7 @@ class Recorder {
   // Returns the clients that tried a write, by name.
   std::map<std::string, ClientProgress> clients() const;
 
-  // After the last Add. The first error of writing the file, if there was one.
+  // Closes the file, and returns the first error in writing it, if any. Call it after the last Add.
   Status Close();
   check::History TakeHistory() { return std::move(history_); }
   const std::vector<Second>& seconds() const { return seconds_; }

@@ -1,4 +1,4 @@
-// What came of a run: as text, as JSON, and as one HTML page that needs nothing else.
+// Reports the results of a run as text, as JSON, and as one self-contained HTML page.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,8 @@ namespace raftkv::torture {
 
 struct Report {
   Options options;
-  std::vector<std::string> left_out;  // faults that could not be had here, and why
-  double seconds = 0;                 // that it ran
+  std::vector<std::string> left_out;  // faults that are not possible on this machine, and why
+  double seconds = 0;                 // how long the run took
   bool interrupted = false;           // before --seconds were over
   std::vector<FaultSpan> faults;
   std::vector<LeaderChange> leaders;
@@ -31,27 +31,29 @@ struct Report {
   StreamReport streams;
   uint64_t operations = 0;
   double check_seconds = 0;
-  std::vector<std::string> problems;  // beside what the checker says; none is a pass
+  std::vector<std::string> problems;  // failures besides the checker's; empty in a pass
   // Failures for which the machine or this program is to blame. They make the run "not proven".
   std::vector<std::string> hindrances;
   MachineUse machine;  // while faults were made
   CalmTime calm;
-  std::string history;  // its path
+  std::string history;  // the path of the history file
 };
 
-// 0: proven; 1: something is wrong; 3: not proven. (2: it could not run.)
+// Returns 0 if the run proved what was asked, 1 if something is wrong, and 3 if it is not proven.
+// (The program exits with 2 if it could not run.)
 int ExitCode(const Report& report);
-// Returns the same in words.
+// Returns the meaning of the exit code in words.
 std::string OutcomeName(const Report& report);
 
-// Why the run proves less than was asked, where nothing is wrong; empty: it proves all of it.
+// Returns why the run proves less than was asked, although nothing is wrong. Returns an empty list
+// if it proves everything.
 std::vector<std::string> NotProven(const Report& report);
 
 std::string TextReport(const Report& report);
 std::string JsonReport(const Report& report);
 std::string HtmlReport(const Report& report);
 
-// Counts and latencies of the whole run.
+// Holds the counts and latencies of the whole run.
 struct Totals {
   uint64_t ok = 0;
   uint64_t failed = 0;

@@ -1,4 +1,4 @@
-// One run, from the first node's start to the report.
+// Carries out one run, from the first node's start to the report.
 #pragma once
 
 #include "common/status.h"
@@ -11,7 +11,7 @@ inline constexpr int kExitCouldNotRun = 2;
 // Creates the run's directory, a temporary one if none is given, and stores its absolute path.
 Status MakeDirectory(Options* options);
 
-// Prints what happens and the report. The program's exit code.
+// Carries out the run, and prints its progress and the report. Returns the program's exit code.
 int Run(Options options);
 
 }  // namespace raftkv::torture

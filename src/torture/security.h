@@ -19,7 +19,8 @@ namespace raftkv::torture {
 
 enum class As { kUser, kRoot };
 
-// The load gives up on a node this soon, because nodes are often down.
+// The time after which the load gives up connecting to a node. It is short because nodes are often
+// down.
 inline constexpr std::chrono::milliseconds kDialTimeout{500};
 
 // Returns a client that runs as `who`. Thread-safe.

@@ -1,5 +1,5 @@
-// The events of all keys, revision by revision, as one watch reported them. The events of every
-// other watch are compared with these.
+// Keeps the events of all keys, revision by revision, as one watch reported them. The events of
+// every other watch are compared with these.
 #pragma once
 
 #include <cstdint>
@@ -14,12 +14,12 @@
 
 namespace raftkv::torture {
 
-// What a put wrote to a key, or that a delete removed it.
+// Describes what a put wrote to a key, or that a delete removed it.
 struct KeyVersion {
   bool is_delete = false;
   std::string key;
   std::string value;
-  int64_t create_revision = 0;  // 0 in events of deletes, as `version` and `lease`
+  int64_t create_revision = 0;  // 0 for a delete, like `version` and `lease`
   int64_t mod_revision = 0;
   int64_t version = 0;
   int64_t lease = 0;
@@ -29,9 +29,9 @@ struct KeyVersion {
 
 KeyVersion VersionOf(const mvccpb::KeyValue& kv, bool is_delete);
 
-// A version that is kept in a VersionPool, so equal versions have the same address.
+// Holds a version that is kept in a VersionPool, where equal versions have the same address.
 struct SeenVersion : KeyVersion {
-  // When the first client heard of it; NowNs().
+  // When the first client heard of this version, by NowNs().
   int64_t seen_ns = 0;
 };
 
@@ -39,7 +39,7 @@ struct SeenVersion : KeyVersion {
 // as the pool.
 class VersionPool {
  public:
-  // Returns the kept version; `now_ns`: when it was received.
+  // Returns the pool's copy of `version`. `now_ns` is when the version was received.
   const SeenVersion* Keep(KeyVersion version, int64_t now_ns);
 
  private:
@@ -67,17 +67,17 @@ struct Event {
 std::vector<Event> EventsOf(const etcdserverpb::WatchResponse& response, VersionPool* pool,
                             int64_t now_ns);
 
-// "put "key" = "value" at revision 7".
+// Returns a text such as: put "key" = "value" at revision 7
 std::string Describe(const KeyVersion& version);
 
-// All events of the watched keys from revision `first` to `last`, with what was there before.
+// Holds all events of the watched keys from revision `first` to `last`, with the previous versions.
 struct StoreHistory {
   int64_t first = 1;
   int64_t last = 0;
   std::vector<Event> events;
 };
 
-// What the keys hold while a history is played; in the order of their names.
+// Maps each key to its current version while a history is replayed.
 using KeyState = std::map<std::string, const SeenVersion*>;
 
 // Applies one event.
@@ -90,11 +90,11 @@ std::string WrongWith(const StoreHistory& history);
 // equal.
 std::string DifferenceOf(const StoreHistory& a, const StoreHistory& b);
 
-// Returns a key that a range of all keys answered otherwise than `state` has it; empty if none.
+// Returns a key in which `range`, a read of all keys, differs from `state`; empty if there is none.
 std::string DifferenceOf(const KeyState& state, const etcdserverpb::RangeResponse& range);
 
-// Returns a write that was acknowledged by the end of the history and is not in it; empty if there is
-// none. Every value must have been written once only.
+// Returns a write that was acknowledged by the end of the history and is not in it; empty if there
+// is none. Every value must have been written once only.
 std::string MissingWrite(const StoreHistory& history, const check::History& operations);
 
 }  // namespace raftkv::torture

@@ -1,4 +1,4 @@
-// The watchers, lease holders and lockers of a run, and the verdict on what they were told.
+// Runs the watchers, lease holders and lockers, and judges what they were told.
 #pragma once
 
 #include <cstdint>
@@ -21,35 +21,37 @@ namespace raftkv::torture {
 struct StreamReport {
   bool is_complete = false;  // everything was judged, to the end of the run
   std::vector<std::string> wrong;
-  size_t watches = 0;   // that were created, on all streams
-  uint64_t events = 0;  // that they got
+  size_t watches = 0;   // the watches created on all streams
+  uint64_t events = 0;  // the events that the watches received
   size_t leases = 0;
   size_t promises = 0;        // grants and renewals that were confirmed, among others
   int64_t latest_end_ns = 0;  // as in LeaseVerdict
-  uint64_t locks = 0;         // that were held and checked
+  uint64_t locks = 0;         // how often the lock was held and checked
 };
 
-// On one thread.
+// Call all methods from one thread.
 class StreamProof {
  public:
-  // `prefix`: of all keys of the run. They must not exist yet. `recorder` must outlive it.
+  // Starts the clients. All keys of the run begin with `prefix`, and must not exist yet. `recorder`
+  // must outlive the result.
   static StatusOr<std::unique_ptr<StreamProof>> Start(const Options& options,
                                                       const std::vector<std::string>& endpoints,
                                                       const std::string& prefix,
                                                       Recorder* recorder);
 
-  // Call it when there are no more faults: streams that work now must go on working.
+  // Reports that there are no more faults. Streams that work now must go on working.
   void OnFaultsOver() { watchers_.Stay(); }
-  // Ends the leases; each must be over within `seconds`. After it nobody writes.
+  // Ends the leases, each of which must be over within `seconds`. Afterwards these clients write no
+  // more.
   Status EndLeases(double seconds);
-  // Waits until all watches have got everything, and reads what that is. Call it when nobody writes
-  // any more. An error as of Historian::Finish.
+  // Reads the rest of the history, and waits until all watches have received it. Call it when
+  // nobody writes any more. Returns the errors of Historian::Finish and Watchers::WaitUntilServed.
   Status EndWatches(double seconds);
   // Stops all clients, without waiting for leases to end or for watches to be served.
   void Stop();
 
-  // After Stop: judges what is known. It is complete if EndWatches succeeded. `operations`: of the
-  // other clients.
+  // Judges what is known. Call it after Stop. The report is complete if EndWatches succeeded.
+  // `operations` is the history of the other clients.
   StreamReport Judge(const check::History& operations) const;
 
  private:

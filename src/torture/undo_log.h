@@ -1,11 +1,12 @@
-// What a node changed on disk and has not synced: how to take it back.
+// Logs the changes that a node has not synced to disk, and undoes them to simulate a power cut.
 //
-// The shim (shim.cc), loaded into the node, notes before each change what was there; when the node
-// syncs a file or a directory, what was noted of it is done with. After a kill everything is still
-// in the page cache; taking back what is left, or some of it, leaves the disk as a power cut would.
+// The shim (shim.cc) is loaded into the node, and notes the old state before each change. When the
+// node syncs a file or a directory, the notes about it no longer count. After a kill, everything is
+// still in the page cache. Undoing the unsynced changes, or some of them, leaves the disk as a
+// power cut would.
 //
-// The log is a file that outlives the node's process: records of varying length, each with its
-// length in front. One that is cut off belongs to a change that did not begin.
+// The log is a file that outlives the node's process. It holds records of varying length, each with
+// its length in front. A record that is cut off belongs to a change that did not begin.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +36,7 @@ enum class UndoKind : uint8_t {
 struct UndoRecord {
   UndoKind kind = UndoKind::kBytes;
   uint64_t sequence = 0;
-  uint64_t inode = 0;  // of the file; of the directory for changes of names
+  uint64_t inode = 0;  // the file's inode, or the directory's for a change of names
   uint64_t offset = 0;
   uint64_t size = 0;
   std::string path;
@@ -50,14 +51,14 @@ std::string EncodeUndo(const UndoRecord& record);
 StatusOr<std::vector<UndoRecord>> ReadUndoLog(const std::string& path);
 
 struct PowerCut {
-  uint64_t files = 0;    // that lost something
-  uint64_t changes = 0;  // that were taken back
-  uint64_t kept = 0;     // that had not been synced and stayed
+  uint64_t files = 0;    // files that lost something
+  uint64_t changes = 0;  // changes that were undone
+  uint64_t kept = 0;     // unsynced changes that were kept
 };
 
-// Takes back what the log at `log` says of the files below `directory`, and empties it. The node
-// must not run. Of each file a prefix of its unsynced changes may stay, the last of them torn; of
-// the names in directories a prefix too; as `rng` decides.
+// Undoes the changes that `log` lists for the files below `directory`, and empties the log. The
+// node must not be running. As `rng` decides, each file may keep its first unsynced changes, the
+// last of them torn. The first changes of names in directories may be kept too.
 StatusOr<PowerCut> CutPower(const std::string& log, const std::string& directory, Rng* rng);
 
 }  // namespace raftkv::torture

@@ -1,4 +1,4 @@
-// One stream of watches.
+// Runs one stream of watches.
 #pragma once
 
 #include <functional>
@@ -13,9 +13,9 @@
 namespace raftkv::torture {
 
 // Sends the requests on a new stream and passes every response to `on_response`, until the stream
-// breaks or `wants_to_leave` returns true. That is asked ten times a second, on a thread of its own;
-// each time the server is also asked how far it has served the watches. Returns how the stream
-// ended: kCancelled after `wants_to_leave`.
+// breaks or `wants_to_leave` returns true. A separate thread calls `wants_to_leave` ten times a
+// second. Each time, the server is also asked how far it has served the watches. Returns how the
+// stream ended: kCancelled after `wants_to_leave`.
 grpc::Status Watch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
                    const std::vector<etcdserverpb::WatchRequest>& requests,
                    const std::function<void(const etcdserverpb::WatchResponse&)>& on_response,

@@ -1,5 +1,5 @@
-// The clients that watch: each has a few watches on one stream, and goes on at another node when the
-// stream breaks, or when it feels like it.
+// Runs the clients that watch. Each has a few watches on one stream, and resumes at another node
+// when the stream breaks, or at random times.
 #pragma once
 
 #include <atomic>
@@ -21,10 +21,10 @@ namespace raftkv::torture {
 
 class Watchers {
  public:
-  // Watches keys that start with `prefix`, from revision `first` on at the earliest. What is wrong
-  // at once goes to `recorder`: watches that were refused or cancelled, and streams that ended in a
-  // way after which etcd's clients don't watch on. `historian` says what may be compacted. All
-  // three must outlive it.
+  // Watches keys that start with `prefix`, from revision `first` on at the earliest. Errors that
+  // show at once go to `recorder`: watches that were refused or cancelled, and streams that ended
+  // in a way after which etcd's clients don't resume. `historian` says what may be compacted. All
+  // three pointers must outlive this object.
   Watchers(const Options& options, std::vector<std::string> endpoints, std::string prefix,
            int64_t first, VersionPool* pool, const Historian* historian, Recorder* recorder);
   ~Watchers();
@@ -32,12 +32,12 @@ class Watchers {
   void Start();
   // Makes the clients keep their streams from now on, unless these break.
   void Stay() { stays_ = true; }
-  // Waits until every watch has been served to the end of `history`; kDeadlineExceeded, naming one that has
-  // not, after `seconds`.
+  // Waits until every watch has been served to the end of `history`. After `seconds`, returns
+  // kDeadlineExceeded and names a watch that has not.
   Status WaitUntilServed(const StoreHistory& history, double seconds) const;
   void Stop();
 
-  // After Stop: what came on all streams.
+  // Returns what arrived on all streams. Call it after Stop.
   const std::vector<WatchRecord>& records() const { return records_; }
 
  private:

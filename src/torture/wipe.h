@@ -1,9 +1,9 @@
-// The fault "a member's disk was replaced": its whole data directory is gone, and somebody starts
-// it as ever.
+// Simulates the replacement of a member's disk: deletes its whole data directory, and starts the
+// member as usual.
 //
-// Such a member has forgotten its votes and what it acknowledged, so it must not come back as who
-// it was: raftkvd has to refuse the start, and to say that the member is to be removed and added
-// anew. That is then done.
+// Such a member has forgotten its votes and what it acknowledged, so it must not come back under
+// its old identity. raftkvd has to refuse the start, and to say that the member must be removed and
+// added anew. Wipe then follows that advice.
 #pragma once
 
 #include <cstdint>
@@ -20,25 +20,26 @@
 
 namespace raftkv::torture {
 
-// For one member, once. On the thread that made the cluster.
+// An object wipes one member, once. Use it only on the thread that made the cluster.
 class Wipe {
  public:
   // Chooses the victim at random. The pointers must outlive this object. `say` prints a line.
   Wipe(Cluster* cluster, const Recorder* recorder, Rng* rng,
        std::function<void(const std::string&)> say);
 
-  // Which node, and whether others were down.
+  // Describes which node is wiped, and whether others were down.
   std::string what() const;
 
-  // Ends when the member votes again. kUnavailable when it started without a word, or refused and
-  // did not say what to do; kDeadlineExceeded when something did not come to its end.
+  // Carries out the fault, and returns when the member votes again. Returns kUnavailable if the
+  // member did not refuse to start, or refused and did not say what to do. Returns
+  // kDeadlineExceeded if a step did not finish in time.
   Status Run();
 
  private:
   enum class Outcome { kRefused, kServed, kNeither };
 
-  // Stops the victim. If `behind_` is not empty, stops those nodes first, and later all others too:
-  // the victim and they then start as a majority that lacks acknowledged writes.
+  // Stops the victim. If `behind_` is not empty, stops those nodes first, and later all others too.
+  // The victim and the nodes in `behind_` then start as a majority that lacks acknowledged writes.
   Status Stop();
   Status StartAllBut(int except);
   // Waits up to `seconds` for the victim to refuse its start without data, or to serve.
@@ -48,7 +49,7 @@ class Wipe {
   // Takes the next step in replacing the member `old_id` by a new one at the same address. Returns
   // kUnavailable until that is done.
   Status ChangeMembers(uint64_t old_id);
-  // The member at the wiped node's address, as the members say now; id 0: there is none.
+  // Asks the cluster which member is at the wiped node's address now. The id is 0 if there is none.
   Status Find(etcdserverpb::Member* member);
   void WaitForOperations(uint64_t count) const;
 

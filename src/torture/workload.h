@@ -1,4 +1,5 @@
-// The clients: each calls, waits, and calls again, and everything is recorded.
+// Runs the clients that read and write keys. Each sends one request at a time, and every operation
+// is recorded.
 #pragma once
 
 #include <atomic>
@@ -15,23 +16,23 @@
 
 namespace raftkv::torture {
 
-// Clients and keys come in groups: at most ten clients, and the keys that only they use. A group
-// goes on to new keys after some thousand operations, since the checker looks at all operations of
-// a group's keys together. At the end every key is read once more.
+// Divides the clients into groups of at most ten, each with keys of its own. A group goes on to new
+// keys after some thousand operations, since the checker looks at all operations of a group's keys
+// together. At the end every key is read once more.
 class Workload {
  public:
-  // `endpoints` are called at random; `recorder` must outlive it.
+  // Prepares clients that call `endpoints` at random. `recorder` must outlive this object.
   Workload(const Options& options, std::vector<std::string> endpoints, Recorder* recorder);
   ~Workload();
 
-  // What the client of this number is called in the history.
+  // Returns the name that the client with this number has in the history.
   static std::string ClientName(int number) { return "c" + std::to_string(number); }
 
-  // What all keys start with.
+  // Returns the prefix of all keys.
   std::string prefix() const { return "torture/" + run_; }
 
   void Start();
-  // Waits for what is under way.
+  // Stops the clients, and waits for the calls that are under way.
   void Stop();
   // Reads all keys at each endpoint, linearizably. Returns kDeadlineExceeded if one is silent.
   Status ReadAll();
@@ -49,7 +50,7 @@ class Workload {
   const Options options_;
   const std::vector<std::string> endpoints_;
   Recorder* const recorder_;
-  const std::string run_;  // in every key: another run's keys must not be there
+  const std::string run_;  // part of every key, so that runs don't share keys
   std::vector<std::unique_ptr<Group>> groups_;
   std::atomic<bool> stop_{false};
   std::vector<std::thread> threads_;

@@ -1,4 +1,4 @@
-// The format of log entries, hard state and membership on disk.
+// Encodes and decodes log entries, hard state and membership as they are stored on disk.
 //
 // Each record is a version byte, its fields, and a seal: CRC-32C over the key and all that comes
 // before the seal (common/sealed_record.h). Integers are little-endian, counts and node ids in
@@ -29,8 +29,8 @@ inline constexpr uint8_t kLogStartVersion = 1;
 inline constexpr size_t kEntryHeaderBytes = 10;
 inline constexpr size_t kEntrySealBytes = 4;
 
-// The key of an entry and the bytes around its payload. They are separate from the payload, so that
-// a payload of megabytes is copied only once, into a write batch.
+// Holds the key of an entry and the bytes around its payload. They are separate from the payload,
+// so that a payload of megabytes is copied only once, into a write batch.
 struct EntryFrame {
   std::array<char, 8> key;
   std::array<char, kEntryHeaderBytes> header;
@@ -38,29 +38,30 @@ struct EntryFrame {
 };
 EntryFrame FrameEntry(const Entry& entry);
 
-// The whole record: header, payload, seal.
+// Returns the whole record: header, payload and seal.
 std::string EncodeEntry(const Entry& entry);
 
-// A decoded entry that points into its record.
+// Holds a decoded entry whose payload points into its record.
 struct EntryView {
   Term term;
   EntryKind kind = EntryKind::kNoop;
   std::string_view payload;
 };
 
-// The decoders return kCorruption when the record is damaged or belongs to another key, and
-// kFailedPrecondition when a newer version of this program wrote it.
+// Decode an entry. All decoders in this file return kCorruption when the record is damaged or
+// belongs to another key, and kFailedPrecondition when a newer version of this program wrote it.
 StatusOr<EntryView> DecodeEntryView(Index index, std::string_view record);
 StatusOr<Entry> DecodeEntry(Index index, std::string_view record);
 
 std::string EncodeHardState(const HardState& hard_state);
 StatusOr<HardState> DecodeHardState(std::string_view record);
 
-// The configuration at the log's start (kLogStartKey). Entries of the log may hold later ones.
+// Encode and decode the configuration at the log's start (see kLogStartKey). Entries of the log may
+// hold later ones.
 std::string EncodeMembershipRecord(const Membership& membership);
 StatusOr<Membership> DecodeMembershipRecord(std::string_view record);
 
-// The position just before the log's first entry.
+// Encode and decode the position just before the log's first entry.
 std::string EncodeLogStart(const LogPosition& before_first);
 StatusOr<LogPosition> DecodeLogStart(std::string_view record);
 

@@ -1,13 +1,13 @@
-// A file outside RocksDB, the fence, that records what a node has promised. It keeps the node from
-// breaking its promises after its database lost its end (a damaged or cut WAL, an older copy that
-// was put back).
+// Records what a node has promised in a file outside RocksDB, called the fence. The fence keeps the
+// node from breaking its promises after its database lost its end (a damaged or cut WAL, an older
+// copy that was put back).
 //
 // The database itself holds the node's vote and the entries it acknowledged, for as long as the
-// disk keeps what was synced. This file is a second witness. It costs next to nothing because it is
-// seldom synced: for each new term and vote, and whenever the log outgrows the room that the last
-// record reserved. The file also notes how far the log is certainly on disk, after every sync of
-// the WAL. That note is not synced: if the process is killed, nothing of it is lost; after a power
-// failure, perhaps the last seconds.
+// disk keeps what was synced. The fence is a second record of them. It costs next to nothing
+// because it is seldom synced: for each new term and vote, and whenever the log outgrows the room
+// that the last record reserved. The file also notes how far the log is certainly on disk, after
+// every sync of the WAL. That note is not synced. It survives if the process is killed, but a power
+// failure may lose its last seconds.
 //
 // docs/on-disk-format.md has the format; docs/durability.md says what the fence protects from, and
 // what not.
@@ -26,7 +26,7 @@
 
 namespace raftkv::wal {
 
-// The content of the file.
+// Holds the content of the file.
 struct FenceRecord {
   uint64_t run = 0;  // the start of the node that wrote it (raft::Options::run)
   Term term;
@@ -42,16 +42,17 @@ inline constexpr char kFenceFile[] = "fence";
 // The log may grow by this many entries before the record is synced again.
 inline constexpr uint64_t kFenceReserve = 1 << 16;
 
-// Not thread-safe. Owned by the starting thread, then by the log writer's.
+// Reads and writes the fence. Not thread-safe. The thread that starts the node owns it first, and
+// then the log writer's thread.
 class Fence {
  public:
   // Opens the file, or makes it if there is none (a new node, or one from before there were
   // fences). Then durably begins a new run, whose number is higher than that of any earlier one;
   // `now_us`, microseconds since the epoch, ensures that even if an older copy was put back.
   // `on_disk` is where the log ends, all of it on disk (store::Engine::Open has ensured that). The
-  // new record says so, unless more than that was acknowledged. kCorruption when no record is
-  // intact, kFailedPrecondition when the file belongs to another node or has a newer format; both
-  // messages say what to do. `env`: as in store::EngineOptions.
+  // new record holds that position, unless more was acknowledged. Returns kCorruption when no
+  // record is intact, and kFailedPrecondition when the file belongs to another node or has a newer
+  // format; both messages say what to do. `env` is as in store::EngineOptions.
   static StatusOr<std::unique_ptr<Fence>> Open(const std::string& path, ClusterId cluster,
                                                NodeId node, uint64_t now_us,
                                                LogPosition on_disk = {},
@@ -64,14 +65,14 @@ class Fence {
   Fence(const Fence&) = delete;
   Fence& operator=(const Fence&) = delete;
 
-  // The record of the previous run. Its bounds are none when nothing is known.
+  // Returns the record of the previous run. Its bounds are none when nothing is known.
   const FenceRecord& found() const { return found_; }
   uint64_t run() const { return record_.run; }
 
   // Makes the record cover the node's term and vote, and a log that ends in `last`. Call this
-  // before the write that creates that state, and before any message that relies on it. `owed`:
-  // raft::AppendTask. Syncs only if it has to. After an error the process must end, as after an
-  // error of the log.
+  // before the write that creates that state, and before any message that relies on it. `owed` is
+  // as in raft::AppendTask. Syncs only if it has to. After an error the process must end, as after
+  // an error of the log.
   Status Cover(Term term, NodeId vote, LogPosition last, const raft::AckBounds& owed);
   // Notes that the log up to `last` is on disk.
   Status Note(LogPosition last);
@@ -92,8 +93,8 @@ class Fence {
   const ClusterId cluster_;
   const NodeId node_;
   FenceRecord found_;
-  FenceRecord record_;     // as synced last
-  uint64_t sequence_ = 0;  // of record_; its parity says in which slot that is
+  FenceRecord record_;     // the record that was synced last
+  uint64_t sequence_ = 0;  // record_'s sequence number; its parity selects the slot
   LogPosition noted_;      // on disk for sure; none until noted after record_
   uint64_t syncs_ = 0;
 };

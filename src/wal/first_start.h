@@ -7,7 +7,8 @@
 // So a member of a new cluster creates its database only after every other member has answered one
 // question: "Have you started, and by which data directory do you know me?" Each data directory has
 // a random id for this. A member that has started names the directories that the others had when it
-// started. If it names another one for the asker, the asker has lost its directory and refuses.
+// started. If it names a different directory for the asking member, that member has lost its
+// directory and refuses to start.
 //
 // Why this is enough: say member X stored or voted something for member Y, and then lost its
 // directory. Y had started before that, so Y knows X by the old directory. X waits for Y's answer,
@@ -39,31 +40,31 @@ struct FirstStartAnswer {
   bool operator==(const FirstStartAnswer&) const = default;
 };
 
-// Thread-safe.
+// Records the other members' answers, and answers their questions. Thread-safe.
 class FirstStart {
  public:
   // Reads the record at `path`, or makes one for a new data directory with the id `new_directory`
-  // (random, not 0). `others` are the other members of the new cluster. kCorruption when the record
-  // is damaged. `env`: as in store::EngineOptions.
+  // (random, not 0). `others` are the other members of the new cluster. Returns kCorruption when
+  // the record is damaged. `env` is as in store::EngineOptions.
   static StatusOr<std::unique_ptr<FirstStart>> Open(const std::string& path,
                                                     const std::set<NodeId>& others,
                                                     uint64_t new_directory,
                                                     rocksdb::Env* env = nullptr);
-  // Opens the record of a member that has a database. There may be none at `path`: a member that
-  // joined later, or was restored from a backup, knows nobody's directory.
+  // Opens the record of a member that has a database. There may be no record at `path`, because a
+  // member that joined later, or was restored from a backup, knows nobody's directory.
   static StatusOr<std::unique_ptr<FirstStart>> OfStarted(const std::string& path,
                                                          rocksdb::Env* env = nullptr);
 
-  // What this member answers to `asker`.
+  // Returns what this member answers to `asker`.
   FirstStartAnswer Answer(NodeId asker) const;
   // Takes the answer of the member `from`. If it was the last one missing, the record then says
-  // durably that this member starts. kFailedPrecondition: `from` has started, and knows this member
-  // by another directory, so this member must not start.
+  // durably that this member starts. Returns kFailedPrecondition if `from` has started and knows
+  // this member by another directory; this member must not start then.
   Status Take(NodeId from, const FirstStartAnswer& answer);
 
-  // Whether every other member has answered, so that the database may be created.
+  // Returns whether every other member has answered, so that the database may be created.
   bool may_start() const;
-  // The members whose answers are missing.
+  // Returns the members whose answers are missing.
   std::set<NodeId> missing() const;
 
  private:

@@ -1,4 +1,4 @@
-// Names of the records in raft_meta and keys of raft_log (docs/on-disk-format.md).
+// Names the records in raft_meta, and encodes the keys of raft_log (docs/on-disk-format.md).
 #pragma once
 
 #include <optional>
@@ -18,10 +18,10 @@ inline constexpr std::string_view kLogStartKey = "log_start";
 
 inline constexpr size_t kLogKeyBytes = 8;
 
-// The key of an entry: its index, big-endian, so that byte order is log order.
+// Returns the key of an entry: its index, big-endian, so that byte order is log order.
 std::string LogKey(Index index);
 
-// Nothing when `key` is not a key of raft_log.
+// Returns the index in `key`, or nothing when `key` is not a key of raft_log.
 std::optional<Index> ParseLogKey(std::string_view key);
 
 }  // namespace raftkv::wal

@@ -1,5 +1,5 @@
-// The Raft log and hard state in RocksDB. LogStore reads and verifies them, and builds the batches
-// that change them; the log writer writes and syncs those (src/wal/log_writer.h).
+// Keeps the Raft log and hard state in RocksDB. LogStore reads and verifies them, and builds the
+// batches that change them; the log writer writes and syncs the batches (src/wal/log_writer.h).
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@
 
 namespace raftkv::wal {
 
-// The log as a start found it, all of it verified.
+// Describes the log as the node found it at its start, after all of it was verified.
 struct RecoveredLog {
   HardState hard_state;
   Membership membership;                   // the configuration as of `before_first`
@@ -40,10 +40,10 @@ LogPosition EndOf(const RecoveredLog& log);
 // Returns the state that a core starts from when the state machine is at `applied`.
 raft::PersistentState StartingState(const RecoveredLog& log, const LogPosition& applied);
 
-// Reads are thread-safe. Only the log writer's thread may call AddToBatch.
+// The functions that read are thread-safe. Only the log writer's thread may call AddToBatch.
 class LogStore : public raft::LogReader {
  public:
-  // `engine` must outlive it.
+  // Uses the log in `engine`, which must outlive this object.
   explicit LogStore(store::Engine* engine) : engine_(engine) {}
 
   // Returns the raft_meta records of a node that has never run, for Engine::Bootstrap. If its
@@ -60,8 +60,9 @@ class LogStore : public raft::LogReader {
   //   - each entry's version, index and CRC are right, and configuration entries can be read,
   //   - the hard state is not older than the last entry's term.
   //
-  // Any violation is kCorruption with a message that names the index and says what to do.
-  // kCancelled after `stop`. `on_command` is called for each entry with a command, in order.
+  // Returns kCorruption for any violation, with a message that names the index and says what to do.
+  // Returns kCancelled if `stop` is requested. `on_command` is called for each entry with a
+  // command, in order.
   using OnCommand = std::function<void(Index, std::string_view command)>;
   StatusOr<RecoveredLog> Recover(const std::stop_token& stop = {},
                                  const OnCommand& on_command = nullptr);
@@ -70,8 +71,8 @@ class LogStore : public raft::LogReader {
   StatusOr<Membership> BaseMembership() const;
 
   // Checks that applied state at the position `applied` belongs to the log that Recover found.
-  // kCorruption, saying what to do, when the log ends before that position, begins after it, or has
-  // another term there.
+  // Returns kCorruption, with a message that says what to do, when the log ends before that
+  // position, begins after it, or has another term there.
   Status CheckApplied(const LogPosition& applied, const RecoveredLog& log) const;
 
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override;
@@ -82,21 +83,21 @@ class LogStore : public raft::LogReader {
   // written, because the next call relies on it. Aborts on a task that Recover would refuse.
   Status AddToBatch(const raft::AppendTask& task, rocksdb::WriteBatch* batch);
 
-  // Writes and syncs `hard_state` outside of any batch, for a start that knows better than the
-  // database (src/wal/fence.h). `hard_state` must not be older than what Recover found. Call this
-  // after Recover, before anything is added to a batch.
+  // Writes and syncs `hard_state` outside of any batch, for a start at which the fence
+  // (src/wal/fence.h) has a later term or vote than the database. `hard_state` must not be older
+  // than what Recover found. Call this after Recover, before anything is added to a batch.
   Status RestoreHardState(const HardState& hard_state);
-  // The hard state as of the last task added to a batch.
+  // Returns the hard state as of the last task added to a batch.
   const HardState& hard_state() const { return hard_state_; }
 
-  // Entries below this one are deleted.
+  // Returns the index below which all entries are deleted.
   Index deleted_to() const { return deleted_to_; }
-  // Whether there are entries below the log's start that are not deleted.
+  // Returns whether there are entries below the log's start that are not deleted.
   bool HasCutEntries() const { return deleted_to_ < first_; }
-  // Whether there are such entries, or tables that hold only deleted entries.
+  // Returns whether HasCutEntries() is true, or there are tables that hold only deleted entries.
   bool HasLeftovers() const { return HasCutEntries() || has_whole_tables_; }
-  // Deletes a bounded part of them. Call this only once the batch that moved the start is on disk.
-  // Deletions that a crash undoes are repeated after the next start.
+  // Deletes a bounded part of what HasLeftovers reports. Call this only once the batch that moved
+  // the start is on disk. Deletions that a crash undoes are repeated after the next start.
   Status DeleteLeftovers();
 
  private:
@@ -111,11 +112,12 @@ class LogStore : public raft::LogReader {
 
   store::Engine* const engine_;
   bool recovered_ = false;
-  // As of the last task added to a batch, which may not be written yet.
+  // The log's first and last index as of the last task added to a batch. That batch may not be
+  // written yet.
   Index first_;
   Index last_;
-  Index deleted_to_;               // entries below it are deleted, though whole tables of them...
-  bool has_whole_tables_ = false;  // ...may still be there
+  Index deleted_to_;               // the entries below this index are deleted
+  bool has_whole_tables_ = false;  // tables that hold only deleted entries may still exist
   HardState hard_state_;
 };
 

@@ -1,4 +1,4 @@
-// One write to the Raft log. Used by the log writer's thread and by the simulator.
+// Makes one write to the Raft log. Used by the log writer's thread and by the simulator.
 #pragma once
 
 #include <functional>

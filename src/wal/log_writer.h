@@ -1,5 +1,5 @@
-// The thread that makes the Raft log durable. It writes everything that waits in one batch, with
-// one sync.
+// Makes the Raft log durable on a thread of its own. The thread writes everything that waits in one
+// batch, with one sync.
 #pragma once
 
 #include <atomic>
@@ -16,12 +16,12 @@
 
 namespace raftkv::wal {
 
-// Totals since the start. LogWriter::stats() returns a consistent copy.
+// Holds totals since the start. LogWriter::stats() returns a consistent copy.
 struct LogWriterStats {
   uint64_t syncs = 0;  // fewer than tasks: tasks that wait together are synced together
   uint64_t tasks = 0;
   uint64_t entries = 0;
-  uint64_t bytes = 0;  // of payloads
+  uint64_t bytes = 0;  // the size of the entries' payloads
 };
 
 // Owns a thread, which makes every write to raft_log and raft_meta while it runs. A failed write or
@@ -30,14 +30,15 @@ struct LogWriterStats {
 // from fsync Failures?", 2020). Only a restart, which reads what is there, can tell.
 //
 // The same thread deletes the entries that were cut off the log, after the batch with the cut was
-// synced and reported: first all of them at once for RocksDB, so that a flush leaves them out, then
-// the files that hold nothing else, in small steps between the batches.
+// synced and reported. It first marks all of them as deleted in RocksDB, so that a flush leaves
+// them out. Then it removes the files that hold only such entries, in small steps between the
+// batches.
 class LogWriter {
  public:
-  // Called on the writer's thread with tasks that have just been synced, in order.
+  // Receives the tasks that have just been synced, in order. Runs on the writer's thread.
   using OnDurable = std::function<void(std::span<raft::AppendTask>)>;
-  // Called on the writer's thread after each sync, or after each step of deleting cut-off entries,
-  // with its duration in microseconds.
+  // Receives the duration in microseconds of each sync, or of each step of deleting cut-off
+  // entries. Runs on the writer's thread.
   using OnTime = std::function<void(uint64_t microseconds)>;
 
   // Starts the thread. All pointers must outlive this object; `log` must have been recovered.
@@ -45,7 +46,7 @@ class LogWriter {
   // the log.
   LogWriter(store::Engine* engine, LogStore* log, Fence* fence, OnDurable on_durable,
             OnTime on_sync, OnTime on_deleted = nullptr);
-  // Stops.
+  // Calls Stop.
   ~LogWriter();
   LogWriter(const LogWriter&) = delete;
   LogWriter& operator=(const LogWriter&) = delete;
@@ -59,7 +60,7 @@ class LogWriter {
   // not be called on the writer's own thread.
   void Stop();
 
-  // Entries below this one are deleted. Thread-safe.
+  // Returns the index below which all entries are deleted. Thread-safe.
   Index deleted_to() const { return Index(deleted_to_.load()); }
 
   LogWriterStats stats() const;

@@ -23,9 +23,10 @@ struct StartVerdict {
   std::string lost;
 };
 
-// `fence` is what the fence in `data_dir` says; nothing when there is none. kFailedPrecondition
-// when `node` was removed from its cluster. kCorruption when entries are lost that only this node
-// had; the node must not start then, and the message says what to do.
+// Decides whether `node` may start on `log`. `fence` is the record of the fence in `data_dir`, or
+// nothing when there is no fence. Returns kFailedPrecondition when `node` was removed from its
+// cluster. Returns kCorruption when entries are lost that only this node had; the node must not
+// start then, and the message says what to do.
 StatusOr<StartVerdict> CheckStart(const RecoveredLog& log, const std::optional<FenceRecord>& fence,
                                   NodeId node, const std::string& data_dir);
 

@@ -10,10 +10,10 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class Alarms {
  public:
-  // `store` must outlive it.
+  // Reads the alarms from `store`, which must outlive this object.
   Alarms(NodeId self, const store::KvStore* store) : self_(self), store_(store) { Refresh(); }
 
   // Reads the alarms from the store again. Cheap; call it often.
@@ -21,8 +21,8 @@ class Alarms {
   // Returns whether `member` has raised an alarm of this type, as of the applied state.
   bool Has(NodeId member, etcdserverpb::AlarmType type) const;
 
-  // Each returns the error for a request that the raised alarms forbid, or OK. As in etcd, one
-  // corrupt member stops all writes. Beyond etcd, that member serves no reads either.
+  // Return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
+  // member stops all writes. Unlike in etcd, that member serves no reads either.
   Status CheckPut() const;    // for what needs space on disk
   Status CheckWrite() const;  // for every change of the data
   Status CheckRead() const;

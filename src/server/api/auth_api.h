@@ -10,10 +10,11 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class AuthApi {
  public:
-  // All pointers must outlive it. `readers` does what would take too long for the event loop.
+  // Keeps the pointers, which must outlive this object. `readers` runs work that would take too
+  // long for the event loop.
   AuthApi(RequestPath* path, const store::KvStore* store, Logins* logins, WorkerPool* readers)
       : path_(path), store_(store), logins_(logins), readers_(readers) {}
 

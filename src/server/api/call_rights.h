@@ -17,7 +17,7 @@
 
 namespace raftkv::server {
 
-// A user who is logged in and does not have the role root.
+// Identifies a caller who is logged in and does not have the role root.
 struct Asker {
   std::string_view name;
   const store::User& user;
@@ -25,7 +25,7 @@ struct Asker {
 
 // --- The kinds of right -----------------------------------------------------------------------
 
-// Anyone may make the call, without logging in.
+// Lets anyone make the call, without logging in.
 struct Anybody {
   static constexpr bool kNeedsUser = false;
   static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
@@ -34,8 +34,8 @@ struct Anybody {
   static Status NoSuchUser() { return Status::Ok(); }
 };
 
-// Every user may make the call. If it concerns keys, the rights to them are checked elsewhere: by
-// the calls that it makes for the user, when its command is applied, or by LimitAnswer.
+// Lets every user make the call. Rights to keys are checked elsewhere: in the further calls that
+// are made for the user, when the command is applied, or by LimitAnswer.
 struct AnyUser {
   static constexpr bool kNeedsUser = true;
   static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
@@ -44,7 +44,7 @@ struct AnyUser {
   static Status NoSuchUser() { return ErrPermissionDenied(); }
 };
 
-// Only users with the role root may make the call.
+// Lets only users with the role root make the call.
 struct RootOnly {
   static constexpr bool kNeedsUser = true;
   static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
@@ -53,7 +53,7 @@ struct RootOnly {
   static Status NoSuchUser() { return ErrUserNotFound(); }
 };
 
-// The user needs rights to the keys in the request.
+// Allows the call if the user has rights to the keys in the request.
 struct ByKeys {
   static constexpr bool kNeedsUser = true;
   template <typename Request>
@@ -105,8 +105,8 @@ struct Right<v3electionpb::LeaderRequest> : AnyUser {};
 template <>
 struct Right<v3electionpb::ResignRequest> : AnyUser {};
 
-// Old versions of Patroni ask for the members before they log in. LimitAnswer then leaves out most
-// of the answer.
+// Lets anyone list the members, because old versions of Patroni ask for the members before they log
+// in. LimitAnswer then leaves out most of the answer.
 template <>
 struct Right<etcdserverpb::MemberListRequest> : Anybody {};
 template <>
@@ -193,16 +193,16 @@ struct Right<raftkvpb::LogRequest> : RootOnly {};
 template <typename Request, typename... Requests>
 constexpr bool kIsOneOf = (std::same_as<Request, Requests> || ...);
 
-// These calls change the cluster, but have no command that is checked when it is applied. So the
-// member catches up with the cluster before it checks them.
+// Says whether the member must catch up with the cluster before it checks a call. These calls
+// change the cluster, but have no command that is checked when it is applied.
 template <typename Request>
 constexpr bool kNeedsLatestRights =
     kIsOneOf<Request, etcdserverpb::MemberAddRequest, etcdserverpb::MemberRemoveRequest,
              etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberPromoteRequest,
              etcdserverpb::MoveLeaderRequest>;
 
-// These calls only tell how members are doing. Operators need them most while one catches up, so it
-// serves them by whatever rights it knows.
+// Says whether a call only reports how members are doing. Operators need these calls most while a
+// member catches up, so the member checks them against whatever rights it knows.
 template <typename Request>
 constexpr bool kTellsOnlyStatus = kIsOneOf<Request, etcdserverpb::StatusRequest,
                                            raftkvpb::ReportRequest, raftkvpb::OverviewRequest>;

@@ -1,4 +1,4 @@
-// Waits until keys change, for services that are built on others.
+// Waits until keys change, for services that are built on other services.
 #pragma once
 
 #include <functional>
@@ -14,22 +14,22 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks. It must live until `done` was called.
+// All functions are thread-safe and don't block. The object must live until `done` was called.
 class ChangeWaiter {
  public:
-  // Gets, once and on any thread: OK when one of the watches has had an event or may have missed
-  // one, so that the keys should be looked at again; kCancelled after Cancel; or why the watches
-  // ended.
+  // Receives the result, once and on any thread. OK means that a watch has had an event or may have
+  // missed one, so the keys should be read again. After Cancel the result is kCancelled. Any other
+  // error says why the watches ended.
   using Done = std::function<void(const Status&)>;
 
   ChangeWaiter(std::vector<etcdserverpb::WatchCreateRequest> watches, Done done)
       : watches_(std::move(watches)), done_(std::move(done)) {}
 
   // Begins to wait. `events` is for LocalStream, and `watch` is etcdserverpb.Watch/Watch. `self` is
-  // this object: a watch that ends late must not find it gone.
+  // the waiter; it is shared so that it still exists if a watch ends late.
   static void Start(const std::shared_ptr<ChangeWaiter>& self, WorkerPool* events,
                     const Method& watch, const RequestContext& context);
-  // May come at any time, also before Start.
+  // Stops waiting. May be called at any time, even before Start.
   void Cancel();
 
  private:

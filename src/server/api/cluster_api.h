@@ -1,4 +1,4 @@
-// etcd's Cluster service: the members of the cluster, their addresses, and changes of them.
+// Serves etcd's Cluster service, which lists and changes the members and their addresses.
 #pragma once
 
 #include <atomic>
@@ -16,19 +16,21 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class ClusterApi {
  public:
-  // All pointers must outlive it. `base` is the configuration before the first configuration entry
-  // that was applied. Calls to the leader block, so they run on `admin`; `dialer` connects to it.
+  // Keeps the pointers, which must outlive this object. `base` is the configuration before the
+  // first configuration entry that was applied. Calls to the leader block, so they run on `admin`;
+  // `dialer` connects to the leader.
   ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
              store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers, WorkerPool* admin,
              Dialer dialer, Membership base);
 
-  // Linearizable unless the request says otherwise.
+  // Lists the members. The read is linearizable unless the request says otherwise.
   void MemberList(etcdserverpb::MemberListRequest request, const RequestContext& context,
                   Done<etcdserverpb::MemberListResponse> done);
-  // Only the leader can say whether a change is safe, so the other members ask it.
+  // Change the membership. Only the leader can say whether a change is safe, so the other members
+  // forward these calls to it.
   void MemberAdd(etcdserverpb::MemberAddRequest request, const RequestContext& context,
                  Done<etcdserverpb::MemberAddResponse> done);
   void MemberRemove(etcdserverpb::MemberRemoveRequest request, const RequestContext& context,
@@ -40,15 +42,15 @@ class ClusterApi {
 
   // Returns the configuration as of the applied position.
   Membership AppliedConfiguration() const;
-  // A snapshot that replaces the state brings a new base; see the constructor.
+  // Sets a new `base` (see the constructor) when a snapshot replaces the state.
   void SetBase(const Membership& base);
   // Returns the members of a configuration, with what each has published about itself.
   std::vector<etcdserverpb::Member> Describe(const Membership& membership) const;
 
-  // Returns the feature level that all members of the configuration in force have, as they have
-  // published it (store/records/command.h). Members that have never run here don't count: nobody
-  // could be granted a lease while one that was added has yet to start. It does not fall below what
-  // the log already holds. Reads the store.
+  // Returns the lowest feature level (store/records/command.h) that a member of the current
+  // configuration has published. Members that have never run in this cluster don't count, because
+  // otherwise no lease could be granted until a newly added member starts. The result is never
+  // below the level of the features that were already used. Reads the store.
   uint32_t FeatureLevel() const;
 
   // Publishes this member's name, client URLs and feature level through the log, unless that was

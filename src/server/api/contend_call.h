@@ -1,4 +1,4 @@
-// A call that waits until its client is the first in a queue: for a lock, or to be elected.
+// Serves a call that waits until its client is first in the queue for a lock or an election.
 //
 // A client that waits for NAME has the key NAME/LEASE, with the id of its lease in hexadecimal.
 // etcd's clients do the same, so they can share a queue with these calls. The client with the
@@ -20,22 +20,22 @@ class ContendCall : public WaitingCall {
   using WaitingCall::WaitingCall;
 
  protected:
-  // What the client asks for.
+  // Holds what the client asks for.
   struct Claim {
     std::string name;
     std::string value;
-    int64_t lease = 0;  // 0: one that nobody renews is granted
+    int64_t lease = 0;  // 0: the call grants a new lease, which nobody renews
   };
-  // Where its key is.
+  // Describes the client's place in the queue.
   struct Place {
     std::string key;
-    int64_t created = 0;  // revision
+    int64_t created = 0;  // the revision that created the key
     int64_t lease = 0;
-    etcdserverpb::ResponseHeader entered;  // of the change that took the place
-    etcdserverpb::ResponseHeader owned;    // of the moment when it was found to be the first
+    etcdserverpb::ResponseHeader entered;  // from the write that put the key
+    etcdserverpb::ResponseHeader owned;    // from the request that found the key to be first
   };
 
-  // Returns false if the request is not valid.
+  // Reads the request into `claim`. Returns false if the request is not valid.
   virtual bool Parse(Claim* claim) = 0;
   virtual EncodedMessage Answer(const Place& place) = 0;
   // Returns the error for a client whose lease ended while it waited.
@@ -48,7 +48,7 @@ class ContendCall : public WaitingCall {
 
   void Enter();
   void OnEntered(const Status& status, const etcdserverpb::TxnResponse& response);
-  // Looks who is before this client.
+  // Reads the key that is just before this client's in the queue.
   void Look();
   void OnLooked(const Status& status, const etcdserverpb::TxnResponse& response);
   void Own(const etcdserverpb::ResponseHeader& header);
@@ -60,7 +60,7 @@ class ContendCall : public WaitingCall {
   bool waited_ = false;
 };
 
-// Returns the read of the oldest key in the queue for `name`: its owner.
+// Returns a request that reads the oldest key in the queue for `name`, which is the owner's.
 etcdserverpb::RangeRequest OldestIn(const std::string& name);
 
 // Returns `status` as the services Lock and Election give it: with kUnknown, except for errors

@@ -1,4 +1,4 @@
-// etcd's Election service.
+// Serves etcd's Election service.
 #pragma once
 
 #include "election.pb.h"
@@ -7,10 +7,10 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class ElectionApi {
  public:
-  // `parts` must outlive it and its calls.
+  // Keeps `parts`, which must outlive this object and its calls.
   explicit ElectionApi(const QueueParts* parts) : parts_(parts) {}
 
   void Campaign(StreamCall* call);
@@ -18,8 +18,8 @@ class ElectionApi {
                 Done<v3electionpb::ProclaimResponse> done);
   void Leader(v3electionpb::LeaderRequest request, const RequestContext& context,
               Done<v3electionpb::LeaderResponse> done);
-  // Sends the leader's key and value when the call comes and whenever they have changed. Of several
-  // changes in quick succession it may send the last alone.
+  // Sends the leader's key and value when the call comes and whenever they have changed. If several
+  // changes come in quick succession, it may send only the last.
   void Observe(StreamCall* call);
   void Resign(v3electionpb::ResignRequest request, const RequestContext& context,
               Done<v3electionpb::ResignResponse> done);

@@ -3,13 +3,13 @@
 // All calls pass the gate, whichever protocol they came by, and so do the calls that one service
 // makes to another for a client. While authentication is off, this costs two atomic reads.
 //
-// The rights that a member knows may be old: it lags behind, or they change during the call. So a
-// member catches up with the cluster and checks again before it refuses a call. If rights have
-// changed during a read, it checks again before it answers. And a write is checked again when it is
-// applied (store/rights_applier.h).
+// The rights that a member knows may be out of date, because the member lags behind or the rights
+// change during the call. So a member catches up with the cluster and checks again before it
+// refuses a call. If rights have changed during a read, it checks again before it answers. And a
+// write is checked again when it is applied (store/rights_applier.h).
 //
 // A member that has just started or joined goes through old states of the rights, perhaps without
-// authentication. It lets nobody in until it is past them.
+// authentication. It admits no client until it has replayed those states.
 #pragma once
 
 #include <atomic>
@@ -34,13 +34,13 @@
 
 namespace raftkv::server {
 
-// What the gate needs to know about a method.
+// Holds what the gate needs to know about a method.
 struct CallKind {
   std::string_view path;  // as in the table of methods; a literal
   bool changes = false;
 };
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class Gate {
  public:
   struct Parts {
@@ -53,7 +53,7 @@ class Gate {
     // Returns whether the member has applied all changes of rights from before its start.
     std::function<bool()> has_replayed_rights;
   };
-  // All parts must outlive it.
+  // Keeps the parts, which must outlive this object.
   explicit Gate(const Parts& parts) : parts_(parts) {}
 
   // Returns whether anybody may do anything, because authentication is known to be off.
@@ -67,7 +67,7 @@ class Gate {
   void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
 
   // Checks a call, and gives `then` OK or the error, at once or later on another thread. Sets the
-  // caller in `context`. Both that and what `request` points to must live until then.
+  // caller in `context`. `*context` and `*request` must live until `then` is called.
   template <typename RequestPointer, typename Then>
   void Admit(RequestContext* context, RequestPointer request, Then then) const;
 
@@ -75,8 +75,8 @@ class Gate {
   template <typename Request>
   Status Decide(RequestContext* context, const Request& request) const;
 
-  // Returns the caller's present rights; null if it may do everything. For streams, which stay open
-  // when rights change.
+  // Returns the caller's present rights; null if it may do everything. Streams need this because
+  // they stay open when rights change.
   StatusOr<std::shared_ptr<const store::Rights>> RightsOf(RequestContext* context) const;
 
   // Calls `then` on another thread when this member has applied everything that was committed
@@ -122,8 +122,9 @@ class Gate {
   template <typename Response, typename Request, typename Serve>
   void PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
                     const Serve& serve) const;
-  // Returns whether a call about keys is allowed by the login that its edge remembers, and then
-  // sets the caller. False means that it needs the full check, not that it is refused.
+  // Returns whether a call about keys is allowed by a login that the protocol's server has cached,
+  // and if so sets the caller. False means that the call needs the full check, not that it is
+  // refused.
   template <typename Request>
   bool AllowsByShortcut(ServerCall* call, const Request& request) const;
   const RecentLogins::Login* FindLogin(const ServerCall::Shortcut& shortcut, uint64_t stamp) const;
@@ -186,7 +187,7 @@ inline bool IsRead(const etcdserverpb::TxnRequest& request, const CallKind& /*ki
 
 // --- Implementation ---------------------------------------------------------------------------
 
-// An invalid request is refused as such, whoever sends it.
+// Returns the error for an invalid request, which is the same whoever sends it.
 template <typename Request>
 Status Gate::Validate(const Request& request) const {
   if constexpr (std::same_as<Request, etcdserverpb::TxnRequest>) {

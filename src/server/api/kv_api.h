@@ -1,4 +1,4 @@
-// etcd's KV service: each request checked, then taken through the log or read from the store.
+// Serves etcd's KV service: checks each request, then proposes it to the log or reads the store.
 #pragma once
 
 #include "rpc.pb.h"
@@ -10,10 +10,11 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class KvApi {
  public:
-  // All pointers must outlive it. `txn_ops_max` limits the operations of a transaction's branch.
+  // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
+  // transaction's branch.
   KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
         store::ApplyLoop* apply_loop, WorkerPool* readers, int txn_ops_max)
       : path_(path),
@@ -39,8 +40,8 @@ class KvApi {
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,
              Done<Response> done);
-  // Does the same after a reader thread has counted what the request deletes, as that may be many
-  // keys. Refuses too many.
+  // Calls Write, unless the request deletes too many keys. A reader thread counts them, because
+  // there may be many.
   template <typename Request, typename Response>
   void WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                   Done<Response> done);

@@ -1,5 +1,5 @@
-// Tells streams whose clients want a leader (metadata `hasleader`) when there has been none for too
-// long.
+// Detects that there has been no leader for too long, for streams whose clients require one
+// (metadata `hasleader`).
 #pragma once
 
 namespace raftkv::server {
@@ -8,8 +8,9 @@ namespace raftkv::server {
 // thread-safe.
 class LeaderLoss {
  public:
-  // Call it once in each election timeout. Returns true when this check and the two before it found
-  // no leader: end the streams that want one, with ErrNoLeader. It then counts anew.
+  // Records one check; call it once in each election timeout. Returns true, and restarts the count,
+  // if this check and the two before it found no leader. The caller must then end the streams that
+  // require a leader, with ErrNoLeader.
   bool Tick(bool has_leader) {
     misses_ = has_leader ? 0 : misses_ + 1;
     if (misses_ < kMissesMax) return false;

@@ -1,4 +1,4 @@
-// etcd's Lease service.
+// Serves etcd's Lease service.
 #pragma once
 
 #include <atomic>
@@ -21,22 +21,22 @@
 
 namespace raftkv::server {
 
-// Makes ids for leases: positive, and growing with time over all members, so that a list by id is
-// one by age. Two members, or one with its clock set back, can make the same id, though rarely.
-// Thread-safe.
+// Makes ids for leases. They are positive and grow with time across all members, so sorting leases
+// by id sorts them by age. Two members, or one with its clock set back, can make the same id,
+// though rarely. Thread-safe.
 class LeaseIds {
  public:
   explicit LeaseIds(NodeId self) : node_(self.value() & 0x3fff) {}
 
-  // `wall_ms` is the wall clock in milliseconds since 1970.
+  // Returns a new id. `wall_ms` is the wall clock in milliseconds since 1970.
   int64_t Next(uint64_t wall_ms);
 
  private:
   const uint64_t node_;            // 14 bits
-  std::atomic<uint64_t> last_{0};  // time in ms and a count of 8 bits, which may run into the time
+  std::atomic<uint64_t> last_{0};  // time in ms, then an 8-bit count that may carry into it
 };
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class LeaseApi {
  public:
   struct Parts {
@@ -48,8 +48,8 @@ class LeaseApi {
     LeaseLoop* leases = nullptr;
     WorkerPool* readers = nullptr;
   };
-  // All parts must outlive it. The TTL that can be granted is at least one and a half election
-  // timeouts, so that an election does not end leases that are renewed in time.
+  // Keeps the parts, which must outlive this object. The TTL that can be granted is at least one
+  // and a half election timeouts, so that an election does not end leases that are renewed in time.
   LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, const Parts& parts);
 
   void Grant(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,

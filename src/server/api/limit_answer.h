@@ -7,10 +7,11 @@
 
 namespace raftkv::server {
 
-// Answers of other types are not limited. `asker` is null if the caller is not logged in. Not called
-// for users with the role root. May read the disk if serving the call did.
+// Only the answer types below are limited. `asker` is null if the caller is not logged in. These
+// functions are not called for users with the role root. They may read the disk if serving the call
+// did.
 
-// To see the keys of a lease, a user must be allowed to read them.
+// Refuses to show the keys of a lease unless the user may read them.
 inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
                           etcdserverpb::LeaseTimeToLiveResponse* response) {
   for (const std::string& key : response->keys()) {
@@ -21,7 +22,7 @@ inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
   return Status::Ok();
 }
 
-// To list all leases, a user must be allowed to read all keys that are attached to them.
+// Refuses to list the leases unless the user may read all keys that are attached to them.
 inline Status LimitAnswer(const Asker* asker, const store::KvStore& store,
                           etcdserverpb::LeaseLeasesResponse* response) {
   if (asker == nullptr) return ErrPermissionDenied();
@@ -33,8 +34,8 @@ inline Status LimitAnswer(const Asker* asker, const store::KvStore& store,
   return Status::Ok();
 }
 
-// Clients that are not logged in see only the members' ids and client URLs, to know where to log
-// in.
+// Leaves only the members' ids and client URLs if the client is not logged in. The client needs
+// these to know where to log in.
 inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
                           etcdserverpb::MemberListResponse* response) {
   if (asker != nullptr) return Status::Ok();

@@ -1,5 +1,5 @@
 // Calls a streaming method (api/methods.h) from within this process: for REST, and for services
-// that are built on others.
+// that are built on other services.
 #pragma once
 
 #include <deque>
@@ -16,15 +16,16 @@
 
 namespace raftkv::server {
 
-// Thread-safe. A call lives until it has ended, whoever holds it.
+// All functions are thread-safe. The object keeps itself alive until the call has ended.
 class LocalStream final : public StreamCall, public std::enable_shared_from_this<LocalStream> {
  public:
-  // Gets one encoded answer. No other comes before Next was called, which may be done right here.
+  // Receives one encoded answer. The next one comes only after Next is called, which this callback
+  // may do itself.
   using OnAnswer = std::function<void(std::string message)>;
-  // Gets the final status, once.
+  // Receives the final status, once.
   using OnEnd = std::function<void(const Status&)>;
 
-  // Begins a call. Both functions run on the method's threads and must not block. The method gets
+  // Begins a call. Both callbacks run on the method's threads and must not block. The method gets
   // its events on a thread of `events`, which must outlive the call.
   static std::shared_ptr<LocalStream> Start(WorkerPool* events, const Method& method,
                                             RequestContext context, OnAnswer on_answer,
@@ -38,7 +39,7 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   // Ends the call as if the client had gone away. `OnEnd` follows.
   void Cancel();
 
-  // StreamCall, for the method.
+  // Implement StreamCall. Only the method calls these.
   void Serve(Handler* handler) override { handler_ = handler; }
   void StartRead() override;
   bool Parse(google::protobuf::Message* request) override;
@@ -64,12 +65,12 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   std::mutex mutex_;
   std::deque<Event> events_;
   bool telling_ = false;
-  std::deque<std::string> requests_;  // that the method has not read
-  bool reading_ = false;              // the method waits for one
-  bool sent_all_ = false;             // no more will come
+  std::deque<std::string> requests_;  // requests that the method has not read
+  bool reading_ = false;              // the method waits for a request
+  bool sent_all_ = false;             // no more requests will come
   bool writing_ = false;              // the method waits until its answer is taken
   bool cancelled_ = false;
-  std::string request_;                // that the method reads now
+  std::string request_;                // the request that the method reads now
   std::shared_ptr<LocalStream> self_;  // until the call has ended
 };
 

@@ -1,4 +1,4 @@
-// etcd's Lock service.
+// Serves etcd's Lock service.
 #pragma once
 
 #include "lock.pb.h"
@@ -7,10 +7,10 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class LockApi {
  public:
-  // `parts` must outlive it and its calls.
+  // Keeps `parts`, which must outlive this object and its calls.
   explicit LockApi(const QueueParts* parts) : parts_(parts) {}
 
   void Lock(StreamCall* call);

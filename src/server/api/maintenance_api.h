@@ -1,4 +1,5 @@
-// etcd's Maintenance service, and what a node asks of itself: status, alarms, hashes, backups.
+// Serves etcd's Maintenance service (status, alarms, hashes, backups), to clients and to the node
+// itself.
 #pragma once
 
 #include <atomic>
@@ -15,20 +16,21 @@
 
 namespace raftkv::server {
 
-// The long-running work that these calls start.
+// Holds the functions that do the long-running work of maintenance calls.
 struct MaintenanceWork {
-  // Defragmenter::Run.
+  // Defragments the database (Defragmenter::Run).
   std::function<Status(const std::function<bool()>& give_up)> defragment;
   // Writes a backup to `write`, piece by piece, until that fails.
   std::function<Status(const std::function<Status(std::string_view)>& write)> backup;
 };
 
-// Limits how many of something are under way at once.
+// Limits how many operations are under way at once.
 class Bound {
  public:
   explicit Bound(int max) : max_(max) {}
 
-  // Returns false if the limit is reached. Otherwise Leave must follow.
+  // Counts one more operation, or returns false if the limit is reached. If it returns true, call
+  // Leave when the operation ends.
   bool Enter() {
     if (count_.fetch_add(1) < max_) return true;
     Leave();
@@ -41,7 +43,7 @@ class Bound {
   std::atomic<int> count_{0};
 };
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe. They don't block unless their comment says so.
 class MaintenanceApi {
  public:
   struct Parts {
@@ -52,9 +54,9 @@ class MaintenanceApi {
     RaftLoop* raft_loop = nullptr;
     WorkerPool* readers = nullptr;
     WorkerPool* background = nullptr;  // for hashes of everything
-    WorkerPool* admin = nullptr;       // for what takes as long as a client or a disk likes
+    WorkerPool* admin = nullptr;       // for work that a slow client or disk can hold up
   };
-  // All parts must outlive it. Ready() waits for `ready_timeout` at most.
+  // Keeps the parts, which must outlive this object. Ready() waits for `ready_timeout` at most.
   MaintenanceApi(const Parts& parts, MaintenanceWork work, std::chrono::milliseconds ready_timeout);
 
   void Status(etcdserverpb::StatusRequest request, const RequestContext& context,
@@ -62,26 +64,27 @@ class MaintenanceApi {
   // Raises, lowers or lists alarms, through the log.
   void Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
              Done<etcdserverpb::AlarmResponse> done);
-  // Answers once leadership has moved, or with why it did not.
+  // Transfers leadership. Answers once it has moved, or with the reason why it did not.
   void MoveLeader(etcdserverpb::MoveLeaderRequest request, const RequestContext& context,
                   Done<etcdserverpb::MoveLeaderResponse> done);
-  // Answers when the work is done, since clients take the answer for its end.
+  // Defragments the database. Answers only when the work is done, because clients expect that.
   void Defragment(etcdserverpb::DefragmentRequest request, const RequestContext& context,
                   Done<etcdserverpb::DefragmentResponse> done);
   void Hash(etcdserverpb::HashRequest request, const RequestContext& context,
             Done<etcdserverpb::HashResponse> done);
   void HashKV(etcdserverpb::HashKVRequest request, const RequestContext& context,
               Done<etcdserverpb::HashKVResponse> done);
-  // Gives a backup to `write` in pieces, on a thread that may block, until that returns false.
+  // Gives a backup to `write` in pieces, on a thread that may block, until `write` returns false.
   void Snapshot(std::function<bool(const etcdserverpb::SnapshotResponse&)> write,
                 std::function<void(raftkv::Status)> done);
 
   // Hashes the live keys as of `revision`; 0: the newest.
   void HashAt(int64_t revision, Done<store::KvStore::Hash> done);
-  // Ends hashes under way with kCancelled, and all later ones.
+  // Ends all running and future hash computations with kCancelled.
   void StopHashing() { stop_hashing_ = true; }
 
-  // Answers OK when this node hears a leader that a quorum follows, and has applied all it must.
+  // Answers OK when this node hears from a leader that a quorum follows, and has caught up with
+  // applying the log.
   void Ready(std::function<void(raftkv::Status)> done);
 
   // Reads from this member's own state, without asking other members and in spite of alarms. May
@@ -91,9 +94,10 @@ class MaintenanceApi {
   // Returns whether this member votes, which a learner does not.
   bool Votes() const { return parts_.raft_loop->votes(); }
 
-  // Proposes an alarm of the node's own. It is tried once; its outcome shows in Alarms::Has.
+  // Proposes to raise or lower an alarm on the node's own behalf. Tries once; Alarms::Has shows the
+  // outcome.
   void ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise);
-  // Proposes the cluster's session limits, on behalf of this node's flags.
+  // Proposes the session limits from this node's flags for the whole cluster.
   void ProposeSessionLimits(const store::SessionLimits& limits,
                             std::function<void(raftkv::Status)> done);
 
@@ -105,7 +109,7 @@ class MaintenanceApi {
   const MaintenanceWork work_;
   const std::chrono::milliseconds ready_timeout_;
   Bound backups_;
-  Bound defragmentations_;  // calls that wait for one
+  Bound defragmentations_;  // calls that wait for a defragmentation
   Bound hashes_;
   std::atomic<bool> stop_hashing_{false};
 };

@@ -1,7 +1,8 @@
-// The one table of what clients can call, for every edge: gRPC, REST and the JSON gateway.
+// Declares the table of methods that clients can call. All front ends share it: gRPC, REST and the
+// JSON gateway.
 //
-// An edge finds the method by its path, fills in a ServerCall, and hands it over. It knows nothing
-// of the request's type, and the method nothing of what carries the call.
+// A front end finds the method by its path, fills in a ServerCall, and hands it over. It knows
+// nothing of the request's type, and the method knows nothing of the protocol.
 #pragma once
 
 #include <functional>
@@ -22,24 +23,25 @@ namespace raftkv::server {
 
 class RecentLogins;
 
-// One call of one method. The edge makes it; Finish ends it.
+// Carries one call of a method. The front end creates it, and Finish ends it.
 class ServerCall {
  public:
   virtual ~ServerCall() = default;
 
-  // Fills in context.credentials. Called at most once, and only if they are needed, because it
-  // takes time. Callers within this process have filled them in, or context.caller.
+  // Fills in context.credentials. Called at most once, and only if they are needed, because reading
+  // them takes time. Callers within this process set context.credentials or context.caller
+  // beforehand.
   virtual void ReadCredentials() {}
   // Returns whether the client has sent credentials, without reading them. Call it before
   // Method::serve returns.
   virtual bool HasCredentials() const { return !context.credentials.empty(); }
-  // Lets the gate check a call without ReadCredentials. An edge that offers this must let Read be
-  // called again, on any thread, until the call is finished.
+  // Lets the gate check a call without ReadCredentials. A front end that offers this must let Read
+  // be called again, on any thread, until the call is finished.
   struct Shortcut {
     std::string_view token;
-    RecentLogins* logins = nullptr;  // of the calling thread; null: there is no shortcut
+    RecentLogins* logins = nullptr;  // the calling thread's cache; null: there is no shortcut
   };
-  // The result is valid until ReadCredentials is called or Method::serve returns.
+  // Returns the shortcut, which is valid until ReadCredentials is called or Method::serve returns.
   virtual Shortcut GetShortcut() const { return {}; }
   // Reads the request into `request`, which is of the method's request type. Returns false if the
   // bytes are no such message. Call it before Method::serve returns.
@@ -47,8 +49,9 @@ class ServerCall {
   // Sends one message of a stream of answers, and blocks until it has left. Returns false when the
   // client is gone. Only for methods that stream.
   virtual bool Write(const google::protobuf::Message& response) = 0;
-  // Answers, which ends the call: it must not be touched afterwards. Any thread. `response` may be
-  // emptied; it means something only for an OK status of a method that does not stream.
+  // Sends the answer and ends the call, which must not be used afterwards. May be called on any
+  // thread. `response` may be emptied; it means something only for an OK status of a method that
+  // does not stream.
   void Finish(const Status& status, google::protobuf::Message* response) {
     timer.End(status);
     OnFinish(status, response);
@@ -58,39 +61,40 @@ class ServerCall {
   CallTimer timer;
 
  private:
-  // Does the edge's part of Finish.
+  // Does the front end's part of Finish.
   virtual void OnFinish(const Status& status, google::protobuf::Message* response) = 0;
 };
 
 // Encodes a message. A large one is not copied again when it is sent.
 EncodedMessage Encode(const google::protobuf::Message& message);
 
-// One call of a method that exchanges messages with its client as both like, or that must learn
-// when its client goes away. The edge makes it, and destroys it after Handler::OnDone.
+// Carries one call of a method that streams in both directions, or that must learn when its client
+// goes away. The front end creates the call, and destroys it after Handler::OnDone.
 //
 // At most one read and one write may be under way. They may be started on any thread, and the
 // handler is never called from within the function that starts them.
 class StreamCall {
  public:
-  // Receives what happens to a call: one event at a time, on the edge's thread, which must not
+  // Receives what happens to a call: one event at a time, on the front end's thread, which must not
   // block. After Finish, events other than OnDone may still come and mean nothing.
   class Handler {
    public:
     virtual ~Handler() = default;
-    // A read has ended. If `ok`, StreamCall::Parse gives the message. If not, the client sends no
-    // more messages, but may go on to listen.
+    // Reports that a read has ended. If `ok`, StreamCall::Parse gives the message. If not, the
+    // client sends no more messages, but may go on to listen.
     virtual void OnRead(bool ok) = 0;
-    // A write has ended: another may be started.
+    // Reports that a write has ended. Another write may now be started.
     virtual void OnWritten() = 0;
-    // The client has gone away, or its deadline has passed. Finish must still be called.
+    // Reports that the client has gone away, or that its deadline has passed. Finish must still be
+    // called.
     virtual void OnCancelled() = 0;
-    // The call has ended. Comes once, last, after Finish.
+    // Reports that the call has ended. This is the last event; it comes once, after Finish.
     virtual void OnDone() = 0;
   };
 
   virtual ~StreamCall() = default;
 
-  // Sets who receives the events. Call it first, unless the call is finished at once.
+  // Sets the handler that receives the events. Call it first, unless the call is finished at once.
   virtual void Serve(Handler* handler) = 0;
   virtual void StartRead() = 0;
   // Decodes the message that was read last. Returns false if it is of another type.
@@ -106,17 +110,18 @@ class StreamCall {
   CallTimer timer;
 
  private:
-  // Does the edge's part of Finish.
+  // Does the front end's part of Finish.
   virtual void OnFinish(const Status& status) = 0;
 };
 
 struct Method {
   std::string_view path;  // as gRPC names it: "/etcdserverpb.KV/Put"
-  // It changes something, so its context needs the session and whether the call was sent on.
+  // Whether the method changes something. If so, its context needs `session` and `forwarded`.
   bool changes = false;
   bool is_frequent = false;  // many clients call it at the same time
-  bool streams = false;      // it answers with any number of messages
-  // Serves a call, without blocking. Thread-safe. Each method has one of the two.
+  bool streams = false;      // the method answers with any number of messages
+  // Serves a call, without blocking. Thread-safe. Each method has exactly one of these two
+  // functions.
   std::function<void(ServerCall*)> serve = nullptr;
   std::function<void(StreamCall*)> serve_stream = nullptr;
 };
@@ -126,9 +131,9 @@ using Methods = std::vector<Method>;
 // Returns the method with this path, or null.
 const Method* FindMethod(const Methods& methods, std::string_view path);
 
-// Calls a method of this process. For edges that have a request of its type at hand. `done` gets the
-// answer, once, on a thread of the method's, and must not block. The path must be in the table.
-// `Request` and `Response` are the method's.
+// Calls a method within this process, with a request that is already decoded. `done` gets the
+// answer, once, on one of the method's threads, and must not block. The path must be in the table.
+// `Request` and `Response` must be the method's types.
 template <typename Response, typename Request>
 void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
           Done<Response> done) {
@@ -157,7 +162,7 @@ void Call(const Methods& methods, std::string_view path, Request request, Reques
   FindMethod(methods, path)->serve(call);
 }
 
-// Like Call, but waits for the answer.
+// Calls a method as Call does, but waits for the answer and returns it.
 template <typename Response, typename Request>
 std::pair<Status, Response> Ask(const Methods& methods, std::string_view path, Request request,
                                 RequestContext context) {

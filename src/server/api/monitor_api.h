@@ -20,7 +20,7 @@ namespace raftkv::server {
 // Returns the node's current metrics. May wait for the disk.
 using CollectMetrics = std::function<std::vector<prometheus::MetricFamily>()>;
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe. They don't block unless their comment says so.
 class MonitorApi {
  public:
   struct Parts {
@@ -34,12 +34,13 @@ class MonitorApi {
     Dialer dialer;                // connects to their client URLs
     CollectMetrics metrics;       // empty: reports have no metrics
   };
-  // All parts must outlive it.
+  // Keeps the parts, which must outlive this object.
   explicit MonitorApi(Parts parts) : parts_(std::move(parts)) {}
 
   void Report(raftkvpb::ReportRequest request, const RequestContext& context,
               Done<raftkvpb::ReportResponse> done);
-  // Calls that overlap share one answer, so that any number of viewers keep only one thread busy.
+  // Collects the reports of all members. Calls that overlap share one answer, so that any number of
+  // viewers keep only one thread busy.
   void Overview(raftkvpb::OverviewRequest request, const RequestContext& context,
                 Done<raftkvpb::OverviewResponse> done);
   void Log(raftkvpb::LogRequest request, const RequestContext& context,
@@ -47,7 +48,8 @@ class MonitorApi {
 
  private:
   raftkvpb::ReportResponse OwnReport() const;
-  // These two block. `token` identifies the user to the other members.
+  // Ask all members, or one, for a report. Both block. `token` identifies the user to the other
+  // members.
   raftkvpb::OverviewResponse AskAll(const std::string& token) const;
   void AskOne(const std::string& token, raftkvpb::MemberOverview* overview) const;
 

@@ -1,4 +1,4 @@
-// Everything that clients and administrators can ask of a node.
+// Serves everything that clients and administrators can ask of a node.
 #pragma once
 
 #include "common/membership.h"
@@ -39,7 +39,7 @@ class NodeApi {
     CollectMetrics metrics = nullptr;
     Index last_rights_change = {};  // see Recovered
   };
-  // All parts must outlive it. `base` is as for ClusterApi.
+  // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
 
   Alarms& alarms() { return alarms_; }
@@ -50,10 +50,11 @@ class NodeApi {
   LeaseApi& leases() { return leases_; }
   const Methods& methods() const { return methods_; }
   const CallMetrics& calls() const { return calls_; }
-  // For calls of LocalStream.
+  // Returns the pool that delivers the events of LocalStream calls.
   WorkerPool* local_events() { return &local_events_; }
 
-  // Ends the calls that would otherwise go on for ever, and those that come later.
+  // Ends all watch and lease renewal streams, including those that are opened later. They would
+  // otherwise go on for ever.
   void StopStreams() {
     watch_.StopStreams();
     leases_.StopStreams();
@@ -62,7 +63,7 @@ class NodeApi {
   void Stop() { admin_.Stop(); }
 
  private:
-  // How a method is used; see Method.
+  // Says how a method is used; see Method.
   struct Use {
     bool changes = false;
     bool is_frequent = false;
@@ -74,8 +75,8 @@ class NodeApi {
   template <typename Api, typename Request, typename Response>
   Method Unary(std::string_view path, Use use, Api* api,
                void (Api::*method)(Request, const RequestContext&, Done<Response>));
-  // Returns a method that exchanges messages with its client. It asks the gate itself, because each
-  // message may need other rights.
+  // Returns a method that exchanges messages with its client. Such a method asks the gate itself,
+  // because each message may need other rights.
   template <typename Request, typename Api>
   Method TwoWay(std::string_view path, bool streams, Api* api, void (Api::*method)(StreamCall*));
   void Snapshot(ServerCall* call);

@@ -1,4 +1,4 @@
-// One stream of lease renewals (LeaseKeepAlive).
+// Serves one stream of lease renewals (LeaseKeepAlive).
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,8 @@
 
 namespace raftkv::server {
 
-// Answers each request in the order in which they came. Thread-safe. It keeps itself while the call
-// lasts.
+// Answers the requests in the order in which they came. Thread-safe. The object keeps itself alive
+// while the call lasts.
 class RenewalStream final : public StreamCall::Handler,
                             public std::enable_shared_from_this<RenewalStream> {
  public:
@@ -24,7 +24,7 @@ class RenewalStream final : public StreamCall::Handler,
     std::function<void(int64_t id, std::function<void(StatusOr<LeaseStanding>)> done)> renew;
     // Returns the header of an answer, as of now.
     std::function<etcdserverpb::ResponseHeader()> header;
-    // The call has ended.
+    // Reports that the call has ended.
     std::function<void(const std::shared_ptr<RenewalStream>&)> gone;
   };
 
@@ -49,7 +49,7 @@ class RenewalStream final : public StreamCall::Handler,
   void OnDone() override;
 
   void OnRenewed(uint64_t number, const StatusOr<LeaseStanding>& standing);
-  // The caller of these must hold mutex_.
+  // Call these two only with mutex_ held.
   void WriteNext();
   void FinishOnce(const Status& status);
 
@@ -60,7 +60,7 @@ class RenewalStream final : public StreamCall::Handler,
 
   std::mutex mutex_;
   std::deque<Answer> answers_;  // to requests that were read
-  uint64_t first_ = 0;          // the number of the first of them
+  uint64_t first_ = 0;          // the number of the first entry in answers_
   bool writing_ = false;
   bool paused_ = false;  // too many answers wait: nothing is read
   bool read_all_ = false;

@@ -1,4 +1,4 @@
-// Holds what an edge (gRPC, HTTP) knows about a request besides the request itself.
+// Holds what a front end (gRPC, HTTP) knows about a request besides the request itself.
 #pragma once
 
 #include <chrono>
@@ -16,9 +16,9 @@ namespace raftkv::server {
 struct RequestContext {
   // Makes a retried write safe (store/tables/session_table.h). Absent: a retry is a new write.
   store::SessionRef session;
-  // Another member has sent this request on. It is not sent on again.
+  // Whether another member has forwarded this request. If so, it is not forwarded again.
   bool forwarded = false;
-  // The client wants an error rather than to wait while this node knows no leader.
+  // Whether the client wants an error instead of waiting while this node knows no leader.
   bool requires_leader = false;
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
@@ -45,8 +45,8 @@ template <typename Response>
 using Done = std::function<void(Status, Response&&)>;
 
 // Reads a session from the two fields that carry it: the client's id and its sequence number, each
-// nullopt if the request has no such field. kInvalidArgument for half a session, which would not
-// protect the retry it is meant for.
+// nullopt if the request has no such field. Returns kInvalidArgument if only one field is present,
+// because that would not make a retry safe.
 StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,
                                         std::optional<std::string_view> sequence);
 

@@ -1,5 +1,5 @@
-// The way that every request takes, whichever service it belongs to: a write through the log, a
-// read after a read barrier.
+// Carries out the requests of all services: sends writes through the log, and runs reads after a
+// read barrier.
 #pragma once
 
 #include <atomic>
@@ -23,7 +23,7 @@
 
 namespace raftkv::server {
 
-// Thread-safe; nothing here blocks.
+// All functions are thread-safe and don't block.
 class RequestPath {
  public:
   struct Options {
@@ -32,13 +32,13 @@ class RequestPath {
     uint64_t request_bytes_max = 0;
   };
 
-  // All pointers must outlive it. `store` is the one that requests are applied to. Reads of one key
-  // run on the thread of `event_loop` (null: there is none) if that takes no wait, and all others
-  // on `readers`.
+  // Keeps the pointers, which must outlive this object. `store` is the one that requests are
+  // applied to. Reads of one key run on the thread of `event_loop` (null: there is none) if they
+  // need not wait. All other reads run on `readers`.
   RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
               RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers);
 
-  // Sets everything but the revision.
+  // Sets all fields of `header` except the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
 
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
@@ -46,15 +46,15 @@ class RequestPath {
   void Submit(store::CommandType type, const Request& request, const RequestContext& context,
               Done<Response> done);
 
-  // Proposes a command of the node's own, whatever the alarms and the load.
+  // Proposes a command on the node's own behalf, regardless of alarms and load.
   void SubmitOwn(store::CommandType type, const std::string& body,
                  std::function<void(Status)> done);
 
-  // How to carry out a read.
+  // Says how to carry out a read.
   template <typename Response>
   struct Reading {
     std::function<StatusOr<Response>()> read;
-    // Does the same without waiting for anything, or returns nullopt. May be null.
+    // Does what `read` does without waiting for anything, or returns nullopt. May be null.
     std::function<std::optional<StatusOr<Response>>()> read_at_once;
     Done<Response> done;
   };
@@ -144,8 +144,9 @@ void RequestPath::Answer(const Reading<Response>& reading, StatusOr<Response> re
   reading.done(Status::Ok(), *std::move(response));
 }
 
-// Waking a reader thread takes longer than reading a key from memory. But nothing on the event loop
-// may wait for the disk, and many reads must not delay heartbeats.
+// Reads on the event loop if possible, and otherwise on a reader thread. Waking a reader thread
+// takes longer than reading a key from memory. But nothing on the event loop may wait for the disk,
+// and many reads must not delay heartbeats.
 template <typename Response>
 void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
   if (reading->read_at_once && event_loop_ != nullptr && event_loop_->HasTime()) {

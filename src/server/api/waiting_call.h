@@ -1,4 +1,4 @@
-// The base class of those calls of Lock and Election that wait for keys to change.
+// Lets calls of the Lock and Election services wait for keys to change.
 #pragma once
 
 #include <memory>
@@ -13,11 +13,11 @@
 
 namespace raftkv::server {
 
-// The parts of the node that Lock and Election use. All must outlive the calls.
+// Points to the parts of the node that Lock and Election use. All must outlive the calls.
 struct QueueParts {
   const RequestPath* path = nullptr;
   const Gate* gate = nullptr;
-  const Methods* methods = nullptr;  // which they call for their client
+  const Methods* methods = nullptr;  // called on behalf of the client
   WorkerPool* events = nullptr;      // for LocalStream
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
@@ -30,8 +30,9 @@ struct QueueParts {
   }
 };
 
-// One call. It goes from step to step, one at a time: each step ends by beginning the next or by
-// finishing the call. It keeps itself while the call lasts.
+// Serves one call as a series of steps, which a subclass implements. One step runs at a time, and
+// ends by beginning the next or by finishing the call. The object keeps itself alive while the call
+// lasts.
 class WaitingCall : public StreamCall::Handler, public std::enable_shared_from_this<WaitingCall> {
  public:
   WaitingCall(StreamCall* call, const QueueParts* parts) : parts_(parts), call_(call) {}
@@ -41,11 +42,11 @@ class WaitingCall : public StreamCall::Handler, public std::enable_shared_from_t
 
  protected:
   // --- Steps, for the call to implement. ---
-  // The request has come: StreamCall::Parse gives it.
+  // Handles the request, which StreamCall::Parse decodes.
   virtual void OnRequest() = 0;
-  // What WaitFor waited for has happened, or may have.
+  // Continues after the change that WaitFor waited for has happened, or may have happened.
   virtual void OnChanged() = 0;
-  // The client has gone while this waited.
+  // Ends the call after the client has gone away during a wait.
   virtual void OnLeft() = 0;
   void OnWritten() override {}
 

@@ -18,8 +18,8 @@ constexpr size_t kWaitingBytesMax = 64 << 20;
 
 }  // namespace
 
-// Passes events from the edge's thread to the hub's, and the hub's wishes to the call. Lives until
-// the call is done.
+// Passes events from the front end's thread to the hub's, and the hub's answers to the call. Lives
+// until the call is done.
 class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
  public:
   Client(WatchApi* api, StreamCall* call) : api_(api), call_(call), context(call->context) {}

@@ -1,4 +1,4 @@
-// etcd's Watch service: runs the hub of all watches on a thread of its own.
+// Serves etcd's Watch service. Runs the WatchHub, which holds all watches, on a thread of its own.
 #pragma once
 
 #include <atomic>
@@ -38,8 +38,8 @@ class WatchApi final : private store::ChangeObserver, private WatchIo {
     RaftLoop* raft_loop = nullptr;
     WorkerPool* readers = nullptr;
   };
-  // All parts must outlive it. Streams whose clients want a leader end when none was known at three
-  // checks, an `election_timeout` apart.
+  // Keeps the parts, which must outlive this object. Streams whose clients want a leader end when
+  // none was known at three checks, an `election_timeout` apart.
   WatchApi(const Parts& parts, const WatchHubOptions& options,
            std::chrono::milliseconds election_timeout);
   // Ends the thread. All calls must have ended.
@@ -47,7 +47,7 @@ class WatchApi final : private store::ChangeObserver, private WatchIo {
 
   // Serves one stream of watches.
   void Watch(StreamCall* call);
-  // Ends all streams, and those that come later.
+  // Ends all streams, including those that are opened later.
   void StopStreams();
 
   WatchStats stats() const;
@@ -55,7 +55,7 @@ class WatchApi final : private store::ChangeObserver, private WatchIo {
  private:
   class Client;
 
-  // What the hub's thread is told.
+  // These structs are the messages to the hub's thread.
   struct Opened {
     Client* client;
   };
@@ -63,7 +63,7 @@ class WatchApi final : private store::ChangeObserver, private WatchIo {
     Client* client;
     etcdserverpb::WatchRequest request;
     // Set if this member would have refused the request, and has caught up with the cluster to
-    // check again. An error if it could not.
+    // check again. Holds an error if it could not catch up.
     std::optional<Status> caught_up = {};
   };
   struct Written {

@@ -16,7 +16,7 @@
 
 namespace raftkv::server {
 
-// Which calls are in the log. Refused ones always are.
+// Selects which calls are logged. Refused ones always are.
 enum class AuditLevel {
   kAuth,   // logins, and all calls about users and roles
   kWrite,  // also changes of keys, leases and members
@@ -29,17 +29,17 @@ struct AuditEntry {
   std::string user;       // empty: nobody was logged in
   std::string address;
   std::string certificate_name;
-  std::string keys;  // what it is about: a key, a range or a name; never a value or a password
+  std::string keys;  // the call's subject: a key, a range or a name; never a value or a password
   Status result;
 };
 
-// Thread-safe. Never delays a call: if the disk is too slow, lines are dropped, and the log says
-// how many.
+// Writes on its own thread, so it never delays a call. All functions are thread-safe. If the disk
+// is too slow, lines are dropped, and the log says how many.
 class AuditLog {
  public:
   // Opens the file to append to it, or creates it, readable only by its owner. If the file is
-  // renamed, as logrotate does, the next line goes to a new file. kIoError if the file can't be
-  // opened now; later errors are logged.
+  // renamed, as logrotate does, the next line goes to a new file. Returns kIoError if the file
+  // can't be opened now; later errors are logged.
   static StatusOr<std::unique_ptr<AuditLog>> Open(const std::string& path, AuditLevel level,
                                                   NodeId member);
   ~AuditLog();  // Writes the lines that still wait.
@@ -65,7 +65,7 @@ class AuditLog {
   // Used by the thread only.
   int file_;
   uint64_t dropped_told_ = 0;
-  bool failing_ = false;  // said so in the log
+  bool failing_ = false;  // a failure to write was already reported
   std::thread thread_;    // last: it uses all of the above
 };
 

@@ -1,4 +1,4 @@
-// The options for authentication and the audit log.
+// Holds the options for authentication and the audit log.
 #pragma once
 
 #include <chrono>

@@ -8,11 +8,11 @@
 
 namespace raftkv::server {
 
-// Encodes with the standard alphabet and with padding instead, for JSON.
+// Encodes with the standard alphabet and with padding, for JSON.
 std::string ToBase64(std::string_view bytes);
 
 std::string ToBase64Url(std::string_view bytes);
-// Returns nullopt for a text that ToBase64Url would never return.
+// Decodes `text`. Returns nullopt for a text that ToBase64Url would never return.
 std::optional<std::string> FromBase64Url(std::string_view text);
 
 }  // namespace raftkv::server

@@ -1,11 +1,11 @@
-// What a client sends with a request to say who it is.
+// Holds what a client sends with a request to say who it is.
 #pragma once
 
 #include <string>
 
 namespace raftkv::server {
 
-// Only the certificate has been checked, by TLS.
+// Holds the values as they came. Only the certificate has been checked, by TLS.
 struct Credentials {
   std::string token;
   std::string certificate_name;  // the common name in the client's certificate; empty: none

@@ -12,7 +12,7 @@
 
 namespace raftkv::server {
 
-// The options in --auth-token=jwt,..., which are etcd's.
+// Holds the options in --auth-token=jwt,..., which are etcd's.
 struct JwtOptions {
   std::string sign_method;       // e.g. RS256
   std::string private_key_file;  // empty: tokens are only checked
@@ -20,7 +20,7 @@ struct JwtOptions {
   std::chrono::seconds ttl{300};
 };
 
-// Thread-safe.
+// All functions are thread-safe.
 class Jwt {
  public:
   using Clock = std::chrono::system_clock;
@@ -31,15 +31,16 @@ class Jwt {
     Clock::time_point expiry = {};
   };
 
-  // Reads the keys. kInvalidArgument if a key is missing or does not fit the signing method.
+  // Reads the keys. Returns kInvalidArgument if a key is missing or does not fit the signing
+  // method.
   static StatusOr<std::unique_ptr<Jwt>> Open(const JwtOptions& options);
   ~Jwt();
 
-  // Returns a signed token that expires `ttl` from now; `claims.expiry` is ignored.
+  // Returns a signed token that expires `ttl` from now; `claims.expiry` is ignored. Returns
   // kFailedPrecondition without a private key.
   StatusOr<std::string> Make(const Claims& claims, Clock::time_point now) const;
-  // ErrInvalidAuthToken if the token was not signed with the key and the method, has expired, or
-  // names no user.
+  // Returns the claims of a token, or ErrInvalidAuthToken if the token was not signed with the key
+  // and the method, has expired, or names no user.
   StatusOr<Claims> Check(const std::string& token, Clock::time_point now) const;
 
  private:

@@ -23,24 +23,26 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class Logins {
  public:
   using Clock = std::chrono::system_clock;
   template <typename T>
   using Done = std::function<void(StatusOr<T>)>;
 
-  // `jwt` makes and checks JSON web tokens; null: clients get simple tokens (tokens.h).
+  // Uses `jwt` to make and check JSON web tokens. If it is null, clients get simple tokens
+  // (tokens.h).
   explicit Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt = nullptr);
-  ~Logins();  // Stops.
+  ~Logins();  // Calls Stop.
 
-  // Returns the user who makes a request, without checking that the user exists. A token counts
-  // more than a certificate, and an invalid token is an error. ErrUserEmpty if there is neither.
+  // Returns the user who makes a request, without checking that the user exists. A token takes
+  // precedence over a certificate, and an invalid token is an error. Returns ErrUserEmpty if there
+  // is neither.
   StatusOr<store::Caller> Identify(const store::AuthState& state, const Credentials& credentials);
 
-  // Checks a password and gives `done` a token, at once or later on another thread. ErrAuthFailed
-  // if the password is wrong. That takes as long if the user does not exist or has no password, so
-  // that nobody can find out which users exist.
+  // Checks a password and gives `done` a token, at once or later on another thread. Fails with
+  // ErrAuthFailed if the password is wrong. The check takes just as long if the user does not exist
+  // or has no password, so that nobody can find out which users exist.
   void LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
              const std::string& password, Done<std::string> done);
 
@@ -72,9 +74,9 @@ class Logins {
   const AuthOptions options_;
   const std::unique_ptr<Jwt> jwt_;
   Tokens tokens_;
-  const std::string own_key_;  // of this process; nobody else ever sees it
+  const std::string own_key_;  // a secret key that never leaves this process
   std::once_flag dummy_made_;
-  std::string dummy_hash_;  // of nobody's password; made when it is first needed
+  std::string dummy_hash_;  // the hash of nobody's password; made when it is first needed
   std::atomic<uint64_t> comparisons_{0};
   std::atomic<size_t> waiting_{0};
   std::atomic<bool> stopped_{false};
@@ -82,8 +84,8 @@ class Logins {
   // A question is an HMAC, made with own_key_, of a password and the hash to compare it with.
   std::mutex mutex_;
   std::unordered_set<std::string> right_;                // questions whose password was right
-  std::map<std::string, std::vector<Verdict>> pending_;  // who waits for each comparison
-  size_t pending_verdicts_ = 0;                          // in all of pending_
+  std::map<std::string, std::vector<Verdict>> pending_;  // the callbacks that wait, by question
+  size_t pending_verdicts_ = 0;                          // the number of callbacks in pending_
 
   WorkerPool workers_;  // last: it uses all of the above
 };

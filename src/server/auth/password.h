@@ -8,13 +8,13 @@
 
 namespace raftkv::server {
 
-// The work doubles with each step.
+// The limits and the default of bcrypt's cost. The work doubles with each step.
 inline constexpr int kBcryptCostMin = 4;
 inline constexpr int kBcryptCostMax = 31;
 inline constexpr int kBcryptCostDefault = 10;
 
-// Returns the hash, made with a random salt. kInvalidArgument if bcrypt would ignore a part of the
-// password: one of more than 72 bytes, or with a zero byte. Thread-safe.
+// Returns the hash, made with a random salt. Returns kInvalidArgument if the password has more than
+// 72 bytes or a zero byte, because bcrypt would ignore a part of it. Thread-safe.
 StatusOr<std::string> HashPassword(const std::string& password, int cost);
 
 // Returns whether bcrypt would ignore a part of the password. No user can have such a password.

@@ -17,13 +17,13 @@
 
 namespace raftkv::server {
 
-// Not thread-safe: each thread that receives calls has its own.
+// This class is not thread-safe, so each thread that receives calls has its own object.
 class RecentLogins {
  public:
   using Clock = std::chrono::system_clock;
 
-  // Everything is forgotten at each full tenth of a second. JSON web tokens expire at full seconds,
-  // so none is remembered for longer than it is valid.
+  // Sets how long logins are remembered: all are forgotten at each full tenth of a second. JSON web
+  // tokens expire at full seconds, so none is remembered for longer than it is valid.
   using Period = std::chrono::duration<int64_t, std::deci>;
 
   struct Login {

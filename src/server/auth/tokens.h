@@ -20,20 +20,20 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class Tokens {
  public:
   using Clock = std::chrono::system_clock;
 
-  // A token is valid for `ttl` after the login and, on each member, for `ttl` after it was last
-  // used there.
+  // Sets the lifetime of tokens. A token is valid for `ttl` after the login and, on each member,
+  // for `ttl` after it was last used there.
   explicit Tokens(std::chrono::milliseconds ttl) : ttl_(ttl) {}
 
   // Returns a new token for a user who has logged in.
   std::string Make(const store::AuthState& state, const store::Caller& caller,
                    Clock::time_point now) const;
 
-  // Returns the user whom the token names. ErrInvalidAuthToken if the token is forged or has
+  // Returns the user whom the token names, or ErrInvalidAuthToken if the token is forged or has
   // expired.
   StatusOr<store::Caller> Check(const store::AuthState& state, const std::string& token,
                                 Clock::time_point now);
@@ -50,7 +50,7 @@ class Tokens {
 
   const std::chrono::milliseconds ttl_;
   std::mutex mutex_;
-  std::string key_;                               // that signed the tokens in known_
+  std::string key_;                               // the key that signed the tokens in known_
   std::unordered_map<std::string, Known> known_;  // valid tokens that were used here
   Clock::time_point last_sweep_;
 };

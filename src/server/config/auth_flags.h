@@ -13,7 +13,7 @@ class App;
 
 namespace raftkv::server {
 
-// The values of the flags that must be parsed before they go into ServerOptions.
+// Holds the values of the flags that must be parsed before they go into ServerOptions.
 struct AuthFlags {
   std::string token = "simple";
   uint32_t token_ttl_s = 300;

@@ -5,7 +5,8 @@
 
 namespace raftkv::server {
 
-// Turns a duration (5s, 1m30s, 0.5s) into milliseconds, in place. Returns what is wrong, or nothing.
+// Turns a duration (5s, 1m30s, 0.5s) into milliseconds, in place. Returns an error message, or ""
+// on success.
 std::string DurationToMs(std::string& text);
 
 }  // namespace raftkv::server

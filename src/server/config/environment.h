@@ -16,10 +16,10 @@ struct Environment {
   std::vector<std::string> unknown;  // variables that begin with ETCD_ but name no flag
 };
 
-// Returns the flags of `app` that `variables` set. `variables` are "NAME=value" and end with a
-// null pointer; null means none. A flag in `arguments` overrides its variable. As in etcd, empty
-// variables are ignored, and if there is a config file, so are all variables except
-// ETCD_CONFIG_FILE.
+// Returns the flags of `app` that `variables` set. `variables` are "NAME=value" and end with a null
+// pointer; null means none. A flag in `arguments` overrides its variable. As in etcd, empty
+// variables are ignored. If there is a config file, all variables except ETCD_CONFIG_FILE are
+// ignored.
 Environment ReadEnvironment(const CLI::App& app, const std::vector<std::string>& arguments,
                             const char* const* variables);
 

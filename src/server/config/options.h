@@ -1,4 +1,4 @@
-// The settings of a node: parsed and checked from flags and the config file.
+// Reads the settings of a node from flags and the config file, and checks them.
 #pragma once
 
 #include <cstdint>
@@ -16,20 +16,20 @@
 
 namespace raftkv::server {
 
-// One member of --initial-cluster.
+// Describes one member of --initial-cluster.
 struct MemberOptions {
   std::string name;
   NodeId id;
   Url peer_url;
 };
 
-// How much history of the keys the leader keeps. If both are 0, it keeps everything.
+// Says how much history of the keys the leader keeps. If both are 0, it keeps everything.
 struct AutoCompaction {
   uint64_t period_ms = 0;  // keeps what is newer than this
   uint64_t revisions = 0;  // keeps this many of the latest revisions
 };
 
-// Flags that etcd also has keep etcd's names, meanings and defaults.
+// Holds the settings of a node. Flags that etcd also has keep etcd's names, meanings and defaults.
 struct ServerOptions {
   std::string name = "default";
   std::string data_dir;  // default: ./<name>.raftkv
@@ -50,8 +50,9 @@ struct ServerOptions {
   std::string initial_cluster_token = "raftkv-cluster";
   uint32_t heartbeat_interval_ms = 100;
   uint32_t election_timeout_ms = 1000;
-  // A snapshot chunk must hold a record of this size with its key escaped to twice its length
-  // (store/snapshot/snapshot_format.h), and a peer link must carry an append of it.
+  // The size of the largest request. A snapshot chunk must hold a record of this size with its key
+  // escaped to twice its length (store/snapshot/snapshot_format.h), and a connection between
+  // members must carry an append message with such a record.
   uint64_t max_request_bytes = 1536 * 1024;
   uint32_t max_txn_ops = 128;
   uint32_t max_inflight_requests = 20000;
@@ -72,14 +73,14 @@ struct ServerOptions {
   uint64_t replay_entries_max = 40'000;
   uint64_t replay_bytes_max = 48ull << 20;
   uint64_t replay_ms_max = 500;
-  uint64_t snapshot_rate_bytes = 100ull << 20;       // a second; 0: no limit
+  uint64_t snapshot_rate_bytes = 100ull << 20;       // per second; 0: no limit
   uint64_t free_space_reserve_bytes = 256ull << 20;  // below it: alarm NOSPACE; 0: off
   uint64_t corrupt_check_time_s = 3600;              // 0: off
   AutoCompaction auto_compaction;
   AuthOptions auth;
-  uint64_t defrag_rate_bytes = 32ull << 20;  // a second; 0: no limit
+  uint64_t defrag_rate_bytes = 32ull << 20;  // per second; 0: no limit
   uint32_t max_learners = 3;
-  // How often quiet watches that want it are told that they have missed nothing.
+  // How often idle watches that ask for progress are told that they have missed nothing.
   uint64_t watch_progress_interval_ms = 600'000;
   std::string log_level = "info";
   std::string log_format = "text";
@@ -87,11 +88,11 @@ struct ServerOptions {
   ClusterId cluster_id;
   NodeId id;
 
-  // How long a request may wait for its result: 5 s plus two election timeouts, as in etcd.
+  // Returns how long a request may wait for its result: 5 s plus two election timeouts, as in etcd.
   uint64_t RequestTimeoutMs() const { return 5000 + 2ull * election_timeout_ms; }
 };
 
-// The result of reading the command line.
+// Holds the result of reading the command line.
 struct ParsedOptions {
   ServerOptions options;
   bool exit_now = false;  // --help or --version: print `output` and exit
@@ -111,7 +112,7 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
 std::string Version();
 
 // The etcd release whose client API this implements; clients choose features by it. Kubernetes asks
-// for progress of watches from this one on.
+// for the progress of watches only from this release on.
 inline constexpr char kEtcdApiVersion[] = "3.5.13";
 
 }  // namespace raftkv::server

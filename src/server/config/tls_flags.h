@@ -12,7 +12,7 @@ class App;
 
 namespace raftkv::server {
 
-// The values of the flags that must be parsed or checked before they go into ServerOptions.
+// Holds the values of the flags that must be parsed or checked before they go into ServerOptions.
 struct TlsFlags {
   bool client_cert_auth = false;
   bool peer_client_cert_auth = false;

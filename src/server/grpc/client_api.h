@@ -1,5 +1,5 @@
-// The client-facing gRPC server: the methods of api/methods.h, health and reflection. Methods that
-// this version does not have answer UNIMPLEMENTED.
+// Runs the gRPC server for clients, with the methods of api/methods.h, health and reflection.
+// Methods that this version does not have answer UNIMPLEMENTED.
 #pragma once
 
 #include <chrono>
@@ -18,22 +18,21 @@ namespace raftkv::server {
 
 class ClientApi {
  public:
-  // Binds the addresses and serves on `loop`. Returns kUnavailable if an address can't be bound, and
-  // names it. `certificates` may be null if no URL is https.
-  // `take_http` gets the sockets of clients that speak HTTP/1 (ConnectionAcceptor::SetHttp).
-  // `connections` limits the connections. `methods`, `loop`, `certificates` and `connections` must
-  // outlive the result.
+  // Binds the addresses and serves on `loop`. Returns kUnavailable if an address can't be bound,
+  // and names it. `certificates` may be null if no URL is https. `take_http` gets the sockets of
+  // clients that speak HTTP/1 (ConnectionAcceptor::SetHttp). `connections` limits the connections.
+  // `methods`, `loop`, `certificates` and `connections` must outlive the result.
   static StatusOr<std::unique_ptr<ClientApi>> Start(const ServerOptions& options,
                                                     const tls::CertificateFiles* certificates,
                                                     const Methods& methods, rpc::EventLoop* loop,
                                                     ConnectionLimit* connections,
                                                     ConnectionAcceptor::Take take_http);
 
-  // Sets what grpc.health.v1 answers. Any thread.
+  // Sets what grpc.health.v1 answers. Thread-safe.
   void SetServing(bool serving) { health_.SetServing(serving); }
 
-  // Refuses new calls and waits for those under way until `deadline`, then cancels them; the loop
-  // must run.
+  // Refuses new calls and waits for those under way until `deadline`, then cancels them. The event
+  // loop must be running.
   void Shutdown(std::chrono::system_clock::time_point deadline);
 
  private:

@@ -1,4 +1,4 @@
-// grpc.health.v1: says whether this node serves requests.
+// Serves grpc.health.v1, which says whether this node serves requests.
 #pragma once
 
 #include <memory>
@@ -11,7 +11,7 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class HealthService {
  public:
   HealthService() = default;
@@ -21,12 +21,12 @@ class HealthService {
   // Adds the service's methods, which use this object.
   void AddTo(Methods* methods);
 
-  // Sets what is answered, and tells those who watch. Before the first call, this node does not
-  // serve.
+  // Sets the status, and sends it to the clients that watch it. Until the first call, the status is
+  // "not serving".
   void SetServing(bool serving);
 
-  // Ends all watches, which have no end of their own. Call it before the server is shut down, which
-  // would wait for them.
+  // Ends all watches, which never end by themselves. Call it before shutting the server down,
+  // because the shutdown would wait for them.
   void End();
 
  private:

@@ -15,17 +15,17 @@ namespace raftkv::server {
 
 class MethodServer {
  public:
-  // Messages from clients may have up to `message_bytes_max` bytes. `methods` and `loop` must outlive
-  // this object.
+  // Serves `methods` on `loop`. Messages from clients may have up to `message_bytes_max` bytes.
+  // `methods` and `loop` must outlive this object.
   MethodServer(const Methods& methods, rpc::EventLoop* loop, const rpc::ByteStreams& streams,
                size_t message_bytes_max);
 
-  // See rpc::Server.
+  // Forward to the functions of the same name in rpc::Server.
   void Take(int socket, bool is_tls) { server_.Take(socket, is_tls); }
   void Shutdown(std::chrono::system_clock::time_point deadline) { server_.Shutdown(deadline); }
 
  private:
-  // See method_server.cc.
+  // These types are described in method_server.cc.
   struct CallFields;
   class Incoming;
   class Served;

@@ -1,4 +1,4 @@
-// grpc.reflection.v1alpha: says what the client port offers, for grpcurl and the like.
+// Serves grpc.reflection.v1alpha, which tells tools such as grpcurl what the client port offers.
 #pragma once
 
 #include <string>
@@ -10,16 +10,16 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class ReflectionService {
  public:
-  // `services` are the full names of those to list.
+  // Takes the full names of the services to list.
   explicit ReflectionService(std::vector<std::string> services) : services_(std::move(services)) {}
 
   // Adds the service's method, which uses this object.
   void AddTo(Methods* methods);
 
-  // Returns the answer to one request, by the descriptors that are linked into this program.
+  // Returns the answer to one request, using the descriptors that are linked into this program.
   grpc::reflection::v1alpha::ServerReflectionResponse Answer(
       const grpc::reflection::v1alpha::ServerReflectionRequest& request) const;
 

@@ -15,15 +15,15 @@ namespace raftkv::server {
 // Returns whether AddHealthRoutes handles this path.
 bool IsHealthPath(std::string_view path);
 
-// Returns whether the path is a probe's: its answer contains the node's health and none of its
+// Returns whether the path is a probe's, whose answer contains the node's health and none of its
 // data.
 bool IsProbePath(std::string_view path);
 
-// Returns what the answer for such a path may have to wait for.
+// Returns what the answer for one of the paths of AddHealthRoutes may have to wait for.
 HttpWait HealthWaitsFor(std::string_view path);
 
-// Adds handlers for these paths to `server`. `api` must outlive it. `metrics` returns the text of
-// /metrics.
+// Adds handlers for /health, /livez, /readyz and /metrics to `server`. `api` must outlive `server`.
+// `metrics` returns the text of /metrics.
 void AddHealthRoutes(httplib::Server* server, NodeApi* api,
                      const std::function<std::string()>& metrics);
 

@@ -1,4 +1,4 @@
-// The HTTP edge: the REST API on keys, health, version and metrics. See docs/rest-api.md.
+// Serves HTTP: the REST API for keys, and health, version and metrics. See docs/rest-api.md.
 #pragma once
 
 #include <chrono>
@@ -22,14 +22,14 @@ class HttpApi {
                                                   const tls::CertificateFiles* certificates,
                                                   NodeApi* api,
                                                   std::function<std::string()> metrics);
-  ~HttpApi();  // Stops.
+  ~HttpApi();  // Stops serving at once.
 
   // Serves a connection that was accepted on another port, and takes ownership of its socket.
   // `is_tls` says whether the client will begin with a TLS handshake.
   void Take(int socket, bool is_tls);
 
-  // Takes no more requests, finishes those under way; what is not finished by `deadline` is cut
-  // off. Idempotent.
+  // Takes no more requests, finishes those under way, and cuts off what is not finished by
+  // `deadline`. Idempotent.
   void Stop(std::chrono::system_clock::time_point deadline);
 
  private:

@@ -1,4 +1,4 @@
-// How REST shows errors, keys and values in JSON.
+// Converts errors, keys and values to JSON for the REST API.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -10,13 +10,13 @@
 
 namespace raftkv::server {
 
-// `{"error":{"code":...,"message":...}}`, on one line.
+// Returns `{"error":{"code":...,"message":...}}`, on one line.
 std::string ErrorJson(const HttpRefusal& error);
 
 // Converts an error to its HTTP form.
 HttpRefusal RefusalOf(const Status& status);
 
-// A key with its revisions; key and value are base64, as in etcd's JSON.
+// Returns a key with its revisions as JSON. Key and value are base64, as in etcd's JSON.
 nlohmann::json KeyJson(const mvccpb::KeyValue& kv, bool with_value);
 
 }  // namespace raftkv::server

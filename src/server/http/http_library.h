@@ -1,4 +1,4 @@
-// cpp-httplib's routes and answers, without its connections and threads.
+// Uses cpp-httplib to route and answer requests, without its connections and threads.
 #pragma once
 
 #include <httplib.h>
@@ -10,17 +10,18 @@
 
 namespace raftkv::server {
 
-// The library's own connections are not used: it forgets what it has read ahead, leaves bodies that
-// no handler reads to be taken for the next request, and gives each connection a thread for as long
-// as the client likes. Routes and handlers are set as the library documents it.
+// Answers requests that were read elsewhere. The library's own connections are not used, because
+// the library forgets what it has read ahead, mistakes a body that no handler reads for the next
+// request, and gives each connection a thread for as long as the client likes. Routes and handlers
+// are set as the library documents it.
 //
 // Handlers learn who the client is by CredentialsOf.
 class HttpLibrary : public httplib::Server {
  public:
-  // The whole answer to a request. Several threads may call this at once.
+  // Returns the whole answer to a request. Several threads may call this at once.
   std::string Answer(const HttpRequest& request, bool close);
 
-  // A listening socket that does not block, or -1. The caller owns it.
+  // Returns a non-blocking listening socket, or -1 on failure. The caller owns the socket.
   int Listen(const Url& url);
 
  private:

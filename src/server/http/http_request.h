@@ -1,5 +1,5 @@
 // Finds where each HTTP/1 request on a connection begins and ends, and refuses what could be read
-// in two ways. No sockets and no threads.
+// in two ways. Uses no sockets and no threads.
 #pragma once
 
 #include <cstddef>
@@ -19,15 +19,16 @@ std::string Lower(std::string_view text);
 struct HttpRequest {
   std::string method;
   std::string target;  // path and query, as they came
-  // In the order they came; names in lower case, values without blanks around them.
+  // The headers in the order they came. Names are in lower case, and values are trimmed.
   std::vector<std::pair<std::string, std::string>> headers;
   std::string body;
   bool keep_alive = false;  // the client may send another request on the connection
   // Set by the server from the connection, not by what the client sends.
-  std::string address;           // of the client
+  std::string address;           // the client's address
   std::string certificate_name;  // the common name in its certificate; empty: none
 
-  // The value of the first header with this name (in lower case); nullptr when there is none.
+  // Returns the value of the first header with this name (in lower case), or nullptr if there is
+  // none.
   const std::string* Header(std::string_view name) const;
 };
 
@@ -35,9 +36,9 @@ struct HttpRequest {
 // Grpc-Metadata-Token, and the name in its certificate.
 Credentials CredentialsOf(const HttpRequest& request);
 
-// Why a request is refused, as the answer says it.
+// Tells a client why its request is refused.
 struct HttpRefusal {
-  int status = 0;    // of HTTP
+  int status = 0;    // the HTTP status code
   std::string code;  // stable, for programs
   std::string message;
 };
@@ -52,29 +53,29 @@ class HttpRequestReader {
     kRefused,  // refusal() says why; nothing more can be read from the connection
   };
 
-  // The request line and headers together, in bytes. Browsers send the cookies of every program
-  // that ever served a page on this machine.
+  // The limit for the request line and headers together, in bytes. It is large because browsers
+  // send the cookies of every program that ever served a page on this machine.
   static constexpr size_t kHeadMax = 64 << 10;
 
-  // A body of more than `body_max` bytes is refused.
+  // Creates a reader that refuses a body of more than `body_max` bytes.
   explicit HttpRequestReader(size_t body_max) : body_max_(body_max) {}
 
-  // Takes what belongs to this request from the front of `input` and returns how many bytes that
-  // were; the rest is to be given again, with what comes after it. Returns early when the head is
-  // complete, so that the caller can refuse the request before its body: call it again then.
+  // Consumes the bytes of this request from the front of `input`, and returns their number. Pass
+  // the rest again, followed by any new bytes. Returns early when the head is complete, so that the
+  // caller can refuse the request before its body. Call it again to read the body.
   size_t Read(std::string_view input);
 
   State state() const { return state_; }
   const HttpRequest& request() const { return request_; }
   HttpRequest TakeRequest() { return std::move(request_); }
   const HttpRefusal& refusal() const { return refusal_; }
-  // A part of the request has come.
+  // Returns whether the request line has been read.
   bool started() const { return part_ != Part::kRequestLine; }
-  // The client waits for "100 Continue" before it sends the body.
+  // Returns whether the client waits for "100 Continue" before it sends the body.
   bool expects_continue() const { return expects_continue_; }
 
  private:
-  // What comes next.
+  // Names the part of the request that comes next.
   enum class Part { kRequestLine, kHeaders, kBytes, kChunkSize, kChunkEnd, kTrailers };
 
   void ReadLine(std::string_view line);
@@ -88,8 +89,8 @@ class HttpRequestReader {
   size_t body_max_;
   State state_ = State::kHead;
   Part part_ = Part::kRequestLine;
-  size_t lines_size_ = 0;    // of the head, later of the trailers
-  uint64_t bytes_left_ = 0;  // of the body, or of the chunk
+  size_t lines_size_ = 0;    // bytes read of the head, later of the trailers
+  uint64_t bytes_left_ = 0;  // bytes still to read of the body or the chunk
   bool chunked_ = false;
   bool http_1_0_ = false;
   bool expects_continue_ = false;

@@ -24,29 +24,29 @@
 
 namespace raftkv::server {
 
-// What an answer may have to wait for. Each has its own limit of requests at a time, so that none
-// holds up the others.
+// Says what an answer may have to wait for. Each kind has its own limit of concurrent requests, so
+// that no kind holds up the others.
 //
 // Answers that wait for leases or events are streams. Leases have a limit of their own, so that
 // many watches can't keep clients from renewing their leases.
 enum class HttpWait { kNothing, kOwnState, kQuorum, kKeys, kLeases, kEvents };
 
-// An answer that comes in pieces, the first of which begins with its head. The server destroys it
-// when it has ended or its client has gone.
+// Produces an answer in pieces. The first piece begins with the status line and headers. The server
+// destroys the stream when it has ended or its client has gone.
 class HttpStream {
  public:
   struct Piece {
     std::string bytes;
-    bool is_last = false;  // the connection closes behind it
+    bool is_last = false;  // the connection closes after it
   };
-  // Takes the next piece, which the server has `make` return on one of its threads. No other may
-  // follow before Next was called, and none once the stream is being destroyed. Any thread; does
-  // not block.
+  // Hands the next piece to the server, which calls `make` on one of its threads to get it. Don't
+  // call this again before Next is called, or once the stream is being destroyed. May be called on
+  // any thread, and does not block.
   using OnPiece = std::function<void(std::function<Piece()> make)>;
 
   virtual ~HttpStream() = default;
 
-  // Asks for the next piece: the client has taken the one before. Must not wait.
+  // Asks for the next piece, after the client has taken the previous one. Must not wait.
   virtual void Next() = 0;
   // Returns what is sent when there was no piece for a while, so that everybody on the way sees
   // that the connection is in use. Not called before the first piece has come. Must not wait.
@@ -82,27 +82,27 @@ class HttpHandler {
                                            HttpStream::OnPiece on_piece) const = 0;
 };
 
-// Returns the whole answer for a refused request. It says that the connection closes behind it.
+// Returns the whole answer for a refused request. It says that the connection closes after it.
 std::string FormatRefusal(int http_status, const std::string& body, bool head_only);
 
-// How long a client may take. Tests take less time.
+// Limits how long a client may take. Tests use shorter times.
 struct HttpTimes {
   std::chrono::milliseconds idle{60'000};    // between two requests
   std::chrono::milliseconds head{10'000};    // for the request line and headers as a whole
   std::chrono::milliseconds body{30'000};    // for the body as a whole
   std::chrono::milliseconds answer{60'000};  // to take the answer as a whole
-  // A connection that ends is read from for so long: closed with unread bytes it would be reset,
-  // and the client might lose the answer.
+  // How long the server keeps reading from a connection before closing it. Closing it with unread
+  // bytes would reset it, and the client might lose the answer.
   std::chrono::milliseconds leave{5'000};
-  // A client that takes longer than this for a body or an answer gives way when others are at the
-  // limit of requests.
+  // How long a client may take for a body or an answer while the limit of requests is reached.
+  // After that, it may be disconnected to make room for another request.
   std::chrono::milliseconds patience{2'000};
-  std::chrono::milliseconds heartbeat{15'000};  // of streams without news
+  std::chrono::milliseconds heartbeat{15'000};  // between heartbeats of an idle stream
 };
 
 class HttpServer {
  public:
-  // A connected socket, or one that listens for connections.
+  // Describes a connected or listening socket.
   struct Socket {
     int descriptor;
     bool is_tls;  // its clients begin with a TLS handshake
@@ -120,9 +120,9 @@ class HttpServer {
   // Thread-safe.
   void Take(Socket socket);
 
-  // Takes no more requests, finishes those that came whole, and cuts off what is not finished by
-  // `deadline`. Streams have to end by themselves. Waits for the handler's calls to return.
-  // Idempotent.
+  // Takes no more requests, finishes those that have arrived completely, and cuts off what is not
+  // finished by `deadline`. Streams have to end by themselves. Waits for the handler's calls to
+  // return. Idempotent.
   void Stop(std::chrono::system_clock::time_point deadline);
 
  private:
@@ -130,8 +130,8 @@ class HttpServer {
   struct Connection;
   struct Answer {
     int socket;
-    uint64_t connection;      // the socket's number may have been used again
-    HttpStream::Piece piece;  // or the whole answer
+    uint64_t connection;      // an id, because the socket's number may have been reused
+    HttpStream::Piece piece;  // a piece of a stream, or the whole answer
   };
 
   void Run();
@@ -162,11 +162,11 @@ class HttpServer {
   Mailbox<Socket> taken_;
   std::atomic<bool> stopping_ = false;
   std::atomic<Clock::time_point> stop_deadline_;
-  // Of the thread that waits for the connections.
+  // State that belongs to the thread that waits for the connections.
   rpc::ByteStreams streams_;
   std::map<int, Connection> connections_;  // by socket
   uint64_t next_connection_ = 0;
-  Clock::time_point accept_again_;  // not before, because there were no descriptors left
+  Clock::time_point accept_again_;  // when to accept again after descriptors ran out
 
   WorkerPool threads_;
   std::thread thread_;

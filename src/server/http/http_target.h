@@ -1,4 +1,4 @@
-// What a REST request asks for: the path and query of its URL.
+// Parses the path and query of a REST request's URL.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +12,11 @@
 
 namespace raftkv::server {
 
-// Decoded by us, because the HTTP library's decoding replaces '+' and keeps malformed escapes.
+// Holds the decoded path and query. The HTTP library's decoding is not used, because it replaces
+// '+' and keeps malformed escapes.
 struct Target {
   std::string path;
-  std::map<std::string, std::string> query;  // of a repeated parameter the last one
+  std::map<std::string, std::string> query;  // a repeated parameter keeps its last value
 };
 
 // Decodes a request's target. Returns kInvalidArgument if its percent-encoding is malformed.
@@ -23,17 +24,19 @@ StatusOr<Target> ParseTarget(std::string_view raw);
 
 // --- Query parameters. kInvalidArgument says which one is wrong. ---
 Status RefuseUnknownParameters(const Target& target, std::initializer_list<std::string_view> known);
-// Returns "" if the parameter is absent.
+// Returns the parameter's text, or "" if the parameter is absent.
 std::string TextParameter(const Target& target, const std::string& name);
 // Returns a number from 0 up, or `fallback` if the parameter is absent.
 StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback);
-// Returns false if the parameter is absent.
+// Returns the parameter's value, or false if the parameter is absent.
 StatusOr<bool> BoolParameter(const Target& target, const std::string& name);
 
-// A whole number from 0 up; nothing for any other text, or for more than an int64_t holds.
+// Parses a whole number from 0 up. Returns nullopt for any other text, or if the number does not
+// fit into an int64_t.
 std::optional<int64_t> ReadNumber(std::string_view text);
 
-// From `begin` to before `end`, as etcd's requests name keys: the end "\0" stands for none.
+// Names the keys from `begin` up to, but not including, `end`. As in etcd's requests, the end "\0"
+// means that there is no upper limit.
 struct KeyRange {
   std::string begin;
   std::string end;

@@ -1,4 +1,5 @@
-// GET /v1/watch: the changes of keys as server-sent events. See docs/rest-api.md.
+// Serves GET /v1/watch, which sends the changes of keys as server-sent events. See
+// docs/rest-api.md.
 #pragma once
 
 #include <memory>
@@ -12,11 +13,11 @@ namespace raftkv::server {
 
 inline constexpr char kWatchPath[] = "/v1/watch";
 
-// Returns why a request for kWatchPath is refused; nothing when it is fine.
+// Returns why a request for kWatchPath is refused, or nullopt if it is valid.
 std::optional<HttpRefusal> CheckHttpWatch(const HttpRequest& head);
 
-// Begins to answer a request that CheckHttpWatch has let pass. Does not block. `api` must outlive the
-// stream.
+// Begins to answer a request that CheckHttpWatch has accepted. Does not block. `api` must outlive
+// the stream.
 std::unique_ptr<HttpStream> StartHttpWatch(NodeApi* api, const HttpRequest& request,
                                            HttpStream::OnPiece on_piece);
 

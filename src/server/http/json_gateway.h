@@ -1,8 +1,8 @@
-// etcd's JSON gateway: the methods of the one table (api/methods.h) as POST /v3/..., with JSON in
-// place of protobuf. For clients without gRPC, such as Patroni and APISIX.
+// Serves etcd's JSON gateway, which offers the methods of api/methods.h as POST /v3/..., with JSON
+// in place of protobuf. It is for clients without gRPC, such as Patroni and APISIX.
 //
-// Paths, the form of answers and that of errors are etcd's. Fields have the names of the .proto
-// files, 64-bit numbers are strings, bytes are base64, and what is zero is left out.
+// Paths, answers and errors have the same form as in etcd. Fields have the names of the .proto
+// files, 64-bit numbers are strings, bytes are base64, and fields that are zero are left out.
 #pragma once
 
 #include <memory>
@@ -15,17 +15,18 @@
 
 namespace raftkv::server {
 
-// Thread-safe.
+// All functions are thread-safe.
 class JsonGateway {
  public:
-  // `api` must outlive it, and all streams.
+  // Keeps `api`, which must outlive this object and all its streams.
   explicit JsonGateway(NodeApi* api) : api_(api) {}
 
-  // Returns whether the gateway answers this path, be it with an error.
+  // Returns whether the gateway answers this path, even if only with an error.
   static bool Owns(std::string_view path);
   // Returns the body for a request that was refused before it came here.
   static std::string RefusalBody(const HttpRefusal& refusal);
-  // Open answers what waits for leases or events, and Answer the rest.
+  // Returns what the answer may have to wait for. Use Open for requests that wait for leases or
+  // events, and Answer for the rest.
   HttpWait WaitsFor(const HttpRequest& head) const;
 
   // Returns the whole answer. Blocks until there is one.

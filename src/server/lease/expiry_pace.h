@@ -1,5 +1,5 @@
-// How many leases to end at once, and when to end the next ones, so that the deletes of a mass
-// expiry don't hold up clients' writes.
+// Decides how many leases to end at once, and when to end the next ones, so that the deletes of a
+// mass expiry don't hold up clients' writes.
 #pragma once
 
 #include <chrono>
@@ -7,8 +7,9 @@
 
 namespace raftkv::server {
 
-// Commands that end leases may keep the apply thread busy for about a quarter of the time, and each
-// for one or two milliseconds. What they cost depends on how many keys the leases have, so it is measured.
+// Limits the commands that end leases to about a quarter of the apply thread's time, and each to
+// one or two milliseconds. Their cost is measured, because it depends on how many keys the leases
+// have.
 class ExpiryPace {
  public:
   using Time = std::chrono::steady_clock::time_point;
@@ -16,12 +17,12 @@ class ExpiryPace {
 
   // Returns how many leases the next command may have.
   size_t size() const { return size_; }
-  // Returns when it may be proposed.
+  // Returns when the next command may be proposed.
   Time next() const { return next_; }
 
-  // A command with `leases` leases was applied, which took the apply thread `cost`.
+  // Reports that a command with `leases` leases was applied, and that this took the time `cost`.
   void OnApplied(size_t leases, Time now, Duration cost);
-  // One was refused, and is to be tried again.
+  // Reports that a command was refused, and delays the next attempt.
   void OnRefused(Time now);
 
  private:

@@ -1,8 +1,8 @@
-// The deadlines of leases. Only the leader has them, and only in memory: it says which leases are
-// over, through the log, and answers renewals without the log.
+// Keeps the deadlines of leases. Only the leader has them, and only in memory. It ends expired
+// leases through the log, and answers renewals without the log.
 //
-// Without threads and clock: the caller passes in the time, and proposes what it is given
-// (lease_member.h).
+// Uses no threads and no clock. The caller (lease_member.h) passes in the time, and proposes the
+// commands that the keeper returns.
 #pragma once
 
 #include <algorithm>
@@ -20,19 +20,19 @@
 namespace raftkv::server {
 
 struct LeaseKeeperOptions {
-  // For how long this node may renew leases after a quorum has followed it, though there may be
-  // another leader by then; and so the time that a new leader adds to all leases.
+  // How long this node may renew leases after a quorum has confirmed it as leader. There may be
+  // another leader by then, so a new leader adds this time to all leases.
   std::chrono::milliseconds election_timeout{1000};
 };
 
-// What has become of a command that was proposed.
+// Says what has become of a proposed command.
 enum class LeaseFate {
   kApplied,
   kRefused,  // it is not in the log, and never will be
   kUnknown,  // it may yet be applied
 };
 
-// What a leader knows of a lease.
+// Holds what a leader knows of a lease.
 struct LeaseStanding {
   int64_t ttl_s = 0;   // as granted; 0: there is no such lease
   int64_t rest_s = 0;  // until its deadline, rounded down; 0 when that has passed
@@ -45,11 +45,11 @@ struct LeaseCounts {
   size_t overdue = 0;  // their deadline has passed, and they are still there
 };
 
-// Not thread-safe.
+// Tracks when each lease expires. Not thread-safe.
 //
-// Time does not pass for leases while the process stands still (stopped, or its machine suspended):
-// nobody could renew them. It notices when it was not called for kStandstill, so call Tick at least
-// every kTick.
+// Time does not pass for leases while the process is stopped or its machine is suspended, because
+// nobody could renew them. The keeper assumes such a pause when it was not called for kStandstill,
+// so call Tick at least every kTick.
 class LeaseKeeper {
  public:
   using Clock = std::chrono::steady_clock;
@@ -57,29 +57,30 @@ class LeaseKeeper {
 
   static constexpr auto kTick = std::chrono::milliseconds(100);
   static constexpr auto kStandstill = std::chrono::seconds(1);
-  // How often the rest of a long lease is noted in the log.
+  // How often the remaining time of a long lease is recorded in the log.
   static constexpr auto kCheckpointEvery = std::chrono::minutes(5);
 
   explicit LeaseKeeper(const LeaseKeeperOptions& options) : options_(options) {}
 
   // Begins to keep the leases, as the leader of `term`. Call it when this node has applied an entry
   // of that term. Pass the leases that exist to Load, and everything that happens to them to
-  // OnEvent; an event that Load already knew of does no harm.
+  // OnEvent; an event that the loaded lease already reflects does no harm.
   void Lead(Term term, Time now);
   // Forgets everything.
   void StepDown();
   // Returns the term in which this node keeps the leases, or none.
   Term term() const { return term_; }
 
-  // Takes a lease of the applied state. It gets its full TTL, or what the last checkpoint has left
-  // it, and an election timeout: a former leader may have renewed it that late.
+  // Adds a lease from the applied state. The lease gets its full TTL, or the remaining time from
+  // its last checkpoint. It also gets an election timeout, because a former leader may have renewed
+  // it that late.
   void Load(const store::Lease& lease, Time now);
   void OnEvent(const store::LeaseEvent& event, Time now);
 
-  // Reports that a quorum has followed this node at `asked` or later.
+  // Reports that a quorum has confirmed this node as leader at the time `asked` or later.
   void OnQuorum(Time asked) { quorum_ = std::max(quorum_, asked); }
-  // Returns whether that was less than an election timeout ago: only then does this node renew
-  // leases or end them.
+  // Returns whether a quorum has confirmed this node less than an election timeout ago. Only then
+  // does this node renew leases or end them.
   bool HasQuorum(Time now) const { return now < quorum_ + options_.election_timeout; }
 
   enum class Renewal {
@@ -90,22 +91,26 @@ class LeaseKeeper {
   };
   // Gives a lease its full TTL again.
   Renewal Renew(int64_t id, Time now);
-  // Returns what is known of a lease, which may not have been loaded yet.
+  // Returns a lease's TTL and remaining time, or nothing if the keeper does not have the lease
+  // (which may not have been loaded yet).
   std::optional<LeaseStanding> Find(int64_t id, Time now);
 
   // Notices deadlines that have passed.
   void Tick(Time now);
 
   // Returns leases to end now, or nothing. Propose them as kLeaseExpire, in term() only, and report
-  // the end. One such command is under way at a time. `cost` is how long it took to apply.
+  // the result to OnExpiryEnd. One such command is under way at a time. `cost` is how long it took
+  // to apply.
   std::optional<store::LeaseExpiry> TakeExpiry(Time now);
   void OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microseconds cost);
 
-  // The same for rests to note, as kLeaseCheckpoint.
+  // Returns remaining times to record in the log, or nothing. Propose them as kLeaseCheckpoint,
+  // under the same rules as for TakeExpiry, and report the result to OnCheckpointEnd.
   std::optional<store::LeaseCheckpoint> TakeCheckpoint(Time now);
   void OnCheckpointEnd(LeaseFate fate, Time now);
 
-  // Returns whether something is to be proposed that HasQuorum holds up.
+  // Returns whether to ask a quorum again, because something is to be proposed and the last
+  // confirmation is at least half an election timeout old.
   bool WantsQuorum(Time now) const;
   // Returns when TakeExpiry or TakeCheckpoint may have something, if that is before the next tick.
   std::optional<Time> NextCommand() const;
@@ -114,7 +119,7 @@ class LeaseKeeper {
 
  private:
   using Ms = int64_t;      // since Lead, without the time in which the process stood still
-  using Place = uint32_t;  // of a lease in leases_
+  using Place = uint32_t;  // an index into leases_
   static constexpr Place kNone = UINT32_MAX;
 
   struct Entry {
@@ -126,9 +131,10 @@ class LeaseKeeper {
     bool condemned : 1 = false;     // a command that ends it may be in the log
     bool in_doubt : 1 = false;      // such a command has timed out, and may yet be applied
     bool ending : 1 = false;        // applied as over; what is left of its keys must go
-    bool checkpointed : 1 = false;  // the log may know a rest, which a renewal must take back
+    bool checkpointed : 1 = false;  // the log may hold a remaining time; a renewal must clear it
     bool clearing : 1 = false;      // it waits in clears_, or in a command
-    // The list of its slot of the wheel. `slot` counts from Lead; 0: it is in no slot.
+    // The entry's slot in the timer wheel, and its links in that slot's list. `slot` counts from
+    // the call of Lead; 0 means that the entry is in no slot.
     uint32_t slot = 0;
     Place next = kNone;
     Place previous = kNone;
@@ -155,8 +161,8 @@ class LeaseKeeper {
   Clock::duration stood_still_{};
   Time quorum_{};
 
-  // The leases, each at a place of its own for as long as it exists, and a hash table of these
-  // places by id: with linear probing and at most three quarters full.
+  // The leases, the free places among them, and a hash table from id to place. A lease keeps its
+  // place as long as it exists. The table uses linear probing and is at most three quarters full.
   std::deque<Entry> leases_;
   std::vector<Place> free_;
   std::vector<Place> index_;
@@ -165,7 +171,7 @@ class LeaseKeeper {
   std::vector<Place> wheel_;  // heads of the slots' lists
   uint32_t visited_ = 0;      // the last slot whose time has come
 
-  // Ids may be in here that were renewed or revoked since.
+  // The ids of leases whose deadline has passed. Some may have been renewed or revoked since.
   std::deque<int64_t> overdue_;
   size_t overdue_count_ = 0;
   std::deque<int64_t> checkpoints_;

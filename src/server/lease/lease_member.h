@@ -1,7 +1,7 @@
-// A member's part in leases: on the leader the deadlines (lease_keeper.h), on other members the
-// questions of their clients to the leader (lease_relay.h).
+// Handles leases on one member. The leader keeps the deadlines (lease_keeper.h); other members
+// forward their clients' questions to the leader (lease_relay.h).
 //
-// Without threads, network and clock: it acts on its surroundings through LeaseIo, and the caller
+// Uses no threads, network or clock. It acts on its surroundings through LeaseIo, and the caller
 // sets the time. raftkvd runs it on the lease thread (server/loop/lease_loop.h), and the simulator
 // runs the same code.
 #pragma once
@@ -28,15 +28,15 @@ struct LeaseMemberOptions {
   std::chrono::milliseconds request_timeout{7000};
 };
 
-// The leader's answer to a question of another member.
+// Holds the leader's answer to a question from another member.
 struct LeaseAnswer {
   uint64_t number = 0;  // of the question
   bool not_leader = false;
   LeaseStanding standing;
 };
 
-// What a member needs from its node. Calls must not block. Functions that are passed in are called
-// later, where the member's other inputs come from.
+// Gives a LeaseMember access to its node. Calls must not block. Callbacks are called later, on the
+// thread that delivers the member's other inputs.
 class LeaseIo {
  public:
   virtual ~LeaseIo() = default;
@@ -55,32 +55,32 @@ class LeaseIo {
 
 struct LeaseStats {
   uint64_t leases = 0;    // whose deadlines this node keeps; 0 unless it leads
-  uint64_t overdue = 0;   // of these, past their deadline
+  uint64_t overdue = 0;   // leases that are past their deadline
   uint64_t renewals = 0;  // since the start, as leader
   uint64_t expired = 0;   // since the start, as leader
 };
 
-// Not thread-safe.
+// Answers or forwards questions about leases, and ends expired leases. Not thread-safe.
 class LeaseMember {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  // `store` and `io` must outlive it. Numbers of questions to the leader start at `first_number`
-  // (LeaseRelay).
+  // Creates a member whose questions to the leader are numbered from `first_number` on (see
+  // LeaseRelay). `store` and `io` must outlive it.
   LeaseMember(const LeaseMemberOptions& options, uint64_t first_number, store::KvStore* store,
               LeaseIo* io);
 
   // Sets the time for the inputs that follow.
   void SetTime(Time now) { now_ = now; }
 
-  // A client's question. It ends with a TTL of 0 if there is no such lease, or with an error of code
-  // kUnavailable if no leader has answered in time.
+  // Answers a client's question. The answer has a TTL of 0 if there is no such lease. It is a
+  // kUnavailable error if no leader has answered in time.
   void Ask(LeaseQuestion question);
-  // Pass each change of the leader or of this node's role, in order. `leads_in` is none unless this
-  // node leads.
+  // Reports a change of the leader or of this node's role. Pass every change, in order. `leads_in`
+  // is none unless this node leads.
   void OnRole(Term leads_in, NodeId leader);
   void OnEvents(const std::vector<store::LeaseEvent>& events);
-  // From other members.
+  // Handles a question from another member. OnAnswer handles the leader's answer.
   void OnQuestion(NodeId from, const LeaseRelay::Sent& question);
   void OnAnswer(const LeaseAnswer& answer);
 
@@ -93,7 +93,7 @@ class LeaseMember {
   LeaseStats stats() const;
 
  private:
-  // A question to this node as the leader, from a client or from another member.
+  // Holds a question to this node as the leader, from a client or from another member.
   struct Waiting {
     LeaseQuestion question;
     NodeId from;  // none: a client of this node
@@ -103,7 +103,7 @@ class LeaseMember {
   void SendQuestions();
   void SendAnswers();
 
-  // The leader's part.
+  // These functions do the leader's work.
   Time Lead();
   void Serve(Waiting waiting);
   bool TryToServe(const Waiting& waiting);

@@ -1,6 +1,6 @@
-// Questions about leases that only the leader can answer, on their way from a member to the leader.
+// Forwards questions about leases from a member to the leader, which alone can answer them.
 //
-// Without threads, network and clock, like LeaseKeeper.
+// Uses no threads, network or clock, like LeaseKeeper.
 #pragma once
 
 #include <chrono>
@@ -16,11 +16,11 @@
 
 namespace raftkv::server {
 
-// A client's question to the leader about one lease.
+// Holds a client's question to the leader about one lease.
 struct LeaseQuestion {
   int64_t id = 0;
   bool renew = false;  // give it its full TTL again; otherwise only look
-  // Called exactly once, and must not block.
+  // Receives the answer. It is called exactly once, and must not block.
   std::function<void(StatusOr<LeaseStanding>)> done;
   std::chrono::steady_clock::time_point deadline;
 };
@@ -37,26 +37,28 @@ class LeaseRelay {
     bool renew = false;
   };
 
-  // Questions of this process get numbers from `first_number` on. Make it random: answers to a
-  // former process may still come. A question without an answer is sent again after `resend_after`.
+  // Creates a relay that numbers its questions from `first_number` on. Choose that number at
+  // random, because answers to a former process may still arrive. A question without an answer is
+  // sent again after `resend_after`.
   LeaseRelay(uint64_t first_number, std::chrono::milliseconds resend_after)
       : next_number_(first_number), resend_after_(resend_after) {}
 
   void Add(LeaseQuestion question, Time now);
   // Returns what is to be sent to the leader now.
   std::vector<Sent> Take(Time now);
-  // A new leader was found: what the former one did not answer is due at once.
+  // Reports a new leader. All unanswered questions become due at once.
   void OnNewLeader(Time now);
   void OnAnswer(uint64_t number, const LeaseStanding& standing);
-  // The node that was asked does not lead.
+  // Reports that the node that was asked does not lead. The question is sent again later.
   void OnRefused(uint64_t number, Time now);
   // Ends questions whose deadline has passed, with `status`.
   void Expire(Time now, const Status& status);
-  // Returns all questions without an answer, and forgets them: this node leads now, or stops.
+  // Returns all questions without an answer, and forgets them. Call it when this node becomes
+  // leader or stops.
   std::vector<LeaseQuestion> TakeAll();
 
   bool empty() const { return questions_.empty(); }
-  // Returns when Take may have something. Only while not empty.
+  // Returns when Take may have something. Call it only while the relay is not empty.
   Time next() const { return next_; }
 
  private:

@@ -1,5 +1,5 @@
-// Runs a node's part in leases (lease_member.h) on a thread, and connects it with the raft thread and
-// the other members.
+// Runs a node's lease handling (lease_member.h) on a thread, and connects it with the raft thread
+// and the other members.
 #pragma once
 
 #include <atomic>
@@ -23,11 +23,11 @@
 
 namespace raftkv::server {
 
-// Both are called on the lease thread and must not block.
+// Holds functions that the loop calls on the lease thread. They must not block.
 struct LeaseLoopHooks {
   // Returns whether an alarm forbids changes of the data. No lease ends meanwhile.
   std::function<bool()> read_only;
-  // Called once in each election timeout.
+  // Lets the node check whether it still has a leader. Called once in each election timeout.
   std::function<void()> look_for_leader;
 };
 
@@ -37,8 +37,8 @@ class LeaseLoop final : private LeaseIo {
   using Clock = std::chrono::steady_clock;
   using Done = std::function<void(StatusOr<LeaseStanding>)>;
 
-  // All pointers must outlive it. It sets the store's lease observer, so make it before anything is
-  // applied.
+  // Creates the loop and sets the store's lease observer, so call it before anything is applied.
+  // All pointers must outlive the loop.
   LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, store::ApplyLoop* apply_loop,
             RaftLoop* raft_loop, Transport* transport, LeaseLoopHooks hooks);
   ~LeaseLoop() override;
@@ -48,13 +48,14 @@ class LeaseLoop final : private LeaseIo {
   void Stop();
 
   // Gives a lease its full TTL again, whichever member leads. `done` is called exactly once, on any
-  // thread, and must not block: with a TTL of 0 if there is no such lease, or with an error of code
-  // kUnavailable if no leader has answered in time.
+  // thread, and must not block. It gets a TTL of 0 if there is no such lease, or a kUnavailable
+  // error if no leader has answered in time.
   void Renew(int64_t id, Done done) { Ask(id, /*renew=*/true, std::move(done)); }
-  // Returns what the leader knows of a lease, in the same way.
+  // Asks the leader for a lease's TTL and remaining time. `done` is called as for Renew.
   void Find(int64_t id, Done done) { Ask(id, /*renew=*/false, std::move(done)); }
 
-  // From the raft thread, in order.
+  // Pass role changes and other members' frames to the lease thread. The raft thread calls them, in
+  // order.
   void OnRoleChange(const raft::RoleChange& change);
   void OnFrame(NodeId from, peer::v1::Frame&& frame);
 
@@ -66,7 +67,7 @@ class LeaseLoop final : private LeaseIo {
   bool Post(Task task) { return mailbox_.Push(std::move(task)); }
   void Ask(int64_t id, bool renew, Done done);
 
-  // On the lease thread.
+  // Runs the lease thread's loop.
   void Run();
 
   // LeaseIo

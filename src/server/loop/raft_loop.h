@@ -1,5 +1,5 @@
-// Runs a replica on a thread: with a mailbox for requests from other threads, a limit on the
-// requests in progress, and a status that others may read.
+// Runs a replica on a thread. Adds a mailbox for requests from other threads, a limit on the
+// requests in progress, and a status that other threads may read.
 //
 // "The raft thread" is the event loop's thread. Raft runs there after each batch of network events;
 // such a run is called a turn.
@@ -30,8 +30,8 @@ namespace raftkv::server {
 // Returns the wall clock in milliseconds since 1970.
 uint64_t WallClockMs();
 
-// The status that the raft thread publishes for status pages and metrics. Each copy is consistent
-// in itself.
+// Holds the status that the raft thread publishes for status pages and metrics. Each copy is
+// consistent in itself.
 struct RaftStatus : ReplicaStatus {
   uint64_t peer_batches_dropped = 0;
 };
@@ -44,18 +44,18 @@ struct RaftLoopOptions {
   size_t inflight_max = 20000;
 };
 
-// Functions that the loop calls on the raft thread. They must not block, and any may be empty.
-// ReplicaIo says when each is called.
+// Holds functions that the loop calls on the raft thread. They must not block, and any may be
+// empty. ReplicaIo says when each is called.
 struct RaftLoopHooks {
   std::function<void(const raft::RoleChange&)> role_changed;
   std::function<void(const Membership&)> membership_changed;
   std::function<void(const Membership&)> membership_committed;
-  // Without this hook followers get no snapshots.
+  // Sends a snapshot to a follower. Without this hook, followers get no snapshots.
   std::function<void(NodeId to, Term term, Index first_index)> snapshot_wanted;
-  // This snapshot is about to replace the applied state.
+  // Reports that a snapshot is about to replace the applied state.
   std::function<void(const raft::SnapshotMeta&)> installing;
   std::function<void()> removed;
-  // A member asks about leases, or answers.
+  // Receives another member's questions or answers about leases.
   std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
 };
 
@@ -65,7 +65,7 @@ class RaftLoop final : private ReplicaIo {
   using Clock = Replica::Clock;
   using ReadCallback = std::function<void(Status)>;
 
-  // All arguments must outlive the loop. SetLogWriter must be called before Start.
+  // Creates the loop, which all arguments must outlive. Call SetLogWriter before Start.
   RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core, Transport* transport,
            store::ApplyLoop* apply_loop, RaftLoopHooks hooks);
   ~RaftLoop() override;
@@ -86,7 +86,7 @@ class RaftLoop final : private ReplicaIo {
              Term only_in = {});
 
   // Sets the feature level that all members have (store/records/command.h). While this node leads
-  // it refuses writes that need a higher one. It is 1 until the first call.
+  // it refuses writes that need a higher one. The level is 1 until the first call.
   void SetFeatureLevel(uint32_t level) { feature_level_ = level; }
 
   // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
@@ -103,21 +103,21 @@ class RaftLoop final : private ReplicaIo {
 
   // Changes the membership. `change` runs on the raft thread and computes the new configuration
   // from the current one. `done` is called there too: with the new configuration once it is
-  // committed and applied on this node, or with an error. This is ErrNotLeader if this node does
-  // not lead, `change`'s own error, or kOutcomeUnknown if the change may still happen.
+  // committed and applied on this node, or with an error. The error is ErrNotLeader if this node
+  // does not lead, `change`'s own error, or kOutcomeUnknown if the change may still happen.
   void ChangeMembers(ConfigChange change, ConfigDone done);
 
-  // See raft::Core::CutLog.
+  // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. `done` is
   // called on the raft thread and says whether the core accepts the snapshot. If not, the data may
   // be deleted.
   void OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot,
                        std::function<void(bool taken)> done);
-  // See raft::Core::OnSnapshotSent.
+  // Reports the result of sending a snapshot to `to` (see raft::Core::OnSnapshotSent).
   void OnSnapshotSent(NodeId to, Index last);
 
-  // Called by the peer service, the log writer and the apply loop.
+  // Pass input from the peer service, the log writer and the apply loop to the raft thread.
   void OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch);
   void OnAppended(raft::AppendSeq seq);
   void OnApplied(Index index);
@@ -171,22 +171,24 @@ class RaftLoop final : private ReplicaIo {
   using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
                             LeadershipTransfer, MembersRequest, Cut, SnapshotReady, SnapshotSent>;
 
-  // Thread-safe. Post returns false and leaves `mail` untouched if the loop has stopped.
+  // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
+  // stopped. Thread-safe.
   bool Post(Mail&& mail);
-  // Does the same for Appended and Applied, but lets the loop sleep unless it waits for them.
+  // Queues an Appended or Applied, and wakes the loop only if it waits for one.
   void PostCompletion(Mail&& mail);
-  // Returns false if too many requests are in progress. Each admitted request must end with Depart.
+  // Counts a new request, or returns false if too many are in progress. Each admitted request must
+  // end with Depart.
   bool Admit(size_t bytes, bool internal);
   void Depart(size_t bytes);
   void Refuse(const store::ApplyCallback& done, Status status);
 
-  // Called on the raft thread.
+  // These functions run on the raft thread.
   Clock::time_point TakeTurn();
   void Handle(Mail&& mail);
   void HandlePeer(PeerInput&& input);
   void PublishStatus();
 
-  // ReplicaIo; called on the raft thread.
+  // These functions implement ReplicaIo, and run on the raft thread.
   void Send(const std::vector<raft::Message>& messages) override { transport_->Send(messages); }
   bool Forward(NodeId leader, std::vector<std::string> commands) override;
   void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,

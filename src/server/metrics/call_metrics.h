@@ -34,7 +34,7 @@ struct MethodCounts {
 // Measures one call. Does nothing unless it was started.
 class CallTimer {
  public:
-  // `counts` must outlive the call.
+  // Starts timing a call, and counts it in `counts`, which must outlive the call.
   void Start(MethodCounts* counts);
   void End(const Status& status) const;
 

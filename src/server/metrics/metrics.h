@@ -1,4 +1,4 @@
-// The metrics that a node exports to Prometheus. docs/monitoring.md lists their names.
+// Collects the metrics that a node exports to Prometheus. docs/monitoring.md lists their names.
 #pragma once
 
 #include <prometheus/histogram.h>
@@ -29,8 +29,8 @@
 
 namespace raftkv::server {
 
-// Thread-safe. Histograms are updated as events happen; all other values are read when Collect is
-// called.
+// All functions are thread-safe. Histograms are updated as events happen; all other values are read
+// when Collect is called.
 class Metrics {
  public:
   Metrics();
@@ -42,7 +42,7 @@ class Metrics {
   // Sets how many entries this start replayed, and how long it took until they were applied.
   void SetReplay(uint64_t entries, double seconds);
 
-  // The sources of the values; all must outlive the last call of Text.
+  // Points to the sources of the values. All must outlive the last call of Text.
   struct Sources {
     store::Engine* engine = nullptr;
     store::KvStore* store = nullptr;
@@ -67,7 +67,7 @@ class Metrics {
 
   // Returns the current values. May wait for the disk.
   std::vector<prometheus::MetricFamily> Collect(const Sources& sources);
-  // Returns them in the Prometheus text format, under etcd's names too.
+  // Returns the current values in the Prometheus text format, under etcd's names too.
   std::string Text(const Sources& sources);
 
  private:
@@ -91,7 +91,7 @@ class Metrics {
   prometheus::Histogram* sync_seconds_;
   prometheus::Histogram* apply_seconds_;
   std::map<UpkeepTask, prometheus::Histogram*> upkeep_seconds_;
-  std::vector<prometheus::Gauge*> peer_matches_;  // of the last scrape
+  std::vector<prometheus::Gauge*> peer_matches_;  // the gauges that the last scrape set
 };
 
 }  // namespace raftkv::server

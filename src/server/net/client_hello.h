@@ -18,7 +18,7 @@ inline constexpr uint16_t kTls13 = 0x0304;
 inline constexpr uint8_t kTlsFirstByte = 0x16;
 
 struct ClientHello {
-  // The maximum length that is accepted. Long ones contain post-quantum keys (1,500 bytes), or
+  // The maximum length that is accepted. Long messages contain post-quantum keys (1,500 bytes), or
   // session tickets that include the client's certificates.
   static constexpr size_t kBytesMax = 16 << 10;
 
@@ -29,7 +29,7 @@ struct ClientHello {
   };
 
   State state = State::kRefused;
-  // If kIncomplete: parse again when this many bytes of the connection have arrived.
+  // The number of bytes that must have arrived before the next attempt. Set only if kIncomplete.
   size_t bytes_needed = 0;
   // The other fields are set only if kWhole.
   uint16_t newest_version = 0;         // the newest that the client supports

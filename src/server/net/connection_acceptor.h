@@ -1,5 +1,5 @@
-// Accepts connections, limits how many there are, and gives each to the server for what its client
-// speaks: the first bytes tell HTTP/1, gRPC, the streams of other members, and TLS apart.
+// Accepts connections, limits their number, and gives each to the server for its protocol. The
+// first bytes tell HTTP/1, gRPC, the streams of other members, and TLS apart.
 //
 // Left to itself, gRPC 1.51 accepts every connection. If it once fails to accept one for lack of
 // file descriptors, it never accepts another one on that port.
@@ -25,7 +25,8 @@
 
 namespace raftkv::server {
 
-// The TLS settings of an acceptor. At https:// URLs it refuses connections without TLS.
+// Holds the TLS settings of an acceptor. At https:// URLs, the acceptor refuses connections without
+// TLS.
 struct AcceptorTls {
   // The server's certificate, and the CAs that clients' certificates must come from. Required for
   // https:// URLs. Must outlive the gRPC server.
@@ -45,24 +46,24 @@ class ConnectionAcceptor {
                                                               const AcceptorTls& tls = {});
   ~ConnectionAcceptor();  // Stops.
 
-  // Returns the ports, one for each URL. For a URL with port 0, this is the one that the system
+  // Returns the ports, one for each URL. For a URL with port 0, the port is the one that the system
   // chose.
   const std::vector<int>& ports() const { return ports_; }
 
   // Serves a connection, and takes ownership of its socket. If `is_tls`, the TLS handshake is still
   // to be made. Runs on the acceptor's thread and must not block.
   using Take = std::function<void(int socket, bool is_tls)>;
-  // These say who serves what. Call AddTo or SetGrpc, and the others where they are wanted, before
-  // Start.
+  // The next four functions choose the server for each protocol. Before Start, call AddTo or
+  // SetGrpc. The other two are optional.
   //
   // Gives connections that speak gRPC to the builder's server. Call it before BuildAndStart.
   void AddTo(grpc::ServerBuilder* builder);
-  // Gives them to `take` instead.
+  // Gives connections that speak gRPC to `take` instead of a gRPC server.
   void SetGrpc(Take take) { take_grpc_ = std::move(take); }
-  // For connections that speak HTTP/1. Without this, they are taken for gRPC.
+  // Gives connections that speak HTTP/1 to `take`. Without this call, they are treated as gRPC.
   void SetHttp(Take take) { take_http_ = std::move(take); }
-  // For other members' Raft streams (peer_metadata.h). Without this, they are taken for gRPC, which
-  // they speak.
+  // Gives other members' Raft streams (peer_metadata.h) to `take`. Without this call, they are
+  // treated like other gRPC connections.
   void SetRaftStreams(Take take) { take_raft_streams_ = std::move(take); }
   // Starts to accept connections, on a thread of its own. Call it after BuildAndStart.
   void Start();
@@ -78,7 +79,7 @@ class ConnectionAcceptor {
     bool takes_plain;
     bool takes_tls;
   };
-  // A connection whose protocol is not known yet.
+  // Holds a connection whose protocol is not known yet.
   struct Silent {
     int socket;
     const Listener* listener;
@@ -109,7 +110,7 @@ class ConnectionAcceptor {
   Take take_http_;
   Take take_raft_streams_;
   std::vector<Silent> silent_;  // used by the acceptor's thread
-  LogPause log_pause_;          // and these
+  LogPause log_pause_;          // used by the acceptor's thread
   std::chrono::steady_clock::time_point next_handshake_;
   std::deque<Listener> listeners_;
   std::vector<int> ports_;

@@ -17,14 +17,15 @@
 
 namespace raftkv::server {
 
-// A node does not start with fewer descriptors than this.
+// The fewest descriptors with which a node starts.
 inline constexpr rlim_t kDescriptorsMin = 1024;
 
 // The most connections that the HTTP servers accept, for clients and for --listen-metrics-urls.
 inline constexpr int kHttpConnectionsMax = 256;
 inline constexpr int kMonitorConnectionsMax = 32;
 
-// Connections may use descriptors below these limits; the database has all higher ones.
+// Says which descriptors connections may use: those below these limits. The database has all higher
+// ones.
 struct DescriptorShares {
   int clients_end = 0;  // for gRPC clients
   int peers_end = 0;    // for other members
@@ -42,8 +43,8 @@ StatusOr<DescriptorShares> ClaimDescriptors();
 // Decides which new connections may stay, and counts the refused ones. Thread-safe.
 class ConnectionLimit {
  public:
-  // `whose` names the connections in the log, as in "client". `end` is the first descriptor that
-  // they may not use.
+  // Creates a limit. `whose` names the connections in the log, as in "client". `end` is the first
+  // descriptor that they may not use.
   ConnectionLimit(std::string whose, int end) : whose_(std::move(whose)), end_(end) {}
 
   // Returns whether the newly accepted connection `descriptor` may stay. If not, the caller closes

@@ -10,20 +10,20 @@
 
 namespace raftkv::server {
 
-// Cheap to copy. Thread-safe.
+// Creates gRPC channels. Cheap to copy. Thread-safe.
 class Dialer {
  public:
-  // Presents no certificate, and trusts the system's CAs.
+  // Creates a dialer that presents no certificate and trusts the system's CAs.
   Dialer() = default;
-  // Uses `files`, which must outlive all channels.
+  // Creates a dialer that uses the certificates in `files`, which must outlive all channels.
   explicit Dialer(const tls::CertificateFiles* files);
 
   // Returns a channel to `url`.
   std::shared_ptr<grpc::Channel> Connect(const Url& url,
                                          const grpc::ChannelArguments& arguments) const;
 
-  // Returns a channel to a peer URL with a TCP connection of its own, so that traffic with clients
-  // does not affect traffic with peers, nor a snapshot the heartbeats.
+  // Returns a channel to a peer URL, with a TCP connection of its own. So client traffic does not
+  // affect peer traffic, and a snapshot does not affect heartbeats.
   std::shared_ptr<grpc::Channel> ConnectToPeer(const Url& url) const;
 
  private:

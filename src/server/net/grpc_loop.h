@@ -1,5 +1,5 @@
-// The thread that handles what gRPC's own library serves: calls between members that are rare, such
-// as joining and snapshots. What is frequent is on another thread (rpc/event_loop.h).
+// Runs the thread for the calls that gRPC's own library serves. These are the rare calls between
+// members, such as joining and snapshots. Frequent calls run on another thread (rpc/event_loop.h).
 #pragma once
 
 #include <grpcpp/grpcpp.h>
@@ -17,11 +17,11 @@
 
 namespace raftkv::server {
 
-// The base class of all tags on a completion queue.
+// Receives the end of an operation on a completion queue. All tags derive from this class.
 class Tag {
  public:
   virtual ~Tag() = default;
-  // Called on the queue's thread when the operation has ended.
+  // Handles the end of the operation, on the queue's thread.
   virtual void Proceed(bool ok) = 0;
 
   // Tell ThreadSanitizer, which can't see into gRPC, that Proceed runs after everything that
@@ -51,7 +51,7 @@ class OpenCalls {
     std::lock_guard lock(mutex_);
     none_.notify_all();
   }
-  // Waits until there are none, for at most a minute. Returns false if there still are some.
+  // Waits until no call is open, for at most a minute. Returns false if there still are some.
   bool WaitForNone();
 
  private:
@@ -70,10 +70,10 @@ class GrpcLoop {
   // Makes the builder's server use this loop. Call it once, before BuildAndStart.
   void AddTo(grpc::ServerBuilder* builder);
   grpc::ServerCompletionQueue* queue() { return queue_.get(); }
-  // Counts everything that starts operations on the queue.
+  // Returns the counter for everything that starts operations on the queue.
   OpenCalls* open() { return &open_; }
 
-  // Call it after AddTo.
+  // Starts the thread. Call it after AddTo.
   void Start();
   // Waits until all calls and streams have ended, then ends the thread. Before this, the server
   // must be shut down, and all pending answers given. Idempotent.

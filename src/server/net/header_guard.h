@@ -26,7 +26,7 @@ class HeaderMeter {
   static constexpr uint32_t kPrefaceBytes = 24;
 
   uint32_t skip_ = kPrefaceBytes;   // bytes until the next frame begins
-  uint32_t header_bytes_ = 0;       // of the latest request
+  uint32_t header_bytes_ = 0;       // header size of the latest request
   std::array<uint8_t, 9> frame_{};  // the part of a frame header received so far
   uint8_t frame_size_ = 0;
 };

@@ -1,4 +1,4 @@
-// Calls another member, for what only that member can answer.
+// Calls another member, for requests that only that member can answer.
 #pragma once
 
 #include <chrono>
@@ -12,14 +12,14 @@
 
 namespace raftkv::server {
 
-// Returns the client URL at which to call a member, or "" if it has none. Calls carry tokens, so one
-// with TLS comes first.
+// Returns the client URL at which to call a member, or "" if it has none. Prefers a URL with TLS,
+// because calls carry tokens.
 std::string ClientUrlOf(const etcdserverpb::Member& member);
 
 // Connects with `dialer` to the member that serves clients at `client_url`, and calls `method`
-// ("/package.Service/Method") as the user whom `token` names, if it is not empty. Blocks until it
-// has answered or `timeout` has passed. That member does not send the request on again. Without an
-// answer the status is kOutcomeUnknown, because the request may have arrived.
+// ("/package.Service/Method") as the user whom `token` names, if `token` is not empty. Blocks until
+// the member has answered or `timeout` has passed. That member does not forward the request.
+// Without an answer the status is kOutcomeUnknown, because the request may have arrived.
 Status AskMember(const Dialer& dialer, const std::string& client_url, const char* method,
                  const std::string& token, const google::protobuf::Message& request,
                  google::protobuf::Message* response, std::chrono::milliseconds timeout);

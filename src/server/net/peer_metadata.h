@@ -1,4 +1,4 @@
-// The metadata of all calls between nodes, and what their statuses mean.
+// Builds the metadata of calls between nodes, and interprets their statuses.
 #pragma once
 
 #include <cstddef>
@@ -16,8 +16,8 @@
 
 namespace raftkv::server {
 
-// gRPC metadata of a peer call: who calls whom. A node refuses a call that is meant for another
-// one.
+// The gRPC metadata keys that say who calls whom. A node refuses a call that is meant for another
+// node.
 inline constexpr char kPeerMetaVersion[] = "raftkv-peer-version";
 inline constexpr char kPeerMetaCluster[] = "raftkv-cluster";
 inline constexpr char kPeerMetaFrom[] = "raftkv-from";
@@ -26,10 +26,11 @@ inline constexpr char kPeerMetaTo[] = "raftkv-to";
 inline constexpr char kPeerMetaFromUrl[] = "raftkv-from-url";
 inline constexpr char kPeerProtocolVersion[] = "1";
 
-// A member that opens a connection for nothing but its Raft stream marks it, so that the receiver can
-// serve it on the event loop (rpc/connection.h) instead of with gRPC's library. Receivers that don't
-// know the mark ignore it. Without TLS it is the first HTTP/2 setting, with an identifier from the
-// range for experiments (RFC 7540, 11.3). With TLS it is a protocol that is offered besides "h2".
+// The marks of a connection that carries only a member's Raft stream. They let the receiver serve
+// it on the event loop (rpc/connection.h) instead of with gRPC's library. Receivers that don't know
+// the mark ignore it. Without TLS, the mark is the first HTTP/2 setting, with an identifier from
+// the range for experiments (RFC 7540, 11.3). With TLS, it is a protocol that is offered besides
+// "h2".
 inline constexpr uint16_t kRaftStreamSetting = 0xf7a5;
 inline constexpr char kRaftStreamProtocol[] = "raftkv-raft-stream";
 inline constexpr char kRaftStreamPath[] = "/raftkv.peer.v1.Peer/Stream";

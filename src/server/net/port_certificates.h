@@ -18,8 +18,8 @@ struct PortCertificates {
   Dialer dialer;                                   // connects to other members
 
   // Reads the files in `config`, if any, and reloads them when they change. Returns
-  // kInvalidArgument or kIoError if a file can't be used, and names it. If `config` has no CAs,
-  // because clients need no certificate, `dialer` trusts the CAs in `members_ca_file`.
+  // kInvalidArgument or kIoError if a file can't be used; the error names the file. If `config` has
+  // no CAs, because clients need no certificate, `dialer` trusts the CAs in `members_ca_file`.
   static StatusOr<PortCertificates> Open(const tls::TlsConfig& config,
                                          const std::string& members_ca_file = "");
 };

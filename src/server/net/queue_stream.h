@@ -1,8 +1,8 @@
-// Streams on a completion queue, with callbacks like those of gRPC's reactors. At most one read and
-// one write may run at a time. The last callback is OnDone, when nothing is running any more.
+// Runs streams on a completion queue, with callbacks like those of gRPC's reactors. At most one
+// read and one write may run at a time. The last callback is OnDone, when nothing is running any
+// more.
 //
-// gRPC's own reactors are not used because they start additional threads that wait for the network
-// (see grpc_loop.h).
+// gRPC's own reactors are not used because they start additional threads that wait for the network.
 //
 // Operations may be started on any thread; callbacks run on the queue's thread.
 #pragma once
@@ -30,7 +30,7 @@ class StreamOperations {
 
   virtual void OnReadDone(bool ok) = 0;
   virtual void OnWriteDone(bool ok) = 0;
-  // The last callback: the stream may be destroyed in it.
+  // Reports that the stream has ended. This is the last callback, and may destroy the stream.
   virtual void OnDone() = 0;
 
   class Operation final : public Tag {
@@ -47,13 +47,13 @@ class StreamOperations {
     const Handler handler_;
   };
 
-  // Call this when starting an operation. Returns its tag.
+  // Counts an operation as running and returns its tag. Call it when starting the operation.
   Tag* Begin(Operation* operation) {
     under_way_.fetch_add(1);
     operation->Given();
     return operation;
   }
-  // Like Begin, for the operation that ends the stream. OnDone follows it.
+  // Does the same as Begin for the operation that ends the stream. OnDone follows that operation.
   Tag* BeginLast(Operation* operation) {
     Begin(operation);
     NothingFollows();
@@ -82,7 +82,7 @@ class StreamOperations {
   std::atomic<bool> last_begun_{false};
 };
 
-// The server's end of a bidirectional stream.
+// Implements the server's end of a bidirectional stream.
 template <typename Request, typename Response>
 class ServerStream : public StreamOperations {
  public:

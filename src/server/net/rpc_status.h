@@ -7,7 +7,7 @@
 
 namespace raftkv::server {
 
-// Uses the same codes as etcd for errors that etcd has.
+// Returns gRPC's code for `code`. Errors that etcd has too get the same codes as in etcd.
 grpc::StatusCode ToGrpcCode(Code code);
 grpc::Status ToGrpc(const Status& status);
 // Returns a code that ToGrpcCode turns into `code`.
@@ -15,12 +15,12 @@ Code FromGrpcCode(grpc::StatusCode code);
 
 int ToHttpStatus(Code code);
 
-// If a write failed, the trailing metadata kOutcomeMeta says what became of it: "unknown",
-// "applied" or "not-applied". The gRPC code alone can't say this.
+// The trailing metadata key that says what became of a failed write: "unknown", "applied" or
+// "not-applied". The gRPC code alone can't say this.
 inline constexpr char kOutcomeMeta[] = "raftkv-outcome";
 const char* OutcomeOf(const Status& status);
 
-// Marks a request that another member has sent on.
+// Marks a request that another member has forwarded.
 inline constexpr char kForwardedMeta[] = "raftkv-forwarded";
 
 }  // namespace raftkv::server

@@ -1,4 +1,4 @@
-// Settings that all gRPC servers of a process share.
+// Applies the settings that all gRPC servers of a process share.
 #pragma once
 
 #include <grpcpp/grpcpp.h>

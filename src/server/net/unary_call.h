@@ -15,8 +15,8 @@
 
 namespace raftkv::server {
 
-// Owns itself. It is deleted on the queue's thread after the answer was sent, or if the server
-// shuts down before a request arrives.
+// Holds one call. It owns itself, and is deleted on the queue's thread after the answer was sent,
+// or if the server shuts down before a request arrives.
 template <typename Request, typename Response>
 class UnaryCall final : public Tag {
  public:
@@ -56,7 +56,7 @@ class UnaryCall final : public Tag {
     writer_.FinishWithError(ToGrpc(status), this);
   }
 
-  // Like Finish, for a status that already is gRPC's.
+  // Sends the answer as Finish does, but takes a gRPC status.
   void FinishAs(const grpc::Status& status, const Response& response) {
     Given();
     if (status.ok()) {

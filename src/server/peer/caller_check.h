@@ -15,7 +15,7 @@
 
 namespace raftkv::server {
 
-// What the caller of a peer call has sent to say who it is (peer_metadata.h).
+// Holds the identity that the caller of a peer call has sent (peer_metadata.h).
 struct PeerCaller {
   std::string version;
   uint64_t cluster = 0;
@@ -29,21 +29,23 @@ struct PeerCaller {
 PeerCaller ReadPeerCaller(const grpc::ServerContextBase& context);
 PeerCaller ReadPeerCaller(const rpc::Fields& metadata, const rpc::Caller& connection);
 
-// Thread-safe.
+// Checks the identity of callers. Thread-safe.
 class CallerCheck {
  public:
   // Returns a member's peer URLs, or none if the member is not known.
   using PeerUrls = std::function<std::vector<std::string>(NodeId member)>;
 
-  // If a caller has a certificate, it must be valid for the host in one of its `peer_urls`.
+  // Creates the check for the node `self`. If a caller has a certificate, it must be valid for the
+  // host in one of the URLs that `peer_urls` returns for that caller.
   CallerCheck(ClusterId cluster, NodeId self, PeerUrls peer_urls)
       : cluster_(cluster), self_(self), peer_urls_(std::move(peer_urls)) {}
 
   // Returns OK if the call is from a member of this cluster and for this node. Logs a refusal.
   grpc::Status Check(const PeerCaller& caller) const;
-  // The same for a call that may be meant for another node of this cluster. Does not log.
+  // Returns OK if the call is from a member of this cluster, whichever node it is for. Does not
+  // log.
   grpc::Status CheckSender(const PeerCaller& caller) const;
-  // The same for a call of a node that has no id yet.
+  // Checks a call from a node that has no id yet: only its protocol version and its certificate.
   grpc::Status CheckNewcomer(const PeerCaller& caller) const;
 
   // Sets which members were removed from the cluster.

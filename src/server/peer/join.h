@@ -23,7 +23,7 @@ struct ClusterMember {
   bool operator==(const ClusterMember&) const = default;
 };
 
-// The members of a cluster, as one of its nodes knows them.
+// Lists the members of a cluster, as one of its nodes knows them.
 struct JoinedCluster {
   ClusterId cluster;
   NodeId self;    // in AskToJoin's result: the id of the asking node
@@ -31,8 +31,8 @@ struct JoinedCluster {
   std::vector<ClusterMember> members;
 };
 
-// Returns the explanation for the operator of a member that ran before and lost its data directory:
-// why it does not start, and how to replace it.
+// Returns a message for the operator that says why a member does not start, and how to replace it.
+// It is for a member that ran before and lost its data directory.
 std::string HowToReplaceLostMember(NodeId id);
 
 // Asks the nodes at `ask` until one of them lists a member whose peer URLs are exactly `own`, in

@@ -14,7 +14,7 @@ namespace raftkv::server {
 // Adds a message to an encoded FrameBatch. Sender and receiver are not in it, because the stream's
 // metadata has them.
 void EncodeMessage(const raft::Message& message, EncodedMessage* batch);
-// Adds a frame with commands that the leader is to propose. Large ones are not copied.
+// Adds a frame with commands that the leader is to propose. Large commands are not copied.
 void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch);
 // Adds a frame that holds no Raft message.
 void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch);

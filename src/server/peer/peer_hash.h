@@ -16,14 +16,14 @@ namespace raftkv::server {
 
 struct HashKvAnswer {
   uint64_t hash = 0;
-  uint64_t revision = 0;  // that was hashed; 0: the member does not have the requested one
+  uint64_t revision = 0;  // the hashed revision; 0: the member lacks the requested one
   // The member's position, all three values from the same moment. `current_revision` is 0 if the
   // member runs an older version, which took the values at different moments.
   Index applied;
   uint64_t current_revision = 0;
   uint64_t compact_revision = 0;
-  // Of the leases and the keys attached to them, as of the applied index `leases_index`; 0: not
-  // known.
+  // The hash of the leases and the keys attached to them, as of the applied index `leases_index`. 0
+  // means that it is not known.
   uint64_t leases_hash = 0;
   Index leases_index;
 

@@ -28,22 +28,23 @@ struct PeerLinkOptions {
   ClusterId cluster;
   NodeId self;
   NodeId id;              // the peer
-  std::string name;       // of the peer, for the log
+  std::string name;       // the peer's name, for the log
   std::vector<Url> urls;  // the addresses of the peer, tried in turn; at least one
   std::string advertise_url;
   rpc::EventLoop* loop = nullptr;  // waits for the connection
-  // Called when the peer says that this node was removed; on the loop's thread.
+  // Reports, on the loop's thread, that the peer says that this node was removed.
   std::function<void(const std::string& reason)> on_removed;
   const tls::CertificateFiles* certificates = nullptr;  // for https:// URLs; null: the system's CAs
 };
 
-// Thread-safe: the event loop's thread and the log writer's both send, and each does it right away,
-// which saves the time to wake another thread. A mutex guards the connection. Nothing blocks.
+// Owns the connection to one peer. Thread-safe, because the event loop's thread and the log
+// writer's thread both send. Each sends right away, which saves the time to wake another thread. A
+// mutex guards the connection. Nothing blocks.
 class PeerLink final : public rpc::EventLoop::Socket,
                        public std::enable_shared_from_this<PeerLink> {
  public:
   explicit PeerLink(PeerLinkOptions options);
-  // The link must have ended, or never have been used.
+  // Destroys the link, which must have ended or never have been used.
   ~PeerLink() override;
 
   PeerLink(const PeerLink&) = delete;
@@ -70,7 +71,7 @@ class PeerLink final : public rpc::EventLoop::Socket,
  private:
   class Call;
 
-  // The caller of these must hold mutex_.
+  // The caller of these functions must hold mutex_.
   void OpenIfDue();
   void Connect(const std::vector<rpc::Address>& addresses);
   void PingIfDue();

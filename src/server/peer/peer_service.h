@@ -25,12 +25,12 @@ namespace raftkv::server {
 
 class SnapshotReceiver;
 
-// Receives the frames from one peer, in order. Called on the thread that reads them: the event loop's,
-// or gRPC's for streams of older versions. Must not block.
+// Receives the frames from one peer, in order. Called on the thread that reads them: the event
+// loop's, or gRPC's for streams of older versions. Must not block.
 using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 
-// The functions through which the service uses the node. They are called on several threads and must
-// not block. If one is not set, its call is UNIMPLEMENTED; without `on_batch`, streams are
+// Holds the functions through which the service uses the node. They are called on several threads
+// and must not block. If one is not set, its call is UNIMPLEMENTED; without `on_batch`, streams are
 // refused.
 struct PeerHandlers {
   PeerSink on_batch;
@@ -66,7 +66,7 @@ class PeerService {
   ~PeerService();  // Shuts down, and waits for the answers that the handlers still owe.
 
   // Binds the addresses. If one can't be bound, returns kUnavailable and names it. Raft streams are
-  // read on `event_loop`; null: gRPC reads them. `connections` limits the connections. Both must
+  // read on `event_loop`, or by gRPC if it is null. `connections` limits the connections. Both must
   // outlive the service.
   Status Listen(const std::vector<Url>& urls, rpc::EventLoop* event_loop,
                 ConnectionLimit* connections, const AcceptorTls& tls = {});
@@ -80,16 +80,16 @@ class PeerService {
   // Ends the streams of members that `committed` lists as removed, and refuses new ones.
   // Thread-safe.
   //
-  // This must be the committed configuration, not merely the one in force: a leader that removes
+  // Pass the committed configuration, not merely the one in force, because a leader that removes
   // itself leads until its removal is committed, and its messages are needed until then.
   void SetMembers(const Membership& committed);
 
  private:
-  // A stream from a member, whatever reads it.
+  // Lets the service end a stream from a member, whether gRPC or the event loop reads it.
   class OpenStream {
    public:
     virtual ~OpenStream() = default;
-    // Any thread.
+    // Ends the stream with `status`. May be called on any thread.
     virtual void End(const grpc::Status& status) = 0;
 
     NodeId from;
@@ -103,7 +103,7 @@ class PeerService {
   void AcceptFirstStart();
   void AcceptHashKv();
 
-  // Decides about a new stream, which must then be forgotten when it has ended.
+  // Accepts or refuses a new stream. Call Forget when an accepted stream has ended.
   grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);
   void Forget(const OpenStream* stream);
 

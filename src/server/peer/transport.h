@@ -29,18 +29,19 @@ namespace raftkv::server {
 
 class PeerLink;
 
-// Thread-safe, because both the event loop's thread and the log writer send messages.
+// Keeps a link to each peer. Thread-safe, because both the event loop's thread and the log writer
+// send messages.
 class Transport {
  public:
-  // Called when a peer refuses a stream because this node was removed from the cluster. Called at
-  // most once, on the loop's thread; must not block.
+  // Reports that a peer has refused a stream because this node was removed from the cluster. Called
+  // at most once, on the loop's thread; must not block.
   using OnRemoved = std::function<void(const std::string& reason)>;
 
-  // `initial_cluster` provides the addresses of members for which the membership has none. Each of
-  // its members except `self` gets a link, which connects when the first message is sent.
-  // `advertise_url` tells peers that don't know this node yet where to send their answers. The
-  // connections are watched by `loop`. `certificates` are for https:// URLs; null: the system's CAs.
-  // Both must outlive the transport.
+  // Creates the transport. `initial_cluster` provides the addresses of members for which the
+  // membership has none. Each of its members except `self` gets a link, which connects when the
+  // first message is sent. `advertise_url` tells peers that don't know this node yet where to send
+  // their answers. The connections are watched by `loop`. `certificates` are for https:// URLs; if
+  // null, the system's CAs are used. `loop` and `certificates` must outlive the transport.
   Transport(ClusterId cluster, NodeId self, const std::vector<MemberOptions>& initial_cluster,
             rpc::EventLoop* loop, std::string advertise_url = "", OnRemoved on_removed = nullptr,
             const tls::CertificateFiles* certificates = nullptr);
@@ -75,7 +76,7 @@ class Transport {
   // Returns how many messages were dropped since the start, because an outbox was full or the peer
   // was not connected.
   uint64_t dropped() const;
-  // Returns the non-members to which a link is kept. Tests check with it that these are few.
+  // Returns the non-members to which a link is kept. Tests use it to check that there are few.
   std::set<NodeId> LinkedContacts() const;
 
  private:
@@ -87,7 +88,7 @@ class Transport {
 
   bool SendEncoded(NodeId to, const EncodedMessage& frame, bool need_stream);
 
-  // The caller of these must hold mutex_.
+  // The caller of these functions must hold mutex_.
   std::shared_ptr<PeerLink> LinkTo(NodeId id);
   void OpenLink(NodeId id, std::vector<Url> urls, bool member);
   void CloseLink(NodeId id);

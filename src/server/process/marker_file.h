@@ -8,9 +8,10 @@
 
 namespace raftkv::server {
 
-// In the data directory of every node; contains the node's name.
+// The file that marks the data directory of every node. It contains the node's name.
 inline constexpr char kMemberMarker[] = "member";
-// In the data directory of a member that was removed from its cluster; says who reported that.
+// The file that marks the data directory of a member that was removed from its cluster. It says who
+// reported the removal.
 inline constexpr char kRemovedMarker[] = "removed";
 
 // Writes `content` to `path`, durably and atomically (to a temporary file that is synced and

@@ -22,8 +22,8 @@ namespace raftkv::server {
 Status StartStderrRelay();
 
 // Waits until the real stderr has accepted everything written so far, for at most `patience`. Later
-// output goes directly to the real stderr, or is dropped if that has not accepted everything. Call
-// it at the end of the process. Thread-safe, and safe in a signal handler.
+// output goes directly to the real stderr, or is dropped if the real stderr has not accepted
+// everything. Call it at the end of the process. Thread-safe, and safe in a signal handler.
 void EndStderrRelay(std::chrono::milliseconds patience);
 
 // Sets two functions that the relay's thread calls: `on_taken` whenever the real stderr has

@@ -15,8 +15,9 @@ inline constexpr auto kStopBound = std::chrono::milliseconds(1800);
 // loses no acknowledged write, because each was synced before; it is as safe as kill -9.
 class StopSignals {
  public:
-  // Call it before any other thread is started, so that no other thread receives the signals, and
-  // only once in a process, because its thread is never joined.
+  // Starts the thread that handles the signals. Call it before any other thread is started, so that
+  // no other thread receives them. Call it only once in a process, because its thread is never
+  // joined.
   StopSignals();
   StopSignals(const StopSignals&) = delete;
   StopSignals& operator=(const StopSignals&) = delete;
@@ -24,12 +25,12 @@ class StopSignals {
   // Returns a token that reports a stop request.
   std::stop_token token() const { return source_.get_token(); }
 
-  // Requests a stop like a signal does, but makes the process end with exit code 1. For a process
-  // that can't continue. Thread-safe; does not block.
+  // Requests a stop like a signal does, but makes the process end with exit code 1. Use it when the
+  // process can't continue. Thread-safe; does not block.
   void StopItself();
 
-  // Call this when the process is about to end by itself and can no longer log. The time limit
-  // still applies.
+  // Reports that the process is about to end by itself and can no longer log. The time limit still
+  // applies.
   void Ending();
 
  private:

@@ -8,9 +8,9 @@
 
 namespace raftkv::server {
 
-// Sends `state`, such as "READY=1", if systemd started the process with such a unit (NOTIFY_SOCKET
-// is set). Logs a failure, because systemd would then end the process after a while. Does not
-// block. Thread-safe.
+// Sends `state`, such as "READY=1", if systemd started the process with a Type=notify unit
+// (NOTIFY_SOCKET is set). Logs a failure, because systemd would then end the process after a while.
+// Does not block. Thread-safe.
 void NotifySystemd(std::string_view state);
 
 // Returns how often to send "WATCHDOG=1", or nothing if no watchdog is set for this process.

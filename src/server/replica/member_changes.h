@@ -19,13 +19,14 @@ using ConfigChange = std::function<StatusOr<Membership>(const ClusterView&)>;
 // on the raft thread.
 using ConfigDone = std::function<void(StatusOr<Membership>)>;
 
-// Used by the raft thread only. One change runs at a time; others wait for it. After an election, a
-// change that requires running members also waits until the new leader knows which ones run.
+// Runs one change at a time, while the others wait. Only the raft thread uses it. After an
+// election, a change that requires running members also waits until the new leader knows which ones
+// run.
 class MemberChanges {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // `core` must outlive this object.
+  // Creates an empty queue of changes. `core` must outlive this object.
   explicit MemberChanges(raft::Core* core) : core_(core) {}
 
   // Starts a change, or queues it. Without leadership it does nothing and reports kNotLeader.
@@ -51,7 +52,7 @@ class MemberChanges {
     LogPosition position;  // of its first entry, once proposed
   };
 
-  // A change that is committed, but not applied on this node yet.
+  // Holds a change that is committed, but not applied on this node yet.
   struct Unapplied {
     ConfigDone done;
     Clock::time_point deadline;

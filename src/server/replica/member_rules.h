@@ -12,7 +12,7 @@
 
 namespace raftkv::server {
 
-// What a leader knows when it decides about a change.
+// Holds what a leader knows when it decides about a change.
 struct ClusterView {
   Membership membership;       // in force
   std::set<NodeId> active;     // nodes heard from lately, including the leader itself
@@ -29,8 +29,8 @@ bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active);
 StatusOr<Membership> AddMember(const ClusterView& view, NodeId id,
                                const std::vector<std::string>& peer_urls, bool learner,
                                size_t learners_max);
-// Returns the configuration without the member. Refused if the active voters that remain would be
-// no majority, because nothing could be committed any more.
+// Returns the configuration without the member. Refuses the change if the remaining active voters
+// would not be a majority, because nothing could be committed any more.
 StatusOr<Membership> RemoveMember(const ClusterView& view, NodeId id);
 StatusOr<Membership> UpdateMember(const ClusterView& view, NodeId id,
                                   const std::vector<std::string>& peer_urls);
@@ -39,8 +39,8 @@ StatusOr<Membership> PromoteMember(const ClusterView& view, NodeId id);
 // Returns the learner to promote automatically, or none.
 NodeId LearnerToPromote(const ClusterView& view);
 
-// Returns `urls` in canonical form. If there are none, or one is not of the form http://host:port,
-// returns kInvalidArgument with etcd's text.
+// Returns `urls` in canonical form. If there are none, or one is not of the form
+// http(s)://host:port, returns kInvalidArgument with etcd's text.
 StatusOr<std::vector<std::string>> CheckPeerUrls(const std::vector<std::string>& urls);
 
 }  // namespace raftkv::server

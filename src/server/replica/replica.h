@@ -1,5 +1,5 @@
-// One member of the cluster, without threads, network or clock: the Raft core, and all requests
-// that wait for a position in the log.
+// Implements one member of the cluster, without threads, network or clock. It holds the Raft core,
+// and all requests that wait for a position in the log.
 //
 // It acts on its surroundings through ReplicaIo, and the caller passes in the time. raftkvd runs it
 // on the raft thread (server/loop/raft_loop.h), and the simulator runs the same code.
@@ -32,7 +32,7 @@ struct ReplicaOptions {
   std::chrono::milliseconds commit_news_delay{2};
 };
 
-// A replica's current state, and counters since its start.
+// Holds a replica's current state, and counters since its start.
 struct ReplicaStatus {
   raft::Role role = raft::Role::kFollower;
   Term term;
@@ -56,20 +56,21 @@ struct ReplicaStatus {
   uint64_t snapshots_installed = 0;
 };
 
-// A client's write: an encoded command, and the function that receives its result. `done` is called
-// exactly once.
+// Holds a client's write: an encoded command, and the function that receives its result. `done` is
+// called exactly once.
 struct ReplicaWrite {
   uint64_t id = 0;  // store::CommandRequestId
   std::string command;
   store::ApplyCallback done;
   std::chrono::steady_clock::time_point deadline;
-  // Proposed only by this node as the leader of this term, never forwarded: otherwise `done` gets
-  // ErrNotLeader. None: any leader may propose it.
+  // The term in which this node must lead to propose the write. If it is set, the write is never
+  // forwarded, and `done` gets ErrNotLeader unless this node leads in that term. If it is none, any
+  // leader may propose the write.
   Term only_in = {};
 };
 
-// A client's linearizable read: `ready` is called exactly once, with OK when the applied state may
-// be read.
+// Holds a client's linearizable read. `ready` is called exactly once, with OK when the applied
+// state may be read.
 struct ReplicaRead {
   std::function<void(Status)> ready;
   std::chrono::steady_clock::time_point deadline;
@@ -81,14 +82,15 @@ struct LeadershipTransfer {
   std::chrono::steady_clock::time_point deadline;
 };
 
-// Not thread-safe. Inputs take effect in the next call of Work at the latest. Their effects go
-// through ReplicaIo. Clients get their answers during Work, or from the state machine.
+// Drives the Raft core and answers requests. Not thread-safe. Inputs take effect in the next call
+// of Work at the latest. Their effects go through ReplicaIo. Clients get their answers during Work,
+// or from the state machine.
 class Replica {
  public:
   using Clock = std::chrono::steady_clock;
   using Time = Clock::time_point;
 
-  // `io` must outlive the replica, and is not used before Start.
+  // Creates a replica. `io` must outlive it, and is not used before Start.
   Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core, ReplicaIo* io);
 
   void Start(Time now);
@@ -98,18 +100,19 @@ class Replica {
   void Read(ReplicaRead read) { waiting_reads_.push_back(std::move(read)); }
   void TransferLeadership(LeadershipTransfer transfer);
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
-  // See raft::Core::CutLog.
+  // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }
 
   // --- The other members. ---
   void Step(raft::Message message) { core_->Step(std::move(message)); }
-  // Proposes writes that the node `from` forwarded for its clients. The times are those of Work.
+  // Proposes writes that the node `from` forwarded for its clients. `now` and `wall_ms` are as for
+  // Work.
   void OnForward(NodeId from, std::vector<std::string> commands, Time now, uint64_t wall_ms);
   void OnForwardRefused(const std::vector<uint64_t>& request_ids, ForwardRefusal reason);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. Returns
   // whether the core accepts the snapshot. If not, the data may be deleted.
   bool OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot);
-  // See raft::Core::OnSnapshotSent.
+  // Reports the result of sending a snapshot to `to` (see raft::Core::OnSnapshotSent).
   void OnSnapshotSent(NodeId to, Index last) { core_->OnSnapshotSent(to, last); }
 
   // --- The disk and the state machine. ---
@@ -122,8 +125,9 @@ class Replica {
   // Returns the time at which Work must be called at the latest.
   Time NextDeadline() const { return std::min(next_tick_, commit_news_due_.value_or(next_tick_)); }
 
-  // Returns whether anything waits for OnAppended or OnApplied. If not, these may come as late as
-  // the next input. That is the usual case on a follower, whose log writer acknowledges by itself.
+  // Returns whether anything waits for OnAppended or OnApplied. If not, those calls may be put off
+  // until the next input. This is the usual case on a follower, whose log writer acknowledges by
+  // itself.
   bool AwaitsCompletions() const;
 
   // Fails all waiting requests because the process is stopping: with ErrStopped, or with
@@ -134,14 +138,14 @@ class Replica {
   ReplicaStatus status() const;
 
  private:
-  // A client write that this node has proposed. These are in order of their log positions.
+  // Holds a client write that this node has proposed. Such writes are kept in log order.
   struct Proposed {
     LogPosition position;
     store::ApplyCallback done;  // null once answered
     Time deadline;
   };
-  // A client write that was forwarded to the leader. It is found again by its request id when it is
-  // applied on this node.
+  // Holds a client write that was forwarded to the leader. It is found again by its request id when
+  // it is applied on this node.
   struct Forwarded {
     store::ApplyCallback done;
     Time deadline;

@@ -1,5 +1,5 @@
-// The interface through which a replica acts on its surroundings. In raftkvd these are the network
-// and other threads (server/loop/raft_loop.cc); in the simulator they are simulated (sim/node.cc).
+// Lets a replica act on its surroundings. In raftkvd these are the network and other threads
+// (server/loop/raft_loop.cc); in the simulator they are simulated (sim/node.cc).
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace raftkv::server {
 
-// Why a leader did not propose the writes that a follower forwarded to it.
+// Says why a leader did not propose the writes that a follower forwarded to it.
 enum class ForwardRefusal : uint8_t {
   kNotLeader,   // it does not lead; the follower must find the leader again
   kOverloaded,  // it has too many requests in progress
@@ -50,14 +50,15 @@ class ReplicaIo {
   virtual uint32_t feature_level() const = 0;
 
   // --- Events. ---
-  // The role, the term or the known leader has changed.
+  // Reports that the role, the term or the known leader has changed.
   virtual void OnRoleChange(const raft::RoleChange& change) = 0;
-  // The configuration in force has changed. Also called once at the start.
+  // Reports that the configuration in force has changed. Also called once at the start.
   virtual void OnMembershipChange(const Membership& membership) = 0;
-  // The configuration in force is known to be committed, so the removals in it are final.
+  // Reports that the configuration in force is known to be committed, so the removals in it are
+  // final.
   virtual void OnMembershipCommitted(const Membership& membership) = 0;
-  // The removal of this member is committed, and the other members had time to learn of it. Called
-  // once.
+  // Reports that the removal of this member is committed, and that the other members had time to
+  // learn of it. Called once.
   virtual void OnRemoved() = 0;
   // Shows each output of the core before it is carried out. For the simulator's checks.
   virtual void OnOutput(const raft::Output&) {}

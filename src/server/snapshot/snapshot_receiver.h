@@ -28,9 +28,9 @@ namespace raftkv::server {
 // connection, the transfer continues where it was. Thread-safe.
 class SnapshotReceiver {
  public:
-  // Called on the receiver's thread when a snapshot has arrived completely and is staged. The node
-  // then passes InstallSnapshot{meta} to the core, as a message from the leader `from` of `term`,
-  // and drops the staged data if the core does not accept it.
+  // Reports, on the receiver's thread, that a snapshot has arrived completely and is staged. The
+  // node then passes InstallSnapshot{meta} to the core, as a message from the leader `from` of
+  // `term`, and drops the staged data if the core does not accept it.
   using OnReady = std::function<void(NodeId from, Term term, raft::SnapshotMeta meta)>;
   using Stream = ServerStream<peer::v1::SnapshotPart, peer::v1::SnapshotAnswer>;
   // Decides whether to accept a stream, and sets `from` to its sender.
@@ -40,11 +40,11 @@ class SnapshotReceiver {
       grpc::ServerContext*,
       grpc::ServerAsyncReaderWriter<peer::v1::SnapshotAnswer, peer::v1::SnapshotPart>*, void* tag)>;
 
-  // Starts a receiver that uses `directory` alone. Creates the directory if it is missing, and
-  // removes what an earlier process left there; kIoError if that fails.
+  // Starts a receiver that needs `directory` for itself. Creates the directory if it is missing,
+  // and removes what an earlier process left there. Returns kIoError if that fails.
   static StatusOr<std::unique_ptr<SnapshotReceiver>> Start(std::string directory,
                                                            OpenChunkSink open, OnReady on_ready);
-  // The gRPC server must have been shut down.
+  // Destroys the receiver. The gRPC server must have been shut down.
   ~SnapshotReceiver();
 
   // Serves the next stream; PeerService calls this. Without a receiver (null), the call is
@@ -63,14 +63,14 @@ class SnapshotReceiver {
 
  private:
   class Session;
-  // A chunk or the end of a session, for the receiver's thread.
+  // Carries a chunk, or the end of a session, to the receiver's thread.
   struct Event {
     std::shared_ptr<Session> session;
     bool ended = false;
     peer::v1::SnapshotPart part;
   };
   using Mail = std::variant<Event, std::set<NodeId>>;  // the latter: SetRemoved
-  // The snapshot being received. If its session has ended, it waits to be resumed.
+  // Holds the snapshot that is being received. If its session has ended, it waits to be resumed.
   struct Incoming {
     NodeId from;
     Term term;

@@ -28,11 +28,12 @@ struct SnapshotSenderOptions {
   NodeId self;
   std::string advertise_url;
   Dialer dialer = {};
-  uint64_t rate_bytes = 100ull << 20;  // a second; 0: no limit
+  uint64_t rate_bytes = 100ull << 20;  // per second; 0: no limit
   // The sender gives up on a receiver after this time without a connection or without progress.
   std::chrono::milliseconds give_up{30'000};
   std::chrono::milliseconds reconnect_pause{200};
-  // For tests. The defaults are the steady clock, and a wait that Stop interrupts.
+  // The clock and the wait, which tests replace. The defaults are the steady clock, and a wait that
+  // Stop interrupts.
   std::function<std::chrono::steady_clock::time_point()> now;
   std::function<void(std::chrono::nanoseconds)> pause;
 };
@@ -43,8 +44,8 @@ class SnapshotSender {
  public:
   using AddressOf = std::function<std::optional<Url>(NodeId)>;
   // Reports the result of a request, on the sender's thread: the last log index that the delivered
-  // snapshot covers, or none if it failed. Called once for each request, except for requests that
-  // Stop or a second request for the same node cancels. The result goes to Core::OnSnapshotSent.
+  // snapshot covers, or none if it failed. Called once for each request, unless Stop or a second
+  // request for the same node cancels it. The result goes to Core::OnSnapshotSent.
   using OnSent = std::function<void(NodeId to, Index last)>;
 
   SnapshotSender(SnapshotSenderOptions options, OpenChunkSource open, AddressOf address,
@@ -78,7 +79,8 @@ class SnapshotSender {
   void Run();
   StatusOr<Index> Serve(const Request& request);
   Status OpenSourceFor(const Request& request);
-  // Returns kUnavailable if the connection broke or could not be made.
+  // Tries the transfer over one connection. Returns kUnavailable if the connection broke or could
+  // not be made.
   Status Attempt(Transfer* transfer);
   Status GoTo(Transfer* transfer, uint64_t number);
   Status SendChunks(Transfer* transfer, Connection* connection);

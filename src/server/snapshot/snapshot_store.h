@@ -20,8 +20,8 @@ StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std:
 // process left there.
 OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory);
 
-// Returns a function that receives snapshots. Their Finish stages the tables in `engine`. Snapshots
-// of another cluster are refused.
+// Returns a function that receives snapshots. ChunkSink::Finish stages the tables in `engine`.
+// Snapshots of another cluster are refused.
 OpenChunkSink StoreChunkSink(store::Engine* engine);
 
 }  // namespace raftkv::server

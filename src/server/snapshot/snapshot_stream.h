@@ -1,4 +1,4 @@
-// The interfaces between the transfer of a snapshot and the store that reads or writes its content
+// Separates the transfer of a snapshot from the store that reads or writes its content
 // (server/snapshot/snapshot_store.h).
 //
 // How a snapshot travels:
@@ -33,7 +33,7 @@ struct TransferStats {
   double seconds = 0;  // of completed transfers, including pauses and reconnecting
 };
 
-// A snapshot to send. Used by one thread at a time.
+// Reads a snapshot in chunks, for sending. Used by one thread at a time.
 class ChunkSource {
  public:
   virtual ~ChunkSource() = default;
@@ -47,7 +47,7 @@ class ChunkSource {
   virtual Status Rewind(uint64_t number) = 0;
 };
 
-// A snapshot being received. Used by one thread.
+// Writes the chunks of a snapshot that is being received. Used by one thread.
 class ChunkSink {
  public:
   virtual ~ChunkSink() = default;

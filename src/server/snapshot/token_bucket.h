@@ -6,13 +6,13 @@
 
 namespace raftkv::server {
 
-// Not thread-safe.
+// Computes how long to wait to stay within a rate. Not thread-safe.
 class TokenBucket {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  // A `per_second` of 0 means no limit. After a rest, up to a tenth of a second's worth may be used
-  // at once.
+  // Creates a bucket for the rate `per_second`; 0 means no limit. After an idle period, up to a
+  // tenth of a second's worth may be used at once.
   explicit TokenBucket(uint64_t per_second) : per_second_(per_second) {}
 
   // Takes `amount` and returns how long to wait before using it.

@@ -20,9 +20,9 @@ struct AutoCompactorHooks {
   std::function<void(uint64_t revision, std::function<void(Status)> done)> compact;
 };
 
-// Followers record the time of revisions too, so that a new leader can go on compacting at once.
-// These records are lost in a restart: with a retention of a day, a node compacts only after it
-// has run for a day.
+// Decides when to compact, and up to which revision. Followers record the time of revisions too, so
+// that a new leader can go on compacting at once. These records are lost in a restart. So with a
+// retention of a day, a node compacts only after it has run for a day.
 class AutoCompactor {
  public:
   using Clock = std::chrono::steady_clock;
@@ -32,7 +32,8 @@ class AutoCompactor {
   // The time between compactions if a number of revisions is kept.
   static constexpr auto kRevisionsEvery = std::chrono::minutes(5);
 
-  // If `keep` has neither limit, this does nothing. Destroy it only when no compaction is running.
+  // Creates a compactor, which does nothing if `keep` has neither limit. Destroy it only when no
+  // compaction is running.
   AutoCompactor(const AutoCompaction& keep, AutoCompactorHooks hooks);
 
   // Starts a compaction if one is due at `now`. Call it often, and always on the same thread.

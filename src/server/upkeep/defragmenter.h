@@ -1,5 +1,5 @@
-// Frees disk space by rewriting the applied state without deleted and overwritten data: all of it
-// when somebody asks, and large values by itself.
+// Frees disk space by rewriting the applied state without deleted and overwritten data. It rewrites
+// the whole state on request, and large values automatically.
 #pragma once
 
 #include <atomic>
@@ -21,9 +21,9 @@ namespace raftkv::server {
 // Thread-safe.
 class Defragmenter {
  public:
-  // `engine` must outlive this object. It rewrites at most `rate_bytes` of tables a second; 0 means
-  // no limit. Large values are moved without one, if that frees enough and leaves `reserve_bytes`
-  // of the disk free.
+  // Creates a defragmenter that rewrites at most `rate_bytes` of tables a second; 0 means no limit.
+  // Large values are moved without a rate limit, if that frees enough space and leaves
+  // `reserve_bytes` of the disk free. `engine` must outlive this object.
   Defragmenter(store::Engine* engine, uint64_t rate_bytes, uint64_t reserve_bytes);
   ~Defragmenter();
 
@@ -35,7 +35,7 @@ class Defragmenter {
   // none runs. Does not wait for it.
   void CollectIfDue();
 
-  // Stops what runs, even in the middle of a piece. Idempotent.
+  // Stops all running work, even in the middle of a key range. Idempotent.
   void Stop();
 
  private:

@@ -22,10 +22,10 @@ namespace raftkv::server {
 bool Contradict(const HashKvAnswer& a, const HashKvAnswer& b);
 
 // Returns the members whose data is wrong, given every member's answer for the same revision. These
-// are the members that most others contradict or, if no majority agrees, those that the leader
-// contradicts. As long as a majority of `answers` is right, no correct member is named. While
-// writes go on, it may take another comparison to find out who is wrong; until then the result is
-// empty.
+// are the members that most others contradict. If no majority agrees, they are the members that the
+// leader contradicts. As long as a majority of `answers` is right, no correct member is named.
+// While writes go on, it may take another comparison to find out who is wrong; until then the
+// result is empty.
 std::set<NodeId> CorruptMembers(const std::map<NodeId, HashKvAnswer>& answers, NodeId leader);
 
 struct ReplicaCheckHooks {
@@ -33,7 +33,7 @@ struct ReplicaCheckHooks {
   std::function<std::set<NodeId>()> others;  // the members besides this node
   // Hashes this node's state at its current revision. This function and the next may take long.
   std::function<StatusOr<HashKvAnswer>()> hash_own;
-  // Like AskHashKv.
+  // Asks a member for its hash at `revision`, as AskHashKv does.
   std::function<StatusOr<HashKvAnswer>(NodeId, uint64_t revision)> ask;
   std::function<void(NodeId)> raise_alarm;
   // Runs long work on another thread, one piece after the other.
@@ -52,7 +52,7 @@ class ReplicaCheck {
   static constexpr auto kAskAgainEvery = std::chrono::milliseconds(500);
   static constexpr int kAsksMax = 20;
 
-  // An `every` of 0 turns the check off.
+  // Creates a check that runs at the interval `every`; 0 turns it off.
   ReplicaCheck(NodeId self, std::chrono::seconds every, ReplicaCheckHooks hooks);
 
   // Posts the work that is due at `now`. Always call it on the same thread, which never waits for

@@ -16,17 +16,18 @@
 
 namespace raftkv::server {
 
-// All of these must be set.
+// Holds the functions that SessionLimitsRequest uses. All must be set.
 struct SessionLimitsHooks {
   // Returns the term in which this node leads, or none if it does not lead.
   std::function<Term()> leads;
-  // Sets the cluster's limits. The function gets the result, once and on any thread.
+  // Sets the cluster's limits. The callback gets the result, once and on any thread.
   std::function<void(const store::SessionLimits&, std::function<void(Status)>)> propose;
   std::function<void(const std::string&)> warn;
 };
 
-// If this node leads and its flags differ from the limits in force, proposes the flags' limits,
-// once: the leader's flags decide. On any other node, logs a warning that its flags have no effect.
+// Proposes the limits from the flags if this node leads and they differ from the limits in force,
+// so the leader's flags decide. If the difference lasts, as it does on other nodes, logs a warning
+// that this node's flags have no effect.
 class SessionLimitsRequest {
  public:
   using Clock = std::chrono::steady_clock;
@@ -34,7 +35,7 @@ class SessionLimitsRequest {
   // has to propose the limits.
   static constexpr auto kPatience = std::chrono::seconds(10);
 
-  // A limit for which there is no flag stays as it is.
+  // Takes the limits from the flags. A limit without a flag stays as it is.
   SessionLimitsRequest(std::optional<uint64_t> sessions_max, std::optional<uint64_t> ttl_ms,
                        SessionLimitsHooks hooks)
       : sessions_max_(sessions_max), ttl_ms_(ttl_ms), hooks_(std::move(hooks)) {}
@@ -42,7 +43,8 @@ class SessionLimitsRequest {
   // Reports that entries were applied, with the new state `applied`. Called by the apply thread.
   void OnApplied(const store::AppliedRecord& applied);
 
-  // Call this regularly, always on the same thread.
+  // Logs a warning if the flags have differed from the limits in force for kPatience. Call it
+  // regularly, always on the same thread.
   void Step(const store::AppliedRecord& applied, Clock::time_point now);
 
  private:

@@ -18,29 +18,30 @@ namespace raftkv::server {
 struct UpkeepOptions {
   FlushLimits flush;
   // How much of the log to keep behind the durable state: at most so many entries, of at most so
-  // many bytes. Each flush of the log writes them to the disk once more, so that only
+  // many bytes. Each flush of the log writes them to the disk once more, so only
   // `log_tail_bytes_idle` are kept while no follower needs more.
   uint64_t log_tail_entries = 5000;
   uint64_t log_tail_bytes = UINT64_MAX;
   uint64_t log_tail_bytes_idle = UINT64_MAX;
-  // The log is flushed, which frees the WAL, once so much was applied since the last time. 0: after
-  // each flush of the applied state.
+  // How much must be applied between two flushes of the log, which free the WAL. 0 means that the
+  // log is flushed after each flush of the applied state.
   uint64_t log_flush_entries = 0;
   uint64_t log_flush_bytes = 0;
   uint64_t free_space_reserve_bytes = 0;  // 0: not watched
 };
 
-// The tasks whose duration is measured. kCut is the part that the log writer does.
+// Names the tasks whose duration is measured. kCut is the part that the log writer does.
 enum class UpkeepTask { kFlush, kFlushLog, kCut, kSpace };
 
-// The functions that Upkeep uses. All must be set; none is called before Start (or Step).
+// Holds the functions that Upkeep uses. All must be set; none is called before Start (or Step).
 struct UpkeepHooks {
   std::function<Index()> applied;
   std::function<StatusOr<Index>()> durable_applied;
   std::function<uint64_t()> bytes_applied;  // since the start
   std::function<uint64_t()> apply_us;       // CPU time spent on applying since the start
   std::function<Index()> log_first;
-  // The first entry in the log that a follower may still ask for; none if no follower does.
+  // Returns the first log entry that a follower may still ask for, or none if there is no such
+  // entry.
   std::function<Index()> first_needed;
   std::function<Status()> flush;      // may take long
   std::function<Status()> flush_log;  // may take long
@@ -50,7 +51,7 @@ struct UpkeepHooks {
   std::function<StatusOr<uint64_t>()> free_bytes;
   std::function<bool()> space_alarm_raised;      // raised by this node
   std::function<void(bool raise)> change_alarm;  // may be called again until it has taken effect
-  // Called at every step, for work that has its own schedule (ReplicaCheck) or none.
+  // Runs work that has its own schedule (ReplicaCheck) or none. Called at every step.
   std::function<void(std::chrono::steady_clock::time_point now)> step;
   std::function<void(UpkeepTask, double seconds)> took;
 };
@@ -62,7 +63,7 @@ struct UpkeepStats {
   double flush_seconds = 0;  // time in flushes, during which no other upkeep runs
 };
 
-// Runs on its own thread after Start. Only that thread calls Step, or a test.
+// Runs on its own thread after Start. Only that thread, or a test, calls Step.
 class Upkeep {
  public:
   using Clock = std::chrono::steady_clock;

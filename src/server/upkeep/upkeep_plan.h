@@ -1,4 +1,4 @@
-// The decisions of Upkeep, as functions of what it observes.
+// Makes the decisions of Upkeep, as functions of what it observes.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,7 @@ struct FlushLimits {
   uint64_t apply_us_max = 0;
 };
 
-// What a restart would have to replay, in addition to the number of entries.
+// Measures what a restart would have to replay, in addition to the number of entries.
 struct ReplayCost {
   uint64_t bytes = 0;
   uint64_t apply_us = 0;
@@ -50,8 +50,8 @@ struct ReplayCost {
 bool FlushIsDue(const FlushLimits& limits, Index applied, Index durable, const ReplayCost& cost);
 
 // Returns the first entry of a leader's log that one of its followers may still ask for, or none. A
-// follower that needs earlier ones gets a snapshot in any case. One that has said nothing yet may
-// need all of the log, which begins at `log_first`.
+// follower that needs entries from before the log gets a snapshot in any case. A follower that has
+// not answered yet may need all of the log, which begins at `log_first`.
 Index FirstNeeded(std::span<const raft::PeerStatus> followers, Index log_first);
 
 struct CutState {

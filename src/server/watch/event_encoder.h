@@ -16,7 +16,7 @@
 
 namespace raftkv::server {
 
-// Encoded events that any number of streams share.
+// Holds encoded events that any number of streams share.
 using SharedEvents = std::shared_ptr<const std::string>;
 
 // Counts the memory that encoded events take until the last stream has sent them. Thread-safe.
@@ -39,11 +39,11 @@ std::vector<std::string> SplitEvents(std::string_view events, size_t bytes_max);
 class EventEncoder {
  public:
   // Looks up the version that a change replaced, and calls the function with it, or with null if
-  // there is none. Returns false if it is not in memory.
+  // there is none. Returns false if that version is not in memory.
   using FindReplaced = std::function<bool(
       const store::Change&, const std::function<void(const store::KeyVersion*)>& use)>;
 
-  // All arguments must outlive the encoder.
+  // Creates an encoder for `changes`. All arguments must outlive it.
   EventEncoder(std::span<const store::Change* const> changes, const FindReplaced& find_replaced,
                EventMemory* memory)
       : changes_(changes), find_replaced_(find_replaced), memory_(memory) {}

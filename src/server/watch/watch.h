@@ -1,4 +1,4 @@
-// One watch.
+// Holds the state of one watch.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,11 @@ namespace raftkv::server {
 class WatchStream;
 struct HistoryRead;
 
-// There may be a million of them: keep it small.
+// Keep this struct small, because there may be a million watches.
 struct Watch {
   // Says which container holds the watch, and so how it gets its events.
   enum class Place : uint8_t {
-    kLive,     // in the index of those that get events as they happen
+    kLive,     // in the index of watches that get events as they happen
     kReading,  // its past events are being read, for `read`
     kBehind,   // it waits for such a read
     kBlocked,  // it waits until its stream has room
@@ -26,8 +26,9 @@ struct Watch {
 
   WatchStream* stream = nullptr;  // null: cancelled during a read
   int64_t id = 0;
-  // The first revision that it has not been served yet. Changes below it are not for this watch. For
-  // live watches this is a lower limit: they have been served as far as the hub has come.
+  // The first revision that the watch has not been sent yet. Earlier changes are not for this
+  // watch. For a live watch this is only a lower limit, because it has been served up to the hub's
+  // newest revision.
   int64_t next = 0;
   // Set by the index that the watch is in.
   Watchers* watchers = nullptr;
@@ -44,7 +45,7 @@ struct Watch {
   bool no_deletes : 1 = false;
   bool had_events : 1 = false;  // since the last report of progress was due
   bool held : 1 = false;        // it could not take an event and must leave its index
-  bool needs_disk : 1 = false;  // what it could not get is not in memory
+  bool needs_disk : 1 = false;  // the events that it missed are not in memory
 };
 
 }  // namespace raftkv::server

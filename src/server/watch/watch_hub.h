@@ -1,15 +1,16 @@
-// All watches of a node: who gets which events, and when.
+// Keeps all watches of a node, and decides which watch gets which events, and when.
 //
 // It has no threads, network or clock. The caller hands in what happens and the time; the hub acts
-// through WatchIo and WatchClient. raftkvd runs it on a thread of its own (api/watch_api.h), and the
-// simulator runs the same code. What it does depends on nothing else, not even on addresses, so that
-// a run can be repeated.
+// through WatchIo and WatchClient. raftkvd runs it on a thread of its own (api/watch_api.h), and
+// the simulator runs the same code. The hub's behaviour depends on nothing else, not even on memory
+// addresses, so that a run can be repeated.
 //
 // The store reports its changes in order. The hub gives each to the live watches that want it. A
-// watch that starts in the past, or whose client reads too slowly, leaves the live ones and only
-// remembers the first revision that it has not been served. Once its stream has room, it gets what
-// it missed from memory, or from the store for as many such watches at once as possible, and is live
-// again when nothing is missing. So memory does not grow with the number of slow clients.
+// watch that starts in the past, or whose client reads too slowly, stops being live and only
+// remembers the first revision that it has not been served. Once its stream has room, it gets the
+// missed events from memory or from the store. One read of the store serves as many such watches as
+// possible. The watch is live again when nothing is missing. So memory does not grow with the
+// number of slow clients.
 #pragma once
 
 #include <chrono>
@@ -36,7 +37,7 @@
 
 namespace raftkv::server {
 
-// What the hub needs from the node. Calls must not block.
+// Gives the hub access to the node. Calls must not block.
 class WatchIo {
  public:
   virtual ~WatchIo() = default;
@@ -48,7 +49,8 @@ class WatchIo {
   virtual void WantChanges(bool want) = 0;
   // Sets all of the header but the revision.
   virtual void FillHeader(etcdserverpb::ResponseHeader* header) = 0;
-  // See store::KvStore.
+  // Calls `use` with one version of `key`, or returns false if that would need the disk (see
+  // store::KvStore::UseVersionInMemory).
   virtual bool UseVersionInMemory(std::string_view key, store::Revision revision,
                                   const std::function<void(const store::KeyVersion*)>& use) = 0;
   // Reads past changes (store::KvStore::ReadHistory). WatchHub::OnHistory follows.
@@ -58,8 +60,8 @@ class WatchIo {
 struct WatchHubOptions {
   WatchLimits limits;
   size_t watches_max = SIZE_MAX;  // more are refused; one with long keys counts as several
-  // How often watches that want it hear that they have missed nothing. Up to a tenth is added, so
-  // that not all streams are due together.
+  // How often a watch that wants progress reports is told that it has missed nothing. Up to a tenth
+  // is added, so that not all streams are due together.
   std::chrono::milliseconds progress_interval{600'000};
   // How much of the newest changes is kept for watches that fall a little behind.
   size_t recent_bytes_max = 16 << 20;
@@ -80,13 +82,15 @@ class WatchHub {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // `revision` is the store's before it reports any change. `io` must outlive the hub.
+  // Creates a hub. `revision` is the store's revision before it reports any change. `io` must
+  // outlive the hub.
   WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io, Rng rng);
   ~WatchHub();
 
   // --- Streams. `client` is used until WatchClient::Finish was called. ---
   void Open(WatchClient* client, bool requires_leader);
-  // `refused` is why the client may not create the watch that it asks for, or OK.
+  // Handles a client's request. `refused` says why the client may not create the watch that it asks
+  // for, or is OK.
   void OnRequest(WatchClient* client, const etcdserverpb::WatchRequest& request,
                  const Status& refused = Status::Ok());
   void OnWritten(WatchClient* client);
@@ -94,13 +98,13 @@ class WatchHub {
   void CancelForbidden(WatchClient* client,
                        const std::function<bool(const WatchedKeys&)>& may_watch,
                        const Status& refusal);
-  // Ends a stream, or all of them, or those that can't be without a leader.
+  // Ends one stream. The next two functions end all streams, or those that require a leader.
   void Close(WatchClient* client, const Status& status);
   void CloseAll(const Status& status);
   void CloseThoseThatRequireLeader(const Status& status);
 
-  // --- The store. ---
-  // Takes new changes, in order. Where some are missing, the watches concerned read them.
+  // --- The store. --- Takes new changes, in order. If some are missing, the affected watches read
+  // them from the store.
   void OnChanges(std::shared_ptr<const store::Changes> changes);
   void OnHistory(uint64_t read, StatusOr<store::KvStore::History> history);
 
@@ -140,12 +144,12 @@ class WatchHub {
   // Requests.
   void Create(WatchStream* stream, const etcdserverpb::WatchCreateRequest& request,
               const Status& refused);
-  // `reason` is for the client; empty: it asked for this itself.
+  // Cancels a watch and tells the client `reason`, which is empty if the client asked for this.
   void Cancel(WatchStream* stream, int64_t id, const std::string& reason = {});
   void AnswerProgress(WatchStream* stream);
   void ReportProgress(WatchStream* stream);
   bool IsServed(const Watch& watch) const;
-  // Takes a watch from wherever it is and forgets it.
+  // Removes a watch from the container that holds it, and forgets it.
   void Remove(Watch* watch);
   void Forget(Watch* watch);
 
@@ -158,7 +162,7 @@ class WatchHub {
   void KeepRecent(std::shared_ptr<const store::Changes> changes);
   void OnUnknownChanges(int64_t last);
 
-  // Watches that are behind. They are in no index when they are passed to these.
+  // These functions handle watches that are behind. Such a watch must be in no index.
   void Resume(const std::vector<Watch*>& watches);
   void MakeLive(Watch* watch);
   void WaitForRead(Watch* watch);
@@ -176,7 +180,7 @@ class WatchHub {
   std::vector<WatchStream*> touched_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
-  size_t weight_ = 0;  // of all watches
+  size_t weight_ = 0;  // the sum of all watches' weights
   size_t blocked_ = 0;
   uint64_t events_ = 0;
 

@@ -16,17 +16,17 @@ namespace raftkv::server {
 
 struct Watch;
 
-// What a watch watches: one key, a range of keys, or all keys from one on.
+// Describes what a watch watches: one key, a range of keys, or all keys from one on.
 struct WatchedKeys {
   enum class Kind : uint8_t { kOne, kRange, kFrom };
 
   // Returns what etcd's pair of key and range_end stands for.
   static WatchedKeys Of(std::string key, std::string range_end);
-  // Returns whether there is no key that these keys could include.
+  // Returns whether this is an empty range, which no key can be in.
   bool empty() const { return kind == Kind::kRange && key >= end; }
 
   std::string key;
-  std::string end;  // of a range; exclusive
+  std::string end;  // the end of a range; exclusive
   Kind kind = Kind::kOne;
 
   // Returns the `range_end` from which Of makes these keys.
@@ -35,7 +35,7 @@ struct WatchedKeys {
   auto operator<=>(const WatchedKeys&) const = default;
 };
 
-// All watches of the same keys, in a list that runs through Watch::next_alike.
+// Holds all watches of the same keys, in a list that runs through Watch::next_alike.
 struct Watchers {
   Watch* first = nullptr;
   const std::string* key = nullptr;    // where the keys begin
@@ -44,13 +44,15 @@ struct Watchers {
   uint64_t number = 0;                 // in the order in which the index first saw these keys
 };
 
-// A watch is in one index at most. Match may run on several threads as long as nothing is changed.
+// Maps keys to watches. A watch is in one index at most. Match may run on several threads as long
+// as nothing is changed.
 //
 // Single keys are in a hash table. Ranges are in a tree ordered by their start, balanced by random
 // priorities (a treap), in which each node knows the highest end below it.
 class WatchIndex {
  public:
-  // Clients must not be able to guess `seed`, or they could unbalance the tree.
+  // Creates an empty index. Clients must not be able to guess `seed`, or they could unbalance the
+  // tree.
   explicit WatchIndex(uint64_t seed);
   ~WatchIndex();
   WatchIndex(const WatchIndex&) = delete;
@@ -61,7 +63,7 @@ class WatchIndex {
   WatchedKeys Remove(Watch* watch);
   bool empty() const { return size_ == 0; }
 
-  // Calls `visit` with each Watchers that `key` concerns.
+  // Calls `visit` with each Watchers whose keys include `key`.
   template <typename Visit>
   void Match(std::string_view key, Visit&& visit) const {
     if (const auto it = keys_.find(key); it != keys_.end()) visit(it->second);

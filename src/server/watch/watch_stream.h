@@ -1,4 +1,4 @@
-// The watches of one client stream, and what waits to be sent on it.
+// Holds the watches of one client stream, and the responses that wait to be sent on it.
 #pragma once
 
 #include <chrono>
@@ -18,7 +18,7 @@
 
 namespace raftkv::server {
 
-// A client's end of a stream, as the hub uses it. Calls must not block.
+// Connects the hub to one client's stream. Calls must not block.
 class WatchClient {
  public:
   virtual ~WatchClient() = default;
@@ -37,7 +37,7 @@ struct WatchLimits {
   size_t events_bytes_max = 256 << 20;
   // A stream takes no more requests while so many answers wait.
   size_t answers_max = 1000;
-  // Watches that allow it get larger responses in parts of about this size.
+  // The approximate size of the parts of a large response, for watches that allow fragments.
   size_t fragment_bytes = 2 << 20;
 };
 
@@ -45,7 +45,8 @@ class WatchStream {
  public:
   using FillHeader = std::function<void(etcdserverpb::ResponseHeader*)>;
 
-  // `number` grows from stream to stream. The rest must outlive the stream.
+  // Creates a stream. `number` must grow from stream to stream. The other arguments must outlive
+  // the stream.
   WatchStream(uint64_t number, WatchClient* client, const WatchLimits* limits,
               const EventMemory* memory)
       : number_(number), client_(client), limits_(limits), memory_(memory) {}
@@ -95,7 +96,7 @@ class WatchStream {
   const WatchLimits* const limits_;
   const EventMemory* const memory_;
   std::deque<Response> queue_;
-  size_t queue_bytes_ = 0;  // of events, also those on their way
+  size_t queue_bytes_ = 0;  // bytes of events, including those being sent
   size_t answers_ = 0;      // responses without events in the queue
   size_t writing_bytes_ = 0;
   bool writing_ = false;

@@ -11,7 +11,8 @@
 
 namespace raftkv::sim {
 
-// In microseconds. All but the sync are processor time.
+// Says how long each kind of work takes, in microseconds. All costs except `sync` are processor
+// time.
 struct Costs {
   double request = 0;  // to receive a client's request, and to answer it
   double entry = 0;    // to log an entry, and to apply it
@@ -20,7 +21,7 @@ struct Costs {
   double sync = 0;
 };
 
-// Clients that are next to one member, and all do the same.
+// Describes clients that are next to one member and all do the same.
 struct ClientGroup {
   size_t member = 0;
   bool writes = true;  // false: they make linearizable reads
@@ -28,11 +29,11 @@ struct ClientGroup {
   double rate = 0;     // further requests a second, which don't wait for answers
 };
 
-// Members are numbered from 0. Member 0 leads at first.
+// Describes one simulation. Members are numbered from 0. Member 0 leads at first.
 struct Scenario {
   uint64_t seed = 0;
   std::vector<std::vector<double>> round_trip_ms;  // between each two members
-  size_t learners = 0;                             // so many of the last members don't vote
+  size_t learners = 0;                             // how many of the last members don't vote
   Costs costs;
   std::vector<ClientGroup> groups;
   double warmup_seconds = 0;
@@ -40,10 +41,10 @@ struct Scenario {
   std::vector<size_t> failing;  // these members vanish after the warm-up
 };
 
-// What one group saw after the warm-up.
+// Holds what one group of clients saw after the warm-up.
 struct GroupResult {
-  std::vector<uint64_t> latencies_us;  // of the requests that succeeded
-  uint64_t gap_us = 0;                 // the longest time in which none did
+  std::vector<uint64_t> latencies_us;  // one for each request that succeeded
+  uint64_t gap_us = 0;                 // the longest time in which no request succeeded
 };
 
 // Reads a JSON object with all fields of a Scenario. Returns kInvalidArgument if one is wrong.

@@ -1,4 +1,4 @@
-// The lock on a data directory, so that only one node uses it.
+// Locks a data directory, so that only one node uses it.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +16,11 @@ namespace raftkv::store {
 //
 // This is an open-file-description lock (fcntl F_OFD_SETLK). The kernel releases it however the
 // process dies, and it also keeps out a second holder in the same process. Unlike flock, it can be
-// queried without being taken, so that a tool's look never makes a start fail.
+// queried without being taken, so a tool that queries the lock never makes a node's start fail.
 class DirectoryLock {
  public:
-  // Takes the lock; `data_dir` must exist. kFailedPrecondition, naming the process that holds the
-  // lock, when it is taken; kIoError when the lock file can't be made.
+  // Takes the lock; `data_dir` must exist. Returns kFailedPrecondition, naming the holder's
+  // process, when the lock is already taken. Returns kIoError when the lock file can't be made.
   static StatusOr<std::unique_ptr<DirectoryLock>> Acquire(const std::string& data_dir);
 
   // Returns the id of the process that holds the lock: nothing when nobody does or there is no lock

@@ -1,12 +1,11 @@
-// A node's single RocksDB database. The engine opens it, and owns every option and the three column
-// families:
+// Opens a node's single RocksDB database, and owns every option and the three column families:
 //
 //   raft_meta  who this node is, its hard state and membership    WAL on, synced by the log writer
 //   raft_log   the Raft log                                       WAL on, synced by the log writer
 //   kv         applied state and the position it stands for       WAL off, written by apply
 //
-// One database, not two, because RocksDB syncs the closed WAL files before it flushes a column
-// family. So applied state that reaches the disk is never ahead of the log it came from.
+// There is one database, not two, because RocksDB syncs the closed WAL files before it flushes a
+// column family. So applied state that reaches the disk is never ahead of the log it came from.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +29,7 @@ namespace raftkv::store {
 // The directory's format. A directory with a higher number is refused.
 inline constexpr uint32_t kFormatVersion = 1;
 
-// The node that a directory belongs to; written once, by Bootstrap.
+// Names the node that a directory belongs to. Bootstrap writes it once.
 struct NodeIdentity {
   uint32_t format_version = kFormatVersion;
   ClusterId cluster;
@@ -47,28 +46,31 @@ struct EngineOptions {
   // the newest versions of keys (newest_versions.h).
   uint64_t block_cache_bytes = 256 << 20;
   uint64_t kv_memtable_bytes = 64 << 20;
-  // Has room for the log between two of its planned flushes (server/upkeep/upkeep.h), and for what
-  // comes during a flush of kv: only then are most entries deleted before they would be written to
-  // a table.
+  // The size of the log's memtable. It has room for the entries between two planned flushes of the
+  // log (server/upkeep/upkeep.h), and for those that arrive during a flush of kv. Only with that
+  // much room are most entries deleted before they would be written to a table.
   uint64_t log_memtable_bytes = 128 << 20;
   // Once the live WAL files exceed this size, the column families that still need them are flushed,
-  // so that they can be deleted. They do grow to this size: the few records of raft_meta need them
-  // until something else causes a flush of raft_meta. A start reads all of them, so this allows no
-  // more than the memtables of the log and of kv would need anyway.
+  // so that they can be deleted. The files do grow to this size, because the few records of
+  // raft_meta need them until something else causes a flush of raft_meta. A start reads all WAL
+  // files, so this limit allows no more than the memtables of the log and of kv would need anyway.
   uint64_t wal_bytes_max = 256 << 20;
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
-  // For OpenReadOnly only: where it may write its own info log while a node runs on the database.
+  // The place where OpenReadOnly may write its own info log while a node runs on the database.
+  // Nothing else uses it.
   std::string secondary_path;
 };
 
-// A column family in use. Releasing the last reference destroys the handle, and the data with it if
-// the family was dropped meanwhile. All references must be released before the engine is destroyed.
+// Keeps a column family open while it is in use. Releasing the last reference destroys the handle,
+// and the data with it if the family was dropped meanwhile. All references must be released before
+// the engine is destroyed.
 using FamilyHandle = std::shared_ptr<rocksdb::ColumnFamilyHandle>;
 
-// Thread-safe. RocksDB errors are mapped to kIoError, kCorruption or kNotFound with a message.
+// All functions are thread-safe. RocksDB errors are mapped to kIoError, kCorruption or kNotFound
+// with a message.
 class Engine {
  public:
   // Makes a new database in `path`, which must not exist. The database holds `identity` and the
@@ -80,7 +82,7 @@ class Engine {
                           const std::vector<std::string>& kv_tables = {});
 
   // Opens a database that Bootstrap made. Never creates anything: a missing or damaged CURRENT or
-  // MANIFEST is kCorruption, on every try. kNotFound when `path` does not exist;
+  // MANIFEST is kCorruption, on every try. Returns kNotFound when `path` does not exist, and
   // kFailedPrecondition when the format is newer or there are other column families. When this
   // returns, everything that was found is in tables and synced, including what a killed process had
   // written and not synced. The WAL files that were found are then empty or gone, so that no later
@@ -93,7 +95,8 @@ class Engine {
   // WAL. The running node can make the opening fail; then try again.
   static StatusOr<std::unique_ptr<Engine>> OpenReadOnly(const EngineOptions& options);
 
-  // Everything that uses the engine must have stopped. Does not flush: see FlushKv.
+  // Closes the database without a flush (see FlushKv). Everything that uses the engine must have
+  // stopped.
   ~Engine();
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
@@ -101,12 +104,12 @@ class Engine {
   rocksdb::DB* db() { return db_.get(); }
   rocksdb::ColumnFamilyHandle* raft_meta() { return raft_meta_; }
   rocksdb::ColumnFamilyHandle* raft_log() { return raft_log_; }
-  // The column family that holds the applied state now. Installing a snapshot replaces it, so a
-  // reader must keep the handle for as long as it reads.
+  // Returns the column family that holds the applied state now. Installing a snapshot replaces it,
+  // so a reader must keep the handle for as long as it reads.
   FamilyHandle kv() const;
 
   const NodeIdentity& identity() const { return identity_; }
-  // How much memory the newest versions may take.
+  // Returns how much memory the newest versions of keys may take (newest_versions.h).
   uint64_t newest_versions_bytes() const { return newest_versions_bytes_; }
 
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
@@ -134,40 +137,42 @@ class Engine {
   // database. Returns the family's id, which no other family in this directory has. Tables whose
   // keys overlap are kInvalidArgument.
   StatusOr<uint64_t> StageKv(const std::vector<std::string>& tables);
-  // Removes a staged family that will not be used. kNotFound when there is none with that id.
+  // Removes a staged family that will not be used. Returns kNotFound when there is none with that
+  // id.
   Status DropStagedKv(uint64_t id);
   // Returns the raft_meta record that makes the staged family `id` the applied state. The log
   // writer writes it, in one batch with the log's new start.
   static std::pair<std::string, std::string> KvFamilyRecord(uint64_t id);
-  // Makes kv() the staged family, once that record is on disk, and drops the former family, whose
-  // files are deleted when its last handle is released. kFailedPrecondition when the record names
-  // another family.
+  // Switches kv() to the staged family, once its KvFamilyRecord is on disk. Drops the former
+  // family; its files are deleted when its last handle is released. Returns kFailedPrecondition
+  // when the record names another family.
   Status AdoptStagedKv(uint64_t id);
 
   // Makes a hard-linked copy of the current database in `path`, which must not exist. Flushes kv
   // first, and does not hold up writes. Open the copy with OpenReadOnly; remove it with RemoveTree.
   Status MakeCheckpoint(const std::string& path);
 
-  // The value of `key` in kv as of the last flush. Reads with ReadTier kPersistedTier, which is
-  // right only for a column family that is written without WAL. kNotFound before the first flush.
+  // Returns the value of `key` in kv as of the last flush. Reads with ReadTier kPersistedTier,
+  // which is right only for a column family that is written without WAL. Returns kNotFound before
+  // the first flush.
   StatusOr<std::string> GetFlushedKv(const std::string& key) const;
 
-  // A RocksDB integer property of one column family, or 0.
+  // Returns a RocksDB integer property of one column family, or 0 if it can't be read.
   uint64_t IntProperty(rocksdb::ColumnFamilyHandle* family, const std::string& name) const;
-  // Bytes of all SST, blob and WAL files.
+  // Returns the size in bytes of all SST, blob and WAL files.
   uint64_t DiskBytes() const;
 
  private:
   Engine() = default;
   enum class Access { kWrite, kRead, kReadWhileRunning };
-  // `kv_families` names the families that may be the applied state.
+  // Opens the database. `kv_families` names the families that may be the applied state.
   Status OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOptions& options,
                       const std::vector<std::string>& kv_families, Access access);
   FamilyHandle Own(rocksdb::ColumnFamilyHandle* handle);
   Status RetireWal();
   Status Close();
 
-  // engine_kv.cc
+  // These functions are in engine_kv.cc.
   Status CheckBlobFiles() const;
   Status FindBlobFiles() const;
   Status ChooseKv(const std::map<uint64_t, FamilyHandle>& families);
@@ -190,9 +195,9 @@ class Engine {
 };
 
 // Stops RocksDB from counting the comparisons and block reads of the calling thread. Nobody reads
-// these counts, and they cost a twelfth of a put: RocksDB is a shared library, so each count needs
-// calls to find the thread's copy. Call this when the thread starts its work; it costs nearly
-// nothing.
+// these counts, and they cost a twelfth of a put, because RocksDB is a shared library and so each
+// count needs calls to find the thread's copy. Call this when the thread starts its work; it costs
+// nearly nothing.
 void StopCountingOnThisThread();
 
 }  // namespace raftkv::store

@@ -1,4 +1,4 @@
-// Every RocksDB option this project sets, and why.
+// Sets every RocksDB option that this project uses. engine_options.cc gives the reasons.
 #pragma once
 
 #include <cstdint>
@@ -16,38 +16,39 @@
 
 namespace raftkv::store {
 
-// Names of the column families. On disk: never change them.
+// Names of the column families. They are stored on disk, so never change them.
 inline constexpr char kRaftMetaFamily[] = "raft_meta";
 inline constexpr char kRaftLogFamily[] = "raft_log";
 inline constexpr char kKvFamily[] = "kv";  // or KvFamilyName of an id
 
-// The name of the applied state's column family after a snapshot replaced it: "kv.7" for the id 7.
-// The id 0 stands for "kv" itself.
+// Returns the name of the applied state's column family after a snapshot replaced it: "kv.7" for
+// the id 7. The id 0 stands for "kv" itself.
 std::string KvFamilyName(uint64_t id);
-// Returns the id in such a name; nothing when `name` is not one.
+// Returns the id in a name that KvFamilyName made, or nothing for any other name.
 std::optional<uint64_t> ParseKvFamilyName(std::string_view name);
 
-// Values of kv from this size on lie in blob files, outside the tables.
+// Values of kv that have this size or more lie in blob files, outside the tables.
 inline constexpr uint64_t kLargeValueBytes = 4 << 10;
 
-// The options for the whole database. They never create one; only Bootstrap turns that on.
+// Returns the options for the whole database. They never create a database; only Bootstrap turns
+// that on.
 rocksdb::DBOptions DatabaseOptions(const EngineOptions& options);
 
-// The part of block_cache_bytes that is not for RocksDB but for the newest versions of keys
+// Returns the part of block_cache_bytes that is not for RocksDB but for the newest versions of keys
 // (newest_versions.h).
 uint64_t NewestVersionsBytes(const EngineOptions& options);
 
 // Returns all column families in the order that Engine expects: RocksDB's obligatory "default"
 // (unused), raft_meta, raft_log, and those named in `kv_families`. They share one cache, so that
 // one number bounds the memory of blocks, indexes and filters. Comparators are RocksDB's own, so
-// that ldb and read-only opening work without our code. Only kv has a prefix extractor: a program
-// without it still reads the files, only without the filter.
+// that ldb and read-only opening work without our code. Only kv has a prefix extractor. A program
+// that lacks the extractor can still read the files, but does not use the filter.
 std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
     const EngineOptions& options, const std::vector<std::string>& kv_families);
 
-// The options with which rocksdb::SstFileWriter makes tables for Engine::StageKv. The tables have
-// the same form as those that kv's own compactions make at the bottom level. `env` is as in
-// EngineOptions.
+// Returns the options with which rocksdb::SstFileWriter makes tables for Engine::StageKv. The
+// tables have the same form as those that kv's own compactions make at the bottom level. `env` is
+// as in EngineOptions.
 rocksdb::Options StagedTableOptions(rocksdb::Env* env = nullptr);
 
 }  // namespace raftkv::store

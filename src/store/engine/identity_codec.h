@@ -1,4 +1,4 @@
-// The records that the engine itself keeps in raft_meta.
+// Encodes and decodes the records that the engine itself keeps in raft_meta.
 //
 //   identity   0 u8 record version (1)  1 u32 format version  5 u64 cluster id  13 u64 node id
 //              21 varint length, node name, then u32 seal (common/sealed_record.h)
@@ -14,20 +14,21 @@
 
 namespace raftkv::store {
 
-// The records' names in raft_meta. On disk: never change them.
+// The records' names in raft_meta. They are stored on disk, so never change them.
 inline constexpr std::string_view kIdentityKey = "identity";
 inline constexpr std::string_view kKvFamilyKey = "kv_family";
 
 std::string EncodeIdentity(const NodeIdentity& identity);
 
-// kCorruption when the record is damaged. kFailedPrecondition when the directory's format is newer
-// than kFormatVersion; only the version and the seal have been checked then.
+// Decodes the identity record. Returns kCorruption when the record is damaged. Returns
+// kFailedPrecondition when the directory's format is newer than kFormatVersion; only the version
+// and the seal have been checked then.
 StatusOr<NodeIdentity> DecodeIdentity(std::string_view record);
 
-// Encodes the record that makes the column family "kv.<id>" the applied state; without a record it
-// is "kv". `id` must not be 0.
+// Encodes the record that makes the column family "kv.<id>" the applied state; without such a
+// record, "kv" is the applied state. `id` must not be 0.
 std::string EncodeKvFamily(uint64_t id);
-// Errors as for DecodeIdentity.
+// Returns the id in a kv_family record. Fails as DecodeIdentity does.
 StatusOr<uint64_t> DecodeKvFamily(std::string_view record);
 
 }  // namespace raftkv::store

@@ -1,5 +1,5 @@
-// The first byte of every key in the kv column family, which says what kind of record it is.
-// Defined here and not in mvcc.h, because the engine's options depend on it too.
+// Lists the kinds of records in the kv column family. The first byte of every key is its kind. The
+// kinds are defined here and not in mvcc.h, because the engine's options depend on them too.
 #pragma once
 
 namespace raftkv::store {
@@ -18,9 +18,9 @@ inline constexpr char kUserKind = 'u';
 inline constexpr char kAlarmKind = 'w';
 inline constexpr char kSessionTimeKind = 'x';
 
-// The kinds of which every node holds the same records once it has applied the same entries. Not
-// among them: the applied record, of which a part is local, and the versions of keys and their
-// index, since each node removes old ones in its own time.
+// The kinds whose records are the same on all nodes that have applied the same entries. The applied
+// record is left out, because a part of it is local. The versions of keys and their index are left
+// out, because each node removes old ones in its own time.
 inline constexpr char kReplicatedKinds[] = {kConfigKind, kAuthKind,       kLeaseKeyKind, kLeaseKind,
                                             kMemberKind, kRoleKind,       kSessionKind,  kUserKind,
                                             kAlarmKind,  kSessionTimeKind};

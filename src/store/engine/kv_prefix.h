@@ -1,4 +1,4 @@
-// The key prefixes from which RocksDB builds the bloom filters of the kv column family.
+// Extracts the key prefixes from which RocksDB builds the bloom filters of the kv column family.
 #pragma once
 
 #include <rocksdb/slice_transform.h>

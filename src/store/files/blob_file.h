@@ -13,7 +13,7 @@
 // that no table refers to is garbage. Source: RocksDB's db/blob/blob_log_format.h.
 //
 // RocksDB checks all of a record before it uses the value. The header of the file has no checksum,
-// but each of its bits either has to be what it is, or means nothing.
+// but each of its bits either must have one exact value, or means nothing.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +48,8 @@ struct BlobFileScan {
   uint64_t values = 0;   // intact records
   uint64_t damaged = 0;  // records whose key or value is not what was written
   std::string first_damaged_key;
-  // Why the file can't be used as a whole, or not from some offset on: kCorruption, or kIoError.
+  // The error that makes the file unusable, as a whole or from some offset on: kCorruption, or
+  // kIoError.
   Status status;
 };
 

@@ -1,5 +1,6 @@
-// Operations on files and directories that the engine does itself, without RocksDB. They use the
-// file system of RocksDB's `env` (null: the default), so that they work on a simulated disk too.
+// Performs the operations on files and directories that the engine does itself, without RocksDB.
+// The functions use the file system of RocksDB's `env` (null: the default), so that they work on a
+// simulated disk too.
 #pragma once
 
 #include <cstdint>
@@ -32,20 +33,21 @@ Status EmptyFile(const std::string& path, rocksdb::Env* env = nullptr);
 // either the old content or the new.
 Status ReplaceFile(const std::string& path, std::string_view bytes, rocksdb::Env* env = nullptr);
 
-// Renames durably. kAlreadyExists, and nothing is changed, when `to` exists, even as an empty
+// Renames durably. Returns kAlreadyExists, and changes nothing, when `to` exists, even as an empty
 // directory. The caller must hold the directory's lock, so that nobody else makes `to` meanwhile.
 Status RenameNew(const std::string& from, const std::string& to, rocksdb::Env* env = nullptr);
 
-// A WAL file. `number` is RocksDB's number for it (12 for 000012.log).
+// Names a WAL file. `number` is RocksDB's number for it (12 for 000012.log).
 struct WalFile {
   uint64_t number = 0;
   std::string path;
 };
 
-// The WAL files in a database directory, oldest first.
+// Returns the WAL files in a database directory, oldest first.
 StatusOr<std::vector<WalFile>> WalFiles(const std::string& db_path, rocksdb::Env* env = nullptr);
 
-// Returns the number in a name such as 000012.log, or 0 if `name` is not a number and `suffix`.
+// Returns the number in a name such as 000012.log, or 0 if `name` is not a number followed by
+// `suffix`.
 uint64_t FileNumber(std::string_view name, std::string_view suffix);
 // Returns the number of the WAL file called `name`, or 0 if `name` is not that of a WAL file.
 uint64_t WalNumber(const std::string& name);

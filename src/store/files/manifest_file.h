@@ -16,21 +16,21 @@ namespace raftkv::store {
 struct ManifestFile {
   std::string name;  // MANIFEST-000005
   std::string path;
-  std::string bytes;  // all of it
+  std::string bytes;  // the whole file
   uint64_t number = 0;
 };
 
-// Reads the MANIFEST that CURRENT names; nothing when CURRENT or that file can't be read.
+// Reads the MANIFEST that CURRENT names. Returns nothing when CURRENT or that file can't be read.
 std::optional<ManifestFile> ReadManifest(const std::string& db_path, rocksdb::Env* env = nullptr);
 
-// Where reading ended.
+// Says where WalkChunks stopped, and why.
 struct ManifestStop {
-  uint64_t offset = 0;  // of the damaged chunk
+  uint64_t offset = 0;  // where the damaged chunk begins
   WalChunkError error = WalChunkError::kNone;
 };
 
-// Calls `take` with each chunk in order, until one is damaged. Returns where that one is; nothing
-// if there is no damage up to the end of the file.
+// Calls `take` with each chunk in order, until one is damaged. Returns where the damaged chunk is,
+// or nothing if there is no damage up to the end of the file.
 std::optional<ManifestStop> WalkChunks(const ManifestFile& manifest,
                                        const std::function<void(const WalChunk&)>& take);
 

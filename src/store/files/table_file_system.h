@@ -1,4 +1,4 @@
-// A file system that checks the properties of table files before RocksDB reads them.
+// Checks the properties of table files before RocksDB reads them, by wrapping its file system.
 //
 // Every block of a table ends in a checksum, which RocksDB checks before it uses the block, with
 // one exception: the block of the table's properties. RocksDB may have changed that block itself
@@ -15,11 +15,11 @@
 
 namespace raftkv::store {
 
-// Returns a file system that checks each table file when it is opened for random access, as RocksDB
-// does for everything but copies. Returns Corruption, with the file's name, if the properties or
-// the footer are damaged, or if the table does not have the format that engine_options.cc asks for
-// (one flipped bit can turn it into an older format). The check reads the last 8 KiB of the file,
-// which RocksDB is about to read as well.
+// Returns a file system that checks each table file when it is opened for random access, which is
+// how RocksDB opens tables except to copy them. The opening fails with Corruption, with the file's
+// name, if the properties or the footer are damaged, or if the table does not have the format that
+// engine_options.cc asks for (one flipped bit can turn it into an older format). The check reads
+// the last 8 KiB of the file, which RocksDB is about to read as well.
 std::shared_ptr<rocksdb::FileSystem> NewTableFileSystem(std::shared_ptr<rocksdb::FileSystem> base);
 
 }  // namespace raftkv::store

@@ -29,12 +29,13 @@ struct WalFileScan {
   bool zero_tail = false;
 };
 
-// Called for each complete record before any damage, with the offset of its first chunk and its
-// payload, a write batch. The payload is valid only during the call.
+// Receives each complete record that lies before any damage: the offset of its first chunk, and its
+// payload, which is a write batch. The payload is valid only during the call.
 using WalRecordFn = std::function<void(uint64_t offset, std::string_view payload)>;
 
-// Reads the file once. Memory is bounded; with `on_record`, by the size of the largest record.
-// kIoError when the file can't be read, kCancelled after `stop`.
+// Reads the file once. Memory use is bounded; with `on_record`, the bound is the size of the
+// largest record. Returns kIoError when the file can't be read, and kCancelled once `stop` is
+// requested.
 StatusOr<WalFileScan> ScanWalFile(const std::string& path, uint64_t file_number,
                                   const WalRecordFn& on_record = nullptr,
                                   rocksdb::Env* env = nullptr, const std::stop_token& stop = {});

@@ -1,9 +1,9 @@
-// A file system that writes zeros ahead of the data in RocksDB's WAL files, and hides them from
-// readers.
+// Writes zeros ahead of the data in RocksDB's WAL files, and hides them from readers, by wrapping
+// RocksDB's file system.
 //
 // This makes syncs cheaper. A sync after an append makes the file system commit the new size and
 // new blocks to its journal. If the file's blocks exist and were written before, a sync only writes
-// the data: a put by a single client takes a tenth less time (docs/performance.md).
+// the data. A put by a single client then takes a tenth less time (docs/performance.md).
 //
 // A file that was not closed, because of a crash or because it is in use, ends in such zeros. They
 // are not part of the log. RocksDB and the WAL scanner read WAL files through this file system, so
@@ -22,17 +22,19 @@ namespace raftkv::store {
 // larger is better, but the next sync has to write all of it.
 inline constexpr uint64_t kWalFillBytes = 1 << 20;
 
-// Whether a WAL file may be written to while it is read, so that it may end in an incomplete write.
+// Says whether a WAL file may be written to while it is read, so that it may end in an incomplete
+// write.
 enum class WalReading { kAtRest, kWhileWritten };
 
-// Returns such a file system on top of `base`. With a `fill_bytes` of 0 no zeros are written, but
-// those in existing files are still hidden. If zeros can't be written because the disk is full, the
-// file is used as far as it goes.
+// Returns a file system on top of `base` that writes and hides the zeros. With a `fill_bytes` of 0
+// no zeros are written, but those in existing files are still hidden. If zeros can't be written
+// because the disk is full, the file is used as far as it goes.
 std::shared_ptr<rocksdb::FileSystem> NewWalFileSystem(std::shared_ptr<rocksdb::FileSystem> base,
                                                       uint64_t fill_bytes, WalReading reading);
 
-// The default environment: the machine's files through this file system, and tables through that of
-// table_file_system.h. Used by an engine whose options have no environment.
+// Returns the default environment, which accesses the machine's files through this file system, and
+// tables through the one in table_file_system.h. An engine uses it if its options have no
+// environment.
 rocksdb::Env* DefaultEnv(WalReading reading = WalReading::kAtRest);
 
 }  // namespace raftkv::store

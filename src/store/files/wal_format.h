@@ -1,4 +1,4 @@
-// RocksDB's WAL file format, as far as the scanner needs it.
+// Reads RocksDB's WAL file format, as far as the scanner needs it.
 //
 // A file is a sequence of 32 KiB blocks. A block holds chunks, none of which crosses the block's
 // end. If less space is left than a header takes, zeros fill it (the trailer). A chunk is
@@ -39,10 +39,10 @@ enum class WalChunkType : uint8_t {
   kRecyclableLast = 8,
   kSetCompression = 9,
 };
-inline constexpr uint8_t kWalChunkTypeMax = 9;  // of RocksDB 7.8
+inline constexpr uint8_t kWalChunkTypeMax = 9;  // the highest type in RocksDB 7.8
 
-// Returns a CRC-32C as RocksDB stores it: rotated and offset, because a CRC over data that holds its
-// own CRC is weak (util/crc32c.h).
+// Returns a CRC-32C as RocksDB stores it: rotated and offset, because a CRC over data that holds
+// its own CRC is weak (util/crc32c.h).
 uint32_t MaskCrc(uint32_t crc);
 
 inline bool IsRecyclable(WalChunkType type) {

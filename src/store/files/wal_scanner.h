@@ -17,8 +17,8 @@
 // its own payload holds an intact WAL chunk, because a client stores such files as values.
 //
 // The WAL alone can't tell everything. Damage to the very last record of the newest file, synced
-// and acknowledged, looks like a write that was cut off. Only a second witness can tell them apart
-// (docs/durability.md).
+// and acknowledged, looks like a write that was cut off. Only evidence from outside the WAL can
+// tell the two apart (docs/durability.md).
 #pragma once
 
 #include <cstdint>
@@ -32,13 +32,13 @@
 
 namespace raftkv::store {
 
-// How RocksDB should treat the WAL files, given what ScanWalFiles found.
+// Says how RocksDB should treat the WAL files, given what ScanWalFiles found.
 enum class WalRecovery {
   kClean,     // no torn write: any error while replaying is damage
   kTornTail,  // the newest file ends in a write that was cut off: replay up to there
 };
 
-// One file's findings.
+// Holds what the scan found in one file.
 struct WalFileReport {
   std::string name;  // e.g. 000012.log
   uint64_t bytes = 0;
@@ -56,10 +56,10 @@ struct WalScan {
   uint64_t torn_bytes = 0;
 };
 
-// Scans every WAL file in `db_path`. kCorruption, with the file, the offset and what to do, when
-// there is anything intact after damage, or damage in a file that is followed by a file with data.
-// kIoError when a file can't be read, kNotFound when there is no such directory, kCancelled after
-// `stop`. `env` is as in EngineOptions.
+// Scans every WAL file in `db_path`. Returns kCorruption, with the file, the offset and what to do,
+// when there is anything intact after damage, or damage in a file that is followed by a file with
+// data. Returns kIoError when a file can't be read, kNotFound when there is no such directory, and
+// kCancelled once `stop` is requested. `env` is as in EngineOptions.
 StatusOr<WalScan> ScanWalFiles(const std::string& db_path, rocksdb::Env* env = nullptr,
                                const std::stop_token& stop = {});
 

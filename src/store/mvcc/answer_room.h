@@ -1,8 +1,9 @@
 // Limits the memory that an answer may use for what was read for it: ranges and previous values.
 //
 // Every member applies every write, and applies it again after a crash. An answer that takes more
-// memory than there is would end all of them, and would end each restart too. So an answer is built
-// only where somebody wants it, and only up to a limit. The write itself is applied in any case.
+// memory than there is would crash all members, and would end each restart too. So an answer is
+// built only where somebody wants it, and only up to a limit. The write itself is applied in any
+// case.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +15,8 @@
 namespace raftkv::store {
 
 // Limits the memory that one write may use to build its answer: the keys and values it gathers, and
-// kAnswerKeyBytes for each. Sorting gathers more than the answer contains; that counts as long as
-// it is held.
+// kAnswerKeyBytes for each. Sorting gathers more than the answer contains; the excess counts as
+// long as it is held.
 //
 // Where a session keeps the answer, this limit is part of the replicated state: an answer that was
 // given up is stored as too large, whatever sorting would have left of it. Hence the limit is the
@@ -28,16 +29,16 @@ inline constexpr size_t kWriteAnswerBytesMax = 64 << 20;
 // An answer is in memory twice while it is sent, and gRPC can't send more than 2 GiB.
 inline constexpr size_t kReadAnswerBytesMax = 512 << 20;
 
-// The memory budget of one request's answer.
+// Tracks the memory budget of one request's answer.
 class AnswerRoom {
  public:
   static AnswerRoom ForRead(size_t max = kReadAnswerBytesMax) { return {max, true}; }
   static AnswerRoom ForWrite(bool wanted) { return {kWriteAnswerBytesMax, wanted}; }
 
-  // Whether what is read goes into the answer, because the answer is wanted and was not given up.
-  // Once this is false it stays false, and nothing more need be read.
+  // Returns whether what is read goes into the answer, which is so if the answer is wanted and was
+  // not given up. Once this is false it stays false, and nothing more need be read.
   bool open() const { return open_; }
-  // Whether the answer was given up because it was too large.
+  // Returns whether the answer was given up because it was too large.
   bool given_up() const { return given_up_; }
   size_t used() const { return used_; }
 
@@ -52,7 +53,7 @@ class AnswerRoom {
     used_ += bytes;
     return true;
   }
-  // Returns bytes that were taken and are no longer held.
+  // Gives back bytes that were taken and are no longer held.
   void Return(size_t bytes) { used_ -= bytes; }
 
  private:

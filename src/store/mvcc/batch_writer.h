@@ -20,12 +20,13 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread; lives for one batch. The keys and values passed in must live as long.
+// The apply thread owns this object, which lives for one batch. The keys and values passed in must
+// live as long as this object.
 class BatchWriter {
  public:
-  // `revision` and `newest` are the store's as of before the batch; Finish updates `newest`.
-  // `leases` learns which keys change their lease. Changes are written to `batch`, and listed in
-  // `changes` unless that is null; the list's views live as long as the batch's.
+  // Starts a batch. `revision` and `newest` describe the store before the batch; Finish updates
+  // `newest`. `leases` learns which keys change their lease. Changes are written to `batch`, and
+  // listed in `changes` unless that is null; the list's views live as long as the batch's.
   BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest, LeaseTable* leases,
               int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
 
@@ -34,8 +35,8 @@ class BatchWriter {
 
   // Begins a revision: all changes until the next Begin belong to it, in order.
   void Begin();
-  // The store's revision if nothing has changed since Begin, otherwise one more. By etcd's rule, a
-  // transaction's own reads see and report this revision.
+  // Returns the store's revision if nothing has changed since Begin, otherwise one more. By etcd's
+  // rule, a transaction's own reads see and report this revision.
   int64_t revision() const { return revision_ + (sub_ > 0 ? 1 : 0); }
   int64_t begin_revision() const { return revision_; }
 
@@ -52,7 +53,7 @@ class BatchWriter {
   MvccView* view() { return &view_; }
   Overlay* overlay() { return &overlay_; }
   const LeaseTable& leases() const { return *leases_; }
-  // About how much memory the changes take until they are written.
+  // Returns about how much memory the changes take until they are written.
   size_t overlay_bytes() const { return overlay_.bytes(); }
   rocksdb::ColumnFamilyHandle* kv() { return kv_.get(); }
   rocksdb::WriteBatch* batch() { return batch_; }

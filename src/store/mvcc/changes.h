@@ -1,4 +1,4 @@
-// The changes of consecutive revisions, in the form in which watches get them.
+// Holds the changes of consecutive revisions, in the form in which watches get them.
 #pragma once
 
 #include <cstddef>
@@ -18,14 +18,15 @@ namespace raftkv::store {
 struct Change {
   KeyVersion version;  // what was written; a tombstone for a delete
   Revision previous;   // the version that was replaced; none if the key did not exist
-  // That version, where it was asked for and compaction has not removed it.
+  // The version that `previous` names, if it was asked for and compaction has not removed it.
   std::optional<KeyVersion> replaced = std::nullopt;
 };
 
-// Revisions `first` to `last` (none if `last` is lower). Immutable once it is shared.
+// Holds the changes of revisions `first` to `last` (none if `last` is lower). It is immutable once
+// it is shared.
 class Changes {
  public:
-  // `bytes` is how much memory the keys and values are expected to take.
+  // Starts with no changes. `bytes` is how much memory the keys and values are expected to take.
   Changes(int64_t first_revision, int64_t last_revision, size_t bytes)
       : first(first_revision), last(last_revision), memory_(bytes + 1) {}
 
@@ -36,7 +37,7 @@ class Changes {
     kept.value = Keep(version.value);
     return kept;
   }
-  // About how much memory this takes.
+  // Returns about how much memory this object takes.
   size_t bytes() const { return sizeof(*this) + list.size() * sizeof(Change) + kept_; }
 
   int64_t first;
@@ -65,12 +66,12 @@ class ChangeObserver {
  public:
   virtual ~ChangeObserver() = default;
   // Returns whether to report changes now. An observer must begin to return true before it reads
-  // the store's revision, so that it can read from the store whatever was not reported. Apply
-  // thread.
+  // the store's revision, so that it can read from the store whatever was not reported. Called on
+  // the apply thread.
   virtual bool WantsChanges() const = 0;
   // Reports new revisions, in order, when they can be read and before any client is answered.
-  // Incomplete when they came with a snapshot, or were begun before WantsChanges said yes. Apply
-  // thread; must not block.
+  // Changes::complete is false if the revisions came with a snapshot, or were begun before
+  // WantsChanges returned true. Called on the apply thread; must not block.
   virtual void OnChanges(std::shared_ptr<const Changes> changes) = 0;
 };
 

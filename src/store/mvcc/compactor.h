@@ -14,7 +14,7 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread.
+// The apply thread owns this object.
 //
 // The compactor walks through the revision index, from where it last stopped up to the compact
 // revision. A change at or below the compact revision makes the version that it replaced
@@ -22,8 +22,8 @@ namespace raftkv::store {
 // version. The index names the version that was replaced, so nothing else is read.
 //
 // A tombstone below the compact revision is removed together with its own index entry. It has
-// nothing older left to hide: the version that it replaced is removed in the same batch, and those
-// before it were removed earlier. A tombstone at the compact revision itself stays until the next
+// nothing older left to hide: the version that it replaced is removed in the same batch, and older
+// versions were removed earlier. A tombstone at the compact revision itself stays until the next
 // compaction, for a watch that starts there.
 //
 // Versions are removed by point deletes. A range delete for each key would write one tombstone

@@ -1,8 +1,8 @@
 // Limits how many keys a write may delete at once. Every member holds everything that a write
-// deletes in memory until its batch is written, so deleting an unlimited range could end all of
-// them.
+// deletes in memory until its batch is written, so deleting an unlimited range could crash all
+// members.
 //
-// The member that receives a request checks this against its own state, before it proposes
+// The member that receives a request checks the limit against its own state, before it proposes
 // anything. Once a write is in the log it is applied, however many keys it deletes by then.
 #pragma once
 
@@ -14,8 +14,8 @@
 
 namespace raftkv::store {
 
-// A deleted key takes 350 bytes and five times its own length in memory (kVersionBytes, overlay.h),
-// so these limits allow 850 MB.
+// Limits the keys that one write deletes. A deleted key takes 350 bytes and five times its own
+// length in memory (kVersionBytes, overlay.h), so these limits allow 850 MB.
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
@@ -31,7 +31,7 @@ Status CheckDeletes(MvccView* view, int64_t at, const etcdserverpb::DeleteRangeR
 Status CheckDeletes(MvccView* view, int64_t at, const etcdserverpb::TxnRequest& request,
                     const DeleteLimits& limits = {});
 
-// Whether the request deletes any range, so that there is something to count.
+// Returns whether the request deletes any range, so that there is something to count.
 bool DeletesRanges(const etcdserverpb::DeleteRangeRequest& request);
 bool DeletesRanges(const etcdserverpb::TxnRequest& request);
 

@@ -16,12 +16,12 @@
 
 namespace raftkv::store {
 
-// What a reader of changes needs of a key's change.
+// Says what a reader needs to know about a key's change.
 enum class Wanted : uint8_t { kNothing, kChange, kChangeAndReplaced };
 
 struct HistoryRequest {
   int64_t from = 0;  // the first revision
-  // Called for each key that changed, on the reading thread.
+  // Says what is wanted of a key. Called for each key that changed, on the reading thread.
   std::function<Wanted(std::string_view key)> wanted;
   // The read ends at the end of the revision that reaches one of these limits.
   size_t entries_max = 10'000;  // changes looked at
@@ -34,7 +34,7 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
                                                      const rocksdb::Snapshot* snapshot,
                                                      const HistoryRequest& request, int64_t to);
 
-// Reads one version of a key. Returns none if it does not exist (any more). The version's views
+// Reads one version of a key. Returns nothing if it does not exist (any more). The version's views
 // point into `bytes` and `key`. With options that read only memory, a version that is not there
 // gives kUnavailable.
 StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,

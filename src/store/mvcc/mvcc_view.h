@@ -20,7 +20,7 @@
 
 namespace raftkv::store {
 
-// The user keys of a request: etcd's (key, range_end) pair.
+// Holds the user keys of a request, from etcd's (key, range_end) pair.
 struct KeyRange {
   std::string_view key;
   std::string_view end;
@@ -30,42 +30,46 @@ struct KeyRange {
   static KeyRange Of(std::string_view key, std::string_view range_end);
 };
 
-// One consistent view; not thread-safe. What it sees of RocksDB is fixed when the view is made,
-// except for ForApply. It holds the column family, which stays readable even if it is replaced
-// meanwhile.
+// Reads from one consistent state. Not thread-safe. What a view sees of RocksDB is fixed when the
+// view is made, except for ForApply. It holds the column family, which stays readable even if it is
+// replaced meanwhile.
 class MvccView {
  public:
-  // For reads of single keys only. The iterator may use the prefix bloom filters.
+  // Makes a view for reads of single keys only. The iterator may use the prefix bloom filters.
   static MvccView ForKey(rocksdb::DB* db, FamilyHandle kv);
-  // Like ForKey, but reads only what is in memory: see missed().
+  // Makes a view like ForKey, which reads only what is in memory (see missed()).
   static MvccView ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv);
-  // For reads within `range`.
+  // Makes a view for reads within `range`.
   static MvccView ForRange(rocksdb::DB* db, FamilyHandle kv, const KeyRange& range);
-  // For any reads.
+  // Makes a view for any reads.
   static MvccView ForAll(rocksdb::DB* db, FamilyHandle kv);
-  // For one pass over everything: reads ahead, and does not fill the block cache.
+  // Makes a view for one pass over everything. The view reads ahead, and does not fill the block
+  // cache.
   static MvccView ForBulk(rocksdb::DB* db, FamilyHandle kv);
-  // For any reads on the apply thread, which also see the versions in `overlay`. `newest` belongs
-  // to the state below the overlay. Iterators are made when first needed; they all see the same
-  // state, as nobody else writes.
+  // Makes a view for any reads on the apply thread, which also see the versions in `overlay`.
+  // `newest` belongs to the state below the overlay. Iterators are made when first needed; they all
+  // see the same state, as nobody else writes.
   static MvccView ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* overlay,
                            const NewestVersions* newest);
 
-  // Finds the newest version of `key` at or below revision `at`; none if there is none or it is a
-  // tombstone. `found` stays valid until the next read from this view. kCorruption: see mvcc.h.
+  // Finds the newest version of `key` at or below revision `at`. `found` is empty if there is no
+  // such version or it is a tombstone. `found` stays valid until the next read from this view.
+  // Returns kCorruption for a damaged record (mvcc.h).
   Status Get(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
 
-  // Like Get, but `found` may lack the value.
+  // Finds a version as Get does, but `found` may lack the value.
   Status GetWithoutValue(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
 
-  // For ForKeyInMemory: whether the last Get failed because it would have had to wait for the disk,
-  // or to step over many removed versions. Its result then says nothing about the key.
+  // Returns, for a view made by ForKeyInMemory, whether the last Get failed because it would have
+  // had to wait for the disk, or to step over many removed versions. The result of that Get then
+  // says nothing about the key.
   bool missed() const { return missed_; }
 
-  // Calls `visit` for every key in `range`, in key order, with its newest version at or below `at`.
-  // Skips keys for which that is a tombstone. Stops when `visit` returns false. A version is valid
-  // during the call; `visit` must not read from this view.
+  // Receives a version from Scan, and returns whether to go on.
   using Visitor = std::function<bool(const KeyVersion&)>;
+  // Calls `visit` for every key in `range`, in key order, with its newest version at or below `at`.
+  // Skips a key if that version is a tombstone. Stops when `visit` returns false. A version is
+  // valid during the call; `visit` must not read from this view.
   Status Scan(const KeyRange& range, int64_t at, const Visitor& visit);
 
  private:
@@ -86,8 +90,8 @@ class MvccView {
   bool bulk_ = false;
   bool in_memory_ = false;
   bool missed_ = false;
-  // The key to which iterate_upper_bound points. It is on the heap, so that moving the view leaves
-  // it in place, and is declared before the iterators that use it.
+  // Holds the key to which iterate_upper_bound points. It is on the heap, so that moving the view
+  // leaves it in place, and is declared before the iterators that use it.
   struct Bound {
     std::string bytes;
     rocksdb::Slice slice;

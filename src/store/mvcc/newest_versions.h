@@ -1,5 +1,6 @@
-// What the apply thread remembers about the keys written last. The next write of such a key need
-// not search RocksDB for the version it replaces, nor a get for the version it asks for.
+// Remembers the newest versions of the keys that the apply thread wrote last. The next write of
+// such a key need not search RocksDB for the version it replaces, and a get need not search for the
+// version it asks for.
 #pragma once
 
 #include <cstddef>
@@ -15,9 +16,9 @@ namespace raftkv::store {
 // Holds the newest versions, without their values, of as many keys as there is room for. Owned by
 // the apply thread; other threads may use only FindRevision.
 //
-// This only saves work. It is never stale, because the apply thread writes all versions, and stores
-// those of a batch here before it writes the batch. Another column family starts with an empty
-// table.
+// The table only saves work. It is never stale, because the apply thread writes all versions, and
+// stores those of a batch here before it writes the batch. Another column family starts with an
+// empty table.
 //
 // The table has a fixed size, in sets of two slots. A new version replaces the one in its set that
 // was written first. Keys that are too long for a slot are not remembered.
@@ -25,11 +26,11 @@ class NewestVersions {
  public:
   static constexpr size_t kKeyBytesMax = 86;
 
-  // Takes at most `bytes` of memory, and only as the table fills.
+  // Makes an empty table. It takes at most `bytes` of memory, and only as it fills.
   explicit NewestVersions(size_t bytes);
 
-  // Sets all of `version` except its value. The version may be a tombstone. `version->key` is the
-  // `key` passed in.
+  // Returns whether `key` is in the table, and if so sets all of `version` except its value. The
+  // version may be a tombstone. `version->key` is the `key` passed in.
   bool Find(std::string_view key, KeyVersion* version) const;
   // Finds the revision of the version stored last for `key`, which may be ahead of what is
   // published. Also returns false if that version is being stored right now. Any thread.
@@ -61,7 +62,7 @@ class NewestVersions {
     void operator()(Slot* slots) const { std::free(slots); }
   };
 
-  // A seqlock between the owner's writes and other threads' reads.
+  // Write and read a slot under a seqlock, so that other threads can read while the owner writes.
   static void Write(Slot* slot, const Slot& value);
   static bool Read(const Slot& slot, Slot* value);
 

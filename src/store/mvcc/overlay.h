@@ -1,5 +1,5 @@
-// The versions written by the batch that is being applied. RocksDB does not show them yet, but
-// later entries of the batch, and later operations of a transaction, must see them.
+// Holds the versions written by the batch that is being applied. RocksDB does not show them yet,
+// but later entries of the batch, and later operations of a transaction, must see them.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +15,8 @@
 
 namespace raftkv::store {
 
-// One version of a key, as read. Its views point into whatever holds the version; the function that
-// returns a version says how long they are valid.
+// Describes one version of a key, as read. Its views point into whatever holds the version; the
+// function that returns a version says how long they are valid.
 struct KeyVersion {
   std::string_view key;
   Revision mod;
@@ -28,21 +28,22 @@ struct KeyVersion {
 };
 
 // What a version takes in memory until its batch is written, besides its value: kVersionBytes, and
-// kVersionKeys times its key. These are a node of the map, two records in RocksDB's batch and two
+// kVersionKeys times its key. This covers a node of the map, two records in RocksDB's batch and two
 // in its memtable, and the key is in each. Measured with a million deletes: 350 bytes with keys of
 // 10 bytes, 550 with 100, 4,800 with 1,000.
 inline constexpr size_t kVersionBytes = 350;
 inline constexpr size_t kVersionKeys = 5;
 
-// Owned by the apply thread.
+// The apply thread owns this object.
 class Overlay {
  public:
-  // All versions of one key in this batch; most have one.
+  // Holds all versions of one key in this batch; most keys have one.
   struct Versions {
     KeyVersion newest;
     std::vector<KeyVersion> older;  // oldest first
 
-    // The newest version at or below revision `at`, or null if there is none. May be a tombstone.
+    // Returns the newest version at or below revision `at`, or null if there is none. The version
+    // may be a tombstone.
     const KeyVersion* At(int64_t at) const;
   };
   using Map = std::pmr::map<std::string_view, Versions>;
@@ -58,7 +59,8 @@ class Overlay {
 
   const Versions* Find(std::string_view key) const;
   const Map& versions() const { return versions_; }
-  // About how much memory the versions take, here and once they are written: see kVersionBytes.
+  // Returns about how much memory the versions take, here and once they are written: see
+  // kVersionBytes.
   size_t bytes() const { return bytes_; }
 
  private:

@@ -10,7 +10,7 @@
 
 namespace raftkv::store {
 
-// The revisions that can be read from a view.
+// Says which revisions can be read from a view.
 struct ReadBounds {
   int64_t revision = 1;          // the newest that may be read, and what headers report
   int64_t compact_revision = 0;  // the oldest; 0: never compacted
@@ -21,9 +21,9 @@ struct ReadBounds {
 Status CheckReadRevision(int64_t revision, const ReadBounds& bounds);
 
 // Carries out `request`. Fills in `response`, which must be empty before, and the revision in its
-// header. If `room` is too small for the answer, `response` stays empty. With `skip_count`, it stops
-// counting keys when the answer is complete. Commands must not use that, because members of all
-// versions have to compute the same answer.
+// header. If `room` is too small for the answer, `response` stays empty. With `skip_count`, it
+// stops counting keys when the answer is complete. Commands must not use `skip_count`, because
+// members of all versions have to compute the same answer.
 Status ReadRange(MvccView* view, const ReadBounds& bounds,
                  const etcdserverpb::RangeRequest& request, AnswerRoom* room,
                  etcdserverpb::RangeResponse* response, bool skip_count = false);

@@ -15,9 +15,9 @@ namespace raftkv::store {
 //
 // `revision` is published after its data is written, so a view that is made after reading
 // `revision` has all of that data. `compact_revision` is published before the first version below
-// it is removed. So reading it after the view was made shows whether the view may lack versions
-// that a read needs. If so, the revision read first has been compacted, and both are read again
-// with a new view.
+// it is removed. So reading `compact_revision` after the view was made shows whether the view may
+// lack versions that a read needs. If so, the revision read first has been compacted, and both
+// numbers are read again with a new view.
 //
 // Both numbers must belong to the column family that `make` reads, for as long as the view is used.
 // They no longer change after a switch to another family (KvStore::SwitchTo).

@@ -16,30 +16,30 @@
 
 namespace raftkv::store {
 
-// One request on the apply thread (with a writer), or one read-only transaction on a reader's
-// thread. Lives for one request. Errors are those that clients get, or kCorruption.
+// Carries out one request on the apply thread (with a writer), or one read-only transaction on a
+// reader's thread. It lives for one request. Errors are those that clients get, or kCorruption.
 class Transaction {
  public:
-  // For reads only.
+  // Makes a transaction that only reads.
   Transaction(MvccView* view, const ReadBounds& bounds, const AnswerRoom& room)
       : view_(view), bounds_(bounds), writer_(nullptr), room_(room) {}
-  // For writes. Begins and ends a revision of `writer`. `room` limits only what is read for the
-  // answer: the changes and the status do not depend on it.
+  // Makes a transaction that may write. It begins and ends a revision of `writer`. `room` limits
+  // only what is read for the answer: the changes and the status do not depend on it.
   Transaction(BatchWriter* writer, int64_t compact_revision, const AnswerRoom& room);
   ~Transaction();
 
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
-  // `value` takes the place of the request's, and must outlive the writer.
+  // Carries out a put. `value` takes the place of the request's value, and must outlive the writer.
   Status Put(const etcdserverpb::PutRequest& request, std::string_view value,
              etcdserverpb::PutResponse* response);
   Status DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                      etcdserverpb::DeleteRangeResponse* response);
   Status Run(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
 
-  // The response lacks what there was no room for. If the room was given up, only the response's
-  // header is meaningful.
+  // Returns the answer's memory budget. The response lacks whatever did not fit into the budget. If
+  // the answer was given up, only the response's header is meaningful.
   const AnswerRoom& room() const { return room_; }
 
  private:

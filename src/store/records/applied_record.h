@@ -1,4 +1,4 @@
-// Says which state the applied state is: the position in the Raft log, and the store's own
+// Records how far the applied state has come: the position in the Raft log, and the store's own
 // counters.
 #pragma once
 
@@ -9,11 +9,11 @@
 
 namespace raftkv::store {
 
-// Written in the same batch as the data it describes. All but `compacted_to` is replicated state:
-// equal on every node that applied the same entries.
+// This record is written in the same batch as the data it describes. All fields but `compacted_to`
+// are replicated, so they are equal on every node that applied the same entries.
 struct AppliedRecord {
   LogPosition position;          // the last entry applied
-  int64_t revision = 1;          // the store's; 1 when nothing was ever written
+  int64_t revision = 1;          // the store's revision; 1 when nothing was ever written
   int64_t compact_revision = 0;  // reads below it are refused; 0: never compacted
   int64_t compacted_to = 0;      // old versions are physically gone up to here (local progress)
   uint64_t time_ms = 0;          // the highest stamp applied (cluster_clock.h); 0: none yet
@@ -23,8 +23,8 @@ struct AppliedRecord {
   int64_t bumped_to = 0;
   SessionLimits session_limits;  // in force from the next command on
   uint64_t leases = 0;           // how many leases exist
-  uint64_t leases_granted = 0;   // how many ever did
-  uint64_t auth_revision = 1;    // of the users and roles; 1: there never were any
+  uint64_t leases_granted = 0;   // how many leases were ever granted
+  uint64_t auth_revision = 1;    // the revision of users and roles; 1: there never were any
 
   bool operator==(const AppliedRecord&) const = default;
 };

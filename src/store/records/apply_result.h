@@ -1,4 +1,4 @@
-// The result of applying one entry.
+// Holds the result of applying one entry.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 namespace raftkv::store {
 
-// The answer to one command. In `response`, only the revision of the header is set: the node that
-// answers the client fills in ids and term.
+// Holds the answer to one command. In `response`, only the revision of the header is set, because
+// the node that answers the client fills in ids and term.
 struct ApplyResult {
   Status status;
   std::variant<std::monostate, etcdserverpb::PutResponse, etcdserverpb::DeleteRangeResponse,
@@ -20,7 +20,7 @@ struct ApplyResult {
       response;
   bool from_session = false;  // the write had been applied before; this is its first answer
   // If not 0, the write was applied, but its answer was given up as too large (answer_room.h). The
-  // answer would have reported this revision. `status` says so.
+  // answer would have reported this revision. `status` also says that the answer was given up.
   int64_t given_up_at = 0;
 };
 

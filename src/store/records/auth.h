@@ -6,7 +6,7 @@
 //   "o" name   a role
 //   "u" name   a user
 //
-// Records, after the header that all have (mvcc.h): the messages Head, Role and User of
+// Records, after the header that all records have (mvcc.h): the messages Head, Role and User of
 // proto/rights.proto.
 #pragma once
 
@@ -26,9 +26,11 @@ Status DecodeRoleKey(std::string_view key, std::string_view* name);
 std::string UserKey(std::string_view name);
 Status DecodeUserKey(std::string_view key, std::string_view* name);
 
-// `message` must be a Head, Role or User, as the kind of `key` demands.
+// Encodes the record for `key`. `message` must be a Head, Role or User, as the kind of `key`
+// demands.
 std::string EncodeAuthRecord(std::string_view key, const google::protobuf::MessageLite& message);
-// kCorruption for a wrong checksum, an unknown version or a malformed body.
+// Decodes a record into `message`. Returns kCorruption for a wrong checksum, an unknown version or
+// a malformed body.
 Status DecodeAuthRecord(std::string_view key, std::string_view bytes,
                         google::protobuf::MessageLite* message);
 

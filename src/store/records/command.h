@@ -1,4 +1,4 @@
-// State machine commands: the payload of a kCommand entry.
+// Encodes and decodes state machine commands. A command is the payload of a kCommand entry.
 //
 // Layout (docs/on-disk-format.md), version 1; integers little-endian, varints LEB128:
 //   0   u8   format version (1)
@@ -24,7 +24,7 @@
 
 namespace raftkv::store {
 
-// On disk: never renumber.
+// Says what a command does. The numbers are stored on disk, so never change them.
 enum class CommandType : uint8_t {
   kPut = 1,
   kDeleteRange = 2,
@@ -42,9 +42,9 @@ enum class CommandType : uint8_t {
 
 std::string_view CommandTypeName(CommandType type);
 
-// The feature level of this version: what its members can apply. Whoever adds a command type or a
-// flag raises it by one. Members publish their level, and the leader refuses commands that some
-// member could not apply, which would end that member.
+// The feature level of this version, which says what its members can apply. Raise it by one when
+// you add a command type or a flag. Members publish their level, and the leader refuses commands
+// that some member could not apply, because such a command would end that member.
 //   1  all types up to kSessionLimits. Members that publish no level have this one.
 //   2  the same; members publish their level.
 //   3  leases: all types up to kLeaseCheckpoint.
@@ -59,7 +59,8 @@ uint32_t FeatureLevelOf(std::string_view payload);
 
 inline constexpr size_t kSessionClientBytesMax = 128;
 
-// A retried write carries the same client id and sequence as the first try (thesis 6.3).
+// Identifies a write within a client's session. A retried write carries the same client id and
+// sequence as the first try (thesis 6.3).
 struct SessionRef {
   std::string client;     // chosen by the client: 1..128 bytes; empty: no session
   uint64_t sequence = 0;  // starts at 1 and grows by at least 1 a write
@@ -68,8 +69,8 @@ struct SessionRef {
   bool operator==(const SessionRef&) const = default;
 };
 
-// The user who makes a command. It is part of the command while authentication is on, so that every
-// replica can check the user's rights when it applies the command.
+// Names the user who makes a command. The caller is part of the command while authentication is on,
+// so that every replica can check the user's rights when it applies the command.
 struct Caller {
   std::string user;  // empty: a member itself, which may do everything. Clients can't set this
   // User::credential (auth_state.h) of the password with which the user logged in. 0: a client
@@ -89,18 +90,18 @@ struct Command {
   std::string_view body;  // points into the payload
 };
 
-// kInvalidArgument when the client id is too long or the sequence is 0. Checked before a command is
-// encoded, because every command in the log must be applicable.
+// Returns kInvalidArgument when the client id is too long or the sequence is 0. Call this before a
+// command is encoded, because every command in the log must be applicable.
 Status ValidateSession(const SessionRef& session);
 
-// `session` must be valid.
+// Encodes a command. `session` must be valid.
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
                           std::string_view body, const std::optional<Caller>& caller = {});
 
-// kCorruption when the payload is not a command that this version knows.
+// Decodes a command. Returns kCorruption when the payload is not a command that this version knows.
 StatusOr<Command> DecodeCommand(std::string_view payload);
 
-// Reads only the request id; 0 when the payload is too short.
+// Reads only the request id. Returns 0 when the payload is too short.
 uint64_t CommandRequestId(std::string_view payload);
 
 // Returns whether an encoded command has this type.

@@ -1,15 +1,16 @@
-// Leases: what the applied state knows of each, how it is stored, and the commands that only the
-// leader makes.
+// Encodes and decodes what the applied state knows about each lease, and the lease commands that
+// only the leader makes.
 //
-// Keys in the kv column family (docs/on-disk-format.md); ids are signed, and sort so:
+// Keys in the kv column family (docs/on-disk-format.md); ids are signed, and sort as signed
+// numbers:
 //
 //   "l" id(8)             a lease
 //   "k" id(8) user key    a key that is attached to the lease, as its last put says
 //
-// Records, after the header that all have (mvcc.h):
+// Records, after the header that all records have (mvcc.h):
 //
-//   l   u8 flags (bit 0: ending), varint TTL in seconds, varint rest in seconds, varint log index of
-//       the grant
+//   l   u8 flags (bit 0: ending), varint TTL in seconds, varint seconds remaining, varint log
+//       index of the grant
 //   k   nothing
 #pragma once
 
@@ -26,7 +27,7 @@ namespace raftkv::store {
 // The highest TTL that can be granted, in seconds, as in etcd.
 inline constexpr int64_t kLeaseTtlMaxS = 9'000'000'000;
 
-// The applied state knows no deadlines: only the leader counts time.
+// Describes a lease in the applied state. It has no deadline, because only the leader counts time.
 struct Lease {
   int64_t id = 0;           // never 0; may be negative
   int64_t ttl_s = 0;        // as granted
@@ -39,7 +40,7 @@ struct Lease {
   bool operator==(const Lease&) const = default;
 };
 
-// What happened to a lease, for the leader's table of deadlines.
+// Reports what happened to a lease, for the leader's table of deadlines.
 struct LeaseEvent {
   enum class Kind {
     kGranted,
@@ -54,9 +55,9 @@ struct LeaseEvent {
   bool operator==(const LeaseEvent&) const = default;
 };
 
-// The body of a kLeaseExpire command: the leader of `term` saw the deadlines of these leases pass.
-// It does nothing if its entry is of another term, because then another leader may have promised
-// more time. A lease whose `granted` differs is left alone.
+// Holds the body of a kLeaseExpire command, which says that the leader of `term` saw the deadlines
+// of these leases pass. The command does nothing if its entry is of another term, because then
+// another leader may have promised more time. A lease whose `granted` differs is left alone.
 struct LeaseExpiry {
   struct One {
     int64_t id = 0;
@@ -70,7 +71,8 @@ struct LeaseExpiry {
   bool operator==(const LeaseExpiry&) const = default;
 };
 
-// The body of a kLeaseCheckpoint command, ignored under the same conditions.
+// Holds the body of a kLeaseCheckpoint command. As with LeaseExpiry, the command does nothing if
+// its entry is of another term, and a lease whose `granted` differs is left alone.
 struct LeaseCheckpoint {
   struct One {
     int64_t id = 0;
@@ -87,16 +89,17 @@ struct LeaseCheckpoint {
 
 std::string EncodeLeaseExpiry(const LeaseExpiry& expiry);
 std::string EncodeLeaseCheckpoint(const LeaseCheckpoint& checkpoint);
-// kCorruption when `body` is malformed.
+// Decode the body of a command. Return kCorruption when `body` is malformed.
 StatusOr<LeaseExpiry> DecodeLeaseExpiry(std::string_view body);
 StatusOr<LeaseCheckpoint> DecodeLeaseCheckpoint(std::string_view body);
 
 std::string LeaseKey(int64_t id);
 Status DecodeLeaseKey(std::string_view key, int64_t* id);
 
-// With an empty `user_key`: what the keys of all records of this lease start with.
+// Returns the key of the record that attaches `user_key` to the lease. With an empty `user_key`,
+// returns the prefix of all such keys of this lease.
 std::string LeaseAttachmentKey(int64_t id, std::string_view user_key);
-// `user_key` points into `key`.
+// Decodes a LeaseAttachmentKey. `user_key` points into `key`.
 Status DecodeLeaseAttachmentKey(std::string_view key, int64_t* id, std::string_view* user_key);
 
 std::string EncodeLeaseRecord(std::string_view key, const Lease& lease);

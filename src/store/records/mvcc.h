@@ -1,4 +1,4 @@
-// The kv column family on disk: its keys, and the records under them.
+// Encodes and decodes the keys of the kv column family, and the records under them.
 //
 // Keys (docs/on-disk-format.md has the same table). The first byte is the kind of record, so that
 // `ldb` output can be read by eye:
@@ -24,14 +24,15 @@
 //
 // Every record starts the same way:
 //
-//   0   u8   format version (1)
+//   0   u8   format version (1; in the applied record up to 4)
 //   1   u32  CRC32C, little-endian, of: the record's key, byte 0, and everything from byte 5 on
 //   5   ...  the body
 //
 // The checksum covers the key, so that a record found under another key is detected.
 //
 //   a   u64 x 8: index, term, revision, compact revision, compacted-to, clock in ms, number of
-//       sessions, bumped-to; little-endian
+//       sessions, bumped-to; little-endian. Version 2 adds the two session limits, 3 the numbers
+//       of leases that exist and that were granted, and 4 the auth revision
 //   c   the membership (common/membership_codec.h)
 //   d   u8 flags (bit 0: tombstone). A tombstone ends here. Else: varint (revision in the key -
 //       create revision), varint version, varint lease, the value's bytes
@@ -75,7 +76,7 @@ inline constexpr uint8_t kAppliedVersionWithLeases = 3;
 // let everybody do everything, then refuses the state.
 inline constexpr uint8_t kAppliedVersionWithAuth = 4;
 
-// When a version was written: the store's revision, and the place within the transaction.
+// Says when a version was written: the store's revision, and the place within the transaction.
 struct Revision {
   int64_t main = 0;  // 0: none
   uint32_t sub = 0;
@@ -84,7 +85,7 @@ struct Revision {
   auto operator<=>(const Revision&) const = default;
 };
 
-// The newest version at or below revision `main`, whatever its sub.
+// Returns the highest Revision within `main`, to find the newest version at or below `main`.
 inline Revision LastOf(int64_t main) { return {main, UINT32_MAX}; }
 
 // --- Keys ---
@@ -93,21 +94,23 @@ inline constexpr size_t kRevisionBytes = 12;
 
 std::string AppliedKey();
 
-// "d" and the escaped key with its end, with which all versions of `user_key` start.
+// Appends the prefix that all versions of `user_key` share: "d", the escaped key and its end mark.
 void AppendDataPrefix(std::string* out, std::string_view user_key);
 std::string DataPrefix(std::string_view user_key);
-// "d" and the escaped bytes without an end, with which all keys start that start with `prefix`.
+// Returns "d" and the escaped `prefix` without an end mark. If a user key starts with `prefix`, its
+// data keys start with these bytes.
 std::string DataKeysStartingWith(std::string_view prefix);
 // Appends the inverted revision to a data prefix.
 void AppendInvertedRevision(std::string* out, Revision revision);
 std::string DataKey(std::string_view user_key, Revision revision);
-// The part of a well-formed data key that all versions of the user key share.
+// Returns the part of a well-formed data key that all versions of the user key share.
 inline std::string_view DataPrefixOf(std::string_view data_key) {
   return data_key.substr(0, data_key.size() - kRevisionBytes);
 }
-// The revision in a data key; none if the key is too short to have one.
+// Returns the revision in a data key, or none if the key is too short to have one.
 Revision DataKeyRevision(std::string_view data_key);
-// kCorruption if `data_key` is not a data key.
+// Splits a data key into user key and revision. Returns kCorruption if `data_key` is not a data
+// key.
 Status DecodeDataKey(std::string_view data_key, std::string* user_key, Revision* revision);
 
 std::string RevisionKey(Revision revision);
@@ -116,10 +119,11 @@ Status DecodeRevisionKey(std::string_view revision_key, Revision* revision);
 std::string SessionKey(std::string_view client);
 Status DecodeSessionKey(std::string_view session_key, std::string_view* client);
 
-// Sessions are ordered by the second in which they were last used, not the millisecond, so that a
-// busy session moves in the index once a second and not with every write.
+// Returns a session's key in the index by time. Sessions are ordered by the second in which they
+// were last used, not the millisecond, so that a busy session moves in the index once a second and
+// not with every write.
 std::string SessionTimeKey(uint64_t last_used_ms, std::string_view client);
-// `second_ms` is the start of that second.
+// Decodes a SessionTimeKey. `second_ms` is the start of the second of the session's last use.
 Status DecodeSessionTimeKey(std::string_view key, uint64_t* second_ms, std::string_view* client);
 
 std::string MemberKey(NodeId node);
@@ -127,7 +131,7 @@ Status DecodeMemberKey(std::string_view key, NodeId* node);
 
 std::string ConfigKey();
 
-// `type` is etcdserverpb.AlarmType.
+// Returns the key of an alarm. `type` is etcdserverpb.AlarmType.
 std::string AlarmKey(NodeId member, uint8_t type);
 Status DecodeAlarmKey(std::string_view key, NodeId* member, uint8_t* type);
 
@@ -145,10 +149,12 @@ struct DataRecord {
   std::string_view value = {};
 };
 
-// `data_key` is the record's key; its revision must be `mod_revision`.
+// Encodes one version of a key. `data_key` is the record's key; its revision must be
+// `mod_revision`.
 void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const DataRecord& record,
                       std::string* out);
-// Does the same without copying the value. The record is `out` followed by the returned bytes.
+// Encodes as EncodeDataRecord does, without copying the value. The record is `out` followed by the
+// returned bytes.
 std::string_view EncodeDataRecordHead(std::string_view data_key, int64_t mod_revision,
                                       const DataRecord& record, std::string* out);
 Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record);
@@ -167,7 +173,7 @@ Status DecodeRevisionRecord(std::string_view revision_key, std::string_view byte
 std::string EncodeAppliedRecord(const AppliedRecord& record);
 StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes);
 
-// The type of a session's stored answer. On disk: never renumber.
+// Gives the type of a session's stored answer. The numbers are on disk, so never change them.
 enum class AnswerKind : uint8_t {
   kNone = 0,         // the command has no response message
   kPut = 1,          // etcdserverpb.PutResponse
@@ -185,7 +191,7 @@ struct SessionRecord {
   std::string user = {};  // whose session it is; empty: authentication was off
   uint64_t sequence = 0;
   uint64_t last_used_ms = 0;
-  Status status = {};  // of the first answer
+  Status status = {};  // the status of the first answer
   AnswerKind kind = AnswerKind::kNone;
   std::string answer = {};
 };
@@ -198,7 +204,7 @@ StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::s
 std::string EncodeEmptyRecord(std::string_view key);
 Status DecodeEmptyRecord(std::string_view key, std::string_view bytes);
 
-// `member` is etcdserverpb.Member, serialized.
+// Encodes a member's published attributes. `member` is etcdserverpb.Member, serialized.
 std::string EncodeMemberRecord(std::string_view key, std::string_view member);
 StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_view bytes);
 

@@ -1,4 +1,4 @@
-// How many client sessions are remembered, and for how long.
+// Limits how many client sessions are remembered, and for how long.
 #pragma once
 
 #include <cstdint>
@@ -20,10 +20,10 @@ struct SessionLimits {
   bool operator==(const SessionLimits&) const = default;
 };
 
-// The body of a kSessionLimits command. The numbers are not checked, because every version must
-// apply whatever is in the log alike.
+// Encodes the body of a kSessionLimits command. The numbers are not checked, because every version
+// must apply whatever is in the log alike.
 std::string EncodeSessionLimits(const SessionLimits& limits);
-// kCorruption when `body` is malformed.
+// Decodes the body of a kSessionLimits command. Returns kCorruption when `body` is malformed.
 StatusOr<SessionLimits> DecodeSessionLimits(std::string_view body);
 
 }  // namespace raftkv::store

@@ -1,4 +1,4 @@
-// The users and roles of a cluster, and what each user may do.
+// Holds the users and roles of a cluster, and what each user may do.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ inline constexpr std::string_view kRootRole = "root";
 // Authentication can be turned on only if this user exists and has the role root.
 inline constexpr std::string_view kRootUser = "root";
 
-// What a user may do, by all its roles together.
+// Holds what a user may do, combined from all its roles.
 struct Rights {
   bool is_root = false;
   KeySet reads;
@@ -31,8 +31,8 @@ struct Rights {
 
 // The longest name of a user or a role.
 inline constexpr size_t kNameBytesMax = 1024;
-// The most that the permissions of one role, or the role names of one user, may take together. Each
-// is one record, which must fit into a chunk of a snapshot.
+// The most bytes that the permissions of one role, or the role names of one user, may take
+// together. Each role and each user is one record, which must fit into a chunk of a snapshot.
 inline constexpr size_t kGrantsBytesMax = 8 << 20;
 
 using RoleNames = std::set<std::string, std::less<>>;
@@ -44,7 +44,7 @@ struct User {
   std::shared_ptr<const Rights> rights;
 };
 
-// The type of each permission, by its key and range_end.
+// Maps the key and range_end of each permission to its type.
 using Permissions = std::map<std::pair<std::string, std::string>, authpb::Permission::Type>;
 
 // The apply thread changes its own copy; all other threads share copies that never change. A copy
@@ -54,7 +54,7 @@ class AuthState {
   using Users = std::map<std::string, std::shared_ptr<const User>, std::less<>>;
   using Roles = std::map<std::string, std::shared_ptr<const Permissions>, std::less<>>;
 
-  // A record of the kv column family to write, or to remove (nullopt).
+  // Names a record of the kv column family to write, or to remove (nullopt).
   using RecordChange = std::pair<std::string, std::optional<std::string>>;
 
   // Makes a change by etcd's rules, and lists the records to write. A refused change changes
@@ -66,13 +66,13 @@ class AuthState {
   Status Finish();
 
   bool enabled() const { return enabled_; }
-  // etcd's auth revision: 1 at first, and one more with each change.
+  // Returns etcd's auth revision, which starts at 1 and grows by one with each change.
   uint64_t revision() const { return revision_; }
   // Returns the key that signs tokens. It changes whenever authentication is turned on.
   const std::string& token_key() const { return token_key_; }
   const Users& users() const { return users_; }
   const Roles& roles() const { return roles_; }
-  // Returns null if there is no such user.
+  // Returns the user with this name, or null if there is none.
   const User* FindUser(std::string_view name) const;
 
  private:
@@ -92,7 +92,8 @@ class AuthState {
   // Stores a user with the rights that its roles give it now.
   void Store(const std::string& name, User user);
   void Store(const std::string& name, Permissions permissions);
-  // Users with the same roles share one object, since there may be many users and large roles.
+  // Returns the rights that the user's roles give it. Users with the same roles share one object,
+  // since there may be many users and large roles.
   std::shared_ptr<const Rights> RightsOf(const User& user);
   Rights Join(const RoleNames& names) const;
   // Drops the stored rights that depend on this role.

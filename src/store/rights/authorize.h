@@ -14,16 +14,18 @@
 
 namespace raftkv::store {
 
-// Each returns OK or ErrPermissionDenied. The ranges are checked as they were sent.
+// Return OK if `rights` allow the request, else ErrPermissionDenied. The ranges are checked as they
+// were sent.
 Status Authorize(const Rights& rights, const etcdserverpb::RangeRequest& request);
 Status Authorize(const Rights& rights, const etcdserverpb::PutRequest& request);
 Status Authorize(const Rights& rights, const etcdserverpb::DeleteRangeRequest& request);
-// Checks both branches, whichever will run.
+// Checks both branches of the transaction, whichever will run.
 Status Authorize(const Rights& rights, const etcdserverpb::TxnRequest& request);
 Status Authorize(const Rights& rights, const etcdserverpb::WatchCreateRequest& request);
 
-// Calls `visit` with each lease to which the request attaches a key; a lease may come twice.
+// Receives the id of a lease.
 using VisitLease = std::function<void(int64_t)>;
+// Calls `visit` with each lease to which the request attaches a key; a lease may come twice.
 void ForEachLease(const etcdserverpb::PutRequest& request, const VisitLease& visit);
 void ForEachLease(const etcdserverpb::TxnRequest& request, const VisitLease& visit);
 

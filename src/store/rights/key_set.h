@@ -1,4 +1,4 @@
-// A set of keys, for those that a user may read or write.
+// Holds a set of keys, such as the keys that a user may read or write.
 #pragma once
 
 #include <map>
@@ -8,8 +8,8 @@
 
 namespace raftkv::store {
 
-// A set of keys, held as ranges that neither overlap nor touch. Ranges are given as in a
-// RangeRequest: an empty `range_end` means the one key, a single zero byte all keys from `key` on.
+// Stores the keys as ranges that neither overlap nor touch. Ranges are given as in a RangeRequest:
+// an empty `range_end` means the one key, and a single zero byte means all keys from `key` on.
 class KeySet {
  public:
   void Add(std::string_view key, std::string_view range_end);
@@ -18,12 +18,13 @@ class KeySet {
   // counts as that one key.
   bool Covers(std::string_view key, std::string_view range_end) const;
 
-  // Returns where the range that contains `key` ends: all keys from `key` up to there are in the
-  // set. nullopt if `key` is not in the set.
+  // Says where a range of the set ends.
   struct End {
     std::string_view key;  // the first key after the range
-    bool is_last = false;  // there is none: all keys from `key` on are in the set
+    bool is_last = false;  // the range has no end, so no key comes after it
   };
+  // Returns where the range that contains `key` ends: all keys from `key` up to there are in the
+  // set. Returns nullopt if `key` is not in the set.
   std::optional<End> EndOfPartWith(std::string_view key) const;
 
   bool operator==(const KeySet&) const = default;

@@ -19,7 +19,7 @@ namespace raftkv::store {
 inline constexpr int64_t kRevisionBump = 1'000'000'000;
 
 // Where the log of the restored node starts. The restored state takes the place of this entry, and
-// every node of the new cluster restores the same.
+// every node of the new cluster restores the same state.
 inline constexpr LogPosition kRestoredPosition{Index(1), Term(1)};
 
 struct RestoreOptions {

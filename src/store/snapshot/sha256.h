@@ -11,13 +11,13 @@ namespace raftkv::store {
 
 inline constexpr size_t kSha256Bytes = 32;
 
-// Not thread-safe.
+// This class is not thread-safe.
 class Sha256 {
  public:
   Sha256();
 
   void Update(std::string_view bytes);
-  // The digest of everything so far, as raw bytes. More may follow.
+  // Returns the digest of everything so far, as raw bytes. Update may still be called afterwards.
   std::string Digest() const;
 
  private:

@@ -13,7 +13,7 @@
 
 namespace raftkv::store {
 
-// Not thread-safe.
+// This class is not thread-safe.
 class SnapshotCheck {
  public:
   explicit SnapshotCheck(std::optional<uint64_t> id) : id_(id) {}
@@ -21,10 +21,10 @@ class SnapshotCheck {
   // Receives each record of a chunk, after the whole chunk was found good.
   using Visitor = std::function<Status(std::string_view key, std::string_view record)>;
 
-  // Checks a chunk and passes its records to `visit`. Errors as for SnapshotSink::Add, and those
-  // that `visit` returns. After an error from `visit`, this object must not be used any more.
+  // Checks a chunk and passes its records to `visit`. Fails as SnapshotSink::Add does, or with the
+  // error that `visit` returns. After an error from `visit`, this object must not be used any more.
   Status Add(std::string_view chunk, const Visitor& visit);
-  // Checks that the whole snapshot has arrived; kCorruption otherwise.
+  // Checks that the whole snapshot has arrived. Returns kCorruption otherwise.
   Status Finish() const;
 
   uint64_t next_chunk() const { return next_chunk_; }
@@ -47,7 +47,7 @@ class SnapshotCheck {
   uint64_t records_ = 0;
   uint64_t keys_ = 0;
   std::string last_key_;
-  std::string last_prefix_;  // of the last data key
+  std::string last_prefix_;  // the prefix of the last data key
   bool has_applied_ = false;
 };
 

@@ -1,4 +1,4 @@
-// A backup: a snapshot in one file.
+// Writes and reads a backup, which is a snapshot in one file.
 //
 //   "RAFTKVSN"                      8 bytes
 //   u32 length, then a chunk        for every chunk; little-endian; the trailer is the last one
@@ -20,8 +20,8 @@
 
 namespace raftkv::store {
 
-// Writes the whole file in pieces, by calls to `write`. An error from `write` ends this and is
-// returned.
+// Writes the whole file in pieces, by calls to `write`. An error from `write` ends the writing and
+// is returned.
 Status WriteSnapshotFile(SnapshotSource* source,
                          const std::function<Status(std::string_view)>& write);
 
@@ -34,7 +34,7 @@ struct SnapshotFileInfo {
 };
 
 // Reads and checks a whole file. If `sink` is given, passes the chunks to it; the caller must call
-// its Finish. kCorruption, with the offset, when the file is damaged or cut off.
+// its Finish. Returns kCorruption, with the offset, when the file is damaged or cut off.
 StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink);
 
 }  // namespace raftkv::store

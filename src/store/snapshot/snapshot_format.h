@@ -1,5 +1,5 @@
-// The format of a snapshot of the applied state, which is a sequence of chunks. One node sends it
-// to another, and a backup file holds it (docs/on-disk-format.md).
+// Encodes and decodes a snapshot of the applied state, which is a sequence of chunks. One node
+// sends a snapshot to another, and a backup file holds it (docs/on-disk-format.md).
 //
 // A snapshot holds the records of the kv column family in key order, each with the checksum it has
 // on disk, whatever tables they lie in. Chunk 0 is the header, and the last one is the trailer.
@@ -29,7 +29,7 @@ inline constexpr uint32_t kSnapshotVersion = 1;
 // A chunk of records ends once it exceeds this many bytes. A single record may make it larger.
 inline constexpr size_t kSnapshotChunkBytes = 1 << 20;
 
-// The header: which state the snapshot holds.
+// Says which state the snapshot holds.
 struct SnapshotHeader {
   uint32_t version = kSnapshotVersion;
   uint64_t id = 0;  // random: names this snapshot
@@ -41,7 +41,7 @@ struct SnapshotHeader {
   bool operator==(const SnapshotHeader&) const = default;
 };
 
-// The trailer: what must have arrived for the snapshot to be complete.
+// Says what must have arrived for the snapshot to be complete.
 struct SnapshotTrailer {
   uint64_t chunks = 0;  // before the trailer, including the header
   uint64_t records = 0;
@@ -66,13 +66,14 @@ struct Chunk {
 // Returns the error for a malformed snapshot; `what` says where it is malformed.
 Status BadSnapshot(const std::string& what);
 
-// kInvalidArgument when the chunk is damaged or belongs to another snapshot than `id`.
+// Decodes a chunk. Returns kInvalidArgument when the chunk is damaged or belongs to another
+// snapshot than `id`.
 StatusOr<Chunk> DecodeChunk(uint64_t id, std::string_view chunk);
 // Reads the snapshot's id from a header chunk without checking it. DecodeChunk with that id tells
-// whether it is right.
+// whether the id is right.
 StatusOr<uint64_t> PeekSnapshotId(std::string_view chunk);
 
-// The bodies of chunks; integers are little-endian:
+// Encode and decode the bodies of chunks. Integers are little-endian:
 //
 //   header   u32 version, u64 id, u64 cluster, varint length and the applied record as it is in kv,
 //            varint length and the membership (common/membership_codec.h), u64 bytes expected

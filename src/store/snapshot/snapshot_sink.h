@@ -20,8 +20,8 @@
 
 namespace raftkv::store {
 
-// Not thread-safe. Touches nothing outside `directory`, which the caller removes after success or
-// failure. Memory is limited to one chunk and a table's index.
+// This class is not thread-safe. It touches nothing outside `directory`, which the caller removes
+// after success or failure. Memory is limited to one chunk and a table's index.
 class SnapshotSink {
  public:
   // Decides what happens to a record. Returns false to leave it out. May set `replacement`, which
@@ -29,24 +29,26 @@ class SnapshotSink {
   using Filter = std::function<bool(std::string_view key, std::string_view record,
                                     std::optional<std::string>* replacement)>;
 
-  // `directory` must exist and be empty. With `id`, chunks of other snapshots are refused. Without
-  // it, the first chunk says which snapshot it is (used for files). `env` is as in EngineOptions.
+  // Makes a sink that writes to `directory`, which must exist and be empty. With `id`, chunks of
+  // other snapshots are refused. Without it, the first chunk says which snapshot it is (used for
+  // files). `env` is as in EngineOptions.
   SnapshotSink(std::string directory, std::optional<uint64_t> id, Filter filter = nullptr,
                rocksdb::Env* env = nullptr);
 
-  // Takes the chunk numbered next_chunk(). kInvalidArgument, with what is wrong, for a chunk that
-  // is damaged, out of order, or of another snapshot; it is ignored, and the right one may still
-  // come. kFailedPrecondition for a newer version. kIoError when the records can't be written.
+  // Takes the chunk numbered next_chunk(). Returns kInvalidArgument, with what is wrong, for a
+  // chunk that is damaged, out of order, or of another snapshot. Such a chunk is ignored, and the
+  // right one may still come. Returns kFailedPrecondition for a newer version, and kIoError when
+  // the records can't be written.
   Status Add(std::string_view chunk);
   uint64_t next_chunk() const { return check_.next_chunk(); }
   bool has_trailer() const { return check_.has_trailer(); }
-  // The header; valid once chunk 0 was taken. Its applied record is the one received, whatever the
-  // filter makes of it.
+  // Returns the header, which is valid once chunk 0 was taken. Its applied record is the one
+  // received, whatever the filter makes of it.
   const SnapshotHeader& header() const { return check_.header(); }
   uint64_t bytes() const { return bytes_; }
 
-  // Checks that everything has arrived and agrees with the trailer; kCorruption otherwise. Returns
-  // the tables, synced and in order of their keys.
+  // Checks that everything has arrived and agrees with the trailer, and fails with kCorruption
+  // otherwise. Returns the tables, synced and in order of their keys.
   StatusOr<std::vector<std::string>> Finish();
 
  private:

@@ -14,20 +14,20 @@
 
 namespace raftkv::store {
 
-// Not thread-safe. Holds one chunk in memory, and a key for each chunk read.
+// This class is not thread-safe. It holds one chunk in memory, and a key for each chunk read.
 class SnapshotSource {
  public:
-  // `checkpoint` is an engine opened read-only on a copy made by Engine::MakeCheckpoint.
-  // `membership` is the configuration at the log's start, from the same checkpoint. It is used if
-  // the applied state has no configuration of its own, because no configuration entry was ever
-  // applied.
+  // Opens a snapshot for reading. `checkpoint` is an engine opened read-only on a copy made by
+  // Engine::MakeCheckpoint. `membership` is the configuration at the log's start, from the same
+  // checkpoint. It is used if the applied state has no configuration of its own, because no
+  // configuration entry was ever applied.
   static StatusOr<std::unique_ptr<SnapshotSource>> Open(std::unique_ptr<Engine> checkpoint,
                                                         const Membership& membership, uint64_t id);
 
   const SnapshotHeader& header() const { return header_; }
 
-  // Writes the next chunk to `chunk`. Returns false if the last one read was the trailer.
-  // kCorruption for a record that fails its checksum: such a snapshot must not be sent.
+  // Writes the next chunk to `chunk`. Returns false if the last one read was the trailer. Returns
+  // kCorruption for a record that fails its checksum, because such a snapshot must not be sent.
   StatusOr<bool> Next(std::string* chunk);
   // Continues with chunk `number`, which must have been read before (or be the next). The chunks
   // contain the same bytes again. Used after a connection broke.
@@ -48,7 +48,7 @@ class SnapshotSource {
   std::unique_ptr<rocksdb::Iterator> it_;  // null: to be put at next_key_
   std::string next_key_;                   // where the next chunk of records begins
   std::vector<std::string> starts_;        // for each chunk read: where the one after it begins
-  std::optional<uint64_t> trailer_;        // its number, once it is known
+  std::optional<uint64_t> trailer_;        // the trailer's number, once it is known
   Sha256 digest_;
   uint64_t records_ = 0;
 };

@@ -9,7 +9,7 @@
 
 namespace raftkv::store {
 
-// kCorruption if a record is damaged or missing.
+// Reads all users and roles. Returns kCorruption if a record is damaged or missing.
 StatusOr<AuthState> ReadAuthState(rocksdb::DB* db, const FamilyHandle& kv);
 
 }  // namespace raftkv::store

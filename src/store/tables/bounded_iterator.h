@@ -9,9 +9,9 @@
 
 namespace raftkv::store {
 
-// Holds a RocksDB iterator together with its upper bound, which must live as long. The iterator
-// sees keys in total order, whatever their prefix (kv_prefix.h), and becomes invalid at `end`. Seek
-// it before use.
+// Holds a RocksDB iterator together with its upper bound, which must live as long as the iterator.
+// The iterator sees keys in total order, whatever their prefix (kv_prefix.h), and becomes invalid
+// at `end`. Seek it before use.
 class BoundedIterator {
  public:
   BoundedIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, std::string end,

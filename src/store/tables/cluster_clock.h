@@ -1,4 +1,4 @@
-// The clock from which a leader stamps the time into commands.
+// Provides the time that a leader stamps into commands.
 #pragma once
 
 #include <chrono>
@@ -22,9 +22,10 @@ class ClusterClock {
   // after each batch applied, on followers too.
   void Observe(uint64_t applied_ms, Steady::time_point now);
 
-  // Whether the applied state has a time, which it gets with the first command of a cluster's life.
-  // Until then, a leader may call Stamp only when it has applied everything that was in its log at
-  // its election, because the log may hold a command that was stamped by another wall clock.
+  // Returns whether the applied state has a time, which it gets with the first command of a
+  // cluster's life. Until then, a leader may call Stamp only when it has applied everything that
+  // was in its log at its election, because the log may hold a command that was stamped by another
+  // wall clock.
   bool known() const { return known_; }
 
   // Returns the stamp for commands that are proposed at `now`. The first stamp of a cluster's life

@@ -1,5 +1,5 @@
-// What the applied state records about the cluster itself. It is little, and is also kept in
-// memory.
+// Holds what the applied state records about the cluster itself. This data is small, and is also
+// kept in memory.
 #pragma once
 
 #include <compare>
@@ -21,18 +21,19 @@ struct Alarm {
   auto operator<=>(const Alarm&) const = default;
 };
 
-// Replicated: equal on every node that applied the same entries.
+// Holds the configuration and the alarms. They are replicated, so they are equal on every node that
+// applied the same entries.
 struct ClusterState {
   // The last configuration applied; none before the first.
   std::optional<Membership> configuration;
-  std::set<Alarm> alarms;  // those that are raised
+  std::set<Alarm> alarms;  // the alarms that are raised
 
   bool WasRemoved(NodeId member) const {
     return configuration && configuration->removed.contains(member);
   }
 };
 
-// Reads the cluster state. kCorruption for a damaged record.
+// Reads the cluster state. Returns kCorruption for a damaged record.
 StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv);
 
 }  // namespace raftkv::store

@@ -19,10 +19,11 @@
 
 namespace raftkv::store {
 
-// Errors are kCorruption for a damaged record, or those of the disk.
+// Returns the lease with this id, if it exists. Fails with kCorruption for a damaged record, or
+// with the disk's error.
 StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv, int64_t id);
 
-// Up to `max` leases by ascending id, from the first one whose id is above `after`.
+// Returns up to `max` leases by ascending id, from the first one whose id is above `after`.
 StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
                                         std::optional<int64_t> after, size_t max);
 
@@ -33,9 +34,9 @@ BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* k
 
 struct LeaseKeysRead {
   std::vector<std::string> keys;
-  bool more = false;  // there are others behind them
+  bool more = false;  // the lease has more keys after these
 };
-// The keys attached to a lease, in byte order, until they take `bytes_max` in memory.
+// Returns the keys attached to a lease, in byte order, until they take `bytes_max` in memory.
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
                                       size_t bytes_max);
 
@@ -45,7 +46,7 @@ StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64
 
 struct UnversionedHash {
   uint32_t hash = 0;
-  Index applied;  // the state's index at that moment
+  Index applied;  // the applied index of the state that was hashed
 };
 // Hashes all leases and attachments, users and roles. Members that applied the same entries get the
 // same hash. `stop` is called now and then; if it returns true, the result is kCancelled.

@@ -1,5 +1,5 @@
-// Leases and the keys attached to them, as the apply thread sees them: on disk, with the changes of
-// the batch under way. No table of all leases is kept in memory.
+// Reads and changes leases and their attached keys for the apply thread. Reads see what is on disk
+// together with the changes of the current batch. No table of all leases is kept in memory.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@
 
 namespace raftkv::store {
 
-// Owned by the apply thread. Aborts on a RocksDB error or a damaged record.
+// The apply thread owns this object. Its functions abort on a RocksDB error or a damaged record.
 class LeaseTable {
  public:
   LeaseTable(rocksdb::DB* db, FamilyHandle kv) : db_(db), kv_(std::move(kv)) {}

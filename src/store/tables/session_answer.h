@@ -6,13 +6,14 @@
 
 namespace raftkv::store {
 
-// Leaves the sequence and the time for the session table to fill in. An answer over
-// kSessionAnswerBytesMax is replaced by the revision it reported. So is an answer that was given up
-// while it was built, because the record must not depend on which of the two happened.
+// Converts a result to a session's record. Leaves the sequence and the time for the session table
+// to fill in. An answer over kSessionAnswerBytesMax is replaced by the revision it reported. So is
+// an answer that was given up while it was built, because the record must not depend on which of
+// the two happened.
 SessionRecord ToSessionRecord(const ApplyResult& result);
 
-// Returns the first answer again, byte for byte; ErrSessionAnswerTooLarge if it was not kept.
-// Aborts on a record that can't be decoded: its checksum was right, so this program can't have
+// Returns the first answer again, byte for byte, or ErrSessionAnswerTooLarge if it was not kept.
+// Aborts on a record that can't be decoded: since its checksum was right, another program must have
 // written it.
 ApplyResult FromSessionRecord(const SessionRecord& record);
 

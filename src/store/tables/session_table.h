@@ -1,6 +1,6 @@
-// Client sessions. They ensure that a write that is sent again is applied once and gets its first
-// answer (Raft thesis, section 6.3). Sessions are stored on disk; memory holds only the changes of
-// one batch.
+// Keeps client sessions. They ensure that a write that is sent again is applied once and gets its
+// first answer (Raft thesis, section 6.3). Sessions are stored on disk; memory holds only the
+// changes of one batch.
 #pragma once
 
 #include <cstdint>
@@ -21,21 +21,22 @@
 
 namespace raftkv::store {
 
-// A larger answer is not kept, and a repeated write then gets ErrSessionAnswerTooLarge. So sessions
-// take at most this times their number on disk.
+// The size of the largest answer that a session keeps. A larger answer is not kept, and a repeated
+// write then gets ErrSessionAnswerTooLarge. So sessions take at most this size times their number
+// on disk.
 inline constexpr size_t kSessionAnswerBytesMax = 64 << 10;
 
 // How many expired sessions one command removes at most: more than it can create, so that the table
 // shrinks, and few, so that no command takes long.
 inline constexpr int kSessionsExpiredMax = 8;
 
-// Owned by the apply thread. Everything it decides follows from the commands alone: its clock is
-// the highest time that a leader has stamped, never this node's own.
+// The apply thread owns this object. Everything it decides follows from the commands alone, because
+// its clock is the highest time that a leader has stamped, never this node's own.
 class SessionTable {
  public:
   SessionTable(rocksdb::DB* db, FamilyHandle kv) : db_(db), kv_(std::move(kv)) {}
 
-  // What to do with a command.
+  // Says what to do with a command.
   struct Verdict {
     Status refused;                       // if not OK, this is the answer; nothing is applied
     std::optional<SessionRecord> answer;  // if set, the stored answer to this write
@@ -43,10 +44,10 @@ class SessionTable {
 
   // Expires sessions, then looks up `session` of `user` (empty: authentication is off) at the state
   // machine's clock `now_ms`. `sessions` is the number of sessions and is kept up to date. `limits`
-  // may differ from one command to the next. After they were lowered, existing sessions stay until
-  // they expire, which each command does for at most kSessionsExpiredMax of them, and no new
-  // session is accepted until enough are gone. A user can't use another user's session. Aborts on a
-  // RocksDB error or a damaged record.
+  // may differ from one command to the next. After the limits were lowered, existing sessions stay
+  // until they expire, and no new session is accepted until enough are gone. Each command removes
+  // at most kSessionsExpiredMax expired sessions. A user can't use another user's session. Aborts
+  // on a RocksDB error or a damaged record.
   Verdict Admit(const SessionRef& session, const std::string& user, const SessionLimits& limits,
                 uint64_t now_ms, uint64_t* sessions);
 
@@ -62,7 +63,8 @@ class SessionTable {
   std::optional<SessionRecord> Find(const std::string& client);
   void Touch(const std::string& client, SessionRecord* record, uint64_t now_ms);
   void Expire(uint64_t ttl_ms, uint64_t now_ms, uint64_t* sessions);
-  // The session time key that sorts first, including this batch's changes; empty if there is none.
+  // Returns the session time key that sorts first, including this batch's changes, or an empty
+  // string if there is none.
   std::string OldestTimeKey();
 
   rocksdb::DB* db_;
@@ -73,8 +75,8 @@ class SessionTable {
   std::map<std::string, bool> changed_times_;
   // No time key sorts before this one, which belongs to the second `floor_ms_`. This only saves
   // work: without it, each command would search past the index entries that earlier ones deleted.
-  // It never has to move back, because new keys are of the clock's current second or later, and the
-  // clock does not go back.
+  // The key never has to move back, because new keys are of the clock's current second or later,
+  // and the clock does not go back.
   std::string floor_ = SessionTimeKey(0, "");
   uint64_t floor_ms_ = 0;
 };

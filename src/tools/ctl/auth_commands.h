@@ -14,13 +14,13 @@ namespace raftkv::tools::ctl {
 // Returns the password that a user will get.
 using NewPassword = std::function<StatusOr<std::string>()>;
 
-// If `password` is an empty function, the user gets no password.
+// Adds a user. If `password` is an empty function, the user gets no password.
 int RunUserAdd(Client* client, const Output& output, const std::string& name,
                const NewPassword& password);
 int RunUserDelete(Client* client, const Output& output, const std::string& name);
 int RunUserPasswd(Client* client, const Output& output, const std::string& name,
                   const NewPassword& password);
-// If `is_detailed`, also prints the permissions of each role.
+// Prints a user's roles. If `is_detailed`, also prints the permissions of each role.
 int RunUserGet(Client* client, const Output& output, const std::string& name, bool is_detailed);
 int RunUserList(Client* client, const Output& output);
 int RunUserGrantRole(Client* client, const Output& output, const std::string& name,
@@ -34,7 +34,7 @@ int RunRoleGet(Client* client, const Output& output, const std::string& name);
 int RunRoleList(Client* client, const Output& output);
 int RunRoleGrant(Client* client, const Output& output, const std::string& name,
                  const authpb::Permission& permission);
-// Ignores the type of the permission.
+// Revokes a permission from a role. Ignores the type of the permission.
 int RunRoleRevoke(Client* client, const Output& output, const std::string& name,
                   const authpb::Permission& permission);
 

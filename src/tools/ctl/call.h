@@ -1,4 +1,4 @@
-// What the subcommands share: binding a request to a stub's method, and saying how a call ended.
+// Helps the subcommands to bind a request to a stub's method, and to report how a call ended.
 #pragma once
 
 #include <memory>
@@ -21,7 +21,7 @@ Client::Rpc Bind(grpc::Status (Service::Stub::*method)(grpc::ClientContext*, con
   return [method, &request, response](const std::shared_ptr<grpc::Channel>& channel,
                                       grpc::ClientContext* context) {
     typename Service::Stub stub(channel);
-    // What an attempt that failed half-way left behind is not part of the answer.
+    // Discards what an earlier attempt left behind when it failed half-way.
     response->Clear();
     return (stub.*method)(context, request, response);
   };

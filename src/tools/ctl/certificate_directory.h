@@ -17,7 +17,7 @@
 
 namespace raftkv::tools::ctl {
 
-// A certificate in the directory.
+// Describes a certificate in the directory.
 struct HeldCertificate {
   std::string name;  // the common name
   tls::Role role = tls::Role::kClient;
@@ -35,7 +35,7 @@ class CertificateDirectory {
  public:
   // Opens a directory. Waits for its lock. Returns kNotFound if it has no authority.
   static StatusOr<std::unique_ptr<CertificateDirectory>> Open(const std::string& path);
-  // Does the same, but creates the directory and the authority if they don't exist. A new
+  // Works like Open, but creates the directory and the authority if they don't exist. A new
   // authority is valid for ten years, or for `days` if that is longer.
   static StatusOr<std::unique_ptr<CertificateDirectory>> OpenOrMake(const std::string& path,
                                                                     std::chrono::days days);
@@ -56,8 +56,8 @@ class CertificateDirectory {
   StatusOr<bool> Provide(const tls::CertificateRequest& request);
   // Replaces a certificate by a new one for the same key.
   Status Renew(const HeldCertificate& held, std::chrono::days valid_for);
-  // Does the same for the authority if its certificate expires within `days` and is self-signed.
-  // Returns whether it did.
+  // Renews the authority's certificate if it expires within `days` and is self-signed. Returns
+  // whether it did.
   StatusOr<bool> RenewAuthority(std::chrono::days days);
   // Revokes all certificates that were ever issued under this name.
   Status Revoke(const HeldCertificate& held);
@@ -77,7 +77,8 @@ class CertificateDirectory {
   StatusOr<tls::Authority> LoadAuthority() const;
   StatusOr<std::vector<Issued>> ReadIssued() const;
   // Records the certificate in ca.issued, then writes its key, if that is new, and the certificate.
-  // In this order, no file exists that could not be revoked or would be taken for somebody else's.
+  // This order ensures that every certificate file can be revoked, and that no file is mistaken for
+  // somebody else's.
   Status Keep(const std::string& file_name, const std::string& certificate,
               const std::string& new_key = "");
   // Adds serial numbers to ca.crl, and creates the file if it does not exist.

@@ -29,13 +29,13 @@ class Clock {
 };
 
 struct ClientOptions {
-  // host:port, or https://host:port where TLS is spoken; at least one (ParseEndpoints).
+  // At least one endpoint: host:port, or https://host:port for TLS (see ParseEndpoints).
   std::vector<std::string> endpoints;
   // The certificates for TLS. They must stay valid a moment longer than the client, because gRPC's
   // threads may still use them. If null, the client presents no certificate and trusts the
   // system's CAs.
   std::shared_ptr<const tls::CertificateFiles> certificates;
-  // The user who makes the calls; null: the client does not log in. Clients may share it.
+  // The user who makes the calls. If null, the client does not log in. Clients may share it.
   std::shared_ptr<Login> login;
   // If no connection can be made, find out why and add it to the error. That may take a few
   // seconds.
@@ -50,26 +50,27 @@ struct ClientOptions {
 StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list,
                                                   bool tls_by_default = false);
 
-// 128 random bits as 32 hex digits.
+// Returns 128 random bits as 32 hex digits.
 std::string NewClientId();
 
 struct CallResult {
   Verdict verdict = Verdict::kFailed;  // never kRetry
-  std::string error;                   // unless kDone: for people
+  std::string error;                   // a message for people, unless kDone
   std::string endpoint;                // the last one asked
   // The status code of the last server that answered; UNAVAILABLE if none did, UNAUTHENTICATED if
   // no password was given.
   grpc::StatusCode code = grpc::StatusCode::UNAVAILABLE;
 };
 
-// Not thread-safe; blocks.
+// Makes calls to a cluster's endpoints. Calls block. Not thread-safe.
 class Client {
  public:
-  // One attempt on an open connection. The context has its deadline and metadata.
+  // Makes one attempt on an open connection. The context carries the attempt's deadline and
+  // metadata.
   using Rpc = std::function<grpc::Status(const std::shared_ptr<grpc::Channel>& channel,
                                          grpc::ClientContext* context)>;
 
-  // `clock` must outlive it.
+  // Creates a client. `clock` must outlive it.
   Client(ClientOptions options, Clock* clock);
 
   // Tries the endpoints in turn until one succeeds, an error is final, or the time is up.

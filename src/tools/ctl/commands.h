@@ -1,4 +1,4 @@
-// What each subcommand does, given its request. Every function prints and returns the exit code.
+// Runs subcommands, given their requests. Every function prints and returns the exit code.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +12,14 @@
 
 namespace raftkv::tools::ctl {
 
-// Exit codes are part of the interface: scripts tell by them whether a write may be sent again.
+// Exit codes are part of the interface, because scripts use them to decide whether a write may be
+// sent again.
 inline constexpr int kExitOk = 0;
-inline constexpr int kExitFailed = 1;   // and nothing was changed
+inline constexpr int kExitFailed = 1;   // it failed, and nothing was changed
 inline constexpr int kExitUsage = 2;    // nothing was sent
 inline constexpr int kExitUnknown = 3;  // a write was applied, or may have been, or may still be
 
-// Where commands print. Not owned.
+// Holds the printer and the streams that commands print to. Does not own them.
 struct Output {
   Printer* printer;
   std::ostream* out;
@@ -33,12 +34,13 @@ int RunCompact(Client* client, const Output& output,
                const etcdserverpb::CompactionRequest& request);
 int RunMemberList(Client* client, const Output& output);
 
-// Each asks every endpoint or, with `cluster`, every client address that the members advertise.
-// Fails if any endpoint does.
+// Print the status or the health of every endpoint or, with `cluster`, of every client address that
+// the members advertise. Both fail if any endpoint fails.
 int RunStatus(Client* client, const Output& output, bool cluster);
 int RunHealth(Client* client, const Output& output, bool cluster);
 
-// Finds the leader through the endpoints and their member list, and asks it, once.
+// Finds the leader through the endpoints and their member list, and asks it once to hand leadership
+// to `target`.
 int RunMoveLeader(Client* client, const Output& output, uint64_t target);
 
 }  // namespace raftkv::tools::ctl

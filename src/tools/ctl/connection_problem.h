@@ -1,5 +1,5 @@
-// Finds out why a connection to a server failed. gRPC's own errors don't tell the causes apart
-// that need different action.
+// Finds out why a connection to a server failed. gRPC's own errors don't distinguish causes that
+// need different action.
 #pragma once
 
 #include <chrono>

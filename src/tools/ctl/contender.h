@@ -14,13 +14,14 @@
 
 namespace raftkv::tools::ctl {
 
-// Not thread-safe; blocks. The client and the session must outlive it.
+// Calls block and are not thread-safe. The client and the session must outlive this object.
 class Contender {
  public:
   Contender(Client* client, const Session* session, const std::string& name);
 
-  // Takes a place, with `value` for others to see, and waits until it is the first. Returns the key
-  // as it is then. kCancelled once a stop is requested; the key stays until the session ends.
+  // Joins the queue, with `value` for others to see, and waits until its key is the oldest. Returns
+  // the key as it is then. Returns kCancelled once a stop is requested; the key stays until the
+  // session ends.
   StatusOr<etcdserverpb::RangeResponse> Enter(const std::string& value,
                                               const std::stop_token& stop);
 

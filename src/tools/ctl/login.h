@@ -17,7 +17,7 @@
 
 namespace raftkv::tools::ctl {
 
-// One user's login, which several clients may share. Thread-safe; blocks.
+// Holds one user's login, which several clients may share. Calls block. Thread-safe.
 class Login {
  public:
   // Returns the user's password. Called again only if it fails.
@@ -25,8 +25,8 @@ class Login {
 
   Login(std::string user, AskPassword ask) : user_(std::move(user)), ask_(std::move(ask)) {}
 
-  // Gets the password, which takes long if a person types it. Call it before the time of a call
-  // begins to count.
+  // Gets the password, which takes long if a person types it. Call it before a call's timeout
+  // starts.
   Status Prepare();
 
   // Adds the token to a call's metadata, after logging in over `channel` if there is no token yet.

@@ -1,5 +1,5 @@
-// Alarms, defragmentation and the comparison of replicas. Every function prints and returns the
-// exit code (commands.h).
+// Runs the subcommands for alarms, defragmentation and the comparison of replicas. Every function
+// prints and returns the exit code (commands.h).
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 namespace raftkv::tools::ctl {
 
 int RunAlarmList(Client* client, const Output& output);
-// Takes back every alarm that is raised; prints those.
+// Clears every alarm that is raised, and prints the cleared alarms.
 int RunAlarmDisarm(Client* client, const Output& output);
 
 // Defragments one endpoint after the other; with `cluster`, every client address that the members

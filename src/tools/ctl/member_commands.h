@@ -1,5 +1,5 @@
-// What the subcommands that change the member list do. Every function prints and returns the exit
-// code (commands.h).
+// Runs the subcommands that change the member list. Every function prints and returns the exit code
+// (commands.h).
 #pragma once
 
 #include <chrono>
@@ -14,7 +14,7 @@ namespace raftkv::tools::ctl {
 
 struct NewMember {
   std::string name;
-  std::vector<std::string> peer_urls;  // checked: ParsePeerUrls
+  std::vector<std::string> peer_urls;  // already checked by ParsePeerUrls
   bool learner = false;
 };
 
@@ -28,8 +28,8 @@ int RunMemberUpdate(Client* client, const Output& output, uint64_t id,
                     const std::vector<std::string>& peer_urls);
 
 // Puts `added` in the place of the member `old_id`: adds it as a learner, says how to start it,
-// promotes it once it has caught up, and removes the old one. Whatever an earlier run got done is
-// taken over, so that a run that was cut off is simply run again. Gives up waiting after `timeout`.
+// promotes it once it has caught up, and removes the old one. Continues where an earlier run
+// stopped, so an interrupted run can simply be repeated. Gives up waiting after `timeout`.
 int RunMemberReplace(Client* client, const Output& output, uint64_t old_id, const NewMember& added,
                      std::chrono::milliseconds timeout);
 

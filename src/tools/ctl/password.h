@@ -14,14 +14,14 @@ class App;
 namespace raftkv::tools::ctl {
 
 // Asks for the new password of `user`, twice if `is_interactive` and standard input is a terminal.
-// kInvalidArgument if it is empty, or if the two differ.
+// Returns kInvalidArgument if the password is empty, or if the two differ.
 StatusOr<std::string> AskNewPassword(const std::string& user, bool is_interactive);
 
 // Overwrites the program's arguments, so that `ps` no longer shows a password that is among them.
 // The name of the program stays.
 void HideArguments(int argc, char** argv);
 
-// The flags --user and --password, which work as in etcdctl.
+// Holds the flags --user and --password, which work as in etcdctl.
 struct LoginFlags {
   std::string user;  // NAME, or NAME:PASSWORD if there is no `password`
   std::string password;

@@ -1,5 +1,5 @@
-// How raftkvctl shows answers. simple and json are etcdctl's formats (json with the field names of
-// etcd 3.5 and later), so that scripts carry over.
+// Formats the answers that raftkvctl prints. The formats simple and json are etcdctl's (json with
+// the field names of etcd 3.5 and later), so that scripts for etcdctl keep working.
 #pragma once
 
 #include <memory>
@@ -11,13 +11,13 @@
 
 namespace raftkv::tools::ctl {
 
-// One endpoint's answer to `status`.
+// Holds one endpoint's answer to `status`.
 struct EndpointStatus {
   std::string endpoint;
   etcdserverpb::StatusResponse response;
 };
 
-// One endpoint's answer to `health`.
+// Holds one endpoint's answer to `health`.
 struct EndpointHealth {
   std::string endpoint;
   bool healthy = false;
@@ -25,20 +25,20 @@ struct EndpointHealth {
   std::string error;
 };
 
-// One endpoint's answer to `hashkv`, and the revision that was asked for.
+// Holds one endpoint's answer to `hashkv`, and the revision that was asked for.
 struct EndpointHash {
   std::string endpoint;
   int64_t revision = 0;
   etcdserverpb::HashKVResponse response;
 };
 
-// A role, and what it allows.
+// Holds a role's name and its permissions.
 struct RoleDetail {
   std::string name;
   etcdserverpb::AuthRoleGetResponse response;
 };
 
-// What a snapshot file was found to hold.
+// Summarizes the contents of a snapshot file.
 struct SnapshotSummary {
   uint64_t cluster_id = 0;
   int64_t revision = 0;
@@ -48,7 +48,8 @@ struct SnapshotSummary {
   std::string digest;  // SHA-256, raw
 };
 
-// Each function returns the whole text to print, newline included.
+// Formats answers in one output format. Each function returns the whole text to print, newline
+// included.
 class Printer {
  public:
   virtual ~Printer() = default;
@@ -59,12 +60,12 @@ class Printer {
   virtual std::string Txn(const etcdserverpb::TxnResponse& response) = 0;
   virtual std::string Compact(const etcdserverpb::CompactionResponse& response,
                               int64_t revision) = 0;
-  // Events, or, without any, a notice of progress.
+  // Formats the events, or a progress notification if there are none.
   virtual std::string Watch(const etcdserverpb::WatchResponse& response) = 0;
   virtual std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) = 0;
   virtual std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse& response,
                                   int64_t id) = 0;
-  // `keys`: whether they were asked for.
+  // Formats the time that a lease has left. `keys` says whether its keys were asked for.
   virtual std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
                                       bool keys) = 0;
   virtual std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) = 0;
@@ -74,7 +75,7 @@ class Printer {
   virtual std::string Health(const std::vector<EndpointHealth>& endpoints) = 0;
   virtual std::string MoveLeader(const etcdserverpb::MoveLeaderResponse& response, uint64_t from,
                                  uint64_t to) = 0;
-  // `flags` start the new member.
+  // Formats the answer to `member add`. `flags` are the flags that start the new member.
   virtual std::string MemberAdd(const etcdserverpb::MemberAddResponse& response,
                                 const std::vector<std::string>& flags) = 0;
   virtual std::string MemberRemove(const etcdserverpb::MemberRemoveResponse& response,
@@ -89,7 +90,7 @@ class Printer {
   virtual std::string HashKv(const std::vector<EndpointHash>& endpoints) = 0;
   virtual std::string SnapshotSaved(const SnapshotSummary& snapshot, const std::string& path) = 0;
   virtual std::string SnapshotStatus(const SnapshotSummary& snapshot) = 0;
-  // Prints a change of users, roles or authentication; `done` describes it.
+  // Formats a change of users, roles or authentication; `done` describes it.
   virtual std::string AuthChange(const etcdserverpb::ResponseHeader& header,
                                  const std::string& done) = 0;
   virtual std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) = 0;
@@ -108,18 +109,18 @@ struct PrinterOptions {
   bool value_only = false;  // values without keys (simple)
 };
 
-// kInvalidArgument for an unknown `format`.
+// Returns the printer for `format`, or kInvalidArgument if the format is unknown.
 StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
                                               const PrinterOptions& options);
 
 std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options);
 std::unique_ptr<Printer> NewJsonPrinter();
 
-// A lease id as etcdctl prints it: 16 characters, a negative one with its sign.
+// Formats a lease id as etcdctl prints it: 16 characters, a negative one with its sign.
 std::string LeaseIdText(int64_t id);
-// A range of keys as etcdctl prints it: [a, b).
+// Formats a range of keys as etcdctl prints it: [a, b).
 std::string RangeText(const std::string& key, const std::string& range_end);
-// A duration as Go prints it: 1.388ms.
+// Formats a duration as Go prints it: 1.388ms.
 std::string DurationText(uint64_t microseconds);
 
 }  // namespace raftkv::tools::ctl

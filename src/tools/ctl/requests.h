@@ -1,5 +1,5 @@
-// From command-line words to requests. The same definitions serve the subcommands and the lines of
-// a transaction, so that both take the same options.
+// Turns command-line words into requests. The same definitions serve the subcommands and the lines
+// of a transaction, so that both take the same options.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@ class App;
 
 namespace raftkv::tools::ctl {
 
-// The keys a command names: one, from one up to another, or by prefix.
+// Selects the keys of a command: one key, a range, or all keys with a prefix.
 struct KeyFlags {
   std::string key;
   std::optional<std::string> range_end;
@@ -66,7 +66,7 @@ void AddWatchOptions(CLI::App* app, WatchFlags* flags);
 // Adds arguments for the keys of a permission.
 void AddPermissionKeys(CLI::App* app, KeyFlags* flags);
 
-// How words on the command line become bytes.
+// Says how words on the command line become bytes.
 enum class WordEncoding {
   kBytes,  // as they are
   kHex,    // two hex digits a byte
@@ -75,15 +75,16 @@ enum class WordEncoding {
 // Returns the bytes that a word stands for, or kInvalidArgument.
 StatusOr<std::string> DecodeWord(const std::string& word, WordEncoding encoding);
 
-// Each builds a request. Returns kInvalidArgument if the flags contradict each other or a word
-// can't be decoded. A put without a value calls `read_value`, and fails if that function is empty.
+// Build a request from flags. Each returns kInvalidArgument if the flags contradict each other or a
+// word can't be decoded. A put without a value calls `read_value`, and fails if that function is
+// empty.
 StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding encoding,
                                          const std::function<std::string()>& read_value);
 StatusOr<etcdserverpb::RangeRequest> ToRange(const GetFlags& flags, WordEncoding encoding);
 StatusOr<etcdserverpb::DeleteRangeRequest> ToDelete(const DelFlags& flags, WordEncoding encoding);
 StatusOr<etcdserverpb::WatchCreateRequest> ToWatch(const WatchFlags& flags, WordEncoding encoding);
 
-// `type` is read, write, readwrite, or empty where it does not matter.
+// Builds a permission. `type` is read, write, readwrite, or empty where it does not matter.
 StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
                                           WordEncoding encoding);
 

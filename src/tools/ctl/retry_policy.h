@@ -26,8 +26,8 @@ enum class Verdict {
   kRetry,    // try again, at the next endpoint if there are several
 };
 
-// Returns how long to wait after so many failed attempts: after each round over the endpoints
-// 50 ms, doubling up to 800 ms, and within a round not at all.
+// Returns how long to wait after `attempts` failed attempts. Within a round over the endpoints
+// there is no wait. After each round the wait is 50 ms at first, and doubles up to 800 ms.
 std::chrono::milliseconds BackoffAfter(size_t attempts, size_t endpoints);
 
 // Decides after each attempt of one call whether to try again. Not thread-safe.
@@ -45,12 +45,12 @@ class RetryPolicy {
   // (src/common/etcd_errors.h). If the session has expired or moved on, this attempt did nothing,
   // but an earlier one may have been applied.
   //
-  // UNAVAILABLE and DEADLINE_EXCEEDED leave open whether the write was proposed: even "no leader"
-  // may come after another try was. Sent again with its session it is safe. Errors that come from
-  // looking at the request or from applying it are final: the same request gets the same answer.
-  // "Too many requests" says that this try did nothing, which settles the call only if no earlier
-  // try may have done something; so does a member change that is refused because the cluster is not
-  // healthy enough for it. Any other error is taken as doubt.
+  // UNAVAILABLE and DEADLINE_EXCEEDED leave open whether the write was proposed. Even "no leader"
+  // may come after another attempt was proposed. Resending the write with its session is safe.
+  // Errors from checking or applying the request are final, because the same request gets the same
+  // answer. "Too many requests" means that this attempt did nothing, and so does the refusal of a
+  // member change in a cluster that is not healthy enough. Both settle the call only if no earlier
+  // attempt may have taken effect. After any other error the outcome is unknown.
   Verdict OnStatus(grpc::StatusCode code, std::string_view message = {});
 
   // Returns whether the write must be sent without a session, and only once, because the servers

@@ -20,16 +20,18 @@ CallResult RenewLease(Client* client, int64_t id, etcdserverpb::LeaseKeepAliveRe
 class Session {
  public:
   // Grants a lease of at least `ttl_s` seconds and starts to renew it. `client` must outlive the
-  // session; it is used by the calling thread only.
+  // session; only the calling thread uses the client.
   static StatusOr<std::unique_ptr<Session>> Start(Client* client, int64_t ttl_s);
-  // Revokes the lease, which deletes its keys. Without an answer in time they go when it runs out.
+  // Revokes the lease, which deletes its keys. If no answer comes in time, the keys are deleted
+  // when the lease expires.
   ~Session();
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
   int64_t lease() const { return lease_; }
-  // Returns a token that stops when the lease is gone or may be: when its TTL has passed since the
-  // last successful renewal was sent. The servers start counting later, so this is never too late.
+  // Returns a token that stops when the lease is gone or may be gone, that is, when its TTL has
+  // passed since the last successful renewal was sent. The servers start counting later, so this is
+  // never too late.
   std::stop_token lost() const { return lost_.get_token(); }
 
  private:
@@ -37,7 +39,8 @@ class Session {
 
   Session(Client* client, const etcdserverpb::LeaseGrantResponse& grant, Time granted);
   void Renew(const std::stop_token& stop, std::chrono::seconds ttl);
-  // Has a thread of its own, because a renewal may hang beyond the end of the lease.
+  // Waits for the lease to end. Runs on a thread of its own, because a renewal may hang beyond the
+  // end of the lease.
   void WaitForEnd(const std::stop_token& stop);
 
   Client* const client_;

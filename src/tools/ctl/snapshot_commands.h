@@ -1,5 +1,5 @@
-// Backups: saving one from a running node, looking at the file, and making directories out of it.
-// Every function prints and returns the exit code (commands.h).
+// Saves a backup from a running node, inspects a backup file, and restores data directories from
+// it. Every function prints and returns the exit code (commands.h).
 #pragma once
 
 #include <string>
@@ -10,8 +10,8 @@
 
 namespace raftkv::tools::ctl {
 
-// Streams a snapshot from the first endpoint that gives one into `path`, which is replaced in one
-// step, and only by a snapshot that was checked as a whole and is on disk.
+// Streams a snapshot from the first endpoint that gives one into `path`. Replaces the file
+// atomically, and only after the whole snapshot has been checked and is on disk.
 int RunSnapshotSave(Client* client, const Output& output, const std::string& path);
 
 // Checks all of the file, and says what is in it.

@@ -34,7 +34,7 @@ class Subcommands {
     Client* client;
     const Output& output;
     WordEncoding words;
-    size_t after_dashes;  // the number of words behind --
+    size_t after_dashes;  // the number of words after --
   };
   // Runs a subcommand, and returns its exit code.
   using Runner = std::function<int(const Context&)>;

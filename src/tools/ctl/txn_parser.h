@@ -1,4 +1,4 @@
-// etcdctl's text form of a transaction:
+// Parses etcdctl's text form of a transaction:
 //
 //   mod("k") > "0"          compares, one a line: mod|create|version|value|lease
 //   value("k") = "old"
@@ -23,16 +23,18 @@
 
 namespace raftkv::tools::ctl {
 
-// kInvalidArgument, with the line number and what is wrong with it.
+// Parses a transaction. If a line is wrong, returns kInvalidArgument with its number and the
+// reason.
 StatusOr<etcdserverpb::TxnRequest> ParseTxn(std::istream& in, WordEncoding encoding);
 
-// The words of one line.
+// Splits one line into words.
 StatusOr<std::vector<std::string>> SplitWords(std::string_view line);
 
-// One compare: target("key") op "value". Short forms of the targets, as in etcdctl: m, c, ver, val.
+// Parses one compare: target("key") op "value". Accepts etcdctl's short forms of the targets: m, c,
+// ver, val.
 StatusOr<etcdserverpb::Compare> ParseCompare(std::string_view line, WordEncoding encoding);
 
-// One operation: put, get or del and its arguments.
+// Parses one operation: put, get or del and its arguments.
 StatusOr<etcdserverpb::RequestOp> ParseOp(std::string_view line, WordEncoding encoding);
 
 }  // namespace raftkv::tools::ctl

@@ -1,4 +1,4 @@
-// A watch that goes on when its connection breaks: at the next endpoint, from the next revision.
+// Watches keys. If the connection breaks, resumes at the next endpoint, from the next revision.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +13,10 @@
 namespace raftkv::tools::ctl {
 
 struct WatchHandlers {
-  // Takes each response with events, and each notice of progress; false ends the watch.
+  // Receives each response with events, and each progress notification. Returns false to end the
+  // watch.
   std::function<bool(const etcdserverpb::WatchResponse& response)> response;
-  // Takes what a person should know: that the watch was interrupted, and that it goes on.
+  // Receives messages for the user, which say that the watch was interrupted or has resumed.
   std::function<void(const std::string& text)> notice;
 };
 
@@ -23,8 +24,8 @@ struct WatchHandlers {
 //
 // Each event comes once, in order, however often the connection breaks. Once the watch has started,
 // this tries the endpoints in turn until one answers, for as long as that takes; until then it
-// gives up after the command timeout. Revisions that were compacted before they were watched end it
-// with kOutOfRange: what is missing is for the caller to judge.
+// gives up after the command timeout. Returns kOutOfRange if revisions were compacted before they
+// were watched. The caller must decide what to do about the missing events.
 //
 // Blocks, and calls the handlers on the calling thread.
 Status Watch(Client* client, const etcdserverpb::WatchCreateRequest& request,

@@ -1,4 +1,4 @@
-// The watch subcommand.
+// Runs the watch subcommand.
 #pragma once
 
 #include <string>
@@ -11,14 +11,14 @@
 
 namespace raftkv::tools::ctl {
 
-// Prints events until the watch ends, or, with a `command`, runs that for each event, with the
-// event in ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE as well.
-// A command that fails ends the watch. Returns the exit code.
+// Prints events until the watch ends. With a `command`, also runs it for each event, and passes the
+// event in ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE. A
+// command that fails ends the watch. Returns the exit code.
 int RunWatch(Client* client, const Output& output, const etcdserverpb::WatchCreateRequest& request,
              const std::vector<std::string>& command);
 
-// `bytes` in double quotes, with escapes, as Go's %q writes it: what etcdctl puts into the
-// environment, which can't hold every byte.
+// Returns `bytes` in double quotes, with escapes, as Go's %q writes it. etcdctl uses this form in
+// environment variables, because they can't hold every byte.
 std::string GoQuoted(std::string_view bytes);
 
 }  // namespace raftkv::tools::ctl

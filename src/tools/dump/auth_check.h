@@ -1,5 +1,5 @@
-// Checks users and roles for `raftkv-dump verify`: whether all are there, and whether changes can
-// have led to this state.
+// Checks users and roles for `raftkv-dump verify`: whether all are there, and whether valid changes
+// could have produced this state.
 #pragma once
 
 #include <cstdint>
@@ -15,11 +15,13 @@
 
 namespace raftkv::tools::dump {
 
-// Pass it every record of the kinds kAuthKind, kRoleKind and kUserKind, in any order, then call
-// Finish once. It keeps the names of all users and roles in memory.
+// Checks the records that are passed to it. Pass every record of the kinds kAuthKind, kRoleKind and
+// kUserKind, in any order, then call Finish once. It keeps the names of all users and roles in
+// memory.
 class AuthCheck {
  public:
-  // `findings` must outlive it. `family` is the name of the column family.
+  // Creates a check that reports to `findings`, which must outlive it. `family` is the name of the
+  // column family.
   AuthCheck(const store::AppliedRecord& applied, std::string family, Findings* findings)
       : applied_(applied), family_(std::move(family)), findings_(findings) {}
 

@@ -13,13 +13,13 @@
 
 namespace raftkv::tools::dump {
 
-// Adds the blob files in the directory to the MANIFEST that RepairDB has just written. They must
-// have been there during the repair, so that no other file gets their numbers. Leaves out files
-// whose header or footer is damaged.
+// Adds the blob files in the directory to the MANIFEST that RepairDB has just written. The files
+// must have been there during the repair, so that no other file gets their numbers. Leaves out
+// files whose header or footer is damaged.
 Status ListBlobFilesAgain(const std::string& db_path);
 
-// Deletes the keys of a family whose values lie in a blob file and can't be read, because an
-// iterator would stop at the first of them. Returns these keys.
+// Deletes a column family's keys whose values are in a blob file and can't be read, because an
+// iterator would stop at the first such key. Returns the deleted keys.
 StatusOr<std::vector<std::string>> DropUnreadableValues(rocksdb::DB* db, const std::string& db_path,
                                                         rocksdb::ColumnFamilyHandle* family);
 

@@ -1,11 +1,11 @@
-// The base class of raftkv-dump's subcommands. Each has a file of its own, NAME_command.cc, and a
-// line in commands.h.
+// Provides the base class of raftkv-dump's subcommands. Each subcommand has a file of its own,
+// NAME_command.cc, and a line in commands.h.
 //
-// A command that reads one directory, opened as a whole, derives from DirectoryCommand
-// (directory_command.h); one that reads several, or must go on where a directory can't be opened,
-// from Command. What it reads may make RocksDB abort: Run is in a child process, and what must go
-// on after a crash uses CallInChild (child.h). Run may use gRPC: nothing has started its threads
-// before.
+// A command that opens one directory as a whole derives from DirectoryCommand
+// (directory_command.h). A command derives directly from Command if it reads several directories,
+// or must continue when a directory can't be opened. Damaged data may make RocksDB abort, so Run is
+// called in a child process. Code that must continue after a crash uses CallInChild (child.h). Run
+// may use gRPC, because nothing has started gRPC's threads before the fork.
 #pragma once
 
 #include <string>
@@ -23,18 +23,18 @@ class Command {
   Command(const Command&) = delete;
   Command& operator=(const Command&) = delete;
 
-  // Whether it is the one on the command line.
+  // Returns whether the command line names this subcommand.
   bool chosen() const { return app_->parsed(); }
 
-  // Whether there is a password on its command line.
+  // Returns whether there is a password on the command line.
   virtual bool has_password() const { return false; }
 
-  // Does it, and returns the exit code. The process must have no other threads.
+  // Runs the subcommand, and returns the exit code. The process must have no other threads.
   int Execute();
 
  protected:
-  // How it is called and what --help says. `example` is a whole line for the shell, on data/n1.
-  // `shape` is what -o json writes.
+  // Holds a subcommand's name and its text for --help. `example` is a complete shell command that
+  // uses the directory data/n1. `shape` is what -o json writes.
   struct About {
     std::string name;
     std::string description;
@@ -44,10 +44,11 @@ class Command {
   // Adds the subcommand and -o to `parent`, which must outlive it.
   Command(CLI::App* parent, const About& about);
 
-  // For options: app()->add_option("--limit", limit_, "...").
+  // Returns the subcommand's parser, for adding options: app()->add_option("--limit", limit_,
+  // "...").
   CLI::App* app() { return app_; }
 
-  // The node's --data-dir, as a required positional argument.
+  // Adds the node's --data-dir as a required positional argument.
   void AddDirectory(std::string* path, const std::string& name = "dir",
                     const std::string& description = "The node's --data-dir");
 
@@ -59,8 +60,8 @@ class Command {
   // scratch directories that it stores in members are removed even if the child crashes.
   virtual Status Prepare() { return Status::Ok(); }
 
-  // Called in the child. kCorruption becomes one more problem; any other error is why it could not
-  // be done (exit code 2).
+  // Does the work, in the child process. A result of kCorruption is reported as one more problem.
+  // Any other error means that the command could not run (exit code 2).
   virtual Status Run(Report* report) = 0;
 
   int RunAndReport(Report* report);

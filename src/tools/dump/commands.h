@@ -1,4 +1,4 @@
-// The subcommands, in the order --help shows them.
+// Creates the subcommands, listed here in the order in which --help shows them.
 #pragma once
 
 #include <memory>
@@ -10,7 +10,7 @@
 
 namespace raftkv::tools::dump {
 
-// Each adds its subcommand to `app`, which must outlive it.
+// Each function adds its subcommand to `app`, which must outlive it.
 std::unique_ptr<Command> MakeSummaryCommand(CLI::App* app);
 std::unique_ptr<Command> MakeMetaCommand(CLI::App* app);
 std::unique_ptr<Command> MakeLogCommand(CLI::App* app);
@@ -29,7 +29,7 @@ std::unique_ptr<Command> MakeMembersCommand(CLI::App* app);
 std::unique_ptr<Command> MakeWalCommand(CLI::App* app);
 std::unique_ptr<Command> MakeFilesCommand(CLI::App* app);
 
-// All of them.
+// Adds all subcommands to `app`, and returns them.
 std::vector<std::unique_ptr<Command>> MakeCommands(CLI::App* app);
 
 }  // namespace raftkv::tools::dump

@@ -1,5 +1,5 @@
-// The configurations that a node's directory knows of, oldest first: the one its log begins with,
-// and those in the log.
+// Reads the cluster configurations in a node's directory, oldest first: the one at the start of the
+// log, then those in the log.
 #pragma once
 
 #include <functional>
@@ -14,14 +14,14 @@
 namespace raftkv::tools::dump {
 
 struct Configuration {
-  LogPosition position;  // of its entry; of the log's start for the first
+  LogPosition position;  // its entry's position; for the first one, the log's start
   bool in_log = false;   // false: the one at the log's start
   Membership membership;
 };
 
-// Reads the whole log. `read` is called for every record, `damaged` with what can't be read; a
-// damaged entry may have been a configuration. The last is in force: Raft goes by the newest
-// configuration in its log, committed or not (paper, section 6).
+// Reads the whole log, and returns the configurations. Calls `read` for every record, and `damaged`
+// for whatever can't be read. A damaged entry may have been a configuration. The last configuration
+// is in force, because Raft uses the newest one in its log, committed or not (paper, section 6).
 StatusOr<std::vector<Configuration>> ReadConfigurations(
     store::Engine* engine, const LogMeta& meta, const std::function<void()>& read,
     const std::function<void(const std::string&)>& damaged);

@@ -1,4 +1,4 @@
-// What an entry of the Raft log says, in JSON and in words.
+// Describes an entry of the Raft log in JSON and in words.
 #pragma once
 
 #include <string>
@@ -21,20 +21,21 @@ inline std::string Text(Index index) { return std::to_string(index.value()); }
 inline std::string Text(Term term) { return std::to_string(term.value()); }
 inline std::string Text(uint64_t number) { return std::to_string(number); }
 
-// The fields of a command: its type, session, request and what it does. kCorruption when the
-// payload does not decode.
+// Returns the fields of a command: its type, session, request and what it does. Returns kCorruption
+// if the payload does not decode.
 StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& options);
 
-// Whether the command, as described, reads or writes `key`, in a branch of a transaction perhaps.
-// What a transaction compares does not count.
+// Returns whether a command (from DescribeCommand) reads or writes `key`, including in either
+// branch of a transaction. A transaction's compares do not count.
 bool Touches(const Json& command, std::string_view key);
 
-// A configuration: who votes, who listens, where they are reached, who was removed.
+// Returns a configuration as JSON: the voters, the learners, their addresses, and the removed
+// members.
 Json MembershipJson(const Membership& membership);
-// The payload of a configuration entry. kInvalidArgument when it does not decode.
+// Describes the payload of a configuration entry. Returns kInvalidArgument if it does not decode.
 StatusOr<Json> DescribeConfig(std::string_view payload);
 
-// The same in words, one line, from the JSON.
+// Turn the JSON from DescribeConfig or DescribeCommand into one line of text.
 std::string ConfigText(const Json& config);
 std::string CommandText(const Json& command);
 

@@ -1,4 +1,4 @@
-// A node's data directory, opened without changing a byte of it.
+// Opens a node's data directory without changing it.
 #pragma once
 
 #include <memory>
@@ -10,30 +10,35 @@
 
 namespace raftkv::tools::dump {
 
-// In a data directory, beside the database: src/server/process/marker_file.h.
+// The names of the marker files, which are next to the database in a data directory
+// (src/server/process/marker_file.h).
 inline constexpr char kMemberMarker[] = "member";
 inline constexpr char kRemovedMarker[] = "removed";
 
-// Not thread-safe.
+// Gives read-only access to an opened data directory. Not thread-safe.
 class NodeDirectory {
  public:
-  // `path` is the node's --data-dir. Scans the WAL files before RocksDB sees them. kCorruption is a
-  // finding; any other error says why nothing could be found out: kNotFound (no such directory, or
-  // not a node's), kFailedPrecondition (a node is running in it, or its format is newer).
+  // Opens `path`, the node's --data-dir. Scans the WAL files before RocksDB sees them. kCorruption
+  // means that damage was found. Any other error says why the directory could not be examined:
+  // kNotFound (no such directory, or not a node's), kFailedPrecondition (a node is running in it,
+  // or its format is newer).
   static StatusOr<std::unique_ptr<NodeDirectory>> Open(const std::string& path);
 
-  // The same while a node runs in it (or not): a secondary instance of RocksDB, which keeps its own
-  // info log in `scratch`, a directory. It sees the log and raft_meta as of the opening, and of the
-  // applied state what had been flushed, which may be minutes old. There is no scan().
+  // Works like Open, even while a node runs in the directory. Uses a secondary instance of RocksDB,
+  // which keeps its own info log in the directory `scratch`. The instance sees the log and
+  // raft_meta as of the opening. It sees only the flushed part of the applied state, which may be
+  // minutes old. scan() is not available.
   static StatusOr<std::unique_ptr<NodeDirectory>> OpenLive(const std::string& path,
                                                            const std::string& scratch);
 
-  // For commands that go on where a directory can't be opened as a whole: whether it is a node's at
-  // all and no node runs in it. kNotFound and kFailedPrecondition as for Open.
+  // Checks that `path` is a node's directory and that no node runs in it. Returns kNotFound or
+  // kFailedPrecondition as Open does. It is meant for commands that continue when a directory can't
+  // be opened as a whole.
   static Status CheckStopped(const std::string& path);
 
-  // kFailedPrecondition when a node runs in it. Looking takes no lock, so that it can't make a
-  // start fail; ask again at the end, to know that none has started in the meantime.
+  // Returns kFailedPrecondition if a node runs in the directory. Takes no lock, so that it can't
+  // make a node's start fail. Call it again at the end, to check that no node has started in the
+  // meantime.
   Status CheckNotRunning() const { return CheckNotRunning(path_); }
   static Status CheckNotRunning(const std::string& path);
 

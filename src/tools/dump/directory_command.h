@@ -1,4 +1,4 @@
-// A subcommand that reads one node's directory, opened as a whole.
+// Provides the base class of the subcommands that open one node's directory as a whole.
 #pragma once
 
 #include <memory>
@@ -12,7 +12,7 @@ namespace raftkv::tools::dump {
 
 class DirectoryCommand : public Command {
  protected:
-  // kAllowed: with --live it can be asked of a running node's directory.
+  // Says whether the command accepts --live, which lets it read a running node's directory.
   enum class Live { kRefused, kAllowed };
   DirectoryCommand(CLI::App* parent, const About& about, Live live = Live::kRefused);
 
@@ -27,7 +27,8 @@ class DirectoryCommand : public Command {
   // meantime, since that may have changed what was read.
   virtual Status RunOn(const NodeDirectory& directory, Report* report) = 0;
 
-  // Called instead when the directory can't be opened; `why` is what is returned for it.
+  // Runs instead of RunOn if the directory can't be opened. `why` is the error from opening it, and
+  // is returned by default.
   virtual Status RunWithout(const Status& why, Report*) { return why; }
 
   Status Prepare() final;

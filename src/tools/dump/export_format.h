@@ -1,13 +1,14 @@
-// Keys and values as JSON lines: what export writes and import reads.
+// Writes and reads keys and values as JSON lines, the format of export and import:
 //
 //   {"raftkv_export":1,"cluster_id":"c1","revision":8,"compact_revision":0,"index":9}
 //   {"key":"a","value":"1","create_revision":3,"mod_revision":3,"version":1}
 //   {"key_b64":"Yv8=","value":"2",...,"lease":7}
 //   {"end":true,"keys":2,"complete":true,"sha256":"..."}
 //
-// In order of the keys' bytes. Bytes that are not UTF-8 go as base64 into a field of that name. The
-// last line says that the file is whole: the number of keys, whether all could be read where they
-// came from, and the SHA-256 of every byte before that line.
+// The keys are sorted by their bytes. Bytes that are not UTF-8 are written as base64, in a field
+// whose name ends in _b64. The last line shows that the file is complete. It holds the number of
+// keys, whether all keys could be read from the source, and the SHA-256 of every byte before that
+// line.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +45,7 @@ struct ExportEnd {
   bool complete = true;
 };
 
-// Lines, newline included.
+// Encode one line each, including its newline.
 std::string EncodeExportHeader(const ExportHeader& header);
 std::string EncodeExportedKey(const ExportedKey& key);
 std::string EncodeExportEnd(const ExportEnd& end, const std::string& sha256);
@@ -52,16 +53,16 @@ std::string EncodeExportEnd(const ExportEnd& end, const std::string& sha256);
 // Reads a file line by line. Not thread-safe.
 class ExportReader {
  public:
-  // Reads the header. kIoError; kInvalidArgument when it is no export; kFailedPrecondition for one
-  // of a newer version.
+  // Opens a file and reads its header. Returns kIoError if it can't be read, kInvalidArgument if it
+  // is not an export, and kFailedPrecondition if its version is newer.
   static StatusOr<std::unique_ptr<ExportReader>> Open(const std::string& path);
 
   const ExportHeader& header() const { return header_; }
 
-  // The next key; false once the end was read and found right. kCorruption, with the line's number,
-  // for what is malformed, out of order, cut off or changed.
+  // Reads the next key. Returns false once the last line has been read and verified. Returns
+  // kCorruption, with the line number, if the file is malformed, out of order, cut off or changed.
   StatusOr<bool> Next(ExportedKey* key);
-  // After Next returned false.
+  // Returns the contents of the last line. Call it after Next has returned false.
   const ExportEnd& end() const { return end_; }
 
  private:

@@ -1,4 +1,4 @@
-// What several subcommands say of a directory, in JSON and in words.
+// Formats facts about a directory as JSON and as text, for several subcommands.
 #pragma once
 
 #include <string>
@@ -15,23 +15,24 @@ namespace raftkv::tools::dump {
 
 Json PositionJson(const LogPosition& position);
 
-// null for what could not be read.
+// Return a record as JSON, or null if it could not be read.
 Json HardStateJson(const StatusOr<HardState>& state);
 Json AppliedJson(const StatusOr<store::AppliedRecord>& applied);
-// Whether authentication is on, and how many users and roles there are.
+// Returns whether authentication is on, and how many users and roles there are.
 Json AuthJson(const StatusOr<store::AuthState>& auth);
 Json AlarmsJson(const StatusOr<store::ClusterState>& cluster);
 
-// The WAL files, and how they end.
+// Describes the WAL files, and how they end.
 Json WalJson(const store::WalScan& scan);
 
-// A JSON value as words: objects as "name value, name value", lists with spaces, null as "none".
+// Formats a JSON value as words: objects as "name value, name value", lists with spaces, null as
+// "none".
 std::string Words(const Json& json);
 
 // Appends a line of `text` with a label in front, aligned with the others.
 void AppendLine(const std::string& label, const std::string& words, std::string* text);
 
-// "2026-01-02T03:04:05.678Z".
+// Formats a time like "2026-01-02T03:04:05.678Z".
 std::string TimeText(uint64_t ms_since_epoch);
 
 }  // namespace raftkv::tools::dump

@@ -1,4 +1,5 @@
-// What `verify` and `diff` have to say: where, what, what it means, and what to do about it.
+// Reports the findings of `verify` and `diff`: where each is, what it is, what it means, and what
+// to do about it.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@
 
 namespace raftkv::tools::dump {
 
-// Where a finding is, as far as that is known; what is not stays empty.
+// Says where a finding is. Fields that are not known stay empty.
 struct Place {
   std::string file = {};  // relative to the data directory
   std::optional<uint64_t> offset = {};
@@ -32,9 +33,9 @@ struct Finding {
   std::string advice = {};
 };
 
-// Makes a JSON record of each finding and counts the problems. Of one check it lets the first
-// `shown_max` problems (0: all) through, so that a cause with a million effects does not bury the
-// others. Not thread-safe.
+// Makes a JSON record of each finding and counts the problems. Passes on only the first `shown_max`
+// problems of each check (0 means all), so that one cause with a million effects does not hide the
+// other problems. Not thread-safe.
 class Findings {
  public:
   using Sink = std::function<void(const Json&)>;
@@ -49,8 +50,8 @@ class Findings {
   void Damage(std::string check, Place place, std::string what, std::string means);
   // Reports what is worth knowing but not wrong, such as a torn tail or a check that was left out.
   void Note(std::string check, Place place, std::string what, std::string means = {});
-  // A check came to its end: what was looked at, whether it had problems, and how many are not
-  // shown.
+  // Reports that a check has ended: what it looked at, how many problems it found, and how many of
+  // them are not shown.
   void Done(const std::string& check, const std::string& looked_at);
 
   uint64_t problems() const { return problems_; }
@@ -65,10 +66,10 @@ class Findings {
 // Shows a record that a Findings made.
 void ShowFinding(const Json& record, Report* report);
 
-// "12", or "12.3" for the fourth change of a transaction.
+// Formats a revision as "12", or as "12.3" for the fourth change of a transaction.
 std::string RevisionText(store::Revision revision);
 
-// What to do with a directory that can't be trusted.
+// The advice for a directory that can't be trusted.
 inline constexpr char kReplaceAdvice[] =
     "keep a copy of the directory; restore it from a backup, or remove it and let the node join "
     "anew; if no other member has the data, raftkv-dump salvage takes out what is intact";

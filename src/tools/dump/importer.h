@@ -1,4 +1,4 @@
-// Puts keys into a cluster, in transactions that change nothing of what they did not expect.
+// Puts keys into a cluster, in transactions that never overwrite an unexpected value.
 #pragma once
 
 #include <cstdint>
@@ -14,25 +14,28 @@ namespace raftkv::tools::dump {
 
 struct ImportCounts {
   uint64_t created = 0;
-  uint64_t present = 0;      // they had this value
-  uint64_t overwritten = 0;  // they had another
+  uint64_t present = 0;      // keys that already had the same value
+  uint64_t overwritten = 0;  // keys that had another value
   uint64_t leases = 0;       // keys whose lease was left out
 };
 
-// Each transaction puts up to 128 keys if none of them has changed since they were last looked at,
-// and else reads them. A transaction carries a session, so that the client may send it again, and a
-// whole import may be repeated: what it finds with the right value it leaves alone.
+// Imports keys in batches. Each transaction puts up to 128 keys if none of them has changed since
+// it was last read, and otherwise reads them. A transaction carries a session, so that the client
+// may send it again. A whole import may be repeated, because keys that have the right value are
+// left alone.
 //
-// Not thread-safe; blocks.
+// Calls block. Not thread-safe.
 class Importer {
  public:
-  // `client` must outlive it. Without `overwrite` a key that has another value is an error.
+  // Creates an importer. `client` must outlive it. Without `overwrite` a key that has another value
+  // is an error.
   Importer(ctl::Client* client, bool overwrite) : client_(client), overwrite_(overwrite) {}
 
-  // kAlreadyExists for a key that has another value; kUnavailable when the cluster does not take
-  // it or the outcome is not known. After an error no more may be added.
+  // Adds a key to the import. Returns kAlreadyExists if a key has another value, and kUnavailable
+  // if the cluster does not accept the write or the outcome is unknown. After an error no more keys
+  // may be added.
   Status Add(ExportedKey key);
-  // Puts the keys that wait. Call it after the last Add.
+  // Puts the pending keys. Call it after the last Add.
   Status Flush();
 
   const ImportCounts& counts() const { return counts_; }
@@ -43,7 +46,8 @@ class Importer {
     int64_t seen = 0;  // its mod revision in the cluster when it was last looked at; 0: none
   };
 
-  // Puts all that waits, or learns what is in its way. True when it is done.
+  // Tries once to put all pending keys, and reads their current state if one has changed. Returns
+  // true if they were put.
   StatusOr<bool> Try();
   etcdserverpb::TxnRequest MakeTxn() const;
   Status Learn(const etcdserverpb::TxnResponse& response);

@@ -1,4 +1,4 @@
-// What a log entry may do to one key, as far as the entry alone tells.
+// Finds out what a log entry may do to one key, as far as the entry alone tells.
 #pragma once
 
 #include <cstdint>
@@ -14,13 +14,13 @@ struct KeyEffect {
   bool tombstone = false;
   uint64_t value_bytes = 0;
   uint32_t value_crc = 0;    // CRC-32C
-  bool keeps_value = false;  // a put with ignore_value: the value is that before
+  bool keeps_value = false;  // a put with ignore_value: keeps the previous value
   int64_t lease = 0;         // a put's, or the one whose end deletes the key
 };
 
-// All that an entry may do to `key`, in either branch of a transaction: empty when it can't change
-// it. An entry that does not decode changes nothing here. `leases` are those that the key may have:
-// their end deletes it.
+// Returns every effect that an entry may have on `key`, in either branch of a transaction. The
+// result is empty if the entry can't change the key or does not decode. `leases` are the leases
+// that the key may have; the end of such a lease deletes the key.
 std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key,
                                  const std::set<int64_t>& leases);
 

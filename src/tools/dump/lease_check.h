@@ -1,5 +1,4 @@
-// The rules that leases and the keys attached to them keep, and that a damaged or wrongly written
-// state breaks.
+// Checks leases and their attached keys for signs of a damaged or wrongly written state.
 #pragma once
 
 #include <cstdint>
@@ -48,12 +47,13 @@ class LeaseCheck {
   bool complete_ = true;
   bool second_pass_ = false;
 
-  std::string last_prefix_;        // of the data key last given
-  uint64_t keys_ = 0;              // that are attached
+  std::string last_prefix_;        // the prefix of the last data key passed
+  uint64_t keys_ = 0;              // the number of attached keys
   std::vector<int64_t> attached_;  // leases that have keys, in order
-  std::vector<int64_t> leases_;    // those that exist, in order
+  std::vector<int64_t> leases_;    // leases that exist, in order
   SetComparison comparison_;
-  // By key of the attachment: whether the key says so, whether the lease's list does.
+  // For each attachment's record key: whether the key names the lease, and whether the lease lists
+  // the key.
   std::map<std::string, std::pair<bool, bool>> suspects_;
 };
 

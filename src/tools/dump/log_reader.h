@@ -17,7 +17,7 @@
 
 namespace raftkv::tools::dump {
 
-// The records of raft_meta, each with why it could not be read.
+// Holds each record of raft_meta, or the reason why it could not be read.
 struct LogMeta {
   StatusOr<HardState> hard_state = Status(Code::kNotFound, "no hard state");
   StatusOr<Membership> membership = Status(Code::kNotFound, "no membership");
@@ -25,7 +25,7 @@ struct LogMeta {
 };
 LogMeta ReadLogMeta(store::Engine* engine);
 
-// Where the log begins and ends by its keys; first > last when it is empty.
+// Holds the first and last index of the log, taken from its keys. If it is empty, first > last.
 struct LogBounds {
   Index first;
   Index last;
@@ -35,7 +35,7 @@ StatusOr<LogBounds> ReadLogBounds(store::Engine* engine, const LogMeta& meta);
 // Returns the term of the last entry; nothing if the log is empty or that entry is damaged.
 StatusOr<std::optional<Term>> ReadLastTerm(store::Engine* engine, const LogBounds& bounds);
 
-// What is under one index, or a run of indexes that have nothing.
+// Holds the record at one index, or describes a run of indexes that have no record.
 struct LogRecord {
   Index index;
   Index missing_to = {};      // set: there is no entry from `index` up to and including this
@@ -43,11 +43,11 @@ struct LogRecord {
   StatusOr<wal::EntryView> entry = Status(Code::kNotFound, "missing");
 };
 
-// Calls `each` for every entry from `from` to `to` and for every gap, in order; the entry points
-// into memory that is gone after the call. Returns RocksDB's error, if there is one.
+// Calls `each` for every entry from `from` to `to` and for every gap, in order. The entry is valid
+// only during that call. Returns RocksDB's error, if there is one.
 Status ForEachRecord(store::Engine* engine, Index from, Index to,
                      const std::function<void(const LogRecord&)>& each);
-// The same until `each` returns false.
+// Works like ForEachRecord, but stops when `each` returns false.
 Status ForEachRecordWhile(store::Engine* engine, Index from, Index to,
                           const std::function<bool(const LogRecord&)>& each);
 

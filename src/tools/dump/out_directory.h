@@ -1,4 +1,4 @@
-// Where a command that makes a new directory (--out) may put it.
+// Checks the path at which a command is to make a new directory (--out).
 #pragma once
 
 #include <string>
@@ -7,8 +7,8 @@
 
 namespace raftkv::tools::dump {
 
-// kFailedPrecondition, saying what to do, unless `out` can be made: it does not exist, the
-// directory to make it in does, and that is not `source` or inside it, by whatever name. Changes
+// Checks that `out` does not exist, that its parent directory does, and that the parent is not
+// `source` or inside it, under any name. Otherwise returns kFailedPrecondition with advice. Changes
 // nothing.
 Status CheckOutDirectory(const std::string& out, const std::string& source);
 

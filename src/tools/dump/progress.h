@@ -9,11 +9,12 @@
 
 namespace raftkv::tools::dump {
 
-// Shows itself on standard error while it lives, from its first second on, if that is a terminal.
-// Cheap enough to be told of every record. Not thread-safe.
+// Shows a progress line on standard error, if that is a terminal. The line appears after one second
+// and stays while this object lives. Add is cheap enough to call for every record. Not thread-safe.
 class Progress {
  public:
-  // "`what`: 1200000 of 5000000 `unit` (24%)". `total` 0: not known. `report` must outlive it.
+  // Sets up a line like "`what`: 1200000 of 5000000 `unit` (24%)". A `total` of 0 means unknown.
+  // `report` must outlive this object.
   Progress(Report* report, std::string what, std::string unit, uint64_t total = 0);
   ~Progress() { report_->ShowOnTerminal(""); }
   Progress(const Progress&) = delete;

@@ -1,4 +1,5 @@
-// The state as of a point of the log, built in a scratch database: the directory stays as it is.
+// Builds the state as of a point in the log. Works in a scratch database, so the node's directory
+// is not changed.
 #pragma once
 
 #include <cstdint>
@@ -19,25 +20,25 @@
 
 namespace raftkv::tools::dump {
 
-// Up to where the log is applied.
+// Says how far the log is applied.
 struct Target {
   enum class Kind {
     kLast,      // the end of the log
     kCommit,    // the commit index in the hard state, which may lag what was acknowledged
-    kIndex,     // of the log
-    kRevision,  // of the store: up to the entry that made it
+    kIndex,     // an index of the log
+    kRevision,  // a revision of the store: up to the entry that made it
   };
   Kind kind = Kind::kLast;
   uint64_t value = 0;
 };
 
-// "last", "commit", "index:123" or "revision:456". A bare number is kInvalidArgument: it could be
-// either.
+// Parses "last", "commit", "index:123" or "revision:456". Returns kInvalidArgument for a bare
+// number, because it could be an index or a revision.
 StatusOr<Target> ParseTarget(const std::string& text);
 
 struct RebuildOptions {
   Target target;
-  // Start from this backup (raftkvctl snapshot save) and not from the stored state; empty: none.
+  // The backup (raftkvctl snapshot save) to start from instead of the stored state; empty for none.
   std::string snapshot_file;
   // Start from the empty store where the log begins at 1, even if the stored state would do.
   bool prefer_empty = false;
@@ -45,16 +46,17 @@ struct RebuildOptions {
   // database as it then is.
   std::function<bool(const Entry&)> alone;
   std::function<void(const Entry&, store::Engine*)> applied;
-  // Where to show how far it has got; null: nowhere.
+  // The report that shows progress, or null.
   Report* report = nullptr;
 };
 
-// Not thread-safe.
+// Holds a state that was rebuilt from the log. Not thread-safe.
 class RebuiltState {
  public:
-  // Verifies all of the log first. kOutOfRange, with what can be had, when the log does not lead
-  // from any state there is to the target; kCorruption when log or state are damaged;
-  // kInvalidArgument for a backup that does not belong to this log.
+  // Verifies the whole log, then builds the state. Returns kOutOfRange, and says what can be
+  // reached, if the log does not lead from any available state to the target. Returns kCorruption
+  // if the log or the state is damaged, and kInvalidArgument for a backup that does not belong to
+  // this log.
   static StatusOr<std::unique_ptr<RebuiltState>> Make(const NodeDirectory& directory,
                                                       const ScratchDirectory& scratch,
                                                       const RebuildOptions& options);
@@ -62,12 +64,13 @@ class RebuiltState {
   store::Engine* engine() const { return engine_.get(); }
   const store::KvStore& kv() const { return *kv_; }
 
-  // What it was built from: "the stored state", "an empty store" or "the backup".
+  // Returns what the state was built from: "the stored state", "an empty store" or "the backup".
   const std::string& base() const { return base_; }
   LogPosition base_position() const { return base_position_; }
   int64_t base_revision() const { return base_revision_; }
   uint64_t replayed() const { return replayed_; }
-  // Entries applied beyond the commit index in the hard state: no client may ever have been told.
+  // Returns how many entries were applied beyond the commit index in the hard state. They may never
+  // have been acknowledged to a client.
   uint64_t beyond_commit() const { return beyond_commit_; }
 
   // Returns the whole state as a snapshot source. engine() and kv() can't be used afterwards.
@@ -91,9 +94,9 @@ class RebuiltState {
 // Returns options for a scratch database, with small caches and memtables.
 store::EngineOptions ScratchEngineOptions(const std::string& path);
 
-// Applies the entries of `log` to `kv`, which is of `engine`, up to `last` or up to the entry that
-// made `revision` (0: no such bound). Returns how many it applied. kOutOfRange if that entry
-// makes later revisions too.
+// Applies the entries of `log` to `kv`, which is stored in `engine`, up to `last` or up to the
+// entry that made `revision` (0: no such bound). Returns how many it applied. Returns kOutOfRange
+// if that entry makes later revisions too.
 StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
                              Index last, int64_t revision, const RebuildOptions& options);
 

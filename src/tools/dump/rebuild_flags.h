@@ -1,4 +1,4 @@
-// The options of the commands that build a state from the log (rebuild.h).
+// Holds the options of the commands that build a state from the log (rebuild.h).
 #pragma once
 
 #include <memory>
@@ -14,10 +14,10 @@ namespace raftkv::tools::dump {
 
 class RebuildFlags {
  public:
-  // --to, which defaults to last unless it is required; --from-snapshot, --scratch-dir.
+  // Adds --to, --from-snapshot and --scratch-dir. Unless it is required, --to defaults to last.
   void AddTo(CLI::App* app, bool to_is_required);
 
-  // For Command::Prepare: reads the options and makes the scratch directory.
+  // Reads the options and makes the scratch directory. Call it from Command::Prepare.
   Status Prepare();
 
   RebuildOptions& options() { return options_; }

@@ -1,4 +1,4 @@
-// Where raftkv-dump's findings go: text for people, JSON for programs.
+// Writes raftkv-dump's findings, as text for people or as JSON for programs.
 #pragma once
 
 #include <cstddef>
@@ -20,19 +20,19 @@ enum class Format {
   kJsonLines,  // one object a line
 };
 
-// What the JSON document of a command is.
+// Selects the structure of a command's JSON document.
 enum class Shape {
   kStream,    // an array of the records and problems, as they come
   kDocument,  // one object: the command's only record, with its problems as the field "problems"
 };
 
-// Writes all of `bytes`, which is safe in a signal handler. False when it could not.
+// Writes all of `bytes`, and returns false if it could not. Safe to call in a signal handler.
 bool WriteAll(int fd, std::string_view bytes);
 
-// kInvalidArgument for an unknown name.
+// Parses the name of a format. Returns kInvalidArgument for an unknown name.
 StatusOr<Format> ParseFormat(const std::string& name);
 
-// Exit codes: part of the interface.
+// The exit codes, which are part of the interface.
 inline constexpr int kExitFine = 0;
 inline constexpr int kExitProblems = 1;     // the directory was read, and something in it is wrong
 inline constexpr int kExitCouldNotRun = 2;  // nothing was found out
@@ -40,52 +40,54 @@ inline constexpr int kExitCouldNotRun = 2;  // nothing was found out
 struct Output {
   Format format = Format::kText;
   Shape shape = Shape::kStream;
-  int fd = -1;           // stays the caller's
-  int terminal_fd = -1;  // for Progress; -1: nobody is looking
+  int fd = -1;           // owned by the caller
+  int terminal_fd = -1;  // for Progress; -1 if there is no terminal
 };
 
-// How far a report got, so that another process can end what a crash cut off.
+// Records how far a report got, so that another process can finish it after a crash.
 struct ReportState {
   bool begun = false;   // something has been written
-  size_t problems = 0;  // those written
+  size_t problems = 0;  // the number of problems written
 };
 
 // Writes records and counts problems. Buffers, since a dump may have millions of lines. Not
 // thread-safe.
 class Report {
  public:
-  // Goes on from `state`; brings it up to date whenever something has been written.
+  // Continues from `state`, and updates it whenever something has been written.
   Report(const Output& output, ReportState* state)
       : output_(output), state_(*state), written_(state) {}
   ~Report() { Flush(); }
   Report(const Report&) = delete;
   Report& operator=(const Report&) = delete;
 
-  // One record; only the function that the format needs is called. Text without a newline. With
-  // Shape::kDocument there is one, and it comes before any problem.
+  // Writes one record. Calls only the function that the format needs. The text has no final
+  // newline. With Shape::kDocument there is only one record, and it comes before any problem.
   void Record(const std::function<std::string()>& text, const std::function<Json()>& json);
 
-  // Like Record, for a record that is cheap enough to make in both forms.
+  // Works like Record, for a record that is cheap enough to make in both forms.
   void Print(const std::string& text, const Json& json) {
     Record([&] { return text; }, [&] { return json; });
   }
 
-  // Something is wrong with the directory. `fields` are added to the JSON record, for programs.
+  // Reports that something is wrong with the directory. `fields` are added to the JSON record, for
+  // programs.
   void Problem(const std::string& what, const Json& fields = Json::object());
 
-  // Nothing comes after this: closes the JSON document.
+  // Closes the JSON document. Nothing may be written afterwards.
   void Finish();
 
-  // Whether there was a record or a problem.
+  // Returns whether there was a record or a problem.
   bool begun() const { return state_.begun; }
   size_t problems() const { return state_.problems; }
   const Output& output() const { return output_; }
   int exit_code() const { return problems() == 0 ? kExitFine : kExitProblems; }
 
-  // False if anything could not be written, now or before.
+  // Writes the buffered output. Returns false if anything could not be written, now or before.
   bool Flush();
 
-  // For Progress: shows `line` on the terminal, where output replaces it; empty: takes it away.
+  // Shows a progress line on the terminal until other output replaces it. An empty `line` removes
+  // it.
   void ShowOnTerminal(std::string_view line);
 
  private:

@@ -1,5 +1,4 @@
-// What can be read of a damaged database: its intact tables and WAL records, put together in a
-// scratch database.
+// Collects the intact tables and WAL records of a damaged database in a scratch database.
 #pragma once
 
 #include <cstdint>
@@ -21,22 +20,22 @@
 
 namespace raftkv::tools::dump {
 
-// What came behind damage in the WAL and is intact, but is not applied: between the two something
-// is missing.
+// Describes the intact WAL records that follow damage. They are not applied, because something is
+// missing before them.
 struct WalTail {
   std::string damage;  // where and what; empty: all of the WAL was read
   uint64_t records = 0;
-  Index first_entry;  // of the log entries in them; none: there are none
+  Index first_entry;  // the first log entry in these records; none if they have no entries
   Index last_entry;
 };
 
-// Not thread-safe.
+// Owns the scratch database. Not thread-safe.
 class SalvagedDatabase {
  public:
   // Links the intact tables into the scratch directory and has RocksDB make a database of them
-  // (RepairDB, in a child process); then writes what the WAL adds to raft_meta and raft_log, in
-  // order, up to the first damage that the tables do not make up for. What an earlier one left in
-  // the scratch directory is removed; it must be gone itself.
+  // (RepairDB, in a child process). Then writes what the WAL adds to raft_meta and raft_log, in
+  // order, up to the first damage that the tables do not make up for. Removes what an earlier
+  // SalvagedDatabase left in the scratch directory; that object must have been destroyed.
   static StatusOr<std::unique_ptr<SalvagedDatabase>> Make(const std::string& db_path,
                                                           const TableList& tables,
                                                           const ScratchDirectory& scratch);
@@ -44,12 +43,13 @@ class SalvagedDatabase {
 
   rocksdb::DB* db() const { return db_.get(); }
   const WalTail& wal_tail() const { return tail_; }
-  // The keys, of the applied state, whose large values are lost, and which are left out.
+  // Returns the keys of the applied state that are left out because their large values are lost.
   const std::vector<std::string>& lost_values() const { return lost_values_; }
 
-  // Null where the family has nothing.
+  // Returns a column family, or null if nothing of it is left.
   rocksdb::ColumnFamilyHandle* family(const std::string& name) const;
-  // The family of the applied state: kv_family says which; where that is lost, the newest.
+  // Returns the name of the applied state's column family, as the record kv_family gives it. If
+  // that record is lost, returns the newest such family.
   std::string KvFamily() const;
 
  private:

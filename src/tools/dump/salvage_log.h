@@ -1,4 +1,4 @@
-// The part of a damaged log that is proven.
+// Reads the part of a damaged log that is proven to be valid (see Prove).
 #pragma once
 
 #include <string>
@@ -14,33 +14,35 @@
 
 namespace raftkv::tools::dump {
 
-// Not thread-safe.
+// No function is thread-safe.
 class SalvagedLog : public raft::LogReader {
  public:
-  // Both must outlive it.
+  // Creates a reader. Both arguments must outlive it.
   SalvagedLog(const SalvagedDatabase& database, const TableList& tables);
 
-  // Whether the log is known to begin at 1: its start is on record, and it was never cut.
+  // Returns whether the log is known to begin at 1: its start is on record, and it was never cut.
   bool BeginsAtOne() const { return knows_start_ && before_first_.index.none(); }
   LogPosition before_first() const { return before_first_; }
-  Index commit() const { return commit_; }  // in the newest hard state left; none: none is left
-  // Of the last entry that is left, proven or not; none: there is none. The highest term where that
-  // entry does not say.
+  // Returns the commit index in the newest remaining hard state, or none if no hard state remains.
+  Index commit() const { return commit_; }
+  // Returns the position of the last remaining entry, proven or not; the index is none if no entry
+  // remains. If that entry is damaged, the term is the highest possible one.
   LogPosition end() const;
 
-  // Finds the entries that are proven to follow a state as of `after`: intact, contiguous, of terms
-  // that do not fall, and none of them can have been replaced by one in a table that is lost.
+  // Finds the entries that are proven to follow a state as of `after`: they are intact and
+  // contiguous, their terms never decrease, and none of them can have been replaced by an entry in
+  // a lost table.
   Status Prove(const LogPosition& after);
 
-  // The last proven one, or `after` itself.
+  // Returns the index of the last proven entry, or that of Prove's `after` if there is none.
   Index last() const { return last_; }
-  // What is behind it: why it is not proven (empty: there is nothing), how many entries are intact,
-  // and the last of them.
+  // Describe the entries after last(): why they are not proven (empty if there are none), how many
+  // of them are intact, and the index of the last intact one.
   const std::string& stopped_by() const { return stopped_by_; }
   uint64_t unproven() const { return unproven_; }
   Index unproven_last() const { return unproven_last_; }
 
-  // Of proven entries.
+  // Reads proven entries.
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override;
 
  private:

@@ -12,8 +12,8 @@
 
 namespace raftkv::tools::dump {
 
-// Collects users and roles, and finds out whether any are missing. Then none can be kept: an old
-// record could give back rights that were taken away.
+// Collects users and roles, and finds out whether any are missing. If so, none can be kept, because
+// an old record could give back rights that were taken away.
 class SalvagedRights {
  public:
   // Adds a record of the state. Ignores those that are not about users and roles.

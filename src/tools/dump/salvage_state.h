@@ -1,4 +1,4 @@
-// The newest state that can be proven from what is left of a damaged database.
+// Recovers the newest state that can be proven from what is left of a damaged database.
 #pragma once
 
 #include <cstdint>
@@ -18,34 +18,35 @@
 
 namespace raftkv::tools::dump {
 
-// Something that is not in the salvaged state, or may not be.
+// Describes something that is missing, or may be missing, from the salvaged state.
 struct Loss {
   std::string what;
   Json fields = Json::object();  // for programs
 };
 
-// How far what is left of a database goes, whether that is proven or not.
+// Says how far the remains of a database reach, whether they are proven or not.
 struct Extent {
-  Index log_cut;  // the log begins behind it
+  Index log_cut;  // the log begins after this index
   LogPosition log_end;
   Index commit;
   Index applied;
 };
 Extent ExtentOf(const SalvagedDatabase& database, const TableList& tables);
 
-// A state is proven when it was one that the node had: the stored state where every table of it is
-// intact; an earlier one where all that is lost was flushed after all that is left; or the empty
-// one where the log begins at 1. After it every log entry that is intact, up to the first that is
-// not or that something behind damage might have replaced.
+// Holds the salvaged state. A state is proven if the node really had it. That is true of the stored
+// state if all its tables are intact, of an earlier state if everything lost was flushed after
+// everything that remains, and of the empty state if the log begins at 1. The log is applied to
+// that state, up to the first entry that is damaged or might have been replaced by data that
+// follows damage.
 //
-// Where there is no such state, what is left are the keys themselves: each version has its own
-// checksum, but a newer version, or the deletion, may have been in what was lost. The log is not
-// applied to that, since its transactions would not see what they saw.
+// If no state is proven, only the individual keys are salvaged. Each version has its own checksum,
+// but a newer version or a deletion may have been lost. The log is not applied to these keys,
+// because its transactions would not see the data that they saw originally.
 //
 // Not thread-safe.
 class SalvagedState {
  public:
-  // `database` must outlive it.
+  // Salvages the state. `database` must outlive the result.
   static StatusOr<std::unique_ptr<SalvagedState>> Make(const SalvagedDatabase& database,
                                                        const TableList& tables,
                                                        const ScratchDirectory& scratch);
@@ -72,7 +73,7 @@ class SalvagedState {
 
   std::string path_;
   Base base_ = Base::kParts;
-  Extent extent_;  // of what it was made from
+  Extent extent_;  // the extent of the database that it was made from
   std::optional<store::NodeIdentity> identity_;
   std::unique_ptr<store::Engine> engine_;
   store::AppliedRecord applied_;

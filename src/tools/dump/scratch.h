@@ -1,4 +1,5 @@
-// Where commands work that need a database to write to: the original stays as it is.
+// Provides temporary space for commands that need a database to write to, so that the original is
+// not changed.
 #pragma once
 
 #include <memory>
@@ -8,10 +9,10 @@
 
 namespace raftkv::tools::dump {
 
-// A temporary directory, removed with all that is in it when this goes away.
+// Owns a temporary directory, and removes it with all its contents when this object is destroyed.
 class ScratchDirectory {
  public:
-  // Makes a fresh one in `parent`; empty: $TMPDIR, or /tmp.
+  // Makes a new directory in `parent`. If `parent` is empty, uses $TMPDIR, or else /tmp.
   static StatusOr<std::unique_ptr<ScratchDirectory>> Make(const std::string& parent);
   ~ScratchDirectory();
   ScratchDirectory(const ScratchDirectory&) = delete;
@@ -24,15 +25,15 @@ class ScratchDirectory {
   const std::string path_;
 };
 
-// kIoError when it can't be made or is there.
+// Makes a directory. Returns kIoError if it can't be made or already exists.
 Status MakeDirectory(const std::string& path);
 
-// A table that is hard-linked where that is possible, any other file as a copy.
+// Copies a file. Makes a hard link instead for a table or a blob file, where that is possible.
 Status CopyFile(const std::string& from, const std::string& to);
 
-// Copies the database in `db_path` to `copy_path`, which must not exist. SST files never change
-// once written, so they are hard-linked where both are on one file system; everything else, which
-// an open may append to or cut, is copied.
+// Copies the database in `db_path` to `copy_path`, which must not exist. SST and blob files never
+// change once written, so they are hard-linked if both paths are on one file system. All other
+// files are copied, because opening the database may append to them or truncate them.
 Status CopyDatabase(const std::string& db_path, const std::string& copy_path);
 
 }  // namespace raftkv::tools::dump

@@ -1,4 +1,4 @@
-// Are two sets equal that are too large to keep, and come in different orders?
+// Compares two sets that are too large to keep in memory and that arrive in different orders.
 #pragma once
 
 #include <cstddef>
@@ -10,13 +10,13 @@
 
 namespace raftkv::tools::dump {
 
-// What a second pass keeps is bounded by this many buckets that differ.
+// The maximum number of differing buckets whose elements a second pass keeps.
 inline constexpr size_t kSuspectBucketsMax = 64;
 
-// Sums of hashes, in buckets: equal sets have equal sums whatever their order, and where sums
-// differ a second pass has to keep only the elements of those buckets. An element has an id, by
-// which the two sides are matched, and details, which must be equal too. An accident that keeps a
-// sum right has a chance of one in 2^64; nothing here is meant to stand up to forgery.
+// Adds up the hashes of the elements in buckets. Equal sets have equal sums in any order. If sums
+// differ, a second pass has to keep only the elements of the differing buckets. An element has an
+// id, by which the two sides are matched, and details, which must be equal too. The chance that a
+// difference leaves a sum unchanged is one in 2^64. This does not protect against forgery.
 class SetComparison {
  public:
   void AddLeft(std::string_view id, std::string_view details) { Bucket(id) += Hash(id, details); }
@@ -29,8 +29,8 @@ class SetComparison {
   }
   bool Equal() const { return differing_buckets() == 0; }
 
-  // Leaves the first `buckets_max` that differ, so that the second pass is bounded however much is
-  // wrong.
+  // Keeps only the first `buckets_max` buckets that differ, so that the second pass is bounded
+  // however much is wrong.
   void Narrow(size_t buckets_max) {
     for (uint64_t& sum : sums_) {
       if (sum == 0) continue;

@@ -1,4 +1,4 @@
-// What a node's start on a directory would find.
+// Predicts what a node would find if it started on a directory.
 #pragma once
 
 #include <string>
@@ -17,14 +17,14 @@ struct StartOutlook {
   store::AppliedRecord applied;
   wal::StartVerdict verdict;
   bool has_fence = false;
-  // Known to be committed and not in the applied state: (applied, replay_to] is applied anew, from
-  // the log, before the node serves.
+  // The last entry that the node applies again from the log before it serves. The entries in
+  // (applied, replay_to] are known to be committed, but are not in the applied state.
   Index replay_to;
 };
 
-// Whether a node would start on the data directory `path`, whose database `engine` is: verifies
-// what a start verifies once the database is open, with the same functions, and reads the whole
-// log. Not OK: why it would not start; kFailedPrecondition: because it must not, though nothing is
+// Checks whether a node would start on the data directory `path`, whose database is `engine`. Runs
+// the same checks as a start does once the database is open, and reads the whole log. An error says
+// why the node would not start. kFailedPrecondition means that it must not start, though nothing is
 // damaged.
 StatusOr<StartOutlook> ForeseeStart(const std::string& path, store::Engine* engine);
 

@@ -1,4 +1,4 @@
-// Are two applied states the same, as far as both can still be asked?
+// Compares two applied states, over the revisions that both can still read.
 #pragma once
 
 #include <cstdint>
@@ -12,22 +12,23 @@
 
 namespace raftkv::tools::dump {
 
-// One record of kv that the two do not have in common.
+// Describes a record of kv that differs between the two states.
 struct StateDifference {
-  std::string key;  // the record's
+  std::string key;  // the record's key
   bool in_a = false;
-  bool in_b = false;  // both: their contents differ
+  bool in_b = false;  // if it is in both, the contents differ
 };
 using OnDifference = std::function<void(const StateDifference&)>;
 
-// What can be read in both at any revision from `floor` (at least both compact revisions) to
-// `revision`: the versions written in between, and of each key the one that stood at `floor`.
-// Calls `on_difference` in key order. Returns how many versions were compared. One pass, nothing
-// kept.
+// Compares what can be read at any revision from `floor` to `revision`: the versions written in
+// between, and each key's version as of `floor`. `floor` must be at least the compact revision of
+// both states. Calls `on_difference` in key order. Returns how many versions were compared. Makes
+// one pass and keeps nothing in memory.
 StatusOr<uint64_t> CompareVersions(store::Engine* a, store::Engine* b, int64_t floor,
                                    int64_t revision, const OnDifference& on_difference);
 
-// Every record of one kind (store/engine/kv_kinds.h): they are the same only at the same applied index.
+// Compares every record of one kind (store/engine/kv_kinds.h). The records can be expected to match
+// only if both states are at the same applied index.
 StatusOr<uint64_t> CompareRecords(store::Engine* a, store::Engine* b, char kind,
                                   const OnDifference& on_difference);
 

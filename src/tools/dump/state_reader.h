@@ -12,29 +12,31 @@
 
 namespace raftkv::tools::dump {
 
-// The applied record that is in the directory. In a read-only engine that is what was flushed,
-// since kv is written without WAL. kNotFound when nothing ever was.
+// Returns the applied record in the directory. A read-only engine sees the last flushed one,
+// because kv is written without the WAL. Returns kNotFound if nothing was ever flushed.
 StatusOr<store::AppliedRecord> ReadApplied(store::Engine* engine);
-// Like ReadApplied, but returns the record of an empty store if nothing was flushed.
+// Works like ReadApplied, but returns the record of an empty store if nothing was flushed.
 StatusOr<store::AppliedRecord> ReadAppliedOrInitial(store::Engine* engine);
 
 using RecordVisitor = std::function<bool(std::string_view key, std::string_view record)>;
 
 // Calls `each` with every key of `kind` (store/engine/kv_kinds.h) and its record, in order, until
-// it returns false. The views are gone after the call. Returns RocksDB's error, if there is one.
+// it returns false. The views are valid only during that call. Returns RocksDB's error, if there is
+// one.
 Status ForEachKvRecord(store::Engine* engine, char kind, const RecordVisitor& each);
 
-// Data keys (store/records/mvcc.h) from `from` up to but not `end`.
+// Selects the data keys (store/records/mvcc.h) from `from` up to but not including `end`.
 struct DataRange {
   std::string from;
   std::string end;
 
   static DataRange StartingWith(const std::string& prefix);
-  // User keys from `from` up to but not `end`; empty `end`: to the last.
+  // Returns the range of the user keys from `from` up to but not including `end`. An empty `end`
+  // means no upper bound.
   static DataRange Between(const std::string& from, const std::string& end);
 };
 
-// A version of a key. It points into memory that is gone after the call.
+// Holds a version of a key. It points into memory that is valid only during the callback.
 struct KeyState {
   std::string key;
   store::Revision mod;
@@ -42,19 +44,19 @@ struct KeyState {
 };
 
 // Calls `each` for every version of every key, tombstones too, in the order of keys, newest first,
-// until it returns false; and `damaged`, with the key if it is known, for every record that can't
+// until it returns false. Calls `damaged`, with the key if it is known, for every record that can't
 // be decoded. Returns RocksDB's error, if there is one.
 Status ForEachVersion(
     store::Engine* engine, const DataRange& range, const std::function<bool(const KeyState&)>& each,
     const std::function<void(const KeyState& version, const Status& damage)>& damaged);
 
 // Calls `each` for every key as it exists at `revision`, in key order, until it returns false, and
-// `damaged` for every record that can't be decoded. A damaged version hides its key: an older one
-// in its place would be wrong.
+// `damaged` for every record that can't be decoded. A damaged version hides its key, because
+// showing an older version in its place would be wrong.
 Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revision,
                   const std::function<bool(const KeyState&)>& each,
                   const std::function<void(const Status&)>& damaged);
-// All keys that start with `prefix`.
+// Does the same as the function above, for all keys that start with `prefix`.
 Status ForEachKey(store::Engine* engine, const std::string& prefix, int64_t revision,
                   const std::function<void(const KeyState&)>& each,
                   const std::function<void(const Status&)>& damaged);

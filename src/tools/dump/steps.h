@@ -1,4 +1,4 @@
-// Work in steps, of which each may crash without hiding what the others find.
+// Runs work in steps, so that a crash in one step does not hide what the others find.
 #pragma once
 
 #include <functional>

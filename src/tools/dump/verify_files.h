@@ -1,5 +1,5 @@
-// verify's part on what is read before RocksDB reads anything: the data directory's own files,
-// CURRENT, the MANIFEST, and the WAL files.
+// Checks, for `verify`, the files that a start reads before RocksDB reads anything: the data
+// directory's own files, CURRENT, the MANIFEST, and the WAL files.
 #pragma once
 
 #include <optional>
@@ -11,15 +11,15 @@
 namespace raftkv::tools::dump {
 
 struct FilesVerified {
-  // The database may be opened: what RocksDB then shows is what was there, up to where the WAL is
-  // damaged if it is.
+  // Whether the database may be opened. If so, RocksDB shows the data as it was stored, up to any
+  // damage in the WAL.
   bool may_open = false;
-  bool wal_is_whole = true;  // but for a torn tail
+  bool wal_is_whole = true;  // a torn tail does not count as damage
   store::WalRecovery recovery = store::WalRecovery::kClean;
 };
 
-// `path` is the node's --data-dir and holds db. Uses what a start uses to check the MANIFEST and
-// the WAL. Aborts on nothing.
+// Checks the files in `path`, which is the node's --data-dir and contains db. Checks the MANIFEST
+// and the WAL with the same code as a start. Never aborts.
 FilesVerified VerifyFiles(const std::string& path, Findings* findings);
 
 }  // namespace raftkv::tools::dump

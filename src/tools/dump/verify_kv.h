@@ -1,5 +1,5 @@
-// verify's part on the applied state: every record of its column family, and what they say of each
-// other.
+// Checks the applied state for `verify`: every record of its column family, and whether the records
+// agree with each other.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// verify's part on the Raft log: every entry, the records of raft_meta, and what they and the
-// applied record say of each other.
+// Checks the Raft log for `verify`: every entry, the records of raft_meta, and whether these agree
+// with each other and with the applied record.
 #pragma once
 
 #include "store/engine/engine.h"

@@ -1,4 +1,4 @@
-// verify's part on whether the log makes the state that is stored.
+// Checks, for `verify`, whether replaying the log produces the stored state.
 #pragma once
 
 #include "store/engine/engine.h"
@@ -9,8 +9,8 @@
 namespace raftkv::tools::dump {
 
 // Applies the log to an empty store in `scratch`, up to the stored state's index, and compares the
-// two record by record. Where the log does not begin at index 1 that can't be done: a note says
-// what it would take, and VerifyWindow does what can be. `report` is for progress.
+// two record by record. That is impossible if the log does not begin at index 1. A note then says
+// what would be needed, and VerifyWindow checks what it can. `report` shows progress.
 void VerifyReplay(store::Engine* engine, const ScratchDirectory& scratch, Report* report,
                   Findings* findings);
 

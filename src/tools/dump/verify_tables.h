@@ -1,4 +1,4 @@
-// verify's part on the tables (SST files).
+// Checks the tables (SST files) for `verify`.
 #pragma once
 
 #include <string>
@@ -11,14 +11,15 @@
 namespace raftkv::tools::dump {
 
 // Reads every block of every table that is in use and checks its checksum, each table in a child
-// process. Where the MANIFEST can't be read, of every table there is. `report` is for progress. Not
-// OK when the tables can't be listed.
+// process. If the MANIFEST can't be read, checks every table in the directory. `report` shows
+// progress. Returns an error if the tables can't be listed.
 Status VerifyTables(const std::string& db_path, Report* report, Findings* findings);
 
-// Looks into the tables that the MANIFEST does not name. A crash leaves such a table when it comes
-// between its last byte and the MANIFEST's record of it; all of it is then in WAL and log as well.
-// One that knows of more than they do is a witness that the MANIFEST or the WAL lost its end, which
-// by themselves look like what a crash leaves. The caller is a child process (steps.h).
+// Examines the tables that the MANIFEST does not list. A crash leaves such a table if it happens
+// after the table is written and before the MANIFEST records it. The table's contents are then also
+// in the WAL and the log. A table that holds more than they do proves that the MANIFEST or the WAL
+// lost its end. Without the table, that loss looks like the result of a crash. Call this in a child
+// process (steps.h).
 void VerifyUnusedTables(store::Engine* engine, const std::string& db_path, Findings* findings);
 
 }  // namespace raftkv::tools::dump

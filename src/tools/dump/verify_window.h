@@ -1,4 +1,5 @@
-// Whether the entries that a cut log still has are in the stored state.
+// Checks that the stored state reflects the entries that remain after the start of the log was
+// deleted.
 #pragma once
 
 #include "store/engine/engine.h"
@@ -9,7 +10,7 @@
 
 namespace raftkv::tools::dump {
 
-// The name of the check in the report; verify_replay.h answers the same question in another way.
+// The name of the check in the report. verify_replay.h makes the same check in another way.
 inline constexpr char kReplay[] = "replay";
 
 // Checks a state whose log was cut and so can't be replayed from the start. Walks the log backwards

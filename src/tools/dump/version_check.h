@@ -1,5 +1,5 @@
-// The rules that the versions of the keys and the revision index keep, and that a damaged or
-// wrongly written state breaks.
+// Checks the versions of keys and the revision index for signs of a damaged or wrongly written
+// state.
 #pragma once
 
 #include <cstdint>
@@ -44,9 +44,9 @@ class VersionCheck {
     store::Revision revision;
     bool damaged = false;
     store::DataRecord record;  // without its value
-    std::string key;           // the record's
+    std::string key;           // the record's key
   };
-  // What one side says of a version.
+  // Holds what either the data record or the index record says about a version.
   struct Claim {
     bool damaged = false;
     bool tombstone = false;
@@ -76,7 +76,7 @@ class VersionCheck {
 
   uint64_t versions_ = 0;
   uint64_t live_keys_ = 0;
-  std::string user_key_;          // of newer_
+  std::string user_key_;          // the user key of newer_
   std::optional<Version> newer_;  // the last version given, if the next may be of the same key
   std::optional<store::Revision> last_;  // the last index entry given
   std::set<store::Revision> damaged_entries_;

@@ -1,4 +1,4 @@
-// What the tools that make a node's directory have in common: snapshot restore, replay, salvage.
+// Helps the commands that make a node's directory: snapshot restore, replay, salvage.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ struct NewClusterFlags {
   bool drop_auth = false;  // leave out users and roles
 };
 
-// Adds a flag for each of them.
+// Adds a flag for each field of `flags`.
 void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags);
 
 // Returns the identity, members and settings of the new node in `data_dir`. Returns
@@ -34,11 +34,11 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags);
 StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
                                                   const std::string& data_dir);
 
-// Returns kFailedPrecondition if the two clusters have the same id: their logs differ, so their
+// Returns kFailedPrecondition if the two clusters have the same id. Their logs differ, so their
 // nodes must not mix. `what` names the source of the data, for the message.
 Status CheckNewCluster(ClusterId old_cluster, ClusterId new_cluster, const std::string& what);
 
-// kAlreadyExists unless `data_dir` does not exist or is empty.
+// Returns kAlreadyExists if `data_dir` exists and is not an empty directory.
 Status CheckNewDirectory(const std::string& data_dir);
 // Makes `data_dir`, has `build` make the database in it, and makes the directory durable.
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build);

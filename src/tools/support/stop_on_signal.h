@@ -1,4 +1,4 @@
-// Lets a command end in order when its user or an operator asks it to.
+// Lets a command shut down cleanly when its user or an operator asks it to.
 #pragma once
 
 #include <signal.h>
@@ -9,9 +9,9 @@
 
 namespace raftkv::tools {
 
-// While it lives, SIGINT and SIGTERM request a stop; a second one ends the process at once. Make it
-// before any other thread is started, so that no other thread receives the signals, and one at a
-// time.
+// Turns SIGINT and SIGTERM into a stop request while this object lives. A second signal ends the
+// process at once. Create it before any other thread is started, so that no other thread receives
+// the signals. Only one may exist at a time.
 class StopOnSignal {
  public:
   StopOnSignal();

@@ -1,4 +1,4 @@
-// Bytes as text, for people and for JSON: what the tools print.
+// Converts between bytes and the text that the tools print, for people and for JSON.
 #pragma once
 
 #include <cstdint>
@@ -8,33 +8,36 @@
 
 namespace raftkv::tools {
 
-// Standard base64 with padding (RFC 4648, section 4), as Go's JSON encoder writes byte slices.
+// Encodes bytes as standard base64 with padding (RFC 4648, section 4), as Go's JSON encoder writes
+// byte slices.
 std::string Base64(std::string_view bytes);
-// The inverse of Base64; nothing for anything that it does not produce.
+// Decodes base64. Returns nothing for text that Base64 would not produce.
 std::optional<std::string> FromBase64(std::string_view text);
 
-// Two lower-case hex digits a byte.
+// Encodes each byte as two lower-case hex digits.
 std::string Hex(std::string_view bytes);
-// The inverse of Hex; either case. Nothing for an odd number of digits or anything else.
+// Decodes hex digits of either case. Returns nothing for an odd number of digits or for any other
+// character.
 std::optional<std::string> FromHex(std::string_view digits);
 
-// "\x61\x62": what etcdctl --hex prints for a byte string.
+// Formats bytes as etcdctl --hex prints them: "\x61\x62".
 std::string HexEscape(std::string_view bytes);
 
-// Printable ASCII as it is; a backslash doubled; \n, \r and \t; every other byte as \xNN. One line,
-// and no two byte strings look the same.
+// Escapes bytes so that they fit on one line and no two byte strings look the same. Keeps printable
+// ASCII, doubles a backslash, uses \n, \r and \t, and writes every other byte as \xNN.
 std::string EscapeText(std::string_view bytes);
-// The same, in quotes.
+// Works like EscapeText, and puts the result in quotes.
 std::string QuoteText(std::string_view bytes);
 
-// An id of a member or a cluster: hexadecimal without leading zeros, as etcd's tools print it.
+// Formats the id of a member or a cluster in hexadecimal without leading zeros, as etcd's tools
+// print it.
 std::string IdText(uint64_t id);
 
-// "20 kB": powers of 1000, one decimal below 10, as etcdctl prints sizes.
+// Formats a size as etcdctl does, such as "20 kB": in powers of 1000, with one decimal below 10.
 std::string HumanBytes(uint64_t bytes);
 
-// "500ms", "5s", "1.5m" or "1h" in milliseconds; a bare number is seconds. Nothing for anything
-// else, and for what is not positive.
+// Parses a duration such as "500ms", "5s", "1.5m" or "1h" into milliseconds. A bare number means
+// seconds. Returns nothing for any other text, or if the duration is not positive.
 std::optional<uint64_t> ParseDurationMs(const std::string& text);
 
 }  // namespace raftkv::tools

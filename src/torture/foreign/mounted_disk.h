@@ -9,13 +9,13 @@
 
 namespace raftkv::torture {
 
-// Not thread-safe. The mount ends with the thread that made it.
+// This class is not thread-safe. The mount ends with the thread that made it.
 class MountedDisk {
  public:
   ~MountedDisk() { Unmount(); }
 
-  // Shows `directory` at `mountpoint`, unless it is mounted already, and creates both. `environment`
-  // loads the shim into `program`. Returns kIoError if this user can't use FUSE.
+  // Shows `directory` at `mountpoint`, unless it is mounted already, and creates both.
+  // `environment` loads the shim into `program`. Returns kIoError if this user can't use FUSE.
   Status Mount(const std::string& program, const std::vector<std::string>& environment,
                const std::string& directory, const std::string& mountpoint);
   // Makes the disk stop, without waiting. A sync that is under way does not count.

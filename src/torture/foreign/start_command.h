@@ -1,4 +1,4 @@
-// The commands that start the nodes of other systems than raftkv.
+// Builds the commands that start the nodes of systems other than raftkv.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
 // Watches all keys of a cluster on a thread of its own, and holds the changes until they are taken.
-// So the cluster may compact its history while a long copy is still being written.
+// This lets the cluster compact its history while a long copy is still being written.
 #pragma once
 
 #include <condition_variable>
@@ -11,10 +11,10 @@
 
 namespace raftkv::tools::ctl {
 
-// Thread-safe.
+// All functions are thread-safe.
 class ChangeFeed {
  public:
-  // Watches the changes after `revision`, until it is destroyed.
+  // Watches the changes after `revision`, until this object is destroyed.
   ChangeFeed(const ClientOptions& source, int64_t revision);
 
   // Returns the changes that have arrived, as whole revisions in order. Waits up to `patience` if
@@ -27,7 +27,7 @@ class ChangeFeed {
   std::mutex mutex_;
   std::condition_variable_any changed_;
   std::vector<mvccpb::Event> events_;
-  size_t bytes_ = 0;  // of events_
+  size_t bytes_ = 0;  // the size of events_
   Status status_;
   std::jthread thread_;  // last, because it uses the rest
 };

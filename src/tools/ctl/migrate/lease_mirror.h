@@ -1,7 +1,7 @@
 // Gives the target of a migration the leases of the source, with the same ids and TTLs.
 //
-// Their holders still renew them at the source. So a thread renews each at the target for as long
-// as the source has it, or until this object is destroyed.
+// The clients that hold the leases still renew them at the source. So a thread renews each lease at
+// the target for as long as the source has it, or until this object is destroyed.
 #pragma once
 
 #include <map>
@@ -13,17 +13,18 @@
 
 namespace raftkv::tools::ctl {
 
-// Call its functions from one thread. They block.
+// All functions block and must be called from one thread.
 class LeaseMirror {
  public:
-  // Both sides must outlive it.
+  // Creates the mirror. Both sides must outlive it.
   LeaseMirror(Side* source, Side* target);
 
   // Grants a lease at the target, unless that was done before.
   Status Add(int64_t id);
 
   // Adds the source's new leases. Revokes those that have ended there, once the deletion of their
-  // keys is among the revisions up to `copied_revision`. Returns an error if the target lost a lease.
+  // keys is among the revisions up to `copied_revision`. Returns an error if the target lost a
+  // lease.
   Status Update(int64_t copied_revision);
 
   size_t size() const { return ended_by_.size(); }
@@ -40,7 +41,7 @@ class LeaseMirror {
   StatusOr<int64_t> EndedBy(int64_t id);
   Status Revoke(int64_t id);
 
-  // These run on the thread.
+  // These three functions renew the leases, and run on `thread_`.
   void KeepRenewing(const ClientOptions& target, const std::stop_token& stop);
   std::vector<int64_t> TakeDue();
   grpc::Status Renew(const std::vector<int64_t>& ids, const std::shared_ptr<grpc::Channel>& channel,

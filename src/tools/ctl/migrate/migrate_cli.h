@@ -10,7 +10,8 @@
 
 namespace raftkv::tools::ctl {
 
-// Must live until the command line was parsed and the command has run.
+// Holds the command's arguments, so it must live until the command line was parsed and the command
+// has run.
 class MigrateCli {
  public:
   explicit MigrateCli(CLI::App* app);

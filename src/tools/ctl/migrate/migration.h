@@ -1,5 +1,5 @@
-// `raftkvctl migrate`: copies a running cluster to an empty one and follows its changes. It uses
-// only etcd's API, so either may be etcd or raftkv. See docs/migration.md.
+// Implements `raftkvctl migrate`, which copies a running cluster to an empty one and follows its
+// changes. It uses only etcd's API, so either cluster may be etcd or raftkv. See docs/migration.md.
 #pragma once
 
 #include "tools/ctl/commands.h"
@@ -14,8 +14,8 @@ struct MigrationOptions {
   bool once = false;  // finish after the first copy, without waiting for Ctrl-C
 };
 
-// Runs a migration, which never writes to the source. Returns kExitOk if both clusters were equal at
-// the end, kExitFailed if nothing was written, and kExitUnknown if the target has an incomplete copy.
+// Runs a migration. Never writes to the source. Returns kExitOk if both clusters were equal at the
+// end, kExitFailed if nothing was written, and kExitUnknown if the target has an incomplete copy.
 int RunMigration(const MigrationOptions& options, const Output& output);
 
 }  // namespace raftkv::tools::ctl

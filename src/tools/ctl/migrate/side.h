@@ -12,14 +12,14 @@ namespace raftkv::tools::ctl {
 // As both the key and the end of a range, this selects all keys.
 inline const std::string kAllKeys(1, '\0');
 
-// Not thread-safe; every call blocks. Errors say which cluster they come from. Those that say
-// that something exists already have the code kAlreadyExists.
+// Every call blocks, and none is thread-safe. Errors say which cluster they come from. An error
+// that says that something exists already has the code kAlreadyExists.
 class Side {
  public:
   template <typename Stub, typename Request, typename Response>
   using Method = grpc::Status (Stub::*)(grpc::ClientContext*, const Request&, Response*);
 
-  // `name` is "source" or "target".
+  // Creates a client for one cluster. `name` is "source" or "target".
   Side(std::string name, ClientOptions options)
       : name_(std::move(name)),
         client_(std::make_unique<Client>(std::move(options), Clock::Real())) {}

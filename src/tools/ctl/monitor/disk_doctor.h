@@ -1,5 +1,5 @@
-// `raftkvctl doctor --disk DIR`: says whether a disk is fit for a node's data. Needs no cluster.
-// Each function returns the exit code.
+// Implements `raftkvctl doctor --disk DIR`, which says whether a disk is fit for a node's data.
+// Needs no cluster. Each function returns the exit code.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Tries a disk: how fast it syncs, and whether it keeps what it has confirmed. All functions block,
-// use one file of 64 MiB in `directory`, and return kIoError if they can't.
+// Tests how fast a disk syncs, and whether it keeps what it has confirmed. All functions block, use
+// one file of 64 MiB in `directory`, and return kIoError if they can't.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ struct SyncTimes {
 // zeros that are on the disk already. Leaves no file behind.
 StatusOr<SyncTimes> TimeSyncs(const std::string& directory, size_t bytes, double seconds);
 
-// The file has room for so many blocks. After that, each block replaces the oldest one.
+// The number of blocks that fit into the file. Once it is full, each block replaces the oldest one.
 inline constexpr uint64_t kTrialBlocks = 16384;
 
 // Returns the path of the file that WriteBlocks leaves.

@@ -1,4 +1,5 @@
-// `raftkvctl doctor`: checks a running cluster and its machines, and explains what it finds.
+// Implements `raftkvctl doctor`, which checks a running cluster and its machines, and explains what
+// it finds.
 #pragma once
 
 #include <string>
@@ -24,7 +25,8 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview);
 // Prints findings. Returns kExitFailed if one is a problem.
 int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json);
 
-// Examines the cluster and prints the findings. Returns kExitFailed if one is a problem, or if no endpoint answers.
+// Examines the cluster and prints the findings. Returns kExitFailed if one is a problem, or if no
+// endpoint answers.
 int RunDoctor(Client* client, const Output& output, bool as_json);
 
 }  // namespace raftkv::tools::ctl

@@ -8,7 +8,8 @@
 
 namespace raftkv::tools::ctl {
 
-// Must live until the command line was parsed and the command has run.
+// Holds the commands' arguments, so it must live until the command line was parsed and the command
+// has run.
 class MonitorCli {
  public:
   explicit MonitorCli(CLI::App* app);

@@ -18,7 +18,7 @@ std::string NameOf(const raftkvpb::MemberOverview& member);
 // Returns whether the member says that it leads.
 bool Leads(const raftkvpb::MemberOverview& member);
 
-// Returns how many committed entries a member that has answered has yet to apply.
+// Returns how many committed entries a member has yet to apply. The member must have answered.
 uint64_t EntriesBehind(const raftkvpb::OverviewResponse& overview,
                        const raftkvpb::MemberOverview& member);
 

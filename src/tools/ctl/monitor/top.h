@@ -1,4 +1,4 @@
-// `raftkvctl top`: shows what the members are doing, live.
+// Implements `raftkvctl top`, which shows what the members are doing, live.
 #pragma once
 
 #include <chrono>
@@ -13,8 +13,8 @@ namespace raftkv::tools::ctl {
 std::string TopScreen(const raftkvpb::OverviewResponse& now,
                       const raftkvpb::OverviewResponse& before);
 
-// Shows a screen after each `interval`: `count` times, or until Ctrl-C if that is 0. On a terminal
-// each replaces the last. Returns the exit code.
+// Shows a screen after each `interval`: `count` times, or until Ctrl-C if `count` is 0. On a
+// terminal each screen replaces the previous one. Returns the exit code.
 int RunTop(Client* client, const Output& output, std::chrono::milliseconds interval, int count);
 
 }  // namespace raftkv::tools::ctl
