@@ -158,7 +158,7 @@ def test_a_node_with_users_writes_no_core_file(make_cluster):
     wait_until(lambda: core_limit() == 1, "it forbids core files")
     cluster.kill()
     cluster.start()
-    assert core_limit() == 1
+    wait_until(lambda: core_limit() == 1, "it forbids core files once it has replayed the log")
 
 
 # --- Many logins ----------------------------------------------------------------------------------
