@@ -11,7 +11,7 @@
 
 namespace raftkv::bench {
 
-// Returns key number `n`. Keys have eight bytes, as in the figures of docs/benchmarks, and are
+// Returns key number `n`. Keys have eight bytes, as in the figures of docs/reference/benchmarks.md, and are
 // hexadecimal, so that they sort as numbers.
 std::string KeyOf(uint64_t n);
 

@@ -1,4 +1,4 @@
-"""docs/benchmarks.md and its plots, from the raw results of bench/compare."""
+"""build/benchmarks.md and its plots, from the raw results of bench/compare."""
 
 import collections
 import statistics
@@ -257,7 +257,7 @@ AGAIN = """## Repeat the measurement
 
 `--targets` measures only what the table of targets needs, with shorter tests and one round of sustained puts. `--quick` only shows
 that everything works. `--only put-64 get-64` measures just these two tests. See
-[load-generator.md](load-generator.md) for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
+docs/reference/benchmarks.md for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
 behave as the data grows.
 """
 

@@ -1,4 +1,4 @@
-"""What raftkv is to reach beside etcd, and whether it did, for docs/benchmarks.md."""
+"""What raftkv is to reach beside etcd, and whether it did, for build/benchmarks.md."""
 
 import dataclasses
 

@@ -1,4 +1,4 @@
-# Everything comes from Debian (scripts/install-deps); docs/dependencies.md says what each is for.
+# Everything comes from Debian (scripts/install-deps); docs/internals/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 include(StaticLibraries)
@@ -16,7 +16,7 @@ find_package(GTest CONFIG REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 
 # The programs under load allocate with jemalloc: glibc's allocator gives memory back and asks for
-# it again all the time where threads free what others allocated (docs/performance.md). Sanitizers
+# it again all the time where threads free what others allocated (docs/internals/architecture.md). Sanitizers
 # bring an allocator of their own.
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 add_library(raftkv_allocator INTERFACE)

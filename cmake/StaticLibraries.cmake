@@ -1,5 +1,5 @@
 # The preset `fast`: RocksDB from scripts/build-rocksdb, and gRPC, protobuf and Abseil linked
-# statically, which saves a fifth of the processor time that a request takes (docs/performance.md).
+# statically, which saves a fifth of the processor time that a request takes (docs/internals/architecture.md).
 # Debian's packages have the archives. OpenSSL stays shared, so that it gets security updates.
 option(RAFTKV_FAST "Link RocksDB without assertions, and gRPC statically" OFF)
 

@@ -1,4 +1,4 @@
-// Reads and writes histories as JSON lines, one operation a line (docs/history-format.md).
+// Reads and writes histories as JSON lines, one operation a line (docs/reference/raftkv-torture.md).
 #pragma once
 
 #include <istream>

@@ -1,5 +1,5 @@
 // Lists known bugs that can be switched on to check the tests. A test that can't find these bugs
-// proves nothing (docs/durability.md).
+// proves nothing (docs/internals/testing.md).
 //
 // In every normal build Mutated() is false at compile time, and the program contains none of this.
 // Only a build with RAFTKV_MUTATIONS can switch a bug on, by raftkv-sim's --mutation.

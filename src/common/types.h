@@ -32,7 +32,7 @@ struct LogPosition {
 enum class EntryKind : uint8_t {
   kNoop = 0,     // proposed by a new leader so that it may commit what came before (paper 5.4.2)
   kCommand = 1,  // a state machine command; the payload is opaque to Raft and to the log
-  kConfig = 2,   // a membership change (part of the format; see docs/architecture.md)
+  kConfig = 2,   // a membership change (part of the format; see docs/internals/architecture.md)
 };
 
 // Holds the bytes of an entry, which the log writer, the peers' outboxes and the apply thread

@@ -10,7 +10,7 @@
 // A node that lost entries still keeps its promise: it votes only for candidates that have at least
 // what it acknowledged, as if it still had those entries, and never asks for votes. What it
 // acknowledges from then on is true again. So it may be counted for commits, and catches up like
-// any follower that is behind. docs/durability.md has the argument.
+// any follower that is behind. docs/internals/durability.md has the argument.
 #pragma once
 
 #include "common/types.h"

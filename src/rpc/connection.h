@@ -1,7 +1,7 @@
 // Carries gRPC calls on one HTTP/2 connection, for the client's side and the server's.
 //
 // gRPC's own library needs several times as many instructions for a small call
-// (docs/performance.md), and it copies and checks headers in ways that a hostile client can use. So
+// (docs/internals/architecture.md), and it copies and checks headers in ways that a hostile client can use. So
 // the calls and streams that are frequent do without it. nghttp2 implements HTTP/2; this adds what
 // gRPC puts on top of it (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 //

@@ -227,7 +227,7 @@ Status App::OpenDirectory() {
       RAFTKV_RETURN_IF_ERROR(store::RemoveTree(entry.path()));
     }
   }
-  // RocksDB takes some damage in either for an honest end and opens an older state (durability.md).
+  // RocksDB takes some damage in either for an honest end and opens an older state (docs/internals/durability.md).
   RAFTKV_RETURN_IF_ERROR(store::CheckManifest(engine.path));
   const auto begin = RaftLoop::Clock::now();
   RAFTKV_ASSIGN_OR_RETURN(const store::WalScan scan,

@@ -306,7 +306,7 @@ void Checker::CheckStoredByQuorum(const SimNode& node, LogPosition position) con
   for (const auto& [id, shadow] : shadows_) {
     if (shadow.Holds(position)) with.insert(id);
   }
-  // Its votes are bound by what it promised (docs/durability.md).
+  // Its votes are bound by what it promised (docs/internals/durability.md).
   for (const auto& [id, shadows] : promised_) {
     for (const Shadow& shadow : shadows) {
       if (shadow.Holds(position)) with.insert(id);

@@ -214,7 +214,7 @@ void Cluster::Rot(Rng* rng) {
   SimDisk& disk = host->node.disk();
   std::vector<std::string> files = disk.Files();
   // The fence is the witness of what an earlier damage took. That both are lost is beyond what is
-  // promised (docs/durability.md).
+  // promised (docs/internals/durability.md).
   if (was_damaged) std::erase(files, SimNode::kFence);
   const std::string& file = files[pick % files.size()];
   const std::string current = std::string(SimNode::kDatabase) + "/CURRENT";

@@ -1,4 +1,4 @@
-// raftkv-sim: whole clusters in one thread, each from a seed (docs/simulation.md).
+// raftkv-sim: whole clusters in one thread, each from a seed (docs/internals/testing.md).
 #include <unistd.h>
 
 #include <algorithm>

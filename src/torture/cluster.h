@@ -92,7 +92,7 @@ class Cluster {
   Status Heal();
   // Returns an error, with the end of its log, if a node has ended unexpectedly: kUnavailable if
   // the node is to blame, kResourceExhausted if this machine or this program is. It is no error if
-  // a full disk ended the node as docs/operations.md says: it starts again once there is room.
+  // a full disk ended the node as docs/operate/sizing.md says: it starts again once there is room.
   Status CheckRunning();
   // Returns how often a full disk ended a node.
   int ended_by_full_disk() const { return ended_by_full_disk_; }

@@ -101,7 +101,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   CLI::App app(
       "raftkv-torture: runs a cluster of this machine under a random load, breaks it in every way "
       "it can, and has the checker say whether what the clients saw is linearizable. See "
-      "docs/torture.md",
+      "docs/reference/raftkv-torture.md",
       "raftkv-torture");
   app.footer(
       "Exit codes: 0 proven; 1 something is wrong; 2 could not run; 3 not proven, and the report "
@@ -133,7 +133,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.add_option("--dir", o.directory,
                  "Where to keep data and logs; default: a temporary directory, which a pass leaves "
                  "without data");
-  app.add_option("--history", o.history, "Where to write the history (docs/history-format.md)");
+  app.add_option("--history", o.history, "Where to write the history (docs/reference/raftkv-torture.md)");
   app.add_option("--report", o.report,
                  "Where to write the report; .txt, .json and .html are added");
   app.add_option("--raftkvd", o.raftkvd, "The server; default: beside this program");

@@ -9,7 +9,7 @@
 // every sync of the WAL. That note is not synced. It survives if the process is killed, but a power
 // failure may lose its last seconds.
 //
-// docs/on-disk-format.md has the format; docs/durability.md says what the fence protects from, and
+// docs/reference/on-disk-format.md has the format; docs/internals/durability.md says what the fence protects from, and
 // what not.
 #pragma once
 

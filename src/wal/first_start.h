@@ -12,7 +12,7 @@
 //
 // Why this is enough: say member X stored or voted something for member Y, and then lost its
 // directory. Y had started before that, so Y knows X by the old directory. X waits for Y's answer,
-// for as long as it takes, and then refuses. docs/durability.md says what the operator does.
+// for as long as it takes, and then refuses. docs/internals/durability.md says what the operator does.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Names the records in raft_meta, and encodes the keys of raft_log (docs/on-disk-format.md).
+// Names the records in raft_meta, and encodes the keys of raft_log (docs/reference/on-disk-format.md).
 #pragma once
 
 #include <optional>

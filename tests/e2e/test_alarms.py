@@ -109,7 +109,7 @@ def test_a_member_with_other_data_is_named_and_replaced(make_cluster):
     raftkvctl([bad], "alarm", "disarm")
     wait_until(lambda: "CORRUPT" in raftkvctl(good, "alarm", "list"), "the alarm is back", 20)
 
-    # What operations.md says: replace it. Its alarm goes with it.
+    # What docs/operate/troubleshooting.md says: replace it. Its alarm goes with it.
     replace_member(cluster, bad, "n4")
     assert raftkvctl(good, "alarm", "list") == ""
     # Each node notices within a moment.

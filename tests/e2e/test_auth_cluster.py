@@ -164,7 +164,7 @@ def test_a_restarted_member_lets_nobody_in_before_it_has_replayed_the_rights(mak
 
 
 def test_a_survivor_that_refuses_backups_is_replayed_offline(make_cluster):
-    """This is the way that docs/operations.md gives."""
+    """This is the way that docs/operate/backup.md gives."""
     cluster = make_cluster(3, **CALM, bcrypt_cost=4).start()
     cluster.leader().client.put(b"aa", b"secret")
     secure(cluster)

@@ -213,7 +213,7 @@ def test_a_member_that_lacks_a_write_is_named_though_nobody_writes(make_cluster,
     source.nodes[0].client.put(b"k/0001", b"later")
     raftkvctl(source.nodes, "snapshot", "save", backups[1])
     source.close()
-    # What operations.md forbids: not all members from the same file.
+    # What docs/operate/backup.md forbids: not all members from the same file.
     target = make_cluster(3, corrupt_check_time_s=1)
     bad = target.nodes[0]
     for node in target.nodes:

@@ -85,7 +85,7 @@ def varint(data):
 
 
 def version(key, record):
-    """A data record by docs/on-disk-format.md: (key, revision, create, version, value); the last
+    """A data record by docs/reference/on-disk-format.md: (key, revision, create, version, value); the last
     three are empty for a tombstone."""
     assert key[:1] == b"d" and key[-14:-12] == b"\x00\x01" and record[0] == 1
     revision = (1 << 64) - 1 - int.from_bytes(key[-12:-4], "big")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks from the sources what keeps the layers apart: who may include what (the table below is the
-layer DAG of docs/architecture.md), how long a file may get, and that unit tests do not sleep.
+layer DAG of docs/internals/architecture.md), how long a file may get, and that unit tests do not sleep.
 
 usage: check_layers.py REPOSITORY      prints one line a violation; exits 1 if there is any
 """

@@ -239,7 +239,7 @@ void RandomRun::LoseEntries(SimNode& node) {
   const Index last(rng_.Between(flushed.value(), node.disk().last().value()));
   if (last == node.disk().last()) return;
   // A note that is so old that the loss is not seen by it can't be helped ("Its limits" in
-  // docs/durability.md).
+  // docs/internals/durability.md).
   const Index noted(rng_.Between(last.value() + 1, node.disk().last().value()));
   Trace("lose the log of " + std::to_string(node.id().value()) + " after " +
         std::to_string(last.value()) + ", noted up to " + std::to_string(noted.value()));

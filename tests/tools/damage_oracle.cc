@@ -13,7 +13,7 @@
 namespace raftkv::tools::dump {
 namespace {
 
-// Little-endian, as records have them (docs/on-disk-format.md).
+// Little-endian, as records have them (docs/reference/on-disk-format.md).
 uint64_t NumberAt(const std::string& record, size_t offset) {
   uint64_t n = 0;
   if (record.size() >= offset + sizeof(n)) std::memcpy(&n, record.data() + offset, sizeof(n));

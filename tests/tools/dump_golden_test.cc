@@ -165,7 +165,7 @@ std::string FromSpacedHex(const std::string& text) {
   return FromHex(digits).value_or("not hexadecimal: " + text);
 }
 
-// docs/on-disk-format.md has records of this directory, byte by byte:
+// docs/reference/on-disk-format.md has records of this directory, byte by byte:
 //
 //     raft_log 00 00 00 00 00 00 00 0b
 //       01 02         what these bytes are
@@ -178,7 +178,7 @@ TEST_F(DumpGoldenTest, TheExamplesInTheDocumentAreFromIt) {
       {"raft_meta", engine->raft_meta()},
       {"raft_log", engine->raft_log()},
       {"kv.1", engine->kv().get()}};
-  std::istringstream document(ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/docs/on-disk-format.md"));
+  std::istringstream document(ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/docs/reference/on-disk-format.md"));
   const std::regex head("    (raft_meta|raft_log|kv\\.1) ((?:[0-9a-f]{2} ?)+)(?:  .*)?");
   const std::regex bytes("      ((?:[0-9a-f]{2} ?)+)(?:  .*)?");
   std::string line;

@@ -1,5 +1,5 @@
 // Writes the audit log: who did what, and who was refused. Each line is a JSON object
-// (docs/security.md).
+// (docs/operate/users.md).
 #pragma once
 
 #include <atomic>

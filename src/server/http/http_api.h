@@ -1,4 +1,4 @@
-// Serves HTTP: the REST API for keys, and health, version and metrics. See docs/rest-api.md.
+// Serves HTTP: the REST API for keys, and health, version and metrics. See docs/use/http.md.
 #pragma once
 
 #include <chrono>

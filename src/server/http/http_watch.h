@@ -1,5 +1,5 @@
 // Serves GET /v1/watch, which sends the changes of keys as server-sent events. See
-// docs/rest-api.md.
+// docs/use/http.md.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// Collects the metrics that a node exports to Prometheus. docs/monitoring.md lists their names.
+// Collects the metrics that a node exports to Prometheus. docs/reference/metrics.md lists their names.
 #pragma once
 
 #include <prometheus/histogram.h>

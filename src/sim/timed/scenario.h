@@ -1,5 +1,5 @@
 // Describes a cluster whose speed is to be simulated: its members, the distances between them, what
-// their work costs, and their clients. bench/regions writes scenarios (docs/scale.md).
+// their work costs, and their clients. bench/regions writes scenarios (docs/operate/sizing.md).
 #pragma once
 
 #include <cstdint>

@@ -170,7 +170,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   family.level_compaction_dynamic_level_bytes = true;
   family.max_bytes_for_level_base = 4 * options.kv_memtable_bytes;
   // Flushes that bound the replay make small tables: the level below is rewritten once for several
-  // of them. With 20 instead of 10 half as much is written (docs/growth.md). A read asks the
+  // of them. With 20 instead of 10 half as much is written (docs/operate/sizing.md). A read asks the
   // filters of all of them, which are pinned.
   family.level0_file_num_compaction_trigger = 20;
   family.level0_slowdown_writes_trigger = 40;

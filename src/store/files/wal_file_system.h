@@ -3,7 +3,7 @@
 //
 // This makes syncs cheaper. A sync after an append makes the file system commit the new size and
 // new blocks to its journal. If the file's blocks exist and were written before, a sync only writes
-// the data. A put by a single client then takes a tenth less time (docs/performance.md).
+// the data. A put by a single client then takes a tenth less time (docs/internals/architecture.md).
 //
 // A file that was not closed, because of a crash or because it is in use, ends in such zeros. They
 // are not part of the log. RocksDB and the WAL scanner read WAL files through this file system, so

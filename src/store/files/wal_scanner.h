@@ -1,7 +1,7 @@
 // Reads RocksDB's WAL files before RocksDB does, and distinguishes damage from a write that a crash
 // cut off. Changes nothing.
 //
-// None of RocksDB's recovery modes does that (docs/durability.md): point-in-time drops synced
+// None of RocksDB's recovery modes does that (docs/internals/durability.md): point-in-time drops synced
 // records after a flipped bit, absolute refuses a write that a crash did cut off.
 //
 // Like RocksDB, the scanner does not see the zeros that are written ahead of the log
@@ -18,7 +18,7 @@
 //
 // The WAL alone can't tell everything. Damage to the very last record of the newest file, synced
 // and acknowledged, looks like a write that was cut off. Only evidence from outside the WAL can
-// tell the two apart (docs/durability.md).
+// tell the two apart (docs/internals/durability.md).
 #pragma once
 
 #include <cstdint>

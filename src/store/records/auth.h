@@ -1,6 +1,6 @@
 // Encodes users, roles and the state of authentication as records of the kv column family.
 //
-// Keys (docs/on-disk-format.md):
+// Keys (docs/reference/on-disk-format.md):
 //
 //   "h"        the head: authentication on or off, the auth revision, the key that signs tokens
 //   "o" name   a role

@@ -1,6 +1,6 @@
 // Encodes and decodes state machine commands. A command is the payload of a kCommand entry.
 //
-// Layout (docs/on-disk-format.md), version 1; integers little-endian, varints LEB128:
+// Layout (docs/reference/on-disk-format.md), version 1; integers little-endian, varints LEB128:
 //   0   u8   format version (1)
 //   1   u8   CommandType
 //   2   u64  request id: the node that took the request finds its waiting client by it

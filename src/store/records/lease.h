@@ -1,7 +1,7 @@
 // Encodes and decodes what the applied state knows about each lease, and the lease commands that
 // only the leader makes.
 //
-// Keys in the kv column family (docs/on-disk-format.md); ids are signed, and sort as signed
+// Keys in the kv column family (docs/reference/on-disk-format.md); ids are signed, and sort as signed
 // numbers:
 //
 //   "l" id(8)             a lease

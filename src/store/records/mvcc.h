@@ -1,6 +1,6 @@
 // Encodes and decodes the keys of the kv column family, and the records under them.
 //
-// Keys (docs/on-disk-format.md has the same table). The first byte is the kind of record, so that
+// Keys (docs/reference/on-disk-format.md has the same table). The first byte is the kind of record, so that
 // `ldb` output can be read by eye:
 //
 //   "a"                                                 the applied record, one

@@ -1,5 +1,5 @@
 // Encodes and decodes a snapshot of the applied state, which is a sequence of chunks. One node
-// sends a snapshot to another, and a backup file holds it (docs/on-disk-format.md).
+// sends a snapshot to another, and a backup file holds it (docs/reference/on-disk-format.md).
 //
 // A snapshot holds the records of the kv column family in key order, each with the checksum it has
 // on disk, whatever tables they lie in. Chunk 0 is the header, and the last one is the trailer.

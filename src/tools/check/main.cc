@@ -55,7 +55,7 @@ bool WriteFile(const std::string& path, const std::string& bytes) {
 int Main(int argc, char** argv) {
   CLI::App app(
       "raftkv-check: is a history of a key-value store linearizable? The format of the file is in "
-      "docs/history-format.md",
+      "docs/reference/raftkv-torture.md",
       "raftkv-check");
   app.footer(
       "Exit codes: 0 OK; 1 ILLEGAL; 2 could not run; 3 UNKNOWN (a limit was reached first).");

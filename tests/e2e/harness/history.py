@@ -220,7 +220,7 @@ def _bytes_field(value):
 
 
 def to_lines(ops):
-    """The history in the format of docs/history-format.md, for raftkv-check."""
+    """The history in the format of docs/reference/raftkv-torture.md, for raftkv-check."""
     lines = []
     for op in ops:
         if op.kind == "get" and op.outcome != OK:

@@ -80,10 +80,10 @@ class Server:
         return self.name
 
     def _config(self, directory, cluster):
-        """What docs/patroni.md tells people to write, with other addresses and directories."""
+        """What docs/use/patroni.md tells people to write, with other addresses and directories."""
         import yaml  # comes with Patroni
 
-        text = (REPO / "docs/patroni.md").read_text()
+        text = (REPO / "docs/use/patroni.md").read_text()
         config = yaml.safe_load(re.search(r"```yaml\n(.*?)```", text, re.DOTALL)[1])
         address, api = f"127.0.0.1:{self.port}", f"127.0.0.1:{self.api_port}"
         config["name"] = self.name

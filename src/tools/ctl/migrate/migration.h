@@ -1,5 +1,5 @@
 // Implements `raftkvctl migrate`, which copies a running cluster to an empty one and follows its
-// changes. It uses only etcd's API, so either cluster may be etcd or raftkv. See docs/migration.md.
+// changes. It uses only etcd's API, so either cluster may be etcd or raftkv. See docs/operate/migration.md.
 #pragma once
 
 #include "tools/ctl/commands.h"

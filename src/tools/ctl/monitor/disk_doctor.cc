@@ -18,7 +18,7 @@ using Level = Finding::Level;
 
 constexpr double kSlowSyncMs = 25;
 // These two are for values of 256 bytes. The second was measured with 10 million keys, and includes
-// flushes and compactions (docs/growth.md).
+// flushes and compactions (docs/operate/sizing.md).
 constexpr size_t kLogBytesOfAPut = 320;
 constexpr double kDiskBytesOfAPut = 3600;
 

@@ -174,7 +174,7 @@ class Examination {
   void Limits(const MemberOverview& member) {
     const double open = MetricOf(member, "process_open_fds");
     const double limit = MetricOf(member, "process_max_fds");
-    // A node keeps up to 1,728 descriptors for itself (docs/operations.md, "Connections").
+    // A node keeps up to 1,728 descriptors for itself (docs/operate/sizing.md, "Connections").
     if (limit - open >= 3000) return;
     Warning(fmt::format("{} uses {:.0f} of {:.0f} file descriptors", NameOf(member), open, limit),
             "New clients are refused when they run out. Raise LimitNOFILE= in the systemd unit, or "
@@ -206,11 +206,11 @@ class Examination {
       if (!parsed->is_https) {
         Warning(url + " is not encrypted",
                 "Others on the network can read data and passwords. 'raftkvctl certs' makes "
-                "certificates; see docs/tls.md.");
+                "certificates; see docs/operate/tls.md.");
       } else if (MetricOf(member, "raftkv_auth_enabled") == 0) {
         Warning(
             "authentication is off at " + url,
-            "Every client that can connect may read and change everything. See docs/security.md.");
+            "Every client that can connect may read and change everything. See docs/operate/users.md.");
       }
     }
   }
