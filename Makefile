@@ -1,6 +1,6 @@
 # The commands people type. What they do is in scripts/; CMake builds (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: run test build package test-distros asan tsan fuzz soak sim bench format tidy clean help
+.PHONY: run test build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
 SHELL := /bin/bash
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
@@ -52,14 +52,20 @@ bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench
 	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling
 
-format: ## Format the C++ sources
+lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
+	@scripts/install-deps --lint
+	@scripts/lint $(FILES)
+
+format: ## Format the C++ files that are new or have uncommitted changes
+	@scripts/install-deps --lint
 	@scripts/format
 
-tidy: ## Run clang-tidy over src (after make build)
-	@git ls-files 'src/*.cc' | xargs clang-tidy --quiet -p build/release
+tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: make tidy [FILES=src]
+	@scripts/install-deps --lint
+	@scripts/tidy --advice $(or $(FILES),src)
 
 clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/fast build/packages build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs
+	@rm -rf build/release build/fast build/packages build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy
 
 help: ## This list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | expand -t 14

@@ -74,3 +74,13 @@ function(raftkv_test name)
     PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${name} DISCOVERY_TIMEOUT 60)
 endfunction()
 include(GoogleTest)
+
+# raftkv_pytest(name file timeout): one ctest test that runs a file of tests with Debian's Python. The
+# results of the single tests go to <build>/pytest-results, so that they can be counted.
+function(raftkv_pytest name file timeout)
+  add_test(NAME ${name}
+    COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+            --junitxml=${CMAKE_BINARY_DIR}/pytest-results/${name}.xml ${file}
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout})
+endfunction()

@@ -9,6 +9,7 @@ foreach(name auth kv rpc rights lock election monitor raft health reflection)
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
     DEPENDS ${name}.proto VERBATIM)
   list(APPEND messages ${generated}/${name}.pb.cc)
+  list(APPEND headers ${generated}/${name}.pb.h)
 endforeach()
 foreach(name rpc lock monitor health raft)
   add_custom_command(
@@ -16,7 +17,10 @@ foreach(name rpc lock monitor health raft)
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}
             --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin> ${name}.proto
     DEPENDS ${name}.proto ${generated}/${name}.pb.h VERBATIM)
+  list(APPEND headers ${generated}/${name}.grpc.pb.h)
 endforeach()
+# For scripts/tidy, which needs the headers but nothing compiled.
+add_custom_target(generated_headers DEPENDS ${headers})
 
 # Messages only: what the store's vocabulary needs, without gRPC.
 add_library(raftkv_proto STATIC ${messages})

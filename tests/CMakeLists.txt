@@ -1,5 +1,6 @@
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)
+add_subdirectory(scripts)
 add_subdirectory(common)
 add_subdirectory(tls)
 add_subdirectory(rpc)
