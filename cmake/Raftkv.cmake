@@ -24,6 +24,8 @@ endif()
 
 # The options for code that runs seldom and takes long to optimize.
 set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
+# Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
+set(RAFTKV_TEST_CODE -O0)
 
 # Known bugs that can be switched on, for scripts/sim-mutations alone (src/common/mutation.h).
 option(RAFTKV_MUTATIONS "Build with known bugs to put back" OFF)
@@ -58,12 +60,20 @@ endfunction()
 # raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program whose
 # tests ctest runs and counts one by one, with the program's name as their label. SEPARATE compiles
 # each file by itself, for files that use the same names for different things.
+# A SLOW program starts first, is left out of `make check`, and is optimized. A TIMEOUT implies SLOW.
 function(raftkv_test name)
-  cmake_parse_arguments(ARG "SEPARATE" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
-  if(NOT ARG_TIMEOUT)
+  cmake_parse_arguments(ARG "SEPARATE;SLOW" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
+  if(ARG_TIMEOUT)
+    set(ARG_SLOW TRUE)
+  else()
     set(ARG_TIMEOUT 120)
   endif()
   add_executable(${name} ${ARG_SOURCES})
+  if(ARG_SLOW)
+    set(schedule LABELS slow COST ${ARG_TIMEOUT})
+  else()
+    target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
+  endif()
   if(ARG_SEPARATE)
     set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
   endif()
@@ -71,7 +81,7 @@ function(raftkv_test name)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
   gtest_discover_tests(${name}
-    PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${name} DISCOVERY_TIMEOUT 60)
+    PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${name} ${schedule} DISCOVERY_TIMEOUT 60)
 endfunction()
 include(GoogleTest)
 

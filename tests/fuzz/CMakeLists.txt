@@ -17,6 +17,9 @@ target_link_libraries(fuzz_targets
   PUBLIC raftkv_check raftkv_rpc raftkv_server_decoders raftkv_store raftkv_tools_support raftkv_wal
   PRIVATE raftkv_options)
 target_include_directories(fuzz_targets PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+if(NOT RAFTKV_FUZZ)
+  target_compile_options(fuzz_targets PRIVATE ${RAFTKV_TEST_CODE})
+endif()
 
 add_executable(fuzz_replay replay_main.cc)
 target_link_libraries(fuzz_replay PRIVATE fuzz_targets raftkv_options)

@@ -50,7 +50,7 @@ target_compile_definitions(tools_dump_build_test PRIVATE RAFTKV_DUMP="$<TARGET_F
 add_dependencies(tools_dump_build_test raftkv-dump)
 
 # Each test breaks some eighty directories.
-raftkv_test(tools_dump_sweep_test
+raftkv_test(tools_dump_sweep_test SLOW
   SOURCES
     damage_bases.cc
     damage_oracle.cc
