@@ -13,7 +13,7 @@ foreach(component server tools)
       COMMAND ${CMAKE_COMMAND} -E make_directory ${staged}/bin
       COMMAND ${CMAKE_COMMAND} -E create_symlink ../lib/raftkv/${program} ${staged}/bin/${program}
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/from-help $<TARGET_FILE:${program}> ${PROJECT_VERSION} ${staged}/share
-      DEPENDS ${program} from-help VERBATIM)
+      DEPENDS ${program} from-help ../scripts/cli_help.py VERBATIM)
     target_sources(packaged PRIVATE ${staged}/share/man/man1/${program}.1.gz)
     install(DIRECTORY ${staged}/ DESTINATION . COMPONENT ${component})
   endforeach()
@@ -22,7 +22,7 @@ endforeach()
 
 install(FILES server/raftkv.service DESTINATION lib/systemd/system COMPONENT server)
 install(FILES server/raftkv.toml DESTINATION /etc/raftkv COMPONENT server)
-install(FILES ../README.md ../CHANGELOG.md DESTINATION share/doc/raftkv-server COMPONENT server)
+install(FILES ../README.md ../CHANGELOG.md ../CONTRIBUTING.md DESTINATION share/doc/raftkv-server COMPONENT server)
 install(DIRECTORY ../docs DESTINATION share/doc/raftkv-server COMPONENT server)
 install(DIRECTORY ../config/monitoring DESTINATION share/raftkv COMPONENT server)
 

@@ -1,6 +1,7 @@
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)
 add_subdirectory(scripts)
+add_subdirectory(docs)
 add_subdirectory(common)
 add_subdirectory(tls)
 add_subdirectory(rpc)
