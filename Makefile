@@ -1,6 +1,6 @@
 # The commands people type. What they do is in scripts/; CMake builds (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: run test build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
+.PHONY: run test check build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
 SHELL := /bin/bash
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
@@ -8,10 +8,12 @@ run: ## Install what is missing, build, and run three nodes on this machine (Ctr
 	@scripts/build release raftkvd $(if $(filter-out 0,$(TLS)),raftkvctl)
 	@RAFTKV_TLS=$(or $(TLS),0) RAFTKV_BUILD_CTL=1 exec scripts/run-cluster
 
-test: build ## Install what is missing, build, and run every test; what has time for it under sanitizers too
+test: ## Install what is missing, build, and run every test; what has time for it under sanitizers too
+	@scripts/test-all
+
+check: build ## Build, and run the quick tests: most unit tests and a few with real clusters
 	@scripts/install-deps --test
-	@scripts/test release
-	@scripts/sanitizers
+	@scripts/test release -LE '^(alone|slow)$$'
 
 build: ## Install what is missing and build everything (build/release/bin)
 	@scripts/install-deps
@@ -65,7 +67,7 @@ tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: ma
 	@scripts/tidy --advice $(or $(FILES),src)
 
 clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/fast build/packages build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy
+	@rm -rf build/release build/fast build/packages build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
 
 help: ## This list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | expand -t 14
