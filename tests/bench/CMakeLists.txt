@@ -10,7 +10,7 @@ target_include_directories(micro_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 if(NOT RAFTKV_SANITIZE)
   add_test(NAME bench_counts
     COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR})
-  set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS slow COST 300)
 endif()
 
 raftkv_test(bench_test SEPARATE

@@ -1,18 +1,22 @@
 # End-to-end tests: real processes on loopback, in Python (Debian's: it has etcd3 and grpc). Each
-# file is one ctest test. They run alone, because they time elections and one cluster at a time is
-# enough for a small machine.
+# file is one ctest test. It runs alone, unless it is in one of the two lists below. A suite belongs
+# there only if it mostly waits, has no tight time limit, does not depend on the machine's load or
+# free space, and gives clusters of several nodes an election timeout of at least 500 ms.
+set(quick_side_by_side auth_clients clients gateway history ports replay)  # also in `make check`
+set(slow_side_by_side auth auth_cluster browser hostile_requests migrate python_etcd3 rest_watch web_page)
+
 function(raftkv_e2e_test name timeout)
   set(environment
     RAFTKV_BIN_DIR=${CMAKE_BINARY_DIR}/bin
     RAFTKV_E2E_LOGS=${CMAKE_BINARY_DIR}/e2e-logs
     PYTHONDONTWRITEBYTECODE=1)
-  add_test(NAME e2e_${name}
-    COMMAND /usr/bin/python3 -m pytest -q test_${name}.py
-    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(e2e_${name} PROPERTIES
-    TIMEOUT ${timeout}
-    RUN_SERIAL TRUE
-    ENVIRONMENT "${environment}")
+  raftkv_pytest(e2e_${name} test_${name}.py ${timeout})
+  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "${environment}")
+  if(name IN_LIST slow_side_by_side)
+    set_tests_properties(e2e_${name} PROPERTIES LABELS slow COST ${timeout})
+  elseif(NOT name IN_LIST quick_side_by_side)
+    set_tests_properties(e2e_${name} PROPERTIES LABELS alone RUN_SERIAL TRUE)
+  endif()
 endfunction()
 
 # What a test does to a stopped node's data.
@@ -26,6 +30,7 @@ if(NOT RAFTKV_SANITIZE)
 endif()
 
 raftkv_e2e_test(history 120)
+raftkv_e2e_test(ports 60)
 raftkv_e2e_test(clients 180)
 raftkv_e2e_test(large_values 250)
 raftkv_e2e_test(lease 240)
@@ -76,5 +81,3 @@ raftkv_e2e_test(bench 300)
 raftkv_e2e_test(disk_doctor 400)
 raftkv_e2e_test(torture 700)
 raftkv_e2e_test(torture_etcd 500)
-# They wait most of the time, and time nothing.
-set_tests_properties(e2e_history e2e_python_etcd3 PROPERTIES RUN_SERIAL FALSE)

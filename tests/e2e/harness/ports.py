@@ -5,13 +5,19 @@ to come back on its port must not find it taken by such a connection (or by a cl
 to itself), so ports are drawn from below that range.
 """
 
+import fcntl
+import os
 import random
 import socket
+import tempfile
 
 _EPHEMERAL_RANGE = "/proc/sys/net/ipv4/ip_local_port_range"
 _LOWEST = 12000
 _taken = set()
 _random = random.Random()  # not seeded by tests: two runs at a time must not draw the same ports
+# Byte N of this file is locked by the process that was given port N, until that process ends.
+_claims = os.open(f"{tempfile.gettempdir()}/raftkv-e2e-ports-{os.getuid()}.lock",
+                  os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 
 
 def _highest():
@@ -33,12 +39,21 @@ def is_free(port):
         return True
 
 
+def _claim(port):
+    """Keeps suites that run side by side off the port, also while nothing listens on it."""
+    try:
+        fcntl.lockf(_claims, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+    except (BlockingIOError, PermissionError):
+        return False
+    return True
+
+
 def free_port():
-    """A port nobody listens on, never handed out before by this process."""
+    """A port nobody listens on, never handed out before by this process or another that still runs."""
     highest = _highest()
     for _ in range(10_000):
         port = _random.randint(_LOWEST, highest)
-        if port not in _taken and is_free(port):
+        if port not in _taken and _claim(port) and is_free(port):
             _taken.add(port)
             return port
     raise RuntimeError("no free port between %d and %d" % (_LOWEST, highest))
