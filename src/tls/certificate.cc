@@ -62,7 +62,10 @@ bool IsValidFor(const X509* certificate, const std::string& host) {
 
 std::string CommonName(const X509* certificate) {
   const X509_NAME* subject = X509_get_subject_name(certificate);
-  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  int at = -1;
+  for (int next = -1; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;) {
+    at = next;
+  }
   if (at < 0) return "";
   unsigned char* text = nullptr;
   const int size =

@@ -39,7 +39,8 @@ bool IsValidFor(const X509* certificate, const std::string& host);
 // order.
 std::vector<std::string> Hosts(const X509* certificate);
 
-// Returns the subject's common name, or "" if it has none.
+// Returns the subject's common name, or "" if it has none. Of several, the last one counts, as in
+// etcd: it is the most specific, such as alice in /DC=example/CN=Users/CN=alice.
 std::string CommonName(const X509* certificate);
 
 // Returns when the certificate expires, but no time after the year 2223.
