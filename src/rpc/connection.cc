@@ -10,7 +10,6 @@
 #include "common/check.h"
 #include "common/log.h"
 #include "common/log_pause.h"
-#include "common/percent.h"
 #include "rpc/unpack.h"
 
 namespace raftkv::rpc {
@@ -75,8 +74,10 @@ struct Connection::Callbacks {
     if (stream == nullptr || connection->header_bytes_ > connection->options_.header_bytes_max) {
       return 0;
     }
-    stream->OnField({reinterpret_cast<const char*>(name), name_size},
-                    {reinterpret_cast<const char*>(value), value_size});
+    const std::string_view name_text(reinterpret_cast<const char*>(name), name_size);
+    const std::string_view value_text(reinterpret_cast<const char*>(value), value_size);
+    if (frame->headers.cat != NGHTTP2_HCAT_HEADERS) stream->headers_.Read(name_text, value_text);
+    stream->OnField(name_text, value_text);
     return 0;
   }
 
@@ -93,6 +94,8 @@ struct Connection::Callbacks {
           std::min(Of(self)->header_bytes_, Of(self)->options_.header_bytes_max)));
       if (Of(self)->header_bytes_ > Of(self)->options_.header_bytes_max) {
         stream->Refuse(kResourceExhaustedCode, "the call's metadata is too long");
+      } else if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+        stream->BeginCall();
       } else if (frame->headers.cat != NGHTTP2_HCAT_HEADERS) {
         stream->OnHeaders();
       }
@@ -225,6 +228,21 @@ struct Connection::Callbacks {
 
 // --- Streams ----------------------------------------------------------------------------------
 
+void Stream::BeginCall() {
+  // Other clients than gRPC's would take the usual status, 200, for a success.
+  if (!headers_.has_grpc_content_type) {
+    http_status_ = 415;
+    Finish(kInvalidArgumentCode, "HTTP/2 is for gRPC here: content-type must be application/grpc");
+  } else if (!headers_.is_post) {
+    http_status_ = 405;
+    Finish(kInternalCode, "the method of a gRPC call must be POST", {{"allow", "POST"}});
+  } else if (headers_.encoding == Encoding::kUnknown) {
+    Finish(kUnimplementedCode, "this grpc-encoding is not supported; use gzip, deflate or none");
+  } else {
+    OnHeaders();
+  }
+}
+
 void Stream::Read(std::string_view data) {
   while (!data.empty() && !is_finished()) {
     if (prefix_bytes_ < kPrefixBytes) {
@@ -261,15 +279,18 @@ void Stream::Read(std::string_view data) {
     prefix_bytes_ = 0;
     if (prefix_[0] == 0) {
       OnMessage(std::exchange(arriving_, std::string()));
-    } else {
+    } else if (prefix_[0] == 1) {
       ReadCompressed(std::exchange(arriving_, std::string()));
+    } else {
+      arriving_ = std::string();
+      Refuse(kInternalCode, "the compressed flag of a message is neither 0 nor 1");
     }
   }
 }
 
 void Stream::ReadCompressed(std::string_view packed) {
   const size_t max = std::min(connection_->options_.message_bytes_max, connection_->unpack_budget_);
-  StatusOr<std::string> message = Unpack(packed, max);
+  StatusOr<std::string> message = Unpack(packed, headers_.encoding, max);
   connection_->unpack_budget_ -= message.ok() ? message->size() : max;
   if (message.ok()) {
     OnMessage(*std::move(message));
@@ -424,6 +445,7 @@ bool Connection::Receive() {
       is_open = size.has_value();
       break;
     }
+    if (options_.side == Side::kServer) goaway_filter_.Apply({buffer.data(), *size});
     is_open = nghttp2_session_mem_recv(session_, reinterpret_cast<const uint8_t*>(buffer.data()),
                                        *size) >= 0;
     if (*size < buffer.size()) break;
@@ -492,13 +514,16 @@ bool Connection::Call(Stream* stream, std::string_view path, std::string_view ho
 // Begins the answer to a call. Its messages follow as they are sent.
 void Connection::Respond(Stream* stream) {
   static const nghttp2_nv headers[] = {Field(":status", "200", true),
-                                       Field("content-type", "application/grpc", true)};
+                                       Field("content-type", "application/grpc", true),
+                                       Field("grpc-accept-encoding", kAcceptedEncodings, true)};
   if (stream->is_ended_ && stream->unsent_.empty()) {
     SubmitTrailers(*stream, /*has_headers=*/false);
     return;
   }
   const nghttp2_data_provider messages{{.ptr = stream}, Callbacks::HasMessages};
-  nghttp2_submit_response(session_, stream->id_, headers, std::size(headers), &messages);
+  // Only a client that compresses needs to be told the encodings.
+  const size_t count = std::size(headers) - (stream->headers_.encoding == Encoding::kIdentity);
+  nghttp2_submit_response(session_, stream->id_, headers, count, &messages);
 }
 
 // Ends the answer. If no header fields have been sent, because there is no message, they come with
@@ -510,12 +535,16 @@ void Connection::SubmitTrailers(const Stream& stream, bool has_headers) {
     return;
   }
   std::vector<nghttp2_nv> fields;
+  const std::string http_status = std::to_string(stream.http_status_);
   if (!has_headers) {
-    fields = {Field(":status", "200", true), Field("content-type", "application/grpc", true)};
+    fields = {Field(":status", http_status), Field("content-type", "application/grpc", true)};
+    if (stream.headers_.encoding != Encoding::kIdentity) {
+      fields.push_back(Field("grpc-accept-encoding", kAcceptedEncodings, true));
+    }
   }
   const std::string code = std::to_string(stream.code_);
   fields.push_back(Field("grpc-status", code));
-  const std::string message = PercentEncode(stream.code_message_);
+  const std::string message = EncodeStatusMessage(stream.code_message_);
   if (!message.empty()) fields.push_back(Field("grpc-message", message));
   for (const auto& [name, value] : stream.trailers_) fields.push_back(Field(name, value));
   if (has_headers) {

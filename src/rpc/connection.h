@@ -22,6 +22,8 @@
 #include "common/encoded_message.h"
 #include "rpc/byte_queue.h"
 #include "rpc/byte_stream.h"
+#include "rpc/call_headers.h"
+#include "rpc/goaway_filter.h"
 
 namespace raftkv::rpc {
 
@@ -32,6 +34,7 @@ using Fields = std::vector<std::pair<std::string, std::string>>;
 
 // gRPC's status codes, as far as this library needs them.
 inline constexpr int kOkCode = 0;
+inline constexpr int kInvalidArgumentCode = 3;
 inline constexpr int kResourceExhaustedCode = 8;
 inline constexpr int kUnimplementedCode = 12;
 inline constexpr int kInternalCode = 13;
@@ -82,6 +85,8 @@ class Stream {
  private:
   friend class Connection;
 
+  // Refuses a request that is not gRPC, or has an unknown encoding. Otherwise calls OnHeaders.
+  void BeginCall();
   // Splits `data` into messages.
   void Read(std::string_view data);
   void ReadCompressed(std::string_view packed);
@@ -96,6 +101,7 @@ class Stream {
   Stream* previous_ = nullptr;  // in the connection's list
   Stream* next_ = nullptr;
 
+  CallHeaders headers_;
   // The message that is arriving: its prefix, then its bytes.
   std::string arriving_;
   size_t prefix_bytes_ = 0;
@@ -103,6 +109,7 @@ class Stream {
   unsigned char prefix_[5] = {};
 
   ByteQueue unsent_;
+  int http_status_ = 200;
   int code_ = kOkCode;
   std::string code_message_;
   Fields trailers_;
@@ -183,6 +190,7 @@ class Connection {
 
   const Options options_;
   const std::unique_ptr<ByteStream> bytes_;
+  GoawayFilter goaway_filter_;
   nghttp2_session* session_ = nullptr;
   Stream* first_ = nullptr;
   size_t streams_ = 0;

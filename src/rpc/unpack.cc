@@ -6,10 +6,14 @@
 
 namespace raftkv::rpc {
 
-StatusOr<std::string> Unpack(std::string_view packed, size_t bytes_max) {
-  constexpr int kDetectFormat = 32;
+StatusOr<std::string> Unpack(std::string_view packed, Encoding encoding, size_t bytes_max) {
+  if (encoding != Encoding::kGzip && encoding != Encoding::kDeflate) {
+    return InvalidArgument("a message is compressed, but grpc-encoding is not gzip or deflate");
+  }
+  constexpr int kGzipFormat = 16;
+  const int format = encoding == Encoding::kGzip ? kGzipFormat : 0;
   z_stream zlib{};
-  RAFTKV_CHECK(inflateInit2(&zlib, MAX_WBITS + kDetectFormat) == Z_OK, "out of memory");
+  RAFTKV_CHECK(inflateInit2(&zlib, MAX_WBITS + format) == Z_OK, "out of memory");
   zlib.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));
   zlib.avail_in = static_cast<uInt>(packed.size());
   std::string bytes;
@@ -29,7 +33,7 @@ StatusOr<std::string> Unpack(std::string_view packed, size_t bytes_max) {
         "the compressed messages unpack to too much; send less at once, or don't compress");
   }
   if (!is_whole)
-    return InvalidArgument("a compressed message is damaged, or neither gzip nor deflate");
+    return InvalidArgument("a compressed message is damaged, or not what grpc-encoding says");
   bytes.shrink_to_fit();  // limits on memory count only its size
   return bytes;
 }

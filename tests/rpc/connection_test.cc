@@ -95,7 +95,7 @@ TEST_F(ConnectionTest, AStatusComesWithItsMessageAndTrailers) {
     served(0)->Send({"ignored", {}});
     pipe.Run();
     EXPECT_EQ(call.fields["grpc-status"], "9");
-    EXPECT_EQ(call.fields["grpc-message"], "100%25%20wr%C3%B6ng%0A");
+    EXPECT_EQ(call.fields["grpc-message"], "100%25 wr%C3%B6ng%0A");
     EXPECT_EQ(call.fields["why"], "because");
     EXPECT_EQ(call.messages.size(), has_message ? 1u : 0u);
     EXPECT_TRUE(call.is_closed && served(0)->is_closed);
