@@ -29,10 +29,12 @@ raftkv_library(raftkv_server
     auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/change_waiter.cc api/cluster_api.cc api/contend_call.cc api/election_api.cc api/gate.cc
+    api/field_checks.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
+    grpc/parse_request.cc
     loop/lease_loop.cc loop/raft_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
@@ -44,14 +46,15 @@ raftkv_library(raftkv_server
     snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
+    upkeep/token_use_sync.cc
     upkeep/upkeep.cc upkeep/upkeep_plan.cc
     # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
-    http/json_gateway.cc http/web_page.cc
+    http/json_gateway.cc http/json_request.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
-    nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt)
+    nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 raftkv_binary(raftkvd SOURCES main.cc DEPENDS raftkv_server absl::synchronization raftkv_allocator)

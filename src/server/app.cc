@@ -94,6 +94,7 @@ Status App::Start() {
   RAFTKV_RETURN_IF_ERROR(StartServers());
   raft_loop_->Start(event_loop_.get());
   upkeep_->Start();
+  if (!options_.auth.jwt) token_use_sync_->Start();
   const bool needs_login = recovered_.kv_store->auth_stamp() != 0;
   if (needs_login) ForbidCoreFiles();
   if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
@@ -336,6 +337,7 @@ Status App::StartPeerServer() {
         },
         kMembersTimeout);
   };
+  handlers.token_uses = [this] { return logins_->tokens()->EncodeUses(Tokens::Clock::now()); };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
     api_->maintenance().HashAt(
         static_cast<int64_t>(revision), [this, done](Status status, store::KvStore::Hash&& hash) {
@@ -456,6 +458,7 @@ Status App::Stop() {
   if (upkeep_) upkeep_->Stop();
   if (snapshot_receiver_) snapshot_receiver_->Stop();
   FinishCalls(deadline);
+  if (token_use_sync_) token_use_sync_->Stop();
   // From here on nothing new comes in. The raft loop first: it feeds the others.
   serving_ = nullptr;
   if (snapshot_sender_) snapshot_sender_->Stop();

@@ -31,6 +31,7 @@
 #include "server/upkeep/defragmenter.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
+#include "server/upkeep/token_use_sync.h"
 #include "server/upkeep/upkeep.h"
 #include "store/apply_loop.h"
 #include "store/engine/directory_lock.h"
@@ -83,6 +84,7 @@ class App {
   void StartThreads();
   void MakeRaftLoop();
   void MakeLeaseLoop();
+  void MakeTokenUseSync();
   void MakeUpkeep();
   void MakeReplicaCheck();
   void MakeSessionLimitsRequest();
@@ -142,6 +144,7 @@ class App {
   std::unique_ptr<ReplicaCheck> replica_check_;
   std::unique_ptr<AutoCompactor> auto_compactor_;
   std::unique_ptr<Upkeep> upkeep_;
+  std::unique_ptr<TokenUseSync> token_use_sync_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<PeerService> peer_service_;
   std::unique_ptr<ClientApi> client_api_;

@@ -79,6 +79,7 @@ void App::StartThreads() {
   api_ =
       std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(), recovered_.log.membership);
   lease_loop_->Start();
+  MakeTokenUseSync();
   MakeSessionLimitsRequest();
   MakeUpkeep();
 }
@@ -132,6 +133,21 @@ void App::MakeLeaseLoop() {
   hooks.look_for_leader = [this] { api_->leases().LookForLeader(); };
   lease_loop_ = std::make_unique<LeaseLoop>(options, recovered_.kv_store.get(), apply_loop_.get(),
                                             raft_loop_.get(), transport_.get(), std::move(hooks));
+}
+
+void App::MakeTokenUseSync() {
+  TokenUseSync::Options options{options_.data_dir, options_.auth.token_ttl, options_.cluster_id,
+                                options_.id, peer_certificates_.dialer};
+  options.auth_is_on = [this] { return recovered_.kv_store->auth()->enabled(); };
+  options.other_members = [this] {
+    std::map<NodeId, Url> others;
+    for (const NodeId id : api_->cluster().AppliedConfiguration().All()) {
+      const std::optional<Url> url = transport_->AddressOf(id);
+      if (id != options_.id && url) others.emplace(id, *url);
+    }
+    return others;
+  };
+  token_use_sync_ = std::make_unique<TokenUseSync>(std::move(options), logins_->tokens());
 }
 
 void App::StartSnapshotSender() {

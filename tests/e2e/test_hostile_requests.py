@@ -89,7 +89,8 @@ def test_clients_of_streams_leave_at_once(node):
 def test_lists_in_lists_are_refused_before_they_take_time(node):
     """Protobuf takes them for one list, and goes through all levels for each element."""
     body = '{"success":' + "[" * 350_000 + "{}," * 250_000 + "{}" + "]" * 350_000 + "}"
-    assert "nested too deeply" in ask(node, "/v3/kv/txn", body).json()["error"]
+    assert "can't be a list" in ask(node, "/v3/kv/txn", body).json()["error"]
+    assert "nested too deeply" in ask(node, "/v3/kv/range", body).json()["error"]
 
 
 def test_the_answer_to_head_has_no_body(node):

@@ -7,6 +7,7 @@ raftkv_test(server_test
   DEPENDS raftkv_server raftkv_grpc)
 raftkv_test(server_auth_test
   SOURCES tokens_test.cc jwt_test.cc logins_test.cc recent_logins_test.cc audit_log_test.cc auth_flags_test.cc exposure_test.cc gate_test.cc
+          field_checks_test.cc
   DEPENDS raftkv_server)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc

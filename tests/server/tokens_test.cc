@@ -94,6 +94,25 @@ TEST_F(TokensTest, AreGoodOnOtherMembersForAWhileAfterTheLogin) {
   EXPECT_EQ(CheckAt(301, &restarted).status(), ErrInvalidAuthToken());
 }
 
+TEST_F(TokensTest, AreGoodWhereverTheirLastUseIsKnown) {
+  const std::string idle = tokens_.Make(state_, caller_, login_);
+  EXPECT_TRUE(tokens_.Check(state_, idle, login_).ok());
+  Tokens other(kTtl);
+  EXPECT_TRUE(CheckAt(1, &other).ok());
+  EXPECT_TRUE(CheckAt(200).ok());
+  EXPECT_TRUE(CheckAt(400).ok());
+  const std::string uses = tokens_.EncodeUses(login_ + seconds(400));
+  EXPECT_TRUE(other.AddUses(uses));
+  Tokens third(kTtl);
+  EXPECT_TRUE(third.AddUses(other.EncodeUses(login_ + seconds(500))));
+  EXPECT_EQ(CheckAt(701, &third).status(), ErrInvalidAuthToken()) << "passing it on is no use";
+  EXPECT_EQ(third.EncodeUses(login_ + seconds(701)), "");
+  EXPECT_TRUE(CheckAt(700, &other).ok());
+  EXPECT_EQ(other.Check(state_, idle, login_ + seconds(400)).status(), ErrInvalidAuthToken());
+  EXPECT_FALSE(other.AddUses(uses.substr(1)));
+  EXPECT_FALSE(other.AddUses(std::string(16, '\xff')));
+}
+
 TEST_F(TokensTest, EndWithTheKey) {
   EXPECT_TRUE(CheckAt(1).ok());
   EXPECT_EQ(tokens_.Check(StateWith("another"), token_, login_).status(), ErrInvalidAuthToken());

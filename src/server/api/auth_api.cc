@@ -26,15 +26,20 @@ template <typename Response>
 void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
                                  const std::string& password, std::string* hash,
                                  const RequestContext& context, Done<Response> done) {
-  logins_->Hash(password, [this, change, hash, context,
-                           done = std::move(done)](StatusOr<std::string> result) {
+  auto with_hash = [this, change, hash, context,
+                    done = std::move(done)](StatusOr<std::string> result) {
     if (!result.ok()) {
       done(result.status(), {});
       return;
     }
     *hash = *std::move(result);
     Change(*change, context, done);
-  });
+  };
+  if (hash->empty()) {
+    logins_->Hash(password, std::move(with_hash));
+  } else {
+    with_hash(DecodePasswordHash(*hash));
+  }
 }
 
 template <typename Response>
@@ -128,9 +133,7 @@ void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,
 
 void AuthApi::UserAdd(etcdserverpb::AuthUserAddRequest request, const RequestContext& context,
                       Done<etcdserverpb::AuthUserAddResponse> done) {
-  const std::string password =
-      request.options().no_password() ? "" : std::exchange(*request.mutable_password(), {});
-  request.clear_password();
+  const std::string password = std::exchange(*request.mutable_password(), {});
   auto change = std::make_shared<rights::Change>();
   change->mutable_user_add()->Swap(&request);
   std::string* const hash = change->mutable_user_add()->mutable_hashedpassword();

@@ -64,7 +64,7 @@ class AuthApi {
   template <typename Response>
   void Change(const rights::Change& change, const RequestContext& context, Done<Response> done);
   // Writes the hash of `password` to `hash`, which is a field of `change`, and then makes the
-  // change.
+  // change. If the client has sent a hash in that field, it is decoded and used instead.
   template <typename Response>
   void ChangeWithPassword(std::shared_ptr<rights::Change> change, const std::string& password,
                           std::string* hash, const RequestContext& context, Done<Response> done);

@@ -125,11 +125,18 @@ void ElectionApi::Proclaim(v3electionpb::ProclaimRequest request, const RequestC
     done(ErrNoLeaderGiven(), {});
     return;
   }
+  // The compare would hold for a key that does not exist, and the put would create it.
+  if (request.leader().rev() == 0) {
+    done(ErrNotElected(), {});
+    return;
+  }
   TxnRequest change = IfLeads(request.leader());
   auto* put = change.add_success()->mutable_request_put();
   put->set_key(request.leader().key());
   put->set_value(std::move(*request.mutable_value()));
   put->set_lease(request.leader().lease());
+  // A key that lost its lease would lead forever.
+  put->set_ignore_lease(request.leader().lease() == 0);
   parts_->Txn(std::move(change), context,
               [done = std::move(done)](const Status& status, TxnResponse&& changed) {
                 if (!status.ok() || !changed.succeeded()) {

@@ -4,6 +4,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "server/api/field_checks.h"
 #include "server/config/options.h"
 
 namespace raftkv::server {
@@ -64,6 +65,10 @@ void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/,
 
 void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
                            Done<etcdserverpb::AlarmResponse> done) {
+  if (raftkv::Status status = CheckFields(request, parts_.store->Alarms()); !status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
   if (request.action() != etcdserverpb::AlarmRequest::GET) {
     Done<etcdserverpb::AlarmResponse> refresh_first = [this, done = std::move(done)](
                                                           raftkv::Status status,
@@ -74,12 +79,12 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
     parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(refresh_first));
     return;
   }
-  parts_.raft_loop->ReadBarrier([this, done = std::move(done)](raftkv::Status status) {
+  parts_.raft_loop->ReadBarrier([this, request, done = std::move(done)](raftkv::Status status) {
     etcdserverpb::AlarmResponse response;
     parts_.path->FillHeader(response.mutable_header());
     response.mutable_header()->set_revision(parts_.store->revision());
     for (etcdserverpb::AlarmMember& alarm : parts_.store->Alarms()) {
-      *response.add_alarms() = std::move(alarm);
+      if (AsksForAlarm(request, alarm)) *response.add_alarms() = std::move(alarm);
     }
     done(std::move(status), std::move(response));
   });

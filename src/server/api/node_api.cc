@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/api/field_checks.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -68,6 +70,12 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
         if (!call->Read(&request)) {
           call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
           return;
+        }
+        if constexpr (requires { CheckFields(request); }) {
+          if (Status status = CheckFields(request); !status.ok()) {
+            call->Finish(status, nullptr);
+            return;
+          }
         }
         gate_.Pass<Response>(call, kind, std::move(request), serve);
       }};
@@ -199,8 +207,16 @@ Methods NodeApi::MakeMethods() {
 // piece.
 void NodeApi::Snapshot(ServerCall* call) {
   const CallKind kind{"/etcdserverpb.Maintenance/Snapshot"};
+  const auto request = std::make_shared<etcdserverpb::SnapshotRequest>();
+  Status valid = path_.CheckLeader(call->context);
+  if (valid.ok() && !call->Read(request.get())) {
+    valid = {Code::kInternal, "raftkv: the request is not a valid message"};
+  }
+  if (!valid.ok()) {
+    call->Finish(valid, nullptr);
+    return;
+  }
   call->ReadCredentials();
-  const auto request = std::make_shared<const etcdserverpb::SnapshotRequest>();
   gate_.Admit(&call->context, request, [=, this](const Status& admitted) {
     gate_.Audit(kind, call->context, "", admitted);
     if (!admitted.ok()) {

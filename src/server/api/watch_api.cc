@@ -8,6 +8,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/random_id.h"
+#include "server/api/field_checks.h"
 
 namespace raftkv::server {
 namespace {
@@ -31,7 +32,7 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
     if (call_->Parse(&request)) {
       api_->mailbox_.Push(Requested{this, std::move(request)});
     } else {
-      api_->mailbox_.Push(Closed{this, InvalidArgument("raftkv: not a valid WatchRequest")});
+      api_->mailbox_.Push(Closed{this, {Code::kInternal, "raftkv: not a valid WatchRequest"}});
     }
   }
   void OnWritten() override { api_->mailbox_.Push(Written{this}); }
@@ -166,8 +167,8 @@ void WatchApi::HandleRequest(Requested&& item) {
   }
   // They have yet to be looked at for this watch, also if authentication is off now.
   if (item.request.has_create_request()) client->rights = nullptr;
-  Status refused;
-  if (item.request.has_create_request() && !parts_.gate->is_open()) {
+  Status refused = CheckFields(item.request.create_request());
+  if (refused.ok() && item.request.has_create_request() && !parts_.gate->is_open()) {
     const etcdserverpb::WatchCreateRequest& create = item.request.create_request();
     refused = parts_.gate->Decide(&client->context, create);
     if (!refused.ok() && !item.caught_up) {

@@ -10,13 +10,16 @@
 #include <openssl/rsa.h>
 
 #include <algorithm>
+#include <cmath>
 #include <fstream>
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "common/etcd_errors.h"
+#include "common/log.h"
 #include "server/auth/base64url.h"
 #include "tls/certificate.h"
 #include "tls/pem.h"
@@ -38,6 +41,8 @@ using nlohmann::json;
 
 constexpr double kRevisionsEnd = 0x1p64;  // a larger number is no revision, and has no uint64_t
 constexpr size_t kKnownTokensMax = 10'000;
+// How far the clock of a program that issues tokens may be ahead of this member's.
+constexpr auto kIssuerClockLead = std::chrono::minutes(1);
 
 StatusOr<std::string> ReadKeyFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
@@ -80,6 +85,22 @@ const unsigned char* Bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
+// Reads a public key, or takes it from a certificate as etcd does. Returns null if there is none.
+tls::KeyPtr ParsePublicKey(const std::string& pem) {
+  const auto no_password = [](char*, int, int, void*) { return 0; };
+  tls::KeyPtr key(PEM_read_bio_PUBKEY(tls::ReadFrom(pem).get(), nullptr, no_password, nullptr));
+  if (key != nullptr) return key;
+  const StatusOr<std::vector<tls::X509Ptr>> chain = tls::ParseCertificates(pem);
+  return tls::KeyPtr(chain.ok() ? X509_get_pubkey(chain->front().get()) : nullptr);
+}
+
+// Converts the seconds since 1970 in a claim to a time.
+Jwt::Clock::time_point TimeOfClaim(double seconds) {
+  constexpr double kFarAway = 4e9;  // a clock can't count to more, and this is the year 2096
+  return Jwt::Clock::time_point(
+      std::chrono::seconds(static_cast<int64_t>(std::clamp(seconds, 0.0, kFarAway))));
+}
+
 }  // namespace
 
 // The keys, and how they sign.
@@ -98,6 +119,10 @@ class Jwt::Key {
         return InvalidArgument("--auth-token: " + method->name + " needs priv-key, the secret");
       }
       RAFTKV_ASSIGN_OR_RETURN(key->secret_, ReadKeyFile(options.private_key_file));
+      if (!options.public_key_file.empty() && options.public_key_file != options.private_key_file) {
+        LogWarning("--auth-token: pub-key is not used, because {} checks tokens with priv-key",
+                   method->name);
+      }
       return key;
     }
     if (!options.private_key_file.empty()) {
@@ -108,6 +133,13 @@ class Jwt::Key {
     }
     if (key->private_ == nullptr && key->public_ == nullptr) {
       return InvalidArgument("--auth-token: jwt needs priv-key or pub-key, a file in PEM");
+    }
+    // The member would refuse every token that it issues.
+    if (key->private_ != nullptr && key->public_ != nullptr &&
+        EVP_PKEY_eq(key->private_.get(), key->public_.get()) != 1) {
+      return InvalidArgument("--auth-token: pub-key " + options.public_key_file +
+                             " does not match priv-key " + options.private_key_file +
+                             "; give the two keys of one pair, or priv-key alone");
     }
     return key;
   }
@@ -122,7 +154,7 @@ class Jwt::Key {
     EVP_PKEY_CTX* details = nullptr;
     size_t size = 0;
     if (EVP_DigestSignInit(context.get(), &details, method_.digest, nullptr, private_.get()) != 1 ||
-        !Configure(details) ||
+        !Configure(details, RSA_PSS_SALTLEN_DIGEST) ||
         EVP_DigestSign(context.get(), nullptr, &size, Bytes(content), content.size()) != 1) {
       return "";
     }
@@ -146,8 +178,9 @@ class Jwt::Key {
         EVP_MD_CTX_new());
     EVP_PKEY_CTX* details = nullptr;
     EVP_PKEY* key = public_ != nullptr ? public_.get() : private_.get();
+    // Any length of salt is accepted, as in etcd: some libraries sign with the longest.
     return EVP_DigestVerifyInit(context.get(), &details, method_.digest, nullptr, key) == 1 &&
-           Configure(details) &&
+           Configure(details, RSA_PSS_SALTLEN_AUTO) &&
            EVP_DigestVerify(context.get(), Bytes(bytes), bytes.size(), Bytes(content),
                             content.size()) == 1;
   }
@@ -159,19 +192,20 @@ class Jwt::Key {
     const tls::BioPtr in(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
     const auto no_password = [](char*, int, int, void*) { return 0; };
     tls::KeyPtr key(is_private ? PEM_read_bio_PrivateKey(in.get(), nullptr, no_password, nullptr)
-                               : PEM_read_bio_PUBKEY(in.get(), nullptr, no_password, nullptr));
+                               : ParsePublicKey(text).release());
     const bool fits =
         key != nullptr && EVP_PKEY_base_id(key.get()) == method.type &&
         (method.ec_bytes == 0 || (EVP_PKEY_bits(key.get()) + 7) / 8 == method.ec_bytes);
     if (fits) return key;
     return InvalidArgument("--auth-token: " + path + " is no " +
-                           (is_private ? "private" : "public") + " key in PEM for " + method.name);
+                           (is_private ? "private key" : "public key or certificate") +
+                           " in PEM for " + method.name);
   }
 
-  bool Configure(EVP_PKEY_CTX* details) const {
+  bool Configure(EVP_PKEY_CTX* details, int salt_length) const {
     return !method_.is_pss ||
            (EVP_PKEY_CTX_set_rsa_padding(details, RSA_PKCS1_PSS_PADDING) == 1 &&
-            EVP_PKEY_CTX_set_rsa_pss_saltlen(details, RSA_PSS_SALTLEN_DIGEST) == 1);
+            EVP_PKEY_CTX_set_rsa_pss_saltlen(details, salt_length) == 1);
   }
 
   std::string Mac(std::string_view content) const {
@@ -237,7 +271,7 @@ StatusOr<std::string> Jwt::Make(const Claims& claims, Clock::time_point now) con
   const json header{{"alg", key_->method()}, {"typ", "JWT"}};
   const json body{{"username", claims.user},
                   {"revision", claims.revision},
-                  {"exp", Clock::to_time_t(now + options_.ttl)}};
+                  {"exp", Clock::to_time_t(now) + options_.ttl.count()}};
   const std::string content = ToBase64Url(header.dump()) + '.' + ToBase64Url(body.dump());
   const std::string signature = key_->Sign(content);
   if (signature.empty()) return Status(Code::kInternal, "raftkv: can't sign a token");
@@ -248,11 +282,11 @@ StatusOr<Jwt::Claims> Jwt::Check(const std::string& token, Clock::time_point now
   {
     std::lock_guard lock(mutex_);
     if (const auto it = known_.find(token); it != known_.end()) {
-      return it->second.expiry > now ? StatusOr<Claims>(it->second) : ErrInvalidAuthToken();
+      return it->second.IsValidAt(now) ? StatusOr<Claims>(it->second) : ErrInvalidAuthToken();
     }
   }
   RAFTKV_ASSIGN_OR_RETURN(const Claims claims, Open(token));
-  if (claims.expiry <= now) return ErrInvalidAuthToken();
+  if (!claims.IsValidAt(now)) return ErrInvalidAuthToken();
   std::lock_guard lock(mutex_);
   if (known_.size() >= kKnownTokensMax) known_.clear();
   known_.emplace(token, claims);
@@ -277,6 +311,8 @@ StatusOr<Jwt::Claims> Jwt::Open(const std::string& token) const {
       !key_->IsSignatureOf(*signature, std::string_view(token).substr(0, second))) {
     return ErrInvalidAuthToken();
   }
+  // It lists extensions that the receiver must understand, and we know none (RFC 7515, 4.1.11).
+  if (fields.contains("crit")) return ErrInvalidAuthToken();
   const json claims = parse(*body);
   if (!claims.is_object()) return ErrInvalidAuthToken();
   const json user = claims.value("username", json());
@@ -287,10 +323,13 @@ StatusOr<Jwt::Claims> Jwt::Open(const std::string& token) const {
       !expiry.is_number() || expiry.get<double>() < 0) {
     return ErrInvalidAuthToken();
   }
-  constexpr double kFarAway = 4e9;  // a clock can't count to more, and this is the year 2096
-  const auto seconds = static_cast<int64_t>(std::min(expiry.get<double>(), kFarAway));
+  const json not_before = claims.value("nbf", json(0));
+  const json issued = claims.value("iat", json(0));
+  if (!not_before.is_number() || !issued.is_number()) return ErrInvalidAuthToken();
   return Claims{user.get<std::string>(), revision.get<uint64_t>(),
-                Clock::time_point(std::chrono::seconds(seconds))};
+                TimeOfClaim(expiry.get<double>()),
+                std::max(TimeOfClaim(std::ceil(not_before.get<double>())),
+                         TimeOfClaim(issued.get<double>()) - kIssuerClockLead)};
 }
 
 }  // namespace raftkv::server

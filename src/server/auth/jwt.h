@@ -16,7 +16,7 @@ namespace raftkv::server {
 struct JwtOptions {
   std::string sign_method;       // e.g. RS256
   std::string private_key_file;  // empty: tokens are only checked
-  std::string public_key_file;
+  std::string public_key_file;   // a key or a certificate
   std::chrono::seconds ttl{300};
 };
 
@@ -29,18 +29,21 @@ class Jwt {
     std::string user;
     uint64_t revision = 0;  // the auth revision at the login
     Clock::time_point expiry = {};
+    Clock::time_point valid_from = {};  // by the claims nbf and iat
+
+    bool IsValidAt(Clock::time_point now) const { return valid_from <= now && now < expiry; }
   };
 
   // Reads the keys. Returns kInvalidArgument if a key is missing or does not fit the signing
-  // method.
+  // method, or if the two keys are not a pair.
   static StatusOr<std::unique_ptr<Jwt>> Open(const JwtOptions& options);
   ~Jwt();
 
-  // Returns a signed token that expires `ttl` from now; `claims.expiry` is ignored. Returns
-  // kFailedPrecondition without a private key.
+  // Returns a signed token that expires `ttl` from now; the times in `claims` are ignored.
+  // Returns kFailedPrecondition without a private key.
   StatusOr<std::string> Make(const Claims& claims, Clock::time_point now) const;
   // Returns the claims of a token, or ErrInvalidAuthToken if the token was not signed with the key
-  // and the method, has expired, or names no user.
+  // and the method, has expired, is not valid yet, or names no user.
   StatusOr<Claims> Check(const std::string& token, Clock::time_point now) const;
 
  private:

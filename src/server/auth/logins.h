@@ -56,6 +56,9 @@ class Logins {
   // Ends everything that still waits with ErrStopped. Idempotent.
   void Stop();
 
+  // Returns what makes and checks simple tokens.
+  Tokens* tokens() { return &tokens_; }
+
   // Returns how many passwords were checked with bcrypt.
   uint64_t comparisons() const { return comparisons_.load(); }
 

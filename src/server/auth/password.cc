@@ -1,10 +1,13 @@
 #include "server/auth/password.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <crypt.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
 #include <memory>
+#include <string_view>
 
 namespace raftkv::server {
 namespace {
@@ -20,7 +23,38 @@ std::string Crypt(const std::string& password, const char* setting) {
   return result;
 }
 
+// A hash is "$2a$", "$2b$" or "$2y$", two digits for the cost, "$", 22 characters of salt and 31 of
+// digest.
+bool IsBcryptHash(std::string_view hash) {
+  constexpr std::string_view kAlphabet =
+      "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+  constexpr size_t kSaltBegin = 7;
+  constexpr size_t kSaltEnd = 29;
+  constexpr size_t kSize = 60;
+  if (hash.size() != kSize || hash.find_first_not_of(kAlphabet, kSaltBegin) != hash.npos) {
+    return false;
+  }
+  const std::string_view version = hash.substr(0, 4);
+  if (version != "$2a$" && version != "$2b$" && version != "$2y$") return false;
+  if (!absl::ascii_isdigit(hash[4]) || !absl::ascii_isdigit(hash[5]) || hash[6] != '$') {
+    return false;
+  }
+  const int cost = (hash[4] - '0') * 10 + (hash[5] - '0');
+  // The unused bits at the ends of salt and digest must be 0, or IsPassword would never match.
+  return cost >= kBcryptCostMin && cost <= kBcryptCostMax &&
+         kAlphabet.find(hash[kSaltEnd - 1]) % 16 == 0 && kAlphabet.find(hash.back()) % 4 == 0;
+}
+
 }  // namespace
+
+StatusOr<std::string> DecodePasswordHash(const std::string& base64) {
+  std::string hash;
+  if (absl::Base64Unescape(base64, &hash)) {
+    absl::StripTrailingAsciiWhitespace(&hash);  // as left by `echo HASH | base64`
+    if (IsBcryptHash(hash)) return hash;
+  }
+  return InvalidArgument("raftkv: hashedPassword must be a bcrypt hash, encoded in base64");
+}
 
 bool WouldBeCut(const std::string& password) {
   return password.size() > kPasswordBytesMax || password.find('\0') != std::string::npos;

@@ -17,6 +17,10 @@ inline constexpr int kBcryptCostDefault = 10;
 // 72 bytes or a zero byte, because bcrypt would ignore a part of it. Thread-safe.
 StatusOr<std::string> HashPassword(const std::string& password, int cost);
 
+// Returns the hash in a request's hashedPassword, which is a bcrypt hash in base64, as in etcd.
+// Returns kInvalidArgument for anything else, because no password would match it.
+StatusOr<std::string> DecodePasswordHash(const std::string& base64);
+
 // Returns whether bcrypt would ignore a part of the password. No user can have such a password.
 bool WouldBeCut(const std::string& password);
 

@@ -49,10 +49,9 @@ StatusOr<Tokens::Known> Tokens::Open(const std::string& key, const std::string& 
   uint64_t seconds = 0;
   Known known;
   if (!ConsumeByte(&content, &version) || version != kVersion ||
-      !ConsumeBigEndian64(&content, &seconds) || content.size() < kNonceBytes) {
+      !ConsumeBigEndian64(&content, &seconds) || !ConsumeBigEndian64(&content, &known.nonce)) {
     return ErrInvalidAuthToken();
   }
-  content.remove_prefix(kNonceBytes);
   if (!ConsumeVarint(&content, &known.caller.credential)) return ErrInvalidAuthToken();
   known.caller.user = content;
   known.last_used = Clock::time_point(std::chrono::seconds(seconds));
@@ -69,16 +68,57 @@ StatusOr<store::Caller> Tokens::Check(const store::AuthState& state, const std::
   auto it = known_.find(token);
   if (it == known_.end()) {
     RAFTKV_ASSIGN_OR_RETURN(const Known known, Open(key_, token));
-    if (now - known.last_used > ttl_) return ErrInvalidAuthToken();
+    if (HasExpired(known, now)) return ErrInvalidAuthToken();
     Remember(token, known, now);
     it = known_.find(token);
     if (it == known_.end()) return known.caller;  // there was no room
-  } else if (now - it->second.last_used > ttl_) {
+  } else if (HasExpired(it->second, now)) {
     known_.erase(it);
     return ErrInvalidAuthToken();
   }
   it->second.last_used = now;
   return it->second.caller;
+}
+
+bool Tokens::HasExpired(const Known& known, Clock::time_point now) const {
+  if (now - known.last_used <= ttl_) return false;
+  const auto use = uses_.find(known.nonce);
+  return use == uses_.end() || now - use->second > ttl_;
+}
+
+// For each token: u64 nonce, u64 milliseconds since 1970.
+std::string Tokens::EncodeUses(Clock::time_point now) {
+  std::lock_guard lock(mutex_);
+  for (const auto& [token, known] : known_) {
+    if (now - known.last_used > ttl_) continue;
+    Clock::time_point& last_used = uses_[known.nonce];
+    last_used = std::max(last_used, known.last_used);
+  }
+  std::erase_if(uses_, [&](const auto& use) { return now - use.second > ttl_; });
+  std::string encoded;
+  for (const auto& [nonce, last_used] : uses_) {
+    const auto ms = std::chrono::floor<std::chrono::milliseconds>(last_used.time_since_epoch());
+    AppendBigEndian64(&encoded, nonce);
+    AppendBigEndian64(&encoded, static_cast<uint64_t>(ms.count()));
+  }
+  return encoded;
+}
+
+bool Tokens::AddUses(std::string_view encoded) {
+  constexpr auto kLatest = std::chrono::floor<std::chrono::milliseconds>(Clock::duration::max());
+  std::lock_guard lock(mutex_);
+  while (!encoded.empty()) {
+    uint64_t nonce = 0;
+    uint64_t ms = 0;
+    if (!ConsumeBigEndian64(&encoded, &nonce) || !ConsumeBigEndian64(&encoded, &ms) ||
+        ms > static_cast<uint64_t>(kLatest.count())) {
+      return false;
+    }
+    if (uses_.size() >= kKnownMax && !uses_.contains(nonce)) continue;
+    Clock::time_point& last_used = uses_[nonce];
+    last_used = std::max(last_used, Clock::time_point(std::chrono::milliseconds(ms)));
+  }
+  return true;
 }
 
 void Tokens::Remember(const std::string& token, const Known& known, Clock::time_point now) {

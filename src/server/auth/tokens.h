@@ -4,7 +4,8 @@
 // A token names its user and is signed with a key that all members share. So it works on every
 // member, also after a restart, and a login writes nothing to the log. It becomes invalid when the
 // user gets a new password or is deleted, when authentication is turned off, or when it has not
-// been used for a while.
+// been used for a while. Members tell each other which tokens are in use, and remember that across
+// restarts (server/upkeep/token_use_sync.h).
 #pragma once
 
 #include <chrono>
@@ -25,8 +26,8 @@ class Tokens {
  public:
   using Clock = std::chrono::system_clock;
 
-  // Sets the lifetime of tokens. A token is valid for `ttl` after the login and, on each member,
-  // for `ttl` after it was last used there.
+  // Sets the lifetime of tokens. A token is valid for `ttl` after the login, and for `ttl` after
+  // the last use that this object knows of.
   explicit Tokens(std::chrono::milliseconds ttl) : ttl_(ttl) {}
 
   // Returns a new token for a user who has logged in.
@@ -38,14 +39,23 @@ class Tokens {
   StatusOr<store::Caller> Check(const store::AuthState& state, const std::string& token,
                                 Clock::time_point now);
 
+  // Returns the last use of each token that has not expired, for AddUses on another member or after
+  // a restart. Tokens are named by a random part of them, with which nobody can log in.
+  std::string EncodeUses(Clock::time_point now);
+  // Takes note of the uses in a result of EncodeUses. Returns false if `encoded` is malformed.
+  bool AddUses(std::string_view encoded);
+
  private:
   struct Known {
     store::Caller caller;
+    uint64_t nonce = 0;
     Clock::time_point last_used;
   };
 
   // Reads a token and checks its signature.
   static StatusOr<Known> Open(const std::string& key, const std::string& token);
+  // Needs mutex_.
+  bool HasExpired(const Known& known, Clock::time_point now) const;
   void Remember(const std::string& token, const Known& known, Clock::time_point now);
 
   const std::chrono::milliseconds ttl_;
@@ -53,6 +63,8 @@ class Tokens {
   std::string key_;                               // the key that signed the tokens in known_
   std::unordered_map<std::string, Known> known_;  // valid tokens that were used here
   Clock::time_point last_sweep_;
+  // The last uses that AddUses or EncodeUses has seen, by the token's nonce.
+  std::unordered_map<uint64_t, Clock::time_point> uses_;
 };
 
 }  // namespace raftkv::server

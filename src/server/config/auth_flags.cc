@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <map>
 
 #include "common/url.h"
 #include "server/config/duration.h"
@@ -14,10 +15,14 @@ StatusOr<JwtOptions> ReadJwt(const std::string& text) {
   JwtOptions jwt;
   std::vector<std::string> parts = SplitCommas(text);
   parts.erase(parts.begin());
+  std::map<std::string, std::string> given;
   for (const std::string& part : parts) {
     const size_t equals = std::min(part.find('='), part.size());
     const std::string name = part.substr(0, equals);
     std::string value = part.substr(std::min(equals + 1, part.size()));
+    if (given.emplace(name, value).first->second != value) {
+      return InvalidArgument("--auth-token: " + name + " is given twice; remove one");
+    }
     if (name == "sign-method") {
       jwt.sign_method = value;
     } else if (name == "priv-key") {

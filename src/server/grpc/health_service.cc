@@ -22,9 +22,9 @@ class HealthService::Watcher final : public StreamCall::Handler,
     call_->StartRead();
   }
 
-  void End() {
+  void End(const Status& status = {Code::kCancelled, "the watch has ended"}) {
     std::lock_guard lock(mutex_);
-    if (!std::exchange(finished_, true)) call_->Finish({Code::kCancelled, "the watch has ended"});
+    if (!std::exchange(finished_, true)) call_->Finish(status);
   }
 
   // Sends the status, unless the client knows it.
@@ -38,7 +38,11 @@ class HealthService::Watcher final : public StreamCall::Handler,
   // StreamCall::Handler
   void OnRead(bool ok) override {
     grpc::health::v1::HealthCheckRequest request;
-    bool ended = !ok || !call_->Parse(&request);
+    if (ok && !call_->Parse(&request)) {
+      End({Code::kInternal, "raftkv: not a HealthCheckRequest"});
+      return;
+    }
+    bool ended = !ok;
     service_ = request.service();
     {
       std::lock_guard lock(health_->mutex_);
@@ -90,7 +94,7 @@ void HealthService::AddTo(Methods* methods) {
       {.path = "/grpc.health.v1.Health/Check", .serve = [this](ServerCall* call) {
          grpc::health::v1::HealthCheckRequest request;
          if (!call->Read(&request)) {
-           call->Finish(InvalidArgument("raftkv: not a HealthCheckRequest"), nullptr);
+           call->Finish({Code::kInternal, "raftkv: not a HealthCheckRequest"}, nullptr);
            return;
          }
          Response response;

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "server/grpc/parse_request.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -101,10 +102,9 @@ class MethodServer::Incoming final : public rpc::Stream {
       } else {
         unknown_path_ = value;
       }
-    } else if (name == "content-type") {
-      is_grpc_ = value.starts_with("application/grpc");
     } else if (name == "grpc-timeout") {
       fields_.timeout = ParseTimeout(value);
+      if (!fields_.timeout) has_malformed_timeout_ = true;
     } else if (name == "hasleader") {
       fields_.requires_leader = value == "true";
     } else if (name == kForwardedMeta) {
@@ -144,7 +144,7 @@ class MethodServer::Incoming final : public rpc::Stream {
   const std::shared_ptr<const rpc::Caller> caller_;
   const Method* method_ = nullptr;
   std::string unknown_path_;
-  bool is_grpc_ = false;
+  bool has_malformed_timeout_ = false;
   bool has_begun_ = false;
   CallFields fields_;
   Served* served_ = nullptr;
@@ -193,9 +193,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
     if (!kept_request_) return {};
     return {stream_->fields().Token(), stream_->recent_logins()};
   }
-  bool Read(Message* request) override {
-    return request->ParseFromArray(request_.data(), static_cast<int>(request_.size()));
-  }
+  bool Read(Message* request) override { return ParseGrpcRequest(request_, request); }
 
  protected:
   // Ends the call. On the loop's thread.
@@ -308,7 +306,10 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     }
     if (context.deadline != std::chrono::system_clock::time_point::max()) {
       const auto left = context.deadline - std::chrono::system_clock::now();
-      timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] { Leave(); });
+      timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] {
+        has_expired_ = true;
+        Leave();
+      });
     }
     context.credentials = stream_->MakeCredentials();
     method.serve_stream(this);
@@ -356,7 +357,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     loop_->CancelTimer(read_timer_);
     read_timer_ = loop_->SetTimer({}, [this] { TellRead(); });
   }
-  bool Parse(Message* request) override { return request->ParseFromString(request_); }
+  bool Parse(Message* request) override { return ParseGrpcRequest(request_, request); }
   void StartWrite(EncodedMessage message) override {
     if (finishing_) return;
     loop_->Post([this, message = std::move(message)] {
@@ -373,10 +374,13 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     // Never at once: the caller may still use the call.
     loop_->Post([this, status] {
       finished_ = true;
-      if (stream_ != nullptr) {
-        FinishStream(status, stream_);
-      } else {
+      if (stream_ == nullptr) {
         End();
+      } else if (has_expired_ && status.code() == Code::kCancelled) {
+        // Methods can't tell a deadline from a client that has gone.
+        FinishStream({Code::kDeadlineExceeded, "context deadline exceeded"}, stream_);
+      } else {
+        FinishStream(status, stream_);
       }
     });
   }
@@ -430,6 +434,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   bool telling_ = false;
   bool writing_ = false;
   bool left_ = false;
+  bool has_expired_ = false;
   // Finish has been called. No more tasks may be posted: they could run after the call is deleted.
   std::atomic<bool> finishing_{false};
   bool finished_ = false;
@@ -437,8 +442,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
 void MethodServer::Incoming::OnHeaders() {
   has_begun_ = true;
-  if (!is_grpc_) {
-    Cancel();
+  if (has_malformed_timeout_) {
+    Finish(rpc::kInternalCode, "malformed grpc-timeout: it is a number and one of HMSmun");
     return;
   }
   if (method_ == nullptr) {

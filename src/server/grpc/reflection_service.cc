@@ -63,7 +63,7 @@ class ReflectionService::Stream final : public StreamCall::Handler {
     if (!ok) {
       End(Status::Ok());
     } else if (!call_->Parse(&request)) {
-      End(InvalidArgument("raftkv: not a ServerReflectionRequest"));
+      End({Code::kInternal, "raftkv: not a ServerReflectionRequest"});
     } else {
       call_->StartWrite(Encode(service_->Answer(request)));
     }

@@ -24,6 +24,8 @@ StatusOr<Target> ParseTarget(std::string_view raw) {
     const auto name = PercentDecode(pair.substr(0, equals));
     const auto value = PercentDecode(equals < pair.size() ? pair.substr(equals + 1) : "");
     if (!name || !value) return malformed;
+    const auto earlier = target.query.find(*name);
+    if (earlier != target.query.end() && earlier->second != *value) target.ambiguous = *name;
     target.query[*name] = *value;
   }
   return target;
@@ -36,7 +38,8 @@ Status RefuseUnknownParameters(const Target& target,
       return {Code::kInvalidArgument, "unknown query parameter '" + name + "'"};
     }
   }
-  return Status::Ok();
+  if (target.ambiguous.empty()) return Status::Ok();
+  return InvalidArgument("query parameter '" + target.ambiguous + "' is given twice");
 }
 
 std::string TextParameter(const Target& target, const std::string& name) {

@@ -17,12 +17,14 @@ namespace raftkv::server {
 struct Target {
   std::string path;
   std::map<std::string, std::string> query;  // a repeated parameter keeps its last value
+  std::string ambiguous;  // the name of a parameter that is repeated with another value, or ""
 };
 
 // Decodes a request's target. Returns kInvalidArgument if its percent-encoding is malformed.
 StatusOr<Target> ParseTarget(std::string_view raw);
 
 // --- Query parameters. kInvalidArgument says which one is wrong. ---
+// Refuses parameters that would be ignored: unknown ones, and one that has several values.
 Status RefuseUnknownParameters(const Target& target, std::initializer_list<std::string_view> known);
 // Returns the parameter's text, or "" if the parameter is absent.
 std::string TextParameter(const Target& target, const std::string& name);

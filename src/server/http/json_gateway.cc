@@ -18,6 +18,7 @@
 #include "common/check.h"
 #include "server/api/local_stream.h"
 #include "server/http/http_target.h"
+#include "server/http/json_request.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -105,36 +106,6 @@ std::string ToJson(const Message& message) {
   const auto status = google::protobuf::util::MessageToJsonString(message, &text, options);
   RAFTKV_CHECK(status.ok(), "an answer has no JSON form: " + status.ToString());
   return text;
-}
-
-// Returns whether objects and lists are nested deeper than in any request. Protobuf has no limit
-// for lists, and needs time for each level at each element.
-bool IsTooDeep(std::string_view text) {
-  constexpr int kDepthMax = 128;
-  int depth = 0;
-  char quote = 0;  // that began the string we are in; protobuf takes both kinds
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (quote != 0) {
-      if (c == '\\') ++i;
-      if (c == quote) quote = 0;
-    } else if (c == '"' || c == '\'') {
-      quote = c;
-    } else if (c == '[' || c == '{') {
-      if (++depth > kDepthMax) return true;
-    } else if (c == ']' || c == '}') {
-      --depth;
-    }
-  }
-  return false;
-}
-
-Status ParseJson(const std::string& text, Message* message) {
-  if (IsTooDeep(text)) return InvalidArgument("raftkv: the request is nested too deeply");
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const auto status = google::protobuf::util::JsonStringToMessage(text, message, options);
-  return status.ok() ? Status::Ok() : InvalidArgument(std::string(status.message()));
 }
 
 // Cuts a body into its JSON values, which need nothing between them.
@@ -259,7 +230,7 @@ class JsonCall final : public ServerCall {
   explicit JsonCall(const std::string* body) : body_(body) {}
 
   bool Read(Message* request) override {
-    malformed_ = ParseJson(body_->empty() ? "{}" : *body_, request);
+    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request);
     return malformed_.ok();
   }
   bool Write(const Message&) override { return false; }
@@ -384,9 +355,12 @@ class StreamAnswer final : public HttpStream {
     std::vector<std::unique_ptr<Message>> requests;
     Status status = context.ok() ? values.status() : context.status();
     if (status.ok() && values->empty()) values->push_back("{}");
+    if (status.ok() && values->size() > 1 && !described->client_streaming()) {
+      status = InvalidArgument("raftkv: this call takes one request, but the body holds several");
+    }
     for (size_t i = 0; status.ok() && i < values->size(); ++i) {
       requests.emplace_back(New(described->input_type()));
-      status = ParseJson((*values)[i], requests.back().get());
+      status = ParseJsonRequest((*values)[i], requests.back().get());
     }
     if (!status.ok()) {
       answers_->End(status);
@@ -433,8 +407,13 @@ class BlockingStreamAnswer final : public HttpStream {
  public:
   BlockingStreamAnswer(const Method& method, const HttpRequest& request, OnPiece on_piece)
       : answers_(std::make_shared<GatewayAnswers>(std::move(on_piece), /*in_lines=*/true)) {
-    auto* call = new Call(answers_);  // deletes itself in Finish
-    call->context.credentials = CredentialsOf(request);
+    StatusOr<RequestContext> context = ContextOf(request);
+    if (!context.ok()) {
+      answers_->End(context.status());
+      return;
+    }
+    auto* call = new Call(answers_, &request.body);  // deletes itself in Finish
+    call->context = *std::move(context);
     method.serve(call);
   }
   ~BlockingStreamAnswer() override { answers_->Leave(); }
@@ -445,19 +424,25 @@ class BlockingStreamAnswer final : public HttpStream {
  private:
   class Call final : public ServerCall {
    public:
-    explicit Call(std::shared_ptr<GatewayAnswers> answers) : answers_(std::move(answers)) {}
-    bool Read(Message*) override { return true; }
+    Call(std::shared_ptr<GatewayAnswers> answers, const std::string* body)
+        : answers_(std::move(answers)), body_(body) {}
+    bool Read(Message* request) override {
+      malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request);
+      return malformed_.ok();
+    }
     bool Write(const Message& response) override {
       answers_->Add([text = ToJson(response)] { return text; });
       return answers_->WaitUntilTaken();
     }
     void OnFinish(const Status& status, Message*) override {
-      answers_->End(status);
+      answers_->End(malformed_.ok() ? status : malformed_);
       delete this;
     }
 
    private:
     const std::shared_ptr<GatewayAnswers> answers_;
+    const std::string* const body_;  // valid only while Method::serve runs
+    Status malformed_;
   };
 
   const std::shared_ptr<GatewayAnswers> answers_;

@@ -203,6 +203,7 @@ void PeerService::Start() {
   AcceptMembers();
   AcceptFirstStart();
   AcceptHashKv();
+  AcceptTokenUses();
 }
 
 void PeerService::Shutdown() {
@@ -327,6 +328,24 @@ void PeerService::AcceptFirstStart() {
           response.set_started(answer.started);
           response.set_asker_directory(answer.asker_directory);
         }
+        call->FinishAs(fault, response);
+      });
+}
+
+void PeerService::AcceptTokenUses() {
+  using Call = UnaryCall<peer::v1::TokenUsesRequest, peer::v1::TokenUsesResponse>;
+  Call::Start(
+      loop_.open(),
+      [this](auto* context, auto* request, auto* writer, void* tag) {
+        service_.RequestTokenUses(context, request, writer, loop_.queue(), loop_.queue(), tag);
+      },
+      [this](Call* call) {
+        grpc::Status fault = check_.Check(ReadPeerCaller(call->context()));
+        if (fault.ok() && !handlers_.token_uses) {
+          fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not track tokens"};
+        }
+        peer::v1::TokenUsesResponse response;
+        if (fault.ok()) response.set_uses(handlers_.token_uses());
         call->FinishAs(fault, response);
       });
 }

@@ -49,6 +49,8 @@ struct PeerHandlers {
   // is not available, it gets kOutOfRange and an answer without the hash.
   using HashKvDone = std::function<void(Status, const HashKvAnswer&)>;
   std::function<void(uint64_t revision, HashKvDone done)> hash_kv;
+  // Returns when login tokens were last used (Tokens::EncodeUses).
+  std::function<std::string()> token_uses;
   // Receives snapshots. Not owned; must outlive the gRPC server.
   SnapshotReceiver* snapshots = nullptr;
 };
@@ -102,6 +104,7 @@ class PeerService {
   void AcceptMembers();
   void AcceptFirstStart();
   void AcceptHashKv();
+  void AcceptTokenUses();
 
   // Accepts or refuses a new stream. Call Forget when an accepted stream has ended.
   grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);

@@ -1,0 +1,254 @@
+#include "server/http/json_request.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/util/json_util.h>
+
+#include <algorithm>
+#include <cmath>
+#include <nlohmann/json.hpp>
+#include <string_view>
+#include <vector>
+
+namespace raftkv::server {
+namespace {
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+
+std::string WithoutCaseAndUnderscores(std::string name) {
+  std::erase(name, '_');
+  absl::AsciiStrToLower(&name);
+  return name;
+}
+
+// Finds what protobuf's JSON parser would drop or misread without an error. When that parser is
+// told to skip unknown fields, it also skips unknown enum names. And it drops a null in a list, and
+// the first of two values for one field.
+class JsonRequestChecker final : public nlohmann::json::json_sax_t {
+ public:
+  explicit JsonRequestChecker(const Descriptor* type) : type_(type) {}
+
+  const Status& status() const { return status_; }
+  bool has_syntax_error() const { return has_syntax_error_; }
+
+  // The parser's events. Each returns false to stop it.
+  bool null() override {
+    if (levels_.empty()) return Refuse("must be a JSON object");
+    return !BeginValue() || !levels_.back().is_list || Refuse("can't be null");
+  }
+  bool boolean(bool value) override { return Scalar(value ? "true" : "false"); }
+  bool number_integer(int64_t value) override { return Scalar(std::to_string(value)); }
+  bool number_unsigned(uint64_t value) override { return Scalar(std::to_string(value)); }
+  bool number_float(double value, const std::string& text) override {
+    // From 2^53 on, a double may stand for another number than the one that was written.
+    if (std::abs(value) < 0x1p53 && value == std::trunc(value)) {
+      return Scalar(std::to_string(static_cast<int64_t>(value)));
+    }
+    if (!Scalar(text)) return false;
+    return Field() == nullptr ||
+           Refuse("can't be a fraction, a rounded number or such a large one");
+  }
+  bool string(std::string& value) override { return Scalar(value); }
+  bool binary(binary_t& /*value*/) override { return false; }
+
+  bool start_object(size_t /*size*/) override {
+    if (levels_.empty()) return Enter({.type = type_});
+    if (!BeginValue()) return Enter({});
+    if (Field()->message_type() == nullptr) return Refuse("can't be an object");
+    return Enter({.type = Field()->message_type()});
+  }
+  bool key(std::string& name) override {
+    Level& level = levels_.back();
+    level.field = nullptr;
+    if (level.type == nullptr) return true;
+    for (int i = 0; i < level.type->field_count(); ++i) {
+      const FieldDescriptor* const field = level.type->field(i);
+      if (name == field->name() || name == field->json_name()) {
+        level.field = field;
+        if (std::ranges::count(level.given, field) > 0) return Refuse("is given twice");
+        level.given.push_back(field);
+        return true;
+      }
+    }
+    const std::string folded = WithoutCaseAndUnderscores(name);
+    for (int i = 0; i < level.type->field_count(); ++i) {
+      const FieldDescriptor* const field = level.type->field(i);
+      if (IsSpeltLike(field->name(), folded)) level.misspelt.push_back(field);
+    }
+    return true;
+  }
+  bool end_object() override {
+    Level& level = levels_.back();
+    for (const FieldDescriptor* field : level.misspelt) {
+      // A client may send a field in several spellings, to suit several servers.
+      if (std::ranges::count(level.given, field) > 0) continue;
+      level.field = field;
+      return Refuse("is misspelt: write it as \"" + field->name() + "\"");
+    }
+    levels_.pop_back();
+    return true;
+  }
+
+  bool start_array(size_t /*size*/) override {
+    if (levels_.empty()) return Refuse("must be a JSON object");
+    if (!BeginValue()) return Enter({.is_list = true});
+    if (!Field()->is_repeated() || levels_.back().is_list) return Refuse("can't be a list");
+    return Enter({.field = Field(), .is_list = true});
+  }
+  bool end_array() override {
+    levels_.pop_back();
+    return true;
+  }
+
+  bool parse_error(size_t position, const std::string& /*token*/,
+                   const nlohmann::json::exception& /*error*/) override {
+    has_syntax_error_ = true;
+    status_ = InvalidArgument("raftkv: the request is not valid JSON, at byte " +
+                              std::to_string(position));
+    return false;
+  }
+
+ private:
+  // An object or a list that has begun and not yet ended.
+  struct Level {
+    const Descriptor* type = nullptr;        // of an object; null within an unknown field
+    const FieldDescriptor* field = nullptr;  // that the next value is for; null if it is unknown
+    bool is_list = false;
+    size_t values = 0;  // how many have begun
+    std::vector<const FieldDescriptor*> given = {};
+    std::vector<const FieldDescriptor*> misspelt = {};
+  };
+
+  // Compares a field's name with the result of WithoutCaseAndUnderscores.
+  static bool IsSpeltLike(std::string_view name, std::string_view folded) {
+    for (const char c : name) {
+      if (c == '_') continue;
+      if (!folded.starts_with(absl::ascii_tolower(c))) return false;
+      folded.remove_prefix(1);
+    }
+    return folded.empty();
+  }
+
+  const FieldDescriptor* Field() const { return levels_.back().field; }
+
+  // Counts a value. Returns whether it is for a known field.
+  bool BeginValue() {
+    ++levels_.back().values;
+    return Field() != nullptr;
+  }
+
+  bool Enter(Level level) {
+    // Deeper than any request. Protobuf needs time for each level at each element.
+    constexpr size_t kDepthMax = 128;
+    if (levels_.size() == kDepthMax) {
+      status_ = InvalidArgument("raftkv: the request is nested too deeply");
+      return false;
+    }
+    levels_.push_back(std::move(level));
+    return true;
+  }
+
+  // Checks a string, a number or a boolean. Protobuf itself refuses those that are wrong for other
+  // fields than enums, and names the field.
+  bool Scalar(const std::string& text) {
+    if (levels_.empty()) return Refuse("must be a JSON object");
+    if (!BeginValue()) return true;
+    if (Field()->message_type() != nullptr) return Refuse("must be an object");
+    const google::protobuf::EnumDescriptor* const type = Field()->enum_type();
+    if (type == nullptr || type->FindValueByName(text) != nullptr) return true;
+    int number = 0;
+    if (absl::SimpleAtoi(text, &number) && type->FindValueByNumber(number) != nullptr) return true;
+    std::string names;
+    for (int i = 0; i < type->value_count(); ++i) {
+      names += (i == 0 ? "" : ", ") + type->value(i)->name();
+    }
+    constexpr size_t kQuotedMax = 40;
+    return Refuse("can't be \"" + text.substr(0, kQuotedMax) + "\": use one of " + names);
+  }
+
+  // Sets an error that begins with the path of the current value, such as compare[0].result.
+  bool Refuse(const std::string& problem) {
+    std::string path;
+    for (const Level& level : levels_) {
+      if (level.is_list) {
+        path += "[" + std::to_string(level.values - 1) + "]";
+      } else {
+        path += (path.empty() ? "" : ".") + level.field->name();
+      }
+    }
+    status_ = InvalidArgument("raftkv: " + (path.empty() ? "the request" : path) + " " + problem);
+    return false;
+  }
+
+  const Descriptor* const type_;
+  std::vector<Level> levels_;
+  Status status_;
+  bool has_syntax_error_ = false;
+};
+
+// Appends the string at the beginning of `text` in double quotes, and removes it from `text`.
+void MoveJsonString(std::string_view* text, std::string* out) {
+  const char quote = text->front();
+  size_t i = 1;
+  *out += '"';
+  for (; i < text->size() && (*text)[i] != quote; ++i) {
+    const bool is_escaped = (*text)[i] == '\\' && i + 1 < text->size();
+    const char c = (*text)[is_escaped ? ++i : i];
+    if (absl::ascii_iscntrl(c)) {
+      *out += ' ';
+      continue;
+    }
+    if (c == '"' || (is_escaped && c != '\'')) *out += '\\';
+    *out += c;
+  }
+  *out += '"';
+  text->remove_prefix(std::min(i + 1, text->size()));
+}
+
+// Protobuf also reads single quotes, names without quotes, line breaks in strings and a comma after
+// the last element, and scripts may rely on that. This rewrites them so that they can be checked.
+std::string ToStandardJson(std::string_view text) {
+  const auto first_after_spaces = [](std::string_view rest) {
+    const size_t at = rest.find_first_not_of(" \t\r\n");
+    return at == rest.npos ? '\0' : rest[at];
+  };
+  const auto is_in_name = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '$'; };
+  std::string out;
+  while (!text.empty()) {
+    if (text.front() == '"' || text.front() == '\'') {
+      MoveJsonString(&text, &out);
+      continue;
+    }
+    const auto word =
+        static_cast<size_t>(std::ranges::find_if_not(text, is_in_name) - text.begin());
+    const std::string token(text.substr(0, std::max<size_t>(word, 1)));
+    text.remove_prefix(token.size());
+    const char next = word > 0 || token == "," ? first_after_spaces(text) : '\0';
+    if (token == "," && (next == '}' || next == ']')) continue;
+    out += word > 0 && next == ':' ? '"' + token + '"' : token;
+  }
+  return out;
+}
+
+Status CheckJsonRequest(const std::string& text, const Descriptor* type) {
+  JsonRequestChecker checker(type);
+  nlohmann::json::sax_parse(text, &checker);
+  if (!checker.has_syntax_error()) return checker.status();
+  JsonRequestChecker lenient(type);
+  nlohmann::json::sax_parse(ToStandardJson(text), &lenient);
+  return lenient.has_syntax_error() ? checker.status() : lenient.status();
+}
+
+}  // namespace
+
+Status ParseJsonRequest(const std::string& text, google::protobuf::Message* request) {
+  RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(text, request->GetDescriptor()));
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  const auto status = google::protobuf::util::JsonStringToMessage(text, request, options);
+  return status.ok() ? Status::Ok() : InvalidArgument(std::string(status.message()));
+}
+
+}  // namespace raftkv::server

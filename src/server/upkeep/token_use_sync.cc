@@ -1,0 +1,120 @@
+#include "server/upkeep/token_use_sync.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <cstdio>
+#include <fstream>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include "common/log.h"
+#include "common/sealed_record.h"
+#include "raft.grpc.pb.h"
+#include "server/net/peer_metadata.h"
+
+namespace raftkv::server {
+namespace {
+
+// The file holds one byte for its version, the result of Tokens::EncodeUses, and a seal.
+constexpr char kTokenUsesFile[] = "token-uses";
+constexpr char kTokenUsesVersion = 1;
+constexpr std::chrono::milliseconds kTokenSyncPeriodMax = std::chrono::seconds(5);
+
+// A call that asks one member for the uses that it knows.
+struct TokenUsesCall {
+  std::unique_ptr<peer::v1::Peer::Stub> stub;
+  grpc::ClientContext context;
+  std::unique_ptr<grpc::ClientAsyncResponseReader<peer::v1::TokenUsesResponse>> reader;
+  peer::v1::TokenUsesResponse response;
+  grpc::Status status;
+};
+
+}  // namespace
+
+TokenUseSync::TokenUseSync(Options options, Tokens* tokens)
+    : options_(std::move(options)),
+      tokens_(tokens),
+      path_(options_.data_dir + "/" + kTokenUsesFile),
+      period_(std::min(options_.token_ttl / 5, kTokenSyncPeriodMax)) {
+  const std::ifstream file(path_, std::ios::binary);
+  if (!file) return;
+  std::ostringstream content;
+  content << file.rdbuf();
+  const std::string record = std::move(content).str();
+  const std::optional<std::string_view> body = OpenSealed(kTokenUsesFile, record);
+  if (body && body->starts_with(kTokenUsesVersion) && tokens_->AddUses(body->substr(1))) {
+    saved_ = body->substr(1);
+  } else {
+    LogWarning("can't read {}, so some clients may have to log in again", path_);
+    (void)std::remove(path_.c_str());
+  }
+}
+
+void TokenUseSync::Start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
+}
+
+void TokenUseSync::Stop() { thread_ = {}; }
+
+void TokenUseSync::Run(const std::stop_token& stop) {
+  pthread_setname_np(pthread_self(), "token-uses");
+  std::mutex mutex;
+  std::condition_variable_any stopped;
+  std::unique_lock lock(mutex);
+  while (!stop.stop_requested()) {
+    const auto next = std::chrono::steady_clock::now() + period_;
+    if (options_.auth_is_on()) AskOtherMembers(stop);
+    stopped.wait_until(lock, stop, next, [] { return false; });
+    Save();
+  }
+}
+
+// Asks all at once, so that a member that does not answer delays no other. Errors are not logged:
+// the transport reports members that are down, and older versions lack the call.
+void TokenUseSync::AskOtherMembers(const std::stop_token& stop) {
+  grpc::CompletionQueue queue;
+  std::list<TokenUsesCall> calls;
+  for (const auto& [id, url] : options_.other_members()) {
+    TokenUsesCall& call = calls.emplace_back();
+    call.stub = peer::v1::Peer::NewStub(options_.dialer.ConnectToPeer(url));
+    AddPeerMetadata(&call.context, options_.cluster, options_.self, id, "");
+    call.context.set_deadline(std::chrono::system_clock::now() + period_);
+    call.reader = call.stub->AsyncTokenUses(&call.context, {}, &queue);
+    call.reader->Finish(&call.response, &call.status, &call);
+  }
+  const std::stop_callback cancel(stop, [&calls] {
+    for (TokenUsesCall& call : calls) call.context.TryCancel();
+  });
+  void* tag = nullptr;
+  bool ok = false;
+  for (size_t left = calls.size(); left > 0 && queue.Next(&tag, &ok); --left) {
+    const auto* const call = static_cast<const TokenUsesCall*>(tag);
+    if (call->status.ok()) tokens_->AddUses(call->response.uses());
+  }
+}
+
+// The file is not synced, so that Raft's log need not wait for it. The seal shows if a power failure
+// has damaged it.
+void TokenUseSync::Save() {
+  std::string uses = tokens_->EncodeUses(Tokens::Clock::now());
+  if (uses == saved_) return;
+  std::string record = kTokenUsesVersion + uses;
+  Seal(kTokenUsesFile, &record);
+  const std::string new_path = path_ + ".new";
+  std::ofstream file(new_path, std::ios::binary);
+  file << record;
+  file.close();
+  const bool failed = !file || std::rename(new_path.c_str(), path_.c_str()) != 0;
+  if (failed && !save_failed_) {
+    LogWarning("can't write {}, so some clients may have to log in again after a restart", path_);
+  }
+  save_failed_ = failed;
+  if (!failed) saved_ = std::move(uses);
+}
+
+}  // namespace raftkv::server
