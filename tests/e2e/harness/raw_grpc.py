@@ -39,6 +39,7 @@ class RawGrpc:
 
     def __init__(self, node):
         self.data = bytearray()  # the payloads of all DATA frames
+        self.header_blocks = []  # the payloads of all HEADERS frames; see hpack.py
         self.ended = set()  # the calls that the node has ended
         self.closed = threading.Event()
         self._pongs = threading.Semaphore(0)
@@ -71,6 +72,8 @@ class RawGrpc:
         with contextlib.suppress(OSError), self._socket.makefile("rb") as file:
             while len(head := file.read(9)) == 9:
                 payload = file.read(int.from_bytes(head[:3], "big"))
+                if head[3] == HEADERS:
+                    self.header_blocks.append(payload)
                 if head[3] == DATA:
                     self.data += payload
                 elif head[3] == HEADERS and head[4] & END_STREAM:
