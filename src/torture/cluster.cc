@@ -26,6 +26,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr size_t kLogTailBytes = 3000;
+constexpr char kNobodyAnswers[] = "none of the other members in --initial-cluster answers";
 constexpr char kFiller[] = "/filler";
 constexpr char kSmallDiskOptions[] = "size=96m";
 constexpr char kForeignSmallDiskOptions[] = "size=512m";  // each WAL file of etcd has 64 MB
@@ -385,7 +386,9 @@ Status Cluster::CheckRunning() {
       const std::string end = "; the end of " + LogPath(i) + ":\n" + LogTail(i);
       const std::string cause = EndedFromOutside(i, *status);
       if (!cause.empty()) return {Code::kResourceExhausted, node.name + " ended: " + cause + end};
-      return {Code::kUnavailable,
+      // A joining node waits only so long for the others, which a slow machine may hold up.
+      const bool gave_up = LogOfThisLife(i).find(kNobodyAnswers) != std::string::npos;
+      return {gave_up ? Code::kDeadlineExceeded : Code::kUnavailable,
               node.name + " ended by itself (" + HowItEnded(*status) + ")" + end};
     }
     ++ended_by_full_disk_;

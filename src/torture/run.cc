@@ -36,7 +36,6 @@ namespace {
 namespace fs = std::filesystem;
 using std::chrono::steady_clock;
 
-constexpr int kExitNotProven = 3;
 constexpr double kStartSeconds = 60;
 constexpr double kSettleSeconds = 60;
 // Of so many operations of a client one is a write, if it is to get on at all.
@@ -121,8 +120,11 @@ class TortureRun {
     if (const Status made = Prepare(); !made.ok()) return CouldNotRun(made);
     is_started_ = true;
     if (const Status started = Start(); !started.ok()) {
-      const int code = Hindrance(started) ? kExitNotProven : kExitCouldNotRun;
-      return CouldNotRun(started, code);
+      // Of a cluster that is there, a wrong address is likelier than a busy machine.
+      const std::optional<std::string> hindrance = cluster_ ? Hindrance(started) : std::nullopt;
+      if (!hindrance) return CouldNotRun(started);
+      return CouldNotRun({started.code(), "NOT PROVEN: " + Explained(*hindrance, started)},
+                         kExitNotProven);
     }
     Break();
     Settle();
@@ -162,18 +164,30 @@ class TortureRun {
   // one.
   std::optional<std::string> Hindrance(const Status& status) {
     if (status.code() == Code::kIoError || status.code() == Code::kResourceExhausted) return "";
-    if (status.code() != Code::kDeadlineExceeded || !cluster_) return std::nullopt;
-    if (const Status room = CheckRoom(); !room.ok()) return room.message();
+    if (status.code() != Code::kDeadlineExceeded) return std::nullopt;
+    if (const Status room = CheckRoom(); cluster_ && !room.ok()) return room.message();
     const std::string why = WhyLate(meter_->Use());
     return why.empty() ? std::nullopt : std::optional(why);
+  }
+
+  static std::string Explained(const std::string& hindrance, const Status& status) {
+    return hindrance + (hindrance.empty() ? "" : "; so ") + status.message();
+  }
+
+  // Reports work that the whole run did not get done. It is the nodes' fault only if the run had
+  // its full time, on a machine that kept up.
+  void NeverDone(const std::string& what) {
+    const bool had_its_chance =
+        report_.hindrances.empty() && !report_.interrupted && WhyLate(report_.machine).empty();
+    if (had_its_chance) return Problem(what);
+    report_.hindrances.push_back(what);
   }
 
   // Of what did not go well: a problem of the nodes, or not theirs.
   void WentWrong(const Status& status) {
     const std::optional<std::string> hindrance = Hindrance(status);
     if (!hindrance) return Problem(status.message());
-    report_.hindrances.push_back(*hindrance + (hindrance->empty() ? "" : "; so ") +
-                                 status.message());
+    report_.hindrances.push_back(Explained(*hindrance, status));
     Say("the run ends: " + report_.hindrances.back());
   }
 
@@ -340,7 +354,7 @@ class TortureRun {
     report_.errors = recorder_->errors();
     if (!security_) return;
     Say("users, roles and passwords changed " + std::to_string(security_->changes()) + " times");
-    if (security_->changes() == 0) Problem("users could not be changed");
+    if (security_->changes() == 0) NeverDone("users could not be changed");
     for (const auto& [error, times] : report_.errors) {
       if (IsRefusal(error)) Problem("the load was refused what it may do: " + error);
     }
@@ -378,7 +392,7 @@ class TortureRun {
   void Judge() {
     check::History history = recorder_->TakeHistory();
     report_.operations = history.size();
-    if (recorder_->ok() == 0) return Problem("no operation succeeded: nothing was checked");
+    if (recorder_->ok() == 0) return NeverDone("no operation succeeded: nothing was checked");
     Say("checking watches and leases");
     report_.streams = streams_->Judge(history);
     for (const std::string& wrong : report_.streams.wrong) Problem(wrong);

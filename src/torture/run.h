@@ -7,6 +7,7 @@
 namespace raftkv::torture {
 
 inline constexpr int kExitCouldNotRun = 2;
+inline constexpr int kExitNotProven = 3;
 
 // Creates the run's directory, a temporary one if none is given, and stores its absolute path.
 Status MakeDirectory(Options* options);

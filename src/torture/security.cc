@@ -173,7 +173,11 @@ Status Security::Start(std::vector<std::string> endpoints, const std::string& pr
   for (const auto& step : steps) {
     const CallResult result = step();
     if (result.verdict != Verdict::kDone) {
-      return {Code::kUnavailable, "can't turn authentication on: " + result.error};
+      // A slow machine may be to blame for a timeout, but not for a refusal.
+      const bool timed_out = result.code == grpc::StatusCode::DEADLINE_EXCEEDED ||
+                             result.code == grpc::StatusCode::UNAVAILABLE;
+      return {timed_out ? Code::kDeadlineExceeded : Code::kUnavailable,
+              "can't turn authentication on: " + result.error};
     }
   }
   thread_ = std::thread(&Security::Run, this, std::move(endpoints), Rng(seed));

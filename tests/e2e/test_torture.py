@@ -41,6 +41,40 @@ exec RAFTKVD "$@"
 """
 
 
+# Stands in for raftkvd. It answers the calls with which a run begins, and then acts as the variable THEN says.
+_STAND_IN = """#!/usr/bin/python3
+import concurrent.futures, os, signal, sys, grpc
+flags = dict(flag.split("=", 1) for flag in sys.argv[1:] if "=" in flag)
+then, is_set_up = os.environ["THEN"], False
+
+def answer(method, request, context):
+    global is_set_up
+    if "Auth/" in method and then == "times out":
+        context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out")
+    if method.endswith("/Status") or request == b"\\n\\7torture" or ("Auth/" in method and not is_set_up):
+        is_set_up = is_set_up or method.endswith("/AuthEnable")
+        return b""
+    if then == "gives up":
+        print("none of the other members in --initial-cluster answers", flush=True)
+        os._exit(1)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+class Handler(grpc.GenericRpcHandler):
+    def service(self, call):
+        return grpc.unary_unary_rpc_method_handler(lambda *args: answer(call.method, *args))
+
+server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [Handler()])
+address = flags["--listen-client-urls"].partition("://")[2]
+if "--cert-file" in flags:
+    pair = [open(flags[name], "rb").read() for name in ("--key-file", "--cert-file")]
+    server.add_secure_port(address, grpc.ssl_server_credentials([pair]))
+else:
+    server.add_insecure_port(address)
+server.start()
+server.wait_for_termination()
+"""
+
+
 def torture(directory, *args, timeout_s=240):
     done = subprocess.run(
         [BIN_DIR / "raftkv-torture", "--dir", directory, *map(str, args)],
@@ -111,6 +145,33 @@ def test_what_the_program_holds_up_itself_is_not_held_against_the_nodes(tmp_path
         said = run.stdout.read()
     assert run.returncode == 3, said
     assert re.search(r"NOT PROVEN: .*late for \d+% of the time.* take fewer --nodes", said), said
+
+
+@pytest.mark.parametrize("then, flags, said", [
+    ("is killed", [], "no operation succeeded"),
+    ("is killed", ["--secure"], "users could not be changed"),
+    ("times out", ["--secure"], "too slow for this run.* can't turn authentication on"),
+    ("gives up", [], "too slow for this run.* ended by itself")])
+def test_what_the_machine_keeps_from_being_done_is_not_held_against_the_nodes(then, flags, said, tmp_path):
+    program = tmp_path / "stand-in"
+    program.write_text(_STAND_IN)
+    program.chmod(0o755)
+    with open(tmp_path / "out", "w") as out, subprocess.Popen(
+            [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--nodes", "1", "--faults", "none", "--raftkvd",
+             program, *flags], env={**os.environ, "THEN": then}, stdout=out, stderr=out) as run:
+        while then != "is killed" and run.poll() is None:  # as on a machine that is too slow
+            run.send_signal(signal.SIGSTOP)
+            time.sleep(0.15)
+            run.send_signal(signal.SIGCONT)
+            time.sleep(0.02)
+    output = (tmp_path / "out").read_text()
+    assert run.returncode == 3 and "PROBLEM" not in output, output
+    assert re.search(f"NOT PROVEN: .*{said}", output, re.S), output
+
+
+def test_a_comparison_is_not_proven_if_the_machine_kills_a_node(tmp_path):
+    done = torture(tmp_path / "run", "--nodes", 1, "--faults", "none", "--compare", "--start", "sh -c 'kill -KILL $$'")
+    assert done.returncode == 3 and "nothing to compare" in done.stderr
 
 
 @pytest.mark.skipif(not has_shim(), reason="built with sanitizers, so without the shim")

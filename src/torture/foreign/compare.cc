@@ -82,8 +82,9 @@ int CompareSystems(Options options) {
     reports[i] = nlohmann::json::parse(std::ifstream(runs[i].directory + "/report.json"), nullptr,
                                        /*allow_exceptions=*/false);
     if (code == kExitCouldNotRun || !reports[i].is_object()) {
-      return CannotCompare("there is nothing to compare, because " + runs[i].system +
-                           " did not run");
+      const int failed =
+          CannotCompare("there is nothing to compare, because " + runs[i].system + " did not run");
+      return code == kExitNotProven ? code : failed;
     }
     if (worst == 0 || code == 1) worst = code;
     frames += "<iframe src='" + runs[i].system + "/report.html'></iframe>";
