@@ -3,7 +3,7 @@ set(generated ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated})
 
 set(messages "")
-foreach(name auth kv rpc rights lock election monitor raft health reflection)
+foreach(name auth kv rpc rights lock election monitor revisions raft health reflection)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
@@ -11,7 +11,7 @@ foreach(name auth kv rpc rights lock election monitor raft health reflection)
   list(APPEND messages ${generated}/${name}.pb.cc)
   list(APPEND headers ${generated}/${name}.pb.h)
 endforeach()
-foreach(name rpc lock monitor health raft)
+foreach(name rpc lock monitor revisions health raft)
   add_custom_command(
     OUTPUT ${generated}/${name}.grpc.pb.cc ${generated}/${name}.grpc.pb.h
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}
@@ -27,7 +27,7 @@ add_library(raftkv_proto STATIC ${messages})
 # protoc gives the same names to static variables of every file.
 set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD OFF)
 # These messages are rare, so the time to optimize them fully is not worth it.
-foreach(name auth rights lock election monitor health reflection)
+foreach(name auth rights lock election monitor revisions health reflection)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_COLD_CODE}")
 endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})
@@ -41,5 +41,5 @@ target_compile_options(raftkv_peer_grpc PRIVATE ${RAFTKV_COLD_CODE})
 # The calls of clients, for tools and tests.
 add_library(raftkv_grpc STATIC
   ${generated}/rpc.grpc.pb.cc ${generated}/lock.grpc.pb.cc ${generated}/monitor.grpc.pb.cc
-  ${generated}/health.grpc.pb.cc)
+  ${generated}/revisions.grpc.pb.cc ${generated}/health.grpc.pb.cc)
 target_link_libraries(raftkv_grpc PUBLIC raftkv_proto gRPC::grpc++)

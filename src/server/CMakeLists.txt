@@ -2,8 +2,8 @@ pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
 
 # The flags. In one unit with hot code, CLI11 would use up the compiler's budget for inlining.
 raftkv_library(raftkv_server_flags
-  SOURCES config/auth_flags.cc config/duration.cc config/environment.cc config/etcd_flags.cc
-          config/options.cc config/tls_flags.cc
+  SOURCES config/auth_flags.cc config/default_urls.cc config/duration.cc config/environment.cc
+          config/etcd_flags.cc config/options.cc config/tls_flags.cc
   DEPENDS raftkv_common CLI11::CLI11)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
@@ -32,7 +32,7 @@ raftkv_library(raftkv_server
     api/field_checks.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
-    api/request_path.cc api/waiting_call.cc api/watch_api.cc
+    api/request_path.cc api/revision_api.cc api/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/parse_request.cc
     loop/lease_loop.cc loop/raft_loop.cc

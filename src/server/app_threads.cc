@@ -309,6 +309,7 @@ void App::OnRoleChange(const raft::RoleChange& change) {
   leads_in_term_ = change.role == raft::Role::kLeader ? change.term.value() : 0;
   lease_loop_->OnRoleChange(change);
   if (!change.leader.none()) api_->cluster().PublishAttributes();
+  if (change.role == raft::Role::kLeader) api_->revisions().RaiseIfRestored();
   if (change.role != raft::Role::kLeader) snapshot_sender_->CancelAll();
 }
 

@@ -100,6 +100,7 @@ Status RightsModel::Judge(const store::Command& command, const LeaseKeys& lease_
     case CommandType::kCompact:
     case CommandType::kAlarm:
     case CommandType::kAuth:
+    case CommandType::kRaiseRevision:
       needs_root = true;
       break;
     case CommandType::kMemberAttributes:

@@ -224,6 +224,14 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       SetStatus(rights_applier_.Change(*change, writer_.kv(), writer_.batch()), result);
       break;
     }
+    case CommandType::kRaiseRevision: {
+      const auto* raise = ParseAllowed<raftkvpb::RaiseCommand>(command, result);
+      if (raise == nullptr) break;
+      RaiseRevision(*raise);
+      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
+      response->mutable_header()->set_revision(writer_.begin_revision());
+      break;
+    }
   }
 }
 
@@ -236,6 +244,26 @@ Status BatchApplier::Compact(int64_t revision, etcdserverpb::CompactionResponse*
   applied_.compact_revision = revision;
   response->mutable_header()->set_revision(current);
   return Status::Ok();
+}
+
+void BatchApplier::RaiseRevision(const raftkvpb::RaiseCommand& raise) {
+  if (raise.restored_at() != 0) {
+    // This does not ask whether a raise is awaited. A member that an older raftkvctl has restored
+    // awaits none, but must follow the others.
+    const bool is_first = applied_.bumped_to == raise.restored_at();
+    RAFTKV_CHECK(is_first || !applied_.awaits_raise,
+                 "this member was restored to revision " + std::to_string(applied_.bumped_to) +
+                     ", but another one to " + std::to_string(raise.restored_at()) +
+                     ", so their data differs; restore all members anew, from the same backup");
+    if (!is_first) return;
+    applied_.awaits_raise = false;
+  }
+  if (raise.revision() <= writer_.begin_revision()) return;
+  writer_.SkipTo(raise.revision());
+  applied_.bumped_to = raise.revision();
+  // A watcher that comes with a revision of the former cluster must learn that it has missed
+  // something.
+  applied_.compact_revision = raise.revision();
 }
 
 void BatchApplier::StoreMember(const etcdserverpb::Member& member) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/types.h"
+#include "revisions.pb.h"
 #include "store/engine/engine.h"
 #include "store/lease_applier.h"
 #include "store/mvcc/batch_writer.h"
@@ -74,6 +75,7 @@ class BatchApplier {
   template <typename Request>
   const Request* ParseAllowed(const Command& command, ApplyResult* result);
   Status Compact(int64_t revision, etcdserverpb::CompactionResponse* response);
+  void RaiseRevision(const raftkvpb::RaiseCommand& raise);
   void StoreMember(const etcdserverpb::Member& member);
   void Configure(const Entry& entry);
   void ChangeAlarms(const etcdserverpb::AlarmRequest& request,

@@ -217,9 +217,11 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
     Write(&apart);
   }
   const int64_t before = current_.revision;
+  // Watches must read past a raise in the store, which tells them of the compaction.
+  const bool was_raised = applier.applied().bumped_to != current_.bumped_to;
   current_ = applier.applied();
   Publish(current_, applier.cluster_changed());
-  Report(before, changes_, observed);
+  Report(before, changes_, observed && !was_raised);
   TellLeaseObserver(std::move(applier.lease_events()));
   return next;
 }

@@ -31,6 +31,7 @@ template Status RightsApplier::Check(const Command&, const etcdserverpb::AlarmRe
 template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseGrantRequest&) const;
 template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseRevokeRequest&) const;
 template Status RightsApplier::Check(const Command&, const rights::Change&) const;
+template Status RightsApplier::Check(const Command&, const raftkvpb::RaiseCommand&) const;
 
 Status RightsApplier::CheckLease(const Rights& rights, int64_t id) const {
   return leases_->HasKeyOutside(id, rights.writes) ? ErrPermissionDenied() : Status::Ok();

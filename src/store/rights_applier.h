@@ -7,6 +7,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "common/status.h"
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/records/applied_record.h"

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
@@ -265,6 +266,8 @@ Status ValidateCommand(std::string_view payload) {
       return DecodeLeaseCheckpoint(command.body).status();
     case CommandType::kAuth:
       return ParseBody<rights::Change>(command).status();
+    case CommandType::kRaiseRevision:
+      return ParseBody<raftkvpb::RaiseCommand>(command).status();
   }
   return {Code::kCorruption, "a command of unknown type"};
 }

@@ -217,7 +217,7 @@ def test_a_member_that_lacks_a_write_is_named_though_nobody_writes(make_cluster,
     target = make_cluster(3, corrupt_check_time_s=1)
     bad = target.nodes[0]
     for node in target.nodes:
-        restore(node, backups[0] if node is bad else backups[1])
+        restore(node, backups[0] if node is bad else backups[1], "--bump-revision", _BUMP)
     target.start()
     good = target.others(bad)
     wait_until(lambda: raftkvctl(good, "alarm", "list"), "an alarm is raised", 30, poll_s=0.2)

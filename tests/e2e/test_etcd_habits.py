@@ -2,6 +2,7 @@
 pages of a web site."""
 
 import http.client
+import json
 import socket
 import subprocess
 
@@ -157,10 +158,15 @@ def test_probes_say_which_check_failed(make_cluster):
 
     cluster.nodes[1].kill()
     wait_until(lambda: node.status().leader == 0, "there is no leader")
-    status, body = node.http_get("/readyz")
+    status, body = node.http_get("/readyz?verbose")
     assert status == 503
     assert [line for line in body.decode().splitlines() if line.startswith("[-]")] == [
         "[-]linearizable_read failed: etcdserver: no leader"]
+    at_client_port = ask(node, "/readyz", method="GET")
+    assert (at_client_port.status, at_client_port.body) == (503, body)
+    # At the HTTP port it is an error of the REST API.
+    status, error = node.http_get("/readyz")
+    assert (status, json.loads(error)) == (503, {"error": {"code": "not_ready", "message": body.decode()}})
     assert node.http_get("/readyz/linearizable_read")[0] == 503
     assert node.http_get("/readyz/serializable_read")[0] == 200
     assert node.http_get("/readyz?exclude=non_learner&exclude=linearizable_read")[0] == 200

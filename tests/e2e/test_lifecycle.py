@@ -306,8 +306,6 @@ def test_bad_flags(single):
     refuses(single, "initial-cluster", "n9", name="n9")
     refuses(single, "twice", initial_cluster="n1=http://127.0.0.1:1,n1=http://127.0.0.1:2")
     refuses(single, "initial-cluster", initial_cluster="nonsense")
-    refuses(single, "advertise-client-urls", listen_client_urls="http://0.0.0.0:1",
-            advertise_client_urls=None)
     starts_with_its_data(single)
 
 

@@ -13,6 +13,7 @@ from harness.cluster import BIN_DIR, spawn
 from harness.lease import Leases
 from harness.tools import raftkvctl
 from harness.wait import wait_until
+from harness.watch import WatchStream
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
 
@@ -32,10 +33,10 @@ def migrate(source, target, *flags, code=0):
 
 
 @contextlib.contextmanager
-def following(source, target, code=0):
+def following(source, target, *flags, code=0):
     """Runs a migration during the block, and then presses Ctrl-C. Yields the path of its output."""
     log = target.cluster.dir / "migrate.log"
-    process = spawn([BIN_DIR / "raftkvctl", "migrate", "--from", source.address, "--to", target.address], log)
+    process = spawn([BIN_DIR / "raftkvctl", "migrate", "--from", source.address, "--to", target.address, *flags], log)
     try:
         wait_until(lambda: "following" in log.read_text(), log.read_text, 60)
         yield log
@@ -72,11 +73,48 @@ def test_a_cluster_is_copied_in_order_while_it_changes(pair):
     source.client.compact(source.client.put(b"empty", b"").header.revision)
     with contextlib.ExitStack() as writing:
         writing.enter_context(Writer(source.client))
-        with following(source, target):
+        with following(source, target, "--no-bump-revision"):
             source.client.delete(b"many/010", b"many/200")  # more than fit into a transaction
             wait_until(lambda: target.client.get(b"many/199") is None, "the deletion is copied", 60)
             writing.close()
     assert_same(source, target)
+
+
+def overwrite(node, times):
+    """Returns the last revision."""
+    return [node.client.put(b"k", b"%d" % i).header.revision for i in range(times)][-1]
+
+
+def assert_not_behind(target, seen):
+    """No revision goes back, and a watcher that has missed changes at the source learns so."""
+    assert target.client.range(b"k").kvs[0].mod_revision >= seen
+    with WatchStream(target.client) as stream:
+        stream.create(b"k", start_revision=seen - 1)
+        assert stream.next().compact_revision >= seen
+
+
+@pytest.mark.parametrize("etcd", [shutil.which("etcd"), None], ids=["from etcd", "from raftkv"])
+def test_revisions_go_on_above_those_of_the_source(etcd, make_cluster):
+    source = make_cluster(1, etcd=etcd).start().nodes[0]
+    target = make_cluster(1, initial_cluster_token="other").start().nodes[0]
+    overwrite(source, 30)
+    with following(source, target):
+        seen = overwrite(source, 30)
+    assert_not_behind(target, seen)
+
+
+def test_an_etcd_that_would_be_behind_is_refused(make_cluster):
+    source = make_cluster(1).start().nodes[0]
+    target = make_cluster(1, etcd=shutil.which("etcd")).start().nodes[0]
+    seen = overwrite(source, 30)
+    assert "--no-bump-revision" in migrate(source, target, code=1)
+    assert target.client.range(b"k").header.revision == 1
+    assert "revisions go back from 31 to 3" in migrate(source, target, "--no-bump-revision")
+    # One that is far enough needs no flag.
+    overwrite(target, 30)
+    target.client.delete(b"k")
+    migrate(source, target)
+    assert_not_behind(target, seen)
 
 
 def test_leases_live_as_long_as_at_the_source(pair):

@@ -8,6 +8,7 @@
 #include "common/membership_codec.h"
 #include "common/sealed_record.h"
 #include "fuzz/fuzz.h"
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "rpc/pipe.h"
@@ -163,8 +164,13 @@ Seeds Commands() {
   user.mutable_user_add()->set_name("user");
   user.mutable_user_add()->set_hashedpassword("hash");
   using store::CommandType;
+  raftkvpb::RaiseCommand raise;
+  raise.set_revision(100);
+  raise.set_restored_at(5);
   const store::Caller caller{"user", 300};
   return {
+      {"raise_revision",
+       store::EncodeCommand(CommandType::kRaiseRevision, 7, {}, raise.SerializeAsString())},
       {"put_by_user",
        store::EncodeCommand(CommandType::kPut, 7, {}, put.SerializeAsString(), caller)},
       {"txn_by_user_in_session",

@@ -265,6 +265,8 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Monitor/Report", "", kNobody, "", ""},
     {"raftkvpb.Monitor/Overview", "", kNobody, "", ""},
     {"raftkvpb.Monitor/Log", "", kNobody, kDenied, ""},
+    {"raftkvpb.Revisions/Raise", "above: -1", kNobody, kDenied,
+     "raftkv: the revision can't be raised above -1"},
 
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},

@@ -76,22 +76,36 @@ TEST(Options, BadInputSaysWhatToDo) {
 }
 
 TEST(Options, AnAddressThatNobodyCanConnectToIsNotAdvertised) {
-  const std::string kinds[][2] = {{"listen-client-urls", "advertise-client-urls"},
-                                  {"listen-peer-urls", "initial-advertise-peer-urls"},
-                                  {"listen-http-urls", "advertise-http-urls"}};
-  for (const auto& [listen, advertise] : kinds) {
-    const std::string everywhere = "--" + listen + "=http://127.0.0.1:1,http://0.0.0.0:2";
-    ExpectBadFlags({everywhere}, "set --" + advertise);
-    const std::string told = "--" + advertise + "=http://10.0.0.1:2";
-    const auto parsed = ParseFlags({everywhere, told});
-    EXPECT_TRUE(parsed.ok()) << parsed.status();
-    for (const char* host : {"0.0.0.0", "[::]", "0", "[0:0::0]", "[::ffff:0.0.0.0]"}) {
-      const std::string unreachable = "--" + advertise + "=http://" + host + ":1";
-      ExpectBadFlags({unreachable}, "--" + advertise + ": nobody can connect");
-    }
+  for (const std::string host : {"0.0.0.0", "[::]", "0", "[0:0::0]", "[::ffff:0.0.0.0]"}) {
+    const auto parsed = ParseFlags({"--name=n1", "--initial-cluster=n1=http://h1:2,n2=http://h2:2",
+                                    "--advertise-client-urls=http://" + host + ":1",
+                                    "--listen-peer-urls=http://" + host + ":2",
+                                    "--listen-http-urls=http://" + host + ":3"});
+    ASSERT_TRUE(parsed.ok()) << parsed.status();
+    EXPECT_EQ(parsed->options.advertise_client_urls[0].ToString(), "http://h1:1");
+    EXPECT_EQ(parsed->options.initial_advertise_peer_urls[0].ToString(), "http://h1:2");
+    EXPECT_EQ(parsed->warnings.size(), 2u);
   }
-  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://0.0.0.0:2"},
-                 "--initial-cluster: nobody can connect to http://0.0.0.0:2");
+  const auto alone = ParseFlags({"--listen-peer-urls=http://0.0.0.0:2"});
+  ASSERT_TRUE(alone.ok()) << alone.status();
+  EXPECT_EQ(alone->options.initial_cluster[0].peer_url.ToString(), "http://127.0.0.1:2");
+  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://0.0.0.0:2,n2=http://0.0.0.0:2"},
+                 "the same URL");
+}
+
+TEST(Options, HttpHasADefaultPortUnlessOtherFlagsSpeakAgainstIt) {
+  const auto has_default = [](const std::vector<std::string>& flags) {
+    return ParseFlags(flags).value().options.default_http_url.has_value();
+  };
+  EXPECT_TRUE(has_default({}));
+  EXPECT_TRUE(has_default({"--listen-client-urls=http://10.0.0.1:2379"}));
+  EXPECT_FALSE(has_default({"--listen-http-urls=none"}));
+  EXPECT_FALSE(has_default({"--listen-http-urls=http://127.0.0.1:8080"}));
+  EXPECT_FALSE(has_default({"--listen-metrics-urls=http://127.0.0.1:2381"}));
+  EXPECT_FALSE(has_default({"--listen-client-urls=http://127.0.0.1:2381"}));
+  EXPECT_FALSE(has_default({"--cert-file=c", "--key-file=k"}));
+  EXPECT_FALSE(has_default({"--peer-cert-file=c", "--peer-key-file=k"}));
+  EXPECT_FALSE(has_default({"--initial-cluster=default=http://h:2380,n2=http://h:2382"}));
 }
 
 TEST(Options, AddressesThatOnlyLookUnspecified) {

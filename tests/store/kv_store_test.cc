@@ -50,9 +50,9 @@ TEST(Open, RefusesANewerFormat) {
   TestNode node;
   node.Put("a", "1");
   std::string bytes = node.RawContent().at(AppliedKey());
-  bytes[0] = 5;
+  bytes[0] = 6;
   node.WriteRaw(AppliedKey(), bytes);
-  EXPECT_THAT(node.TryRestart().message(), HasSubstr("format version 5"));
+  EXPECT_THAT(node.TryRestart().message(), HasSubstr("format version 6"));
 }
 
 TEST(Open, RefusesDataWithoutAnAppliedRecord) {

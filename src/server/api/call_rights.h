@@ -11,6 +11,7 @@
 #include "election.pb.h"
 #include "lock.pb.h"
 #include "monitor.pb.h"
+#include "revisions.pb.h"
 #include "rpc.pb.h"
 #include "store/rights/auth_state.h"
 #include "store/rights/authorize.h"
@@ -187,6 +188,8 @@ template <>
 struct Right<raftkvpb::OverviewRequest> : AnyUser {};
 template <>
 struct Right<raftkvpb::LogRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::RaiseRequest> : RootOnly {};
 
 // --- How recent the rights must be ------------------------------------------------------------
 

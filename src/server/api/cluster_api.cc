@@ -90,7 +90,7 @@ void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
     done(std::move(status), {});
     return;
   }
-  raft_loop_->ReadBarrier([answer, done = std::move(done)](Status status) {
+  path_->Barrier([answer, done = std::move(done)](Status status) {
     if (status.ok()) {
       answer();
     } else {

@@ -200,7 +200,7 @@ void MaintenanceApi::Ready(std::function<void(raftkv::Status)> done) {
     done(std::move(status));
     return;
   }
-  parts_.raft_loop->ReadBarrier(std::move(done), ready_timeout_);
+  parts_.path->Barrier(std::move(done), ready_timeout_);
 }
 
 raftkv::Status MaintenanceApi::ReadOwnState() const {

@@ -104,9 +104,11 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
             parts.raft_loop, parts.event_loop, parts.readers),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
              static_cast<int>(options.max_txn_ops),
-             // A new member must also have applied the entry that added it to the cluster.
+             // A new member must also have applied the entry that added it to the cluster,
+             // and a restored one the entry that raises the revision.
              [this, parts, self = options.id] {
-               return parts.store->applied().position.index >= parts.last_rights_change &&
+               const store::AppliedRecord applied = parts.store->applied();
+               return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
       kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.readers,
@@ -124,6 +126,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, parts.readers,
                 &admin_, parts.dialer, parts.metrics}),
+      revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}
 
@@ -200,6 +203,7 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Monitor/Report", kRead, &monitor_, &MonitorApi::Report),
       Unary("/raftkvpb.Monitor/Overview", kRead, &monitor_, &MonitorApi::Overview),
       Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
+      Unary("/raftkvpb.Revisions/Raise", kChange, &revisions_, &RevisionApi::Raise),
   };
 }
 

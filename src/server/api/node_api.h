@@ -15,6 +15,7 @@
 #include "server/api/methods.h"
 #include "server/api/monitor_api.h"
 #include "server/api/request_path.h"
+#include "server/api/revision_api.h"
 #include "server/api/watch_api.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
@@ -46,6 +47,7 @@ class NodeApi {
   KvApi& kv() { return kv_; }
   ClusterApi& cluster() { return cluster_; }
   MaintenanceApi& maintenance() { return maintenance_; }
+  RevisionApi& revisions() { return revisions_; }
   WatchApi& watch() { return watch_; }
   LeaseApi& leases() { return leases_; }
   const Methods& methods() const { return methods_; }
@@ -94,6 +96,7 @@ class NodeApi {
   LeaseApi leases_;
   AuthApi auth_;
   MonitorApi monitor_;
+  RevisionApi revisions_;
   const QueueParts queue_parts_;
   LockApi locks_{&queue_parts_};
   ElectionApi elections_{&queue_parts_};

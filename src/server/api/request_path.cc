@@ -1,7 +1,9 @@
 #include "server/api/request_path.h"
 
 #include "common/random_id.h"
+#include "revisions.pb.h"
 #include "server/replica/member_rules.h"
+#include "store/mvcc/revision_clock.h"
 #include "store/validate.h"
 
 namespace raftkv::server {
@@ -28,6 +30,22 @@ void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
       store::EncodeCommand(type, NextRequestId(), {}, body, ToLog(OwnContext().caller)),
       [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
       /*internal=*/true);
+}
+
+void RequestPath::Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout) {
+  // Asks after the barrier, so that a member that starts late finds the raise in the log.
+  auto raise_if_awaited = [this, done = std::move(done)](Status confirmed) {
+    const store::AppliedRecord applied = store_->applied();
+    if (!confirmed.ok() || !applied.awaits_raise) {
+      done(std::move(confirmed));
+      return;
+    }
+    raftkvpb::RaiseCommand raise;
+    raise.set_revision(store::RevisionToGoOnAt(applied.revision, std::chrono::system_clock::now()));
+    raise.set_restored_at(applied.bumped_to);
+    SubmitOwn(store::CommandType::kRaiseRevision, raise.SerializeAsString(), done);
+  };
+  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout);
 }
 
 Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -64,7 +65,9 @@ class RequestPath {
   void Read(bool serializable, Reading<Response> reading);
 
   // Calls `done` with OK when this node has applied everything that was committed before the call.
-  void Barrier(std::function<void(Status)> done) { raft_loop_->ReadBarrier(std::move(done)); }
+  // In a cluster that was just restored, it first has the revision raised. `timeout` is as for
+  // RaftLoop::ReadBarrier.
+  void Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout = {});
 
   // Returns the error for requests that only voting members serve, or OK.
   Status CheckVoting() const;

@@ -14,6 +14,7 @@
 #include "common/text.h"
 #include "common/utf8.h"
 #include "server/config/auth_flags.h"
+#include "server/config/default_urls.h"
 #include "server/config/duration.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
@@ -22,10 +23,9 @@
 namespace raftkv::server {
 namespace {
 
-Status ParseUrls(const std::string& flag, const std::string& text,
-                 StatusOr<Url> (*parse)(const std::string&), std::vector<Url>* urls) {
+Status ParseUrls(const std::string& flag, const std::string& text, std::vector<Url>* urls) {
   for (const std::string& part : SplitCommas(text)) {
-    StatusOr<Url> url = parse(part);
+    StatusOr<Url> url = ParseUrl(part);
     if (!url.ok()) return {Code::kInvalidArgument, "--" + flag + ": " + url.status().message()};
     urls->push_back(*std::move(url));
   }
@@ -35,17 +35,8 @@ Status ParseUrls(const std::string& flag, const std::string& text,
 
 // What others are told: `text`, or what this node listens on where nothing is given.
 Status ParseAdvertised(const std::string& flag, const std::string& text,
-                       const std::string& listen_flag, const std::vector<Url>& listen,
-                       std::vector<Url>* urls) {
-  if (!text.empty()) return ParseUrls(flag, text, ParseReachableUrl, urls);
-  for (const Url& url : listen) {
-    if (!url.IsUnspecified()) continue;
-    return {Code::kInvalidArgument,
-            "--" + listen_flag + " has " + url.ToString() +
-                ", which stands for every address of this machine and can't be told to others; "
-                "set --" +
-                flag + " to an address at which they reach this node"};
-  }
+                       const std::vector<Url>& listen, std::vector<Url>* urls) {
+  if (!text.empty()) return ParseUrls(flag, text, urls);
   *urls = listen;
   return Status::Ok();
 }
@@ -149,7 +140,9 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
                   "Peer URLs told to others (default: --listen-peer-urls)");
   app->add_option("--listen-http-urls", raw->listen_http_urls,
-                  "Also serve HTTP here, and no gRPC (default: only at --listen-client-urls)");
+                  "Also serve HTTP here, and no gRPC; 'none': only at --listen-client-urls "
+                  "(default: http://127.0.0.1:2381, if that port is free and there is neither TLS "
+                  "nor --listen-metrics-urls)");
   app->add_option("--advertise-http-urls", raw->advertise_http_urls,
                   "HTTP URLs told to others (default: --listen-http-urls)");
   app->add_option("--listen-metrics-urls", raw->listen_metrics_urls,
@@ -222,6 +215,8 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Ask the cluster to remember so many client sessions at once; the leader's flag "
                   "decides (default: as the cluster does, at first 100000)")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 32));
+  // Version 0.1.0 had it. The empty group hides it from --help.
+  app->add_option("--client-threads")->check(CLI::Range(1, 256))->group("");
   // Accepts etcd's values too: levels above error, and "console" for text.
   app->add_option("--log-level", o->log_level, "trace, debug, info, warn or error")
       ->transform(CLI::Transformer({{"dpanic", "error"}, {"panic", "error"}, {"fatal", "error"}}))
@@ -333,7 +328,7 @@ Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o) {
   return Status::Ok();
 }
 
-Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
+Status ResolveCluster(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
   const std::string cluster = raw.initial_cluster.empty()
                                   ? o->name + "=" + o->initial_advertise_peer_urls[0].ToString()
                                   : raw.initial_cluster;
@@ -349,16 +344,16 @@ Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
     }
     MemberOptions member;
     member.name = part.substr(0, equals);
-    StatusOr<Url> url = ParseReachableUrl(part.substr(equals + 1));
+    StatusOr<Url> url = ParseUrl(part.substr(equals + 1));
     if (!url.ok()) {
       return {Code::kInvalidArgument, "--initial-cluster: " + url.status().message()};
     }
-    member.peer_url = *url;
+    member.peer_url = WithLoopback("--initial-cluster", *url, warnings);
     member.id = DeriveNodeId(o->initial_cluster_token, member.name);
     if (!names.insert(member.name).second) {
       return {Code::kInvalidArgument, "--initial-cluster names '" + member.name + "' twice"};
     }
-    const auto [other, is_own] = names_by_url.emplace(url->ToString(), member.name);
+    const auto [other, is_own] = names_by_url.emplace(member.peer_url.ToString(), member.name);
     if (!is_own) {
       return {Code::kInvalidArgument, "--initial-cluster gives '" + other->second + "' and '" +
                                           member.name + "' the same URL, " + other->first +
@@ -374,13 +369,14 @@ Status ResolveCluster(const RawOptions& raw, ServerOptions* o) {
     return {Code::kInvalidArgument, "--initial-cluster does not name this node ('" + o->name +
                                         "'); add " + o->name + "=<its peer URL> or set --name"};
   }
+  ReplaceUnspecifiedHosts(o, warnings);
   o->join_existing = raw.initial_cluster_state == "existing";
   o->id = DeriveNodeId(o->initial_cluster_token, o->name);
   o->cluster_id = DeriveClusterId(o->initial_cluster_token, names);
   return Status::Ok();
 }
 
-Status Resolve(const RawOptions& raw, ServerOptions* o) {
+Status Resolve(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
   if (o->name.empty()) return {Code::kInvalidArgument, "--name must not be empty"};
   // Names are protobuf's strings in the log and in messages: one that is not would be refused by
   // whoever reads it, every replica among them.
@@ -390,25 +386,22 @@ Status Resolve(const RawOptions& raw, ServerOptions* o) {
   }
   if (o->data_dir.empty()) o->data_dir = o->name + ".raftkv";
   RAFTKV_RETURN_IF_ERROR(
-      ParseUrls("listen-client-urls", raw.listen_client_urls, ParseUrl, &o->listen_client_urls));
+      ParseUrls("listen-client-urls", raw.listen_client_urls, &o->listen_client_urls));
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-client-urls", raw.advertise_client_urls,
-                                         "listen-client-urls", o->listen_client_urls,
-                                         &o->advertise_client_urls));
-  RAFTKV_RETURN_IF_ERROR(
-      ParseUrls("listen-peer-urls", raw.listen_peer_urls, ParseUrl, &o->listen_peer_urls));
+                                         o->listen_client_urls, &o->advertise_client_urls));
+  RAFTKV_RETURN_IF_ERROR(ParseUrls("listen-peer-urls", raw.listen_peer_urls, &o->listen_peer_urls));
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("initial-advertise-peer-urls",
-                                         raw.initial_advertise_peer_urls, "listen-peer-urls",
-                                         o->listen_peer_urls, &o->initial_advertise_peer_urls));
-  if (!raw.listen_http_urls.empty()) {
+                                         raw.initial_advertise_peer_urls, o->listen_peer_urls,
+                                         &o->initial_advertise_peer_urls));
+  if (!raw.listen_http_urls.empty() && raw.listen_http_urls != "none") {
     RAFTKV_RETURN_IF_ERROR(
-        ParseUrls("listen-http-urls", raw.listen_http_urls, ParseUrl, &o->listen_http_urls));
+        ParseUrls("listen-http-urls", raw.listen_http_urls, &o->listen_http_urls));
   }
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-http-urls", raw.advertise_http_urls,
-                                         "listen-http-urls", o->listen_http_urls,
-                                         &o->advertise_http_urls));
+                                         o->listen_http_urls, &o->advertise_http_urls));
   if (!raw.listen_metrics_urls.empty()) {
-    RAFTKV_RETURN_IF_ERROR(ParseUrls("listen-metrics-urls", raw.listen_metrics_urls, ParseUrl,
-                                     &o->listen_metrics_urls));
+    RAFTKV_RETURN_IF_ERROR(
+        ParseUrls("listen-metrics-urls", raw.listen_metrics_urls, &o->listen_metrics_urls));
   }
   RAFTKV_RETURN_IF_ERROR(ResolveTlsFlags(raw.tls, o));
   RAFTKV_RETURN_IF_ERROR(ResolveAuthFlags(raw.auth, o));
@@ -437,7 +430,7 @@ Status Resolve(const RawOptions& raw, ServerOptions* o) {
                                         " ms) must be at least 5 times --heartbeat-interval (" +
                                         std::to_string(o->heartbeat_interval_ms) + " ms)"};
   }
-  return ResolveCluster(raw, o);
+  return ResolveCluster(raw, o, warnings);
 }
 
 // Returns a reminder for error messages that variables set flags too, because the wrong flag may
@@ -508,8 +501,16 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
     status = InvalidArgument(
         "--corrupt-check-time and --corrupt-check-time-s set the same; give one of them");
   }
-  if (status.ok()) status = Resolve(raw, &parsed.options);
+  if (status.ok()) status = Resolve(raw, &parsed.options, &parsed.warnings);
   if (!status.ok()) return Status(status.code(), status.message() + SaidBy(environment));
+  if (app.count("--listen-http-urls") == 0) {
+    parsed.options.default_http_url = DefaultHttpUrl(parsed.options);
+  }
+  if (app.count("--client-threads") > 0) {
+    parsed.warnings.emplace_back(
+        "--client-threads has no effect: one thread takes all requests off the network; you can "
+        "leave it out");
+  }
   if (!environment.used.empty()) {
     parsed.notes.push_back("flags are set by the environment: " + Join(environment.used, " "));
   }

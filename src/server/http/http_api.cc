@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/etcd_errors.h"
+#include "common/log.h"
 #include "common/percent.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
@@ -370,7 +371,7 @@ class HttpApi::Handler : public HttpHandler {
                              "the request was refused by the HTTP layer"});
       }
     });
-    AddHealthRoutes(&library_, api, metrics);
+    AddHealthRoutes(&library_, api, metrics, serves_ == Serves::kAll);
     if (serves_ == Serves::kHealthOnly) return;
     library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
     AddStatusRoutes(&library_);
@@ -521,6 +522,14 @@ StatusOr<std::vector<HttpServer::Socket>> ListenAt(const std::vector<Url>& urls,
   return sockets;
 }
 
+// Nobody has asked for the default port, so the node starts without it if it is taken.
+void ListenIfFree(const Url& url, std::vector<HttpServer::Socket>* sockets) {
+  const int socket = HttpLibrary().Listen(url);
+  if (socket >= 0) sockets->push_back({socket, url.is_https});
+  LogInfo("HTTP is {} at {}", socket >= 0 ? "also served" : "not served, as the port is in use,",
+          url.ToString());
+}
+
 }  // namespace
 
 HttpApi::HttpApi() = default;
@@ -533,6 +542,9 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   const auto serve = [&](Handler::Serves what, const std::vector<Url>& urls,
                          const std::string& flag, size_t connections_max, Port* port) -> Status {
     RAFTKV_ASSIGN_OR_RETURN(std::vector<HttpServer::Socket> sockets, ListenAt(urls, flag));
+    if (what == Handler::Serves::kAll && options.default_http_url) {
+      ListenIfFree(*options.default_http_url, &sockets);
+    }
     port->handler = std::make_unique<Handler>(what, options, api, metrics);
     port->server = std::make_unique<HttpServer>(
         std::move(sockets), options.max_request_bytes, port->handler.get(),
@@ -550,7 +562,9 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
 
 HttpApi::~HttpApi() = default;
 
-void HttpApi::Take(int socket, bool is_tls) { api_.server->Take({socket, is_tls}); }
+void HttpApi::Take(int socket, bool is_tls) {
+  api_.server->Take({socket, is_tls, /*is_client_port=*/true});
+}
 
 void HttpApi::Stop(std::chrono::system_clock::time_point deadline) {
   api_.server->Stop(deadline);

@@ -14,6 +14,7 @@ namespace {
 constexpr char kTokenHeader[] = "X-Raftkv-Own-Token";
 constexpr char kNameHeader[] = "X-Raftkv-Own-Name";
 constexpr char kAddressHeader[] = "X-Raftkv-Own-Address";
+constexpr char kPortHeader[] = "X-Raftkv-Own-Port";
 
 // One request in memory, and room for its answer.
 class MemoryStream : public httplib::Stream {
@@ -82,10 +83,12 @@ std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
   MemoryStream stream(Render(request));
   Process(stream, close, [&request](httplib::Request& parsed) {
     const Credentials credentials = server::CredentialsOf(request);
+    const std::string port = request.at_client_port ? "client" : "other";
     // The client may have sent such headers too.
-    for (const auto& [name, value] : {std::pair(kTokenHeader, credentials.token),
-                                      std::pair(kNameHeader, credentials.certificate_name),
-                                      std::pair(kAddressHeader, credentials.address)}) {
+    for (const auto& [name, value] :
+         {std::pair(kTokenHeader, credentials.token),
+          std::pair(kNameHeader, credentials.certificate_name),
+          std::pair(kAddressHeader, credentials.address), std::pair(kPortHeader, port)}) {
       parsed.headers.erase(name);
       parsed.headers.emplace(name, value);
     }
@@ -96,6 +99,10 @@ std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
 Credentials CredentialsOf(const httplib::Request& request) {
   return {request.get_header_value(kTokenHeader), request.get_header_value(kNameHeader),
           request.get_header_value(kAddressHeader)};
+}
+
+bool CameToClientPort(const httplib::Request& request) {
+  return request.get_header_value(kPortHeader) == "client";
 }
 
 int HttpLibrary::Listen(const Url& url) {

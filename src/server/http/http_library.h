@@ -33,4 +33,7 @@ class HttpLibrary : public httplib::Server {
 // Returns what the client has sent to say who it is, like CredentialsOf for an HttpRequest.
 Credentials CredentialsOf(const httplib::Request& request);
 
+// Returns HttpRequest::at_client_port.
+bool CameToClientPort(const httplib::Request& request);
+
 }  // namespace raftkv::server

@@ -26,6 +26,7 @@ struct HttpRequest {
   // Set by the server from the connection, not by what the client sends.
   std::string address;           // the client's address
   std::string certificate_name;  // the common name in its certificate; empty: none
+  bool at_client_port = false;   // the port serves gRPC too
 
   // Returns the value of the first header with this name (in lower case), or nullptr if there is
   // none.

@@ -90,6 +90,7 @@ struct HttpServer::Connection {
   const int socket;
   const std::unique_ptr<rpc::ByteStream> bytes;  // reads and writes the socket
   const uint64_t id;
+  bool at_client_port = false;
   State state = State::kReading;
   Clock::time_point since;     // it is in this state
   Clock::time_point deadline;  // then it is closed
@@ -254,6 +255,7 @@ void HttpServer::Add(Socket socket) {
   const auto [it, is_new] = connections_.emplace(
       std::piecewise_construct, std::forward_as_tuple(socket.descriptor),
       std::forward_as_tuple(socket.descriptor, std::move(bytes), next_connection_++, body_max_));
+  it->second.at_client_port = socket.is_client_port;
   it->second.Enter(Connection::State::kReading, is_open ? times_.idle : times_.head);
 }
 
@@ -330,6 +332,7 @@ HttpRequest HttpServer::TakeRequest(Connection* connection) {
   HttpRequest request = connection->reader.TakeRequest();
   request.certificate_name = connection->bytes->PeerName();
   request.address = rpc::AddressOf(connection->socket);
+  request.at_client_port = connection->at_client_port;
   return request;
 }
 

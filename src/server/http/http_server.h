@@ -106,6 +106,7 @@ class HttpServer {
   struct Socket {
     int descriptor;
     bool is_tls;  // its clients begin with a TLS handshake
+    bool is_client_port = false;
   };
 
   // Accepts connections from the listening sockets, and takes ownership of them. Refuses a body of

@@ -46,6 +46,9 @@ class BatchWriter {
   // Deletes a key; `mod` and `lease` are those of its live version.
   void Delete(std::string_view key, Revision mod, int64_t lease);
   void End();
+  // Makes `revision`, which must be higher, the store's revision without any change. Call this
+  // between revisions.
+  void SkipTo(int64_t revision) { revision_ = revision; }
 
   // Adds the versions to the batch. Call this once, last, before the batch is written.
   void Finish();

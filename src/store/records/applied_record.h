@@ -18,13 +18,16 @@ struct AppliedRecord {
   int64_t compacted_to = 0;      // old versions are physically gone up to here (local progress)
   uint64_t time_ms = 0;          // the highest stamp applied (cluster_clock.h); 0: none yet
   uint64_t sessions = 0;         // how many client sessions exist
-  // The revision to which a restore raised the store, without a change at that revision; 0: no
-  // restore ever did.
+  // The revision to which a restore or a migration last raised the store, without a change at that
+  // revision; 0: none ever did.
   int64_t bumped_to = 0;
   SessionLimits session_limits;  // in force from the next command on
   uint64_t leases = 0;           // how many leases exist
   uint64_t leases_granted = 0;   // how many leases were ever granted
   uint64_t auth_revision = 1;    // the revision of users and roles; 1: there never were any
+  // The state was restored, and serves no client until the cluster has raised its revision by the
+  // clock (mvcc/revision_clock.h). A restore can't do that, because each member restores by itself.
+  bool awaits_raise = false;
 
   bool operator==(const AppliedRecord&) const = default;
 };

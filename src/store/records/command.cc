@@ -20,7 +20,7 @@ Status BadCommand(const std::string& what) { return {Code::kCorruption, "command
 
 bool IsKnownType(uint8_t type) {
   return type >= static_cast<uint8_t>(CommandType::kPut) &&
-         type <= static_cast<uint8_t>(CommandType::kAuth);
+         type <= static_cast<uint8_t>(CommandType::kRaiseRevision);
 }
 
 }  // namespace
@@ -51,6 +51,8 @@ std::string_view CommandTypeName(CommandType type) {
       return "lease_checkpoint";
     case CommandType::kAuth:
       return "auth";
+    case CommandType::kRaiseRevision:
+      return "raise_revision";
   }
   return "unknown";
 }
@@ -94,6 +96,7 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (payload.size() < 2) return kFeatureLevel + 1;
   const auto type = static_cast<uint8_t>(payload[1]);
   if (!IsKnownType(type)) return kFeatureLevel + 1;
+  if (type == static_cast<uint8_t>(CommandType::kRaiseRevision)) return kFeatureLevelOfRaise;
   const bool has_caller =
       payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
   if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;

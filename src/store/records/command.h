@@ -11,7 +11,7 @@
 //   ...      the request: protobuf (etcdserverpb.*), for kMemberAttributes etcdserverpb.Member,
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
-//            kAuth raftkv.rights.Change
+//            kAuth raftkv.rights.Change, for kRaiseRevision raftkvpb.RaiseCommand
 #pragma once
 
 #include <cstddef>
@@ -38,6 +38,7 @@ enum class CommandType : uint8_t {
   kLeaseExpire = 10,      // the leader ends leases that nobody renewed
   kLeaseCheckpoint = 11,  // the leader notes how long leases still have
   kAuth = 12,             // changes users or roles, or turns authentication on or off
+  kRaiseRevision = 13,    // skips revisions and compacts, after a restore or for a migration
 };
 
 std::string_view CommandTypeName(CommandType type);
@@ -49,9 +50,11 @@ std::string_view CommandTypeName(CommandType type);
 //   2  the same; members publish their level.
 //   3  leases: all types up to kLeaseCheckpoint.
 //   4  kAuth, and commands that name their user.
+//   5  kRaiseRevision.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
-inline constexpr uint32_t kFeatureLevel = 4;
+inline constexpr uint32_t kFeatureLevelOfRaise = 5;
+inline constexpr uint32_t kFeatureLevel = 5;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

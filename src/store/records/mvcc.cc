@@ -350,7 +350,7 @@ std::string EncodeAppliedRecord(const AppliedRecord& record) {
   AppendLittleEndian64(&out, record.time_ms);
   AppendLittleEndian64(&out, record.sessions);
   AppendLittleEndian64(&out, static_cast<uint64_t>(record.bumped_to));
-  const bool with_auth = record.auth_revision > 1;
+  const bool with_auth = record.auth_revision > 1 || record.awaits_raise;
   const bool with_leases = with_auth || record.leases_granted > 0;
   if (with_leases || record.session_limits != SessionLimits()) {
     out[0] = static_cast<char>(with_auth     ? kAppliedVersionWithAuth
@@ -364,6 +364,7 @@ std::string EncodeAppliedRecord(const AppliedRecord& record) {
     AppendLittleEndian64(&out, record.leases_granted);
   }
   if (with_auth) AppendLittleEndian64(&out, record.auth_revision);
+  if (record.awaits_raise) out[0] = static_cast<char>(kAppliedVersionAwaitingRaise);
   SealRecord(AppliedKey(), &out);
   return out;
 }
@@ -398,6 +399,7 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   record.time_ms = fields[5];
   record.sessions = fields[6];
   record.bumped_to = static_cast<int64_t>(fields[7]);
+  record.awaits_raise = bytes[0] == kAppliedVersionAwaitingRaise;
   if (record.revision < 1 || record.compact_revision < 0 || record.compacted_to < 0 ||
       record.compact_revision > record.revision || record.compacted_to > record.compact_revision ||
       record.bumped_to < 0 || record.bumped_to > record.revision ||

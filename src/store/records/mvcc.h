@@ -75,6 +75,9 @@ inline constexpr uint8_t kAppliedVersionWithLeases = 3;
 // The version of the applied record once there was a user or a role. An older program, which would
 // let everybody do everything, then refuses the state.
 inline constexpr uint8_t kAppliedVersionWithAuth = 4;
+// The version of the applied record while it awaits a raise; the fields are those of version 4. An
+// older program, which would give out revisions a second time, then refuses the state.
+inline constexpr uint8_t kAppliedVersionAwaitingRaise = 5;
 
 // Says when a version was written: the store's revision, and the place within the transaction.
 struct Revision {

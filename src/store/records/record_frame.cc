@@ -14,7 +14,7 @@ uint32_t Checksum(std::string_view key, std::string_view bytes) {
 }
 
 uint8_t NewestVersionOf(std::string_view key) {
-  if (key == AppliedKey()) return kAppliedVersionWithAuth;
+  if (key == AppliedKey()) return kAppliedVersionAwaitingRaise;
   return key.starts_with(kSessionKind) ? kSessionVersionWithUser : kRecordVersion;
 }
 

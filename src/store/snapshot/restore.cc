@@ -42,19 +42,27 @@ std::string RestoredAuth(std::string_view key, std::string_view record, ClusterI
   return EncodeAuthRecord(key, head);
 }
 
+// A revision that was taken from the clock is hardly raised. It would get ahead of the clock, and
+// then be higher than that of a cluster that is restored a little later from another backup.
+int64_t BumpOf(int64_t revision, const RestoreOptions& options) {
+  return options.revision_bump.value_or(IsFromClock(revision) ? 1 : kRevisionBump);
+}
+
 // Returns the applied record of the restored state. kInvalidArgument when the bump is negative or
 // too large.
 StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const RestoreOptions& options) {
-  if (options.revision_bump < 0 || options.revision_bump > INT64_MAX / 2 - before.revision) {
+  const int64_t bump = BumpOf(before.revision, options);
+  if (bump < 0 || bump > kRaisedRevisionMax - before.revision) {
     return Status(Code::kInvalidArgument, "the revision can't be raised by " +
-                                              std::to_string(options.revision_bump) + " from " +
+                                              std::to_string(bump) + " from " +
                                               std::to_string(before.revision));
   }
   AppliedRecord after = before;
   if (options.drop_auth) after.auth_revision = AppliedRecord().auth_revision;
   after.position = kRestoredPosition;
-  after.revision += options.revision_bump;
-  if (options.revision_bump > 0) after.bumped_to = after.revision;
+  after.revision += bump;
+  if (bump > 0) after.bumped_to = after.revision;
+  after.awaits_raise = !options.revision_bump.has_value();
   if (options.mark_compacted) after.compact_revision = after.revision;
   return after;
 }
@@ -100,6 +108,10 @@ Status CheckIsNew(const RestoreOptions& options) {
 }
 
 }  // namespace
+
+int64_t RestoredRevision(int64_t revision, const RestoreOptions& options) {
+  return revision + BumpOf(revision, options);
+}
 
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));

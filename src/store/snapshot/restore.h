@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,14 +10,11 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
+#include "store/mvcc/revision_clock.h"
 #include "store/snapshot/snapshot_file.h"
 #include "store/snapshot/snapshot_source.h"
 
 namespace raftkv::store {
-
-// How far a restore raises the revision. This is more than a cluster writes between a backup and
-// its end, so that no revision is ever given out twice, and watchers and caches notice the restore.
-inline constexpr int64_t kRevisionBump = 1'000'000'000;
 
 // Where the log of the restored node starts. The restored state takes the place of this entry, and
 // every node of the new cluster restores the same state.
@@ -28,7 +26,9 @@ struct RestoreOptions {
   // More records for raft_meta: the log's start at kRestoredPosition, a hard state of that term,
   // and the new membership. The log's code encodes them (src/wal).
   std::vector<std::pair<std::string, std::string>> raft_meta;
-  int64_t revision_bump = kRevisionBump;  // 0: the revision stays
+  // Raises the revision by exactly so much; 0: it stays. Without a value, the new cluster raises it
+  // by the clock when it first starts, so that no revision is ever given out twice.
+  std::optional<int64_t> revision_bump;
   // Makes every revision before the raised one unreadable. A watcher that comes back with a
   // revision of the former cluster is then told that it was compacted, and does not mistake one
   // history for the other.
@@ -37,6 +37,9 @@ struct RestoreOptions {
   // lost.
   bool drop_auth = false;
 };
+
+// Returns the revision of the restored directory, for a backup of `revision`.
+int64_t RestoredRevision(int64_t revision, const RestoreOptions& options);
 
 // Restores the backup `file`. Reads and checks all of it first, so that a damaged file leaves
 // nothing behind. Leaves out the former cluster's configuration, members and alarms. Needs disk

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/membership_codec.h"
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/records/command.h"
@@ -59,6 +60,10 @@ Json Describe(const etcdserverpb::TxnRequest& txn, const DescribeOptions& option
 
 Json Describe(const etcdserverpb::CompactionRequest& compaction, const DescribeOptions&) {
   return {{"op", "compact"}, {"revision", compaction.revision()}};
+}
+
+Json Describe(const raftkvpb::RaiseCommand& raise, const DescribeOptions&) {
+  return {{"op", "raise"}, {"revision", raise.revision()}};
 }
 
 Json Describe(const etcdserverpb::Member& member, const DescribeOptions&) {
@@ -195,6 +200,8 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
     }
     case store::CommandType::kAuth:
       return ParseAndDescribe<rights::Change>(command.body, options);
+    case store::CommandType::kRaiseRevision:
+      return ParseAndDescribe<raftkvpb::RaiseCommand>(command.body, options);
   }
   return Status(Code::kCorruption, "a command of an unknown type");
 }
@@ -248,7 +255,7 @@ std::string OpText(const Json& op) {
     return out + " if " + op["compares"].dump() + " compares hold " + OpsText(op["success"]) +
            " else " + OpsText(op["failure"]);
   }
-  if (name == "compact") return out + " to revision " + op["revision"].dump();
+  if (name == "compact" || name == "raise") return out + " to revision " + op["revision"].dump();
   if (name == "alarm") {
     return out + " " + op["alarm"].get<std::string>() + " of member " +
            op["member"].get<std::string>() + ": " + op["action"].get<std::string>();

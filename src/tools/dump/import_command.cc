@@ -33,6 +33,8 @@ class ImportCommand : public Command {
     ctl::AddLoginOptions(options, &login_);
     options->add_flag("--overwrite", overwrite_, "Replace keys that have another value");
     options->add_flag("--partial", partial_, "Take an export in which keys are missing, too");
+    options->add_flag("--no-bump-revision", no_bump_revision_,
+                      "Don't raise the revision of an empty cluster above the export's");
     options->add_option("--command-timeout", timeout_, "For each transaction, with its retries")
         ->capture_default_str();
   }
@@ -61,6 +63,7 @@ class ImportCommand : public Command {
   std::string timeout_ = "30s";
   bool overwrite_ = false;
   bool partial_ = false;
+  bool no_bump_revision_ = false;
   ctl::TlsFlags tls_;
   ctl::LoginFlags login_;
   ctl::ClientOptions client_;
@@ -91,7 +94,9 @@ Status ImportCommand::Run(Report* report) {
   ctl::Client client(client_, ctl::Clock::Real());
   Importer importer(&client, overwrite_);
   Progress progress(report, "importing", "keys", end.keys);
-  Status status;
+  const StatusOr<bool> is_behind =
+      no_bump_revision_ ? StatusOr<bool>(false) : importer.RaiseIfEmpty(reader->header().revision);
+  Status status = is_behind.status();
   ExportedKey key;
   while (status.ok()) {
     RAFTKV_ASSIGN_OR_RETURN(const bool more, reader->Next(&key));
@@ -111,6 +116,11 @@ Status ImportCommand::Run(Report* report) {
           text += "; " + std::to_string(counts.leases) +
                   " had a lease, which is not of this cluster: they are here without";
         }
+        if (is_behind.ok() && *is_behind) {
+          text +=
+              "; this cluster's revision is below the export's: if you move clients here from the "
+              "exported cluster, restart those that remember a revision";
+        }
         return text;
       },
       [&] {
@@ -119,7 +129,8 @@ Status ImportCommand::Run(Report* report) {
                     {"created", counts.created},
                     {"present", counts.present},
                     {"overwritten", counts.overwritten},
-                    {"leases_left_out", counts.leases}};
+                    {"leases_left_out", counts.leases},
+                    {"revision_is_behind", is_behind.ok() && *is_behind}};
       });
   if (!status.ok()) {
     return Status(status.code() == Code::kCorruption ? Code::kInternal : status.code(),

@@ -5,6 +5,7 @@
 #include "rpc.grpc.pb.h"
 #include "store/validate.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/raise_revision.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -20,6 +21,27 @@ constexpr int kTriesMax = 20;
 size_t Bytes(const ExportedKey& key) { return 3 * key.key.size() + key.value.size() + 64; }
 
 }  // namespace
+
+StatusOr<bool> Importer::RaiseIfEmpty(int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(std::string(1, '\0'));
+  request.set_range_end(request.key());
+  request.set_limit(1);
+  request.set_keys_only(true);
+  request.set_skip_count(true);
+  etcdserverpb::RangeResponse first;
+  const ctl::CallResult result =
+      client_->Read(ctl::Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, request, &first));
+  // A user with rights to some keys may import those.
+  if (result.code == grpc::StatusCode::PERMISSION_DENIED) return false;
+  if (result.verdict != ctl::Verdict::kDone) {
+    return Status(Code::kUnavailable, result.endpoint + ": " + result.error);
+  }
+  if (first.header().revision() >= revision) return false;
+  if (!first.kvs().empty()) return true;
+  RAFTKV_ASSIGN_OR_RETURN(const bool raised, ctl::RaiseRevisionAbove(client_, revision));
+  return !raised;
+}
 
 Status Importer::Add(ExportedKey key) {
   const size_t bytes = Bytes(key);

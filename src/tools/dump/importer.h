@@ -31,6 +31,11 @@ class Importer {
   // is an error.
   Importer(ctl::Client* client, bool overwrite) : client_(client), overwrite_(overwrite) {}
 
+  // Raises the revision of an empty cluster above `revision`, since it takes the place of the
+  // exported one. A cluster with keys has clients of its own, whose history must stay. Returns
+  // whether the cluster is known to be still behind. Call it before the first Add.
+  StatusOr<bool> RaiseIfEmpty(int64_t revision);
+
   // Adds a key to the import. Returns kAlreadyExists if a key has another value, and kUnavailable
   // if the cluster does not accept the write or the outcome is unknown. After an error no more keys
   // may be added.

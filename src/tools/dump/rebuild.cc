@@ -21,18 +21,19 @@ namespace {
 // Applied at once: bounds memory, and is large enough for RocksDB's batches to be efficient.
 constexpr uint64_t kReplayBytes = 4 << 20;
 
-// Returns whether the entry ends leases, each with a revision of its own. Other entries make one
-// revision at most.
-bool EndsLeases(const Entry& entry) {
+// Returns whether the entry raises the revision, or ends leases, each with a revision of its own.
+// Other entries make one revision at most.
+bool MakesManyRevisions(const Entry& entry) {
   if (entry.kind != EntryKind::kCommand) return false;
   const StatusOr<store::Command> command = store::DecodeCommand(*entry.payload);
-  return command.ok() && command->type == store::CommandType::kLeaseExpire;
+  return command.ok() && (command->type == store::CommandType::kLeaseExpire ||
+                          command->type == store::CommandType::kRaiseRevision);
 }
 
 // Returns the first entries, which together make at most `revisions` revisions, or else just one.
 std::span<const Entry> FirstEntries(std::span<const Entry> entries, uint64_t revisions) {
   entries = entries.first(std::min<uint64_t>(entries.size(), revisions));
-  const auto count = std::ranges::find_if(entries, EndsLeases) - entries.begin();
+  const auto count = std::ranges::find_if(entries, MakesManyRevisions) - entries.begin();
   return entries.first(std::max<size_t>(count, 1));
 }
 
@@ -105,8 +106,9 @@ StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, 
     ApplyEntries(next, engine, kv, options);
     if (revision != 0 && kv->revision() > revision) {
       return Status(Code::kOutOfRange,
-                    fmt::format("the log cannot be stopped at revision {}: entry {} ends several "
-                                "leases at once; use revision:{} or revision:{}",
+                    fmt::format("the log cannot be stopped at revision {}: entry {} raises the "
+                                "revision, or ends several leases at once; use revision:{} or "
+                                "revision:{}",
                                 revision, Text(next.back().index), before, kv->revision()));
     }
     rest = rest.subspan(next.size());

@@ -66,7 +66,7 @@ Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
                      {"beyond_commit", state->beyond_commit()},
                      {"cluster_id", IdText(restore_.identity.cluster.value())},
                      {"node_id", IdText(restore_.identity.node.value())},
-                     {"new_revision", applied.revision + restore_.revision_bump}});
+                     {"new_revision", store::RestoredRevision(applied.revision, restore_)}});
   return Status::Ok();
 }
 
@@ -84,9 +84,8 @@ std::string ReplayCommand::Text(const RebuiltState& state,
             " are beyond the commit index on disk: perhaps never acknowledged";
   }
   return text + "\nnode " + IdText(restore_.identity.node.value()) + " of the new cluster " +
-         IdText(restore_.identity.cluster.value()) + ", which goes on at revision " +
-         std::to_string(applied.revision + restore_.revision_bump) + "\n" +
-         HowToStart(cluster_, out_);
+         IdText(restore_.identity.cluster.value()) + ", which " +
+         WhereItGoesOn(applied.revision, restore_) + "\n" + HowToStart(cluster_, out_);
 }
 
 }  // namespace

@@ -132,9 +132,8 @@ void SalvageCommand::ReportResult(const SalvagedState& state, Report* report) co
                   std::to_string(applied.revision) + ": no state that ever was";
         }
         return text + "\nnode " + IdText(restore_.identity.node.value()) + " of the new cluster " +
-               IdText(restore_.identity.cluster.value()) + ", which goes on at revision " +
-               std::to_string(applied.revision + restore_.revision_bump) + "\n" +
-               HowToStart(cluster_, out_);
+               IdText(restore_.identity.cluster.value()) + ", which " +
+               WhereItGoesOn(applied.revision, restore_) + "\n" + HowToStart(cluster_, out_);
       },
       [&] {
         return Json{{"type", "salvaged"},
@@ -148,7 +147,7 @@ void SalvageCommand::ReportResult(const SalvagedState& state, Report* report) co
                     {"replayed", state.replayed()},
                     {"cluster_id", IdText(restore_.identity.cluster.value())},
                     {"node_id", IdText(restore_.identity.node.value())},
-                    {"new_revision", applied.revision + restore_.revision_bump}};
+                    {"new_revision", store::RestoredRevision(applied.revision, restore_)}};
       });
 }
 

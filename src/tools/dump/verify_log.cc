@@ -8,6 +8,7 @@
 #include <rocksdb/iterator.h>
 
 #include "common/membership_codec.h"
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/engine/identity_codec.h"
@@ -76,6 +77,9 @@ Status CheckCommand(std::string_view payload) {
       break;
     case store::CommandType::kAuth:
       parses = Parses<rights::Change>(command.body);
+      break;
+    case store::CommandType::kRaiseRevision:
+      parses = Parses<raftkvpb::RaiseCommand>(command.body);
       break;
   }
   if (parses) return Status::Ok();

@@ -9,6 +9,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/mvcc/mvcc_view.h"
@@ -36,6 +37,7 @@ struct Change {
   etcdserverpb::DeleteRangeRequest del;
   bool ends_auth = false;    // turned authentication off, if it was on
   size_t revisions_max = 1;  // at most so many, when there may be any
+  int64_t raises_to = 0;     // the revision that it may have raised the store to
 };
 
 // `may_refuse`: authentication may have been on when it was applied, so that it may have been
@@ -76,6 +78,12 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
       rights::Change rights;
       parsed = parse(&rights);
       change.ends_auth = rights.has_disable();
+      break;
+    }
+    case store::CommandType::kRaiseRevision: {
+      raftkvpb::RaiseCommand raise;
+      parsed = parse(&raise);
+      change.raises_to = raise.revision();
       break;
     }
     case store::CommandType::kLeaseRevoke:
@@ -130,6 +138,8 @@ class WindowVerifier {
       if (!entry.ok()) return Stopped(index);
       const StatusOr<Change> change = ChangeOf(*entry, had_auth_);
       if (!change.ok()) return Stopped(index);
+      // What came before a raise is compacted, and contradicts nothing.
+      if (candidates_.contains(change->raises_to)) break;
       had_auth_ = had_auth_ || change->ends_auth;
       if (!GoBackOver(index, *change)) return;
       if (candidates_.size() > kCandidatesMax) return Stopped(index);

@@ -18,6 +18,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// Parses a peer URL. As in raftkvd, an unspecified address such as 0.0.0.0 stands for loopback.
+StatusOr<Url> ParsePeerUrl(const std::string& text) {
+  RAFTKV_ASSIGN_OR_RETURN(Url url, ParseUrl(text));
+  if (url.IsUnspecified()) url.host = url.host.find(':') == std::string::npos ? "127.0.0.1" : "::1";
+  return url;
+}
+
 // --initial-cluster, by name. A member with several URLs is named once for each.
 StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
     const NewClusterFlags& flags) {
@@ -34,7 +41,7 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
     if (equals == std::string::npos || equals == 0) {
       return InvalidArgument("--initial-cluster: '" + part + "' is not name=http://host:port");
     }
-    RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseReachableUrl(part.substr(equals + 1)));
+    RAFTKV_ASSIGN_OR_RETURN(const Url url, ParsePeerUrl(part.substr(equals + 1)));
     const std::string name = part.substr(0, equals);
     const std::string& owner = names_by_url.emplace(url.ToString(), name).first->second;
     if (owner != name) {
@@ -49,7 +56,7 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
   }
   std::set<std::string> advertised;
   for (const std::string& part : SplitCommas(flags.initial_advertise_peer_urls)) {
-    RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseReachableUrl(part));
+    RAFTKV_ASSIGN_OR_RETURN(const Url url, ParsePeerUrl(part));
     advertised.insert(url.ToString());
   }
   const auto& own = members[flags.name];
@@ -77,9 +84,9 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags) {
       ->capture_default_str();
   command
       ->add_option("--bump-revision", flags->bump_revision,
-                   "Raise the revision by so much, so that none is given out twice")
-      ->check(CLI::NonNegativeNumber)
-      ->capture_default_str();
+                   "Raise the revision by exactly so much (default: by the clock, when the new "
+                   "cluster starts, so that none is given out twice)")
+      ->check(CLI::NonNegativeNumber);
   command->add_flag_callback(
       "--no-bump-revision",
       [flags] {
@@ -161,10 +168,21 @@ Status MakeNewDirectory(const std::string& data_dir, const std::function<Status(
   return store::SyncDirectory(data_dir + "/..");
 }
 
+std::string WhereItGoesOn(int64_t revision, const store::RestoreOptions& options) {
+  return std::string(options.revision_bump ? "goes on at revision " : "goes on above revision ") +
+         std::to_string(store::RestoredRevision(revision, options));
+}
+
 std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir) {
   std::string out;
-  if (flags.drop_auth) {
+  if (flags.bump_revision.value_or(0) > 0) {
     out =
+        "with --bump-revision, each restore of this data gives out the same revisions; leave it "
+        "out "
+        "if clients have seen an earlier one; ";
+  }
+  if (flags.drop_auth) {
+    out +=
         "users and roles are left out: everybody can read and change everything until you add "
         "users and run 'raftkvctl auth enable'; ";
   }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "common/status.h"
@@ -21,7 +22,7 @@ struct NewClusterFlags {
   std::string initial_cluster;  // empty: this node alone
   std::string initial_cluster_token = "raftkv-cluster";
   std::string initial_advertise_peer_urls = "http://127.0.0.1:2380";
-  int64_t bump_revision = store::kRevisionBump;
+  std::optional<int64_t> bump_revision;  // none: by the clock, at the first start
   bool mark_compacted = true;
   bool drop_auth = false;  // leave out users and roles
 };
@@ -42,6 +43,9 @@ Status CheckNewCluster(ClusterId old_cluster, ClusterId new_cluster, const std::
 Status CheckNewDirectory(const std::string& data_dir);
 // Makes `data_dir`, has `build` make the database in it, and makes the directory durable.
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build);
+
+// Returns the words that say at which revision a cluster goes on that is restored from `revision`.
+std::string WhereItGoesOn(int64_t revision, const store::RestoreOptions& options);
 
 // Returns instructions for starting a node on the new directory.
 std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir);

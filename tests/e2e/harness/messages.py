@@ -11,7 +11,7 @@ import tempfile
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 _PROTO_DIR = pathlib.Path(__file__).resolve().parents[3] / "proto"
-_API_FILES = ("rpc.proto", "lock.proto", "election.proto", "monitor.proto")
+_API_FILES = ("rpc.proto", "lock.proto", "election.proto", "monitor.proto", "revisions.proto")
 
 
 @functools.cache

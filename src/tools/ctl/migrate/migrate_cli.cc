@@ -35,6 +35,9 @@ MigrateCli::MigrateCli(CLI::App* app)
       "--passwords", passwords_,
       "A file with NAME:PASSWORD for each user; passwords can't be read from the source");
   command_->add_flag("--once", once_, "Finish after the first copy, without waiting for Ctrl-C");
+  command_->add_flag("--no-bump-revision", no_bump_revision_,
+                     "Don't raise the target's revision above the source's: only if you restart "
+                     "every client that remembers a revision");
 }
 
 std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& output) const {
@@ -45,7 +48,7 @@ std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& ou
   const StatusOr<Passwords> passwords =
       passwords_.empty() ? Passwords() : ReadPasswords(passwords_);
   if (!passwords.ok()) return UsageError(output, "--passwords: " + passwords.status().message());
-  MigrationOptions options{common, common, *passwords, once_};
+  MigrationOptions options{common, common, *passwords, once_, no_bump_revision_};
   if (const Status status = from_.ApplyTo(&options.source); !status.ok()) {
     return UsageError(output, "--from: " + status.message());
   }

@@ -38,6 +38,7 @@ class MigrateCli {
   ClusterFlags to_;
   std::string passwords_;
   bool once_ = false;
+  bool no_bump_revision_ = false;
 };
 
 }  // namespace raftkv::tools::ctl

@@ -14,6 +14,9 @@ namespace {
 
 using Events = std::vector<mvccpb::Event>;
 
+// How far the source may get while the operator prepares another target.
+constexpr int64_t kRoomForChanges = 1'000'000'000;
+
 // A call of a running migration outlasts an election, or the restart of a member.
 ClientOptions Patient(ClientOptions options) {
   options.command_timeout = std::max(options.command_timeout, std::chrono::milliseconds(30'000));
@@ -123,6 +126,16 @@ StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target) {
   }
 }
 
+// Returns how many revisions the target makes of these puts, at least.
+int64_t CountRevisions(const Events& puts) {
+  int64_t count = 0;
+  int64_t last = 0;
+  for (const mvccpb::Event& put : puts) {
+    if (std::exchange(last, put.kv().mod_revision()) != put.kv().mod_revision()) ++count;
+  }
+  return count;
+}
+
 class Migration {
  public:
   Migration(const MigrationOptions& options, int64_t revision, std::ostream* out)
@@ -147,11 +160,56 @@ class Migration {
     return Finish();
   }
 
+  // Returns whether Run has failed because of the target's revision, before it wrote anything.
+  bool was_refused() const { return was_refused_; }
+
  private:
   Status CopyState() {
     *out_ << "copying the source as of revision " << copied_ << std::endl;
     RAFTKV_ASSIGN_OR_RETURN(const Events puts, ReadState(&source_, copied_));
+    if (!options_.no_bump_revision) RAFTKV_RETURN_IF_ERROR(RaiseTarget(puts));
     return Write(puts);
+  }
+
+  // This comes before the first write, so that the revisions of the keys don't go back either. The
+  // target then stays ahead, because it makes at least one revision for each of the source's.
+  Status RaiseTarget(const Events& puts) {
+    RAFTKV_ASSIGN_OR_RETURN(const bool raised, target_.RaiseAbove(copied_));
+    if (raised) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const auto empty, target_.Header());
+    const int64_t reached = empty.revision() + CountRevisions(puts);
+    if (reached >= copied_) return Status::Ok();
+    was_refused_ = true;
+    const std::string source = std::to_string(copied_);
+    return {Code::kFailedPrecondition,
+            "revisions would go back from " + source + " to " + std::to_string(reached) +
+                ", and watchers would miss changes without an error. The target can't raise its "
+                "revision. If it is raftkv, upgrade all its members. If it is etcd, create it from "
+                "an empty cluster's snapshot with 'etcdutl snapshot restore --mark-compacted "
+                "--bump-revision " +
+                std::to_string(copied_ + kRoomForChanges) +
+                "'. Or add --no-bump-revision, and restart every client that remembers a revision"};
+  }
+
+  // The target's history is not the source's. A watcher that comes with a revision of the source
+  // must be told so.
+  Status HideHistory() {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, target_.CompactAll());
+    if (revision < copied_) {
+      return {Code::kFailedPrecondition, "the target is only at revision " +
+                                             std::to_string(revision) + ", below the source's " +
+                                             std::to_string(copied_)};
+    }
+    *out_ << "the target goes on at revision " << revision << "; earlier ones are compacted\n";
+    return Status::Ok();
+  }
+
+  Status WarnIfBehind() {
+    RAFTKV_ASSIGN_OR_RETURN(const auto newest, target_.Header());
+    if (newest.revision() >= copied_) return Status::Ok();
+    *out_ << "warning: revisions go back from " << copied_ << " to " << newest.revision()
+          << "; restart every client that remembers one\n";
+    return Status::Ok();
   }
 
   Status CopyChanges() {
@@ -223,6 +281,7 @@ class Migration {
                "changes after revision "
             << copied_ << " are not copied\n";
     }
+    RAFTKV_RETURN_IF_ERROR(options_.no_bump_revision ? WarnIfBehind() : HideHistory());
     *out_ << "done; clients must now renew their " << leases_.size() << " leases at the target"
           << std::endl;
     return Status::Ok();
@@ -242,6 +301,7 @@ class Migration {
   ChangeFeed feed_;
   int64_t copied_;  // the source's revision that the target has once CopyState is done
   int64_t reported_ = 0;
+  bool was_refused_ = false;
   std::chrono::steady_clock::time_point next_tending_;
 };
 
@@ -256,8 +316,10 @@ int RunMigration(const MigrationOptions& options, const Output& output) {
   const StopOnSignal stop;
   const StatusOr<int64_t> revision = CheckClusters(options);
   if (!revision.ok()) return Fail(output, "migrate", revision.status().message());
-  const Status status = Migration(options, *revision, output.out).Run(stop.token());
+  Migration migration(options, *revision, output.out);
+  const Status status = migration.Run(stop.token());
   if (status.ok()) return kExitOk;
+  if (migration.was_refused()) return Fail(output, "migrate", status.message());
   return Fail(output, "migrate",
               status.message() +
                   "\nThe source is unchanged. Don't use the target: empty it, and migrate again.",

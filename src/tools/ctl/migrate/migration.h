@@ -12,6 +12,8 @@ struct MigrationOptions {
   ClientOptions target;
   Passwords passwords;
   bool once = false;  // finish after the first copy, without waiting for Ctrl-C
+  // Leaves the target's revision and history alone, even if revisions then go back for clients.
+  bool no_bump_revision = false;
 };
 
 // Runs a migration. Never writes to the source. Returns kExitOk if both clusters were equal at the

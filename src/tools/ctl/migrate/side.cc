@@ -1,6 +1,7 @@
 #include "tools/ctl/migrate/side.h"
 
 #include "common/etcd_errors.h"
+#include "tools/ctl/raise_revision.h"
 
 namespace raftkv::tools::ctl {
 
@@ -19,6 +20,22 @@ Status Side::Write(const etcdserverpb::TxnRequest& request) {
   // The session has expired because there was nothing to write for long.
   client_ = std::make_unique<Client>(options(), Clock::Real());
   return ToStatus(client_->Write(rpc));
+}
+
+StatusOr<bool> Side::RaiseAbove(int64_t revision) {
+  StatusOr<bool> raised = RaiseRevisionAbove(client_.get(), revision);
+  if (raised.ok()) return raised;
+  return Status(Code::kUnknown, "the " + name_ + ": " + raised.status().message());
+}
+
+StatusOr<int64_t> Side::CompactAll() {
+  RAFTKV_ASSIGN_OR_RETURN(const auto newest, Header());
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(newest.revision());
+  const Status status = Call(&etcdserverpb::KV::Stub::Compact, request).status();
+  const bool was_compacted = status.message().find(ErrCompacted().message()) != std::string::npos;
+  if (!status.ok() && !was_compacted) return status;
+  return newest.revision();
 }
 
 StatusOr<etcdserverpb::ResponseHeader> Side::Header() {

@@ -38,6 +38,12 @@ class Side {
   // Writes in a session, so that raftkv applies it once however often it is sent.
   Status Write(const etcdserverpb::TxnRequest& request);
 
+  // Works like RaiseRevisionAbove.
+  StatusOr<bool> RaiseAbove(int64_t revision);
+
+  // Compacts all history, and returns the newest revision.
+  StatusOr<int64_t> CompactAll();
+
   // Returns the header of a linearizable read, which has the newest revision.
   StatusOr<etcdserverpb::ResponseHeader> Header();
 

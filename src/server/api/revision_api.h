@@ -1,0 +1,32 @@
+// Serves raftkv's service Revisions (proto/revisions.proto), and finishes a restore.
+#pragma once
+
+#include "revisions.pb.h"
+#include "server/api/alarms.h"
+#include "server/api/request_context.h"
+#include "server/api/request_path.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+// All functions are thread-safe and don't block.
+class RevisionApi {
+ public:
+  // Keeps the pointers, which must outlive this object.
+  RevisionApi(RequestPath* path, const Alarms* alarms, const store::KvStore* store)
+      : path_(path), alarms_(alarms), store_(store) {}
+
+  void Raise(raftkvpb::RaiseRequest request, const RequestContext& context,
+             Done<etcdserverpb::CompactionResponse> done);
+
+  // Raises the revision of a restored cluster before any client asks for it. If this fails, the
+  // first call of a client tries again.
+  void RaiseIfRestored();
+
+ private:
+  RequestPath* const path_;
+  const Alarms* const alarms_;
+  const store::KvStore* const store_;
+};
+
+}  // namespace raftkv::server
