@@ -1,43 +1,36 @@
 """A rolling upgrade from each released version under load, member by member, and the way back."""
 
+import os
 import random
-import subprocess
 
 import pytest
+from harness import releases
 from harness.client import attempt, error_of
-from harness.cluster import ETCD, REPO
+from harness.cluster import ETCD
 from harness.lease import Leases
+from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
 from harness.workload import Workload
 
 pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
 
 
-FIRST = "a2cbcf961b14"  # version 0.1.0, which has no tag and knows no feature levels
+RELEASES = releases.commits()
 
 
-def released_versions():
-    """Returns the first version and all tags, except those whose sources are the ones under test."""
-    def git(*args):
-        return subprocess.run(["git", "-C", REPO, *args], capture_output=True, text=True, check=False).stdout.split()
-
-    return [FIRST, *(tag for tag in git("tag", "--merged", "HEAD", "v[0-9]*")
-                     if git("diff", "--name-only", tag, "--", "src", "proto"))]
-
-
-@pytest.fixture(scope="module", params=released_versions())
+@pytest.fixture(scope="module", params=RELEASES)
 def previous(request):
     return raftkvd_of(request.param)
 
 
-def raftkvd_of(version):
-    """Returns the path of a version's raftkvd. The first call builds it, which takes minutes."""
-    built = subprocess.run([REPO / "scripts/build-previous", version], capture_output=True, text=True,
-                           check=False)
-    if "no commit" in built.stderr:
-        pytest.skip(built.stderr.strip())
-    assert built.returncode == 0, built.stderr
-    return built.stdout.strip()
+def raftkvd_of(commit):
+    """Returns the path of a release's raftkvd. The first call builds it, which takes minutes."""
+    if commit != RELEASES[-1] and not os.environ.get("RAFTKV_ALL_RELEASES"):
+        pytest.skip(f"the upgrade from {commit} runs in make test-upgrades, which compiles every release")
+    try:
+        return releases.build(commit) / "raftkvd"
+    except releases.NoSuchCommit as error:
+        return pytest.skip(str(error))
 
 
 def restart_each(cluster, binary, workload, rng):
@@ -51,7 +44,7 @@ def restart_each(cluster, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 4  # kFeatureLevel in src/store/records/command.h
+LEVEL = 5  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)
@@ -78,7 +71,7 @@ def test_leases_wait_until_all_members_know_them(make_cluster):
     """An older member could not apply a grant, which would end it."""
     cluster = make_cluster(3)
     old, asked, other = cluster.nodes
-    new, old.binary = old.binary, raftkvd_of(FIRST)
+    new, old.binary = old.binary, raftkvd_of("a2cbcf961b14")  # knows no feature levels
     cluster.start()
     # A new cluster learns of each member's version when that has published its name, and looks at it
     # ten times a second.
@@ -98,13 +91,57 @@ def test_leases_wait_until_all_members_know_them(make_cluster):
     wait_until(lambda: attempt(leases.grant, 60), "a lease is granted", 10)
 
 
+BEFORE_RAISES = "6c7ff7cab396"  # has feature level 4
+
+
+@pytest.mark.deadline(1500)
+def test_a_migration_waits_until_all_members_can_raise_the_revision(make_cluster):
+    """An older member could not apply the raise, which would end it."""
+    (source,) = make_cluster(1, initial_cluster_token="source").start().nodes
+    seen = [source.client.put(b"k", b"v").header.revision for _ in range(10)][-1]
+    cluster = make_cluster(3)
+    old, asked, _ = cluster.nodes
+    new, old.binary = old.binary, raftkvd_of(BEFORE_RAISES)
+    cluster.start()
+
+    def wait_for_level(level):
+        wait_until(lambda: all(node.metric("raftkv_feature_level") == level for node in cluster.nodes),
+                   f"all members have level {level}", 10)
+
+    wait_for_level(4)
+    for node in cluster.nodes:
+        assert "upgrade all its members" in raftkvctl(
+            [], "migrate", "--from", source.address, "--to", node.address, "--once", code=1)
+    assert old.stop()[0] == 0
+    old.binary = new
+    old.start().wait_ready()
+    wait_for_level(LEVEL)
+    raftkvctl([], "migrate", "--from", source.address, "--to", asked.address, "--once")
+    assert cluster.wait_converged() > seen
+
+
+@pytest.mark.deadline(1500)
+def test_an_older_member_refuses_a_directory_whose_revision_it_can_not_raise(make_cluster):
+    (node,) = make_cluster(1).nodes
+    node.binary = raftkvd_of(BEFORE_RAISES)
+    restore(node, releases.DATA_DIR / BEFORE_RAISES / "backup.db")
+    assert node.start().process.wait(30) == 1
+    assert "format version 5" in node.log_text()
+    node.binary = None
+    node.start().wait_ready()
+
+
 @pytest.mark.deadline(1500)
 def test_members_of_both_versions_send_each_other_snapshots(make_cluster, previous):
     cluster = make_cluster(3, snapshot_catchup_entries=10, memtable_bytes=64 << 10,
                            replay_entries_max=50, heartbeat_ms=50, election_ms=500)
-    for node in cluster.nodes[:2]:
+    # The members of a new cluster must have one version, because the first release does not wait for the others.
+    for node in cluster.nodes:
         node.binary = previous
     cluster.start()
+    cluster.nodes[2].stop()
+    cluster.nodes[2].binary = None
+    cluster.nodes[2].start().wait_ready()
     for late in (cluster.nodes[0], cluster.nodes[2]):
         late.stop()
         others = cluster.others(late)

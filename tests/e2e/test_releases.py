@@ -1,0 +1,153 @@
+"""What a release has stored opens whole today, and what it has offered is still offered."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+from harness import golden, interface, releases
+from harness.auth import log_in_root
+from harness.client import error_of
+from harness.cluster import BIN_DIR
+from harness.dump import raftkv_dump
+from harness.tools import raftkvctl, restore
+
+pytestmark = pytest.mark.raftkv_only
+
+
+@pytest.fixture(params=releases.commits())
+def release(request):
+    """The folder with a release's golden files."""
+    return releases.DATA_DIR / request.param
+
+
+def assert_serves(node, served):
+    """Returns a client that may do everything."""
+    client = log_in_root(node.client) if served["rights"] else node.client
+    assert golden.describe_keys(client) == served["keys"]
+    assert golden.describe_leases(client) == served["leases"]
+    if served["rights"]:
+        assert golden.describe_rights(node.client) == served["rights"]
+    retried = client.put(b"once", b"v", session=golden.SESSION)
+    assert retried.header.revision == served["session_revision"]
+    return client
+
+
+def test_its_directory_opens(release, make_cluster, tmp_path):
+    served = golden.served_by(release)
+    (node,) = make_cluster(1).nodes
+    golden.unpack_directory(release, node.data_dir)
+    raftkv_dump("verify", "--deep", node.data_dir)
+    raftkv_dump("export", node.data_dir, "--out", tmp_path / "export")
+    # The first line has the index in the log, and the last one a digest that includes it.
+    then, now = (path.read_text().splitlines()[1:-1] for path in (release / "export.jsonl", tmp_path / "export"))
+    assert now == then
+    for start in (1, 2):  # the second reads what today's program has written
+        client = assert_serves(node.start().wait_ready(), served)
+        assert golden.describe_keys(client, served["compacted"]) == served["keys_when_compacted"]
+        assert "compacted" in error_of(client.range, b"a", revision=served["compacted"] - 1)[1]
+        client.put(b"new", b"v")
+        assert client.delete(b"new").header.revision == served["revision"] + 2 * start
+        assert node.stop()[0] == 0
+
+
+def test_its_backup_is_restored(release, make_cluster):
+    served = golden.served_by(release)
+    status = json.loads(raftkvctl([], "snapshot", "status", release / "backup.db", "-w", "json"))
+    assert (status["revision"], status["totalKey"]) == (served["revision"], len(served["keys"]))
+    (node,) = make_cluster(1).nodes
+    restore(node, release / "backup.db")
+    client = assert_serves(node.start().wait_ready(), served)
+    assert client.put(b"new", b"v").header.revision > served["revision"] + 1_000_000_000
+
+
+def test_its_export_is_imported(release, make_cluster):
+    (node,) = make_cluster(1).start().nodes
+    raftkv_dump("import", release / "export.jsonl", "--endpoints", node.address)
+    then, now = ([(each["key"], each["value"]) for each in keys]
+                 for keys in (golden.served_by(release)["keys"], golden.describe_keys(node.client)))
+    assert now == then
+
+
+@pytest.mark.deadline(180)
+def test_every_released_interface_is_still_offered(tmp_path):
+    released = {line for commit in releases.commits()
+                for line in releases.entries_of(releases.DATA_DIR / commit / "interface.txt")}
+    changed = set(releases.entries_of(releases.DATA_DIR / "changed.txt"))
+    assert changed <= released
+
+    def named(prefix, lines=released):
+        return [line.removeprefix(prefix) for line in lines if line.startswith(prefix)]
+
+    today = {line for program in interface.PROGRAMS for line in interface.from_help(BIN_DIR, [program])}
+    today |= interface.server_settings(BIN_DIR, named("flag raftkvd ", released - today), named("key "), tmp_path)
+    today |= interface.from_cluster(BIN_DIR, today, named("gateway "), named("method "), tmp_path)
+    gone = sorted(released - changed - today)
+    assert not gone, "released, but not offered any more:\n" + "\n".join(gone)
+
+
+@pytest.mark.parametrize("form", ["flag", "key"])
+def test_client_threads_is_accepted_with_one_warning(form, make_cluster, tmp_path):
+    (node,) = make_cluster(1).nodes
+    config = tmp_path / "config.toml"
+    config.write_text("client-threads = 2\n")
+    node.start(**({"client_threads": 2} if form == "flag" else {"config_file": config})).wait_ready()
+    assert node.log_text().count("--client-threads has no effect") == 1
+
+
+# Starts raftkvd with the given flags, and prints what comes of a put at each port and whom the members list names.
+_TRY_PORTS = """
+import fcntl, json, socket, struct, subprocess, sys, time, urllib.request
+SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+fcntl.ioctl(socket.socket(), SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", IFF_UP))
+other_program = socket.create_server(("127.0.0.1", 2381)) if sys.argv[1] == "taken" else None
+node = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *sys.argv[2:]])
+
+def ask(port, path, body=None, timeout=10):
+    try:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        return opener.open(f"http://127.0.0.1:{port}{path}", body, timeout).read().decode()
+    except OSError:
+        return None
+
+while node.poll() is None and not ask(2379, "/readyz"):
+    time.sleep(0.02)
+while node.poll() is None and "clientURLs" not in (ask(2379, "/v3/cluster/member/list", b"{}") or ""):
+    time.sleep(0.02)
+print(json.dumps({"2379": ask(2379, "/readyz"), "2381": ask(2381, "/readyz", timeout=0.2 if other_program else 10),
+                  "members": ask(2379, "/v3/cluster/member/list", b"{}")}))
+node.kill()
+node.wait()
+"""
+
+
+def try_ports(directory, *flags, port_2381="free"):
+    """Runs a node in a network of its own, where the default ports are nobody else's."""
+    unshare = ["unshare", "--map-root-user", "--net"]
+    if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("this user may not make a network namespace")
+    done = subprocess.run([*unshare, sys.executable, "-c", _TRY_PORTS, port_2381, BIN_DIR / "raftkvd", *flags],
+                          cwd=directory, stdout=subprocess.PIPE, timeout=40, check=True)
+    return json.loads(done.stdout)
+
+
+@pytest.mark.parametrize("flags, port_2381, answer", [
+    ((), "free", "ok\n"), ((), "taken", None), (("--listen-http-urls=none",), "free", None)])
+def test_http_is_served_at_port_2381_if_that_is_free(flags, port_2381, answer, tmp_path):
+    found = try_ports(tmp_path, *flags, port_2381=port_2381)
+    assert (found["2379"], found["2381"]) == ("ok\n", answer)
+
+
+def test_a_node_starts_that_listens_at_every_address_and_advertises_none(tmp_path):
+    found = try_ports(tmp_path, *(f"--listen-{kind}-urls=http://0.0.0.0:{port}"
+                                  for kind, port in (("client", 2379), ("peer", 2380), ("http", 2381))))
+    assert found["2381"] == "ok\n"
+    (member,) = json.loads(found["members"])["members"]
+    assert member["clientURLs"] + member["peerURLs"] == ["http://127.0.0.1:2379", "http://127.0.0.1:2380"]
+
+
+def test_a_backup_is_restored_for_a_node_that_listens_at_every_address(tmp_path):
+    flag = "--initial-advertise-peer-urls=http://0.0.0.0:2380"
+    backup = releases.DATA_DIR / releases.commits()[0] / "backup.db"
+    raftkvctl([], "snapshot", "restore", backup, "--data-dir", tmp_path / "default.raftkv", flag)
+    assert try_ports(tmp_path, flag)["2379"] == "ok\n"
