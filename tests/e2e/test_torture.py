@@ -49,9 +49,9 @@ then, is_set_up = os.environ["THEN"], False
 
 def answer(method, request, context):
     global is_set_up
-    if "Auth/" in method and then == "times out":
+    if "Auth/" in method and (is_set_up or then == "times out"):
         context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out")
-    if method.endswith("/Status") or request == b"\\n\\7torture" or ("Auth/" in method and not is_set_up):
+    if method.endswith("/Status") or request == b"\\n\\7torture" or "Auth/" in method:
         is_set_up = is_set_up or method.endswith("/AuthEnable")
         return b""
     if then == "gives up":
