@@ -46,6 +46,7 @@ enum class Mutation : uint8_t {
   kLeaseShort,           // a new leader does not give leases their TTL again
   kExpiryAnyTerm,        // a command that ends leases is proposed, and takes effect, in any term
   kRightsAtArrival,      // rights are not checked again when a write is applied
+  kReadErrorDropped,     // a scan takes a read error at the start of a table for the end
   kCount,
 };
 
@@ -82,7 +83,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "revision-split",
     "lease-short",
     "expiry-any-term",
-    "rights-at-arrival"};
+    "rights-at-arrival",
+    "read-error-dropped"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

@@ -78,6 +78,9 @@ Core::~Core() = default;
 // --- Inputs -----------------------------------------------------------------------------------
 
 void Core::Tick() {
+  const bool was_idle = std::exchange(seq_at_last_tick_, last_seq_) == last_seq_;
+  commit_is_due_ =
+      options_.store_idle_commit && was_idle && log_.commit() > submitted_hard_state_.commit;
   const std::vector<ReadToken> expired = follower_reads_.Tick();
   failed_reads_.insert(failed_reads_.end(), expired.begin(), expired.end());
   if (role_ == Role::kLeader) {
@@ -183,8 +186,7 @@ void Core::OnApplied(Index index) {
 
 bool Core::HasOutput() const {
   return !send_.empty() || !promises_.empty() || replicate_ || WantsReadRound() ||
-         follower_reads_.HasRequest() || !HardStateIsSubmitted() || log_.HasWrite() ||
-         submitted_owed_ != acknowledged_.owed() || log_.HasInstall() ||
+         follower_reads_.HasRequest() || MustWrite() || log_.HasInstall() ||
          log_.HasApply(options_.apply_bytes_max) || !reads_.empty() || !failed_reads_.empty() ||
          !dropped_.empty() || !snapshots_wanted_.empty() || contradiction_ ||
          reported_config_ != log_.configs().version() ||
@@ -220,13 +222,18 @@ Output Core::TakeOutput() {
   return output;
 }
 
+bool Core::MustWrite() const {
+  return !HardStateIsSubmitted() || log_.HasWrite() || submitted_owed_ != acknowledged_.owed() ||
+         commit_is_due_;
+}
+
 std::optional<AppendTask> Core::TakeAppendTask() {
-  const bool must_write =
-      !HardStateIsSubmitted() || log_.HasWrite() || submitted_owed_ != acknowledged_.owed();
+  const bool must_write = MustWrite();
+  commit_is_due_ = false;
   if (!must_write && promises_.empty()) return std::nullopt;
   AppendTask task;
   task.seq = ++last_seq_;
-  // A new commit index alone is not worth a write; it goes along with one.
+  // The commit index goes along with every write.
   const HardState now{term(), vote(), log_.commit()};
   if (must_write && now != submitted_hard_state_) {
     task.hard_state = submitted_hard_state_ = now;

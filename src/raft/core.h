@@ -66,6 +66,10 @@ struct Options {
   // once by a message of its own. If you set this, call TellCommit() when followers must learn of a
   // commit sooner.
   bool defer_commit = false;
+  // The commit index is normally stored along with the next write. If true, it gets a write of its
+  // own once a whole tick has passed without one. A member that restarts without a majority can
+  // then serve again what it had served.
+  bool store_idle_commit = false;
 };
 
 // Says where the log begins, and which configuration is in force there.
@@ -305,6 +309,7 @@ class Core {
   void Send(NodeId to, MessageBody body) { SendAt(term(), to, std::move(body)); }
   void SendAt(Term term, NodeId to, MessageBody body);
   void Promise(NodeId to, MessageBody body, Index covers);
+  bool MustWrite() const;
   bool HardStateIsSubmitted() const;
   bool HardStateIsDurable() const;
   bool HearsFromLeader() const;
@@ -375,6 +380,8 @@ class Core {
   std::deque<HardStateWrite> hard_state_writes_;
   AppendSeq last_seq_ = 0;
   AppendSeq durable_seq_ = 0;
+  AppendSeq seq_at_last_tick_ = 0;
+  bool commit_is_due_ = false;  // see Options::store_idle_commit
   RaftLog log_;
   Acknowledged acknowledged_;
   AckBounds submitted_owed_;

@@ -65,11 +65,10 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_
 // The names that this program, and RocksDB while it makes one (.tmp), give to checkpoints. What an
 // operator keeps here under another name, or as a file, is not ours.
 bool IsCheckpoint(std::string_view name) {
-  constexpr std::string_view kBackup = "backup.";
   if (name.ends_with(".tmp")) name.remove_suffix(4);
   if (name == "snapshot.out") return true;
-  if (!name.starts_with(kBackup)) return false;
-  name.remove_prefix(kBackup.size());
+  if (!name.starts_with(kBackupDirectoryPrefix)) return false;
+  name.remove_prefix(kBackupDirectoryPrefix.size());
   return !name.empty() && name.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
@@ -90,13 +89,17 @@ Status App::Start() {
   RAFTKV_RETURN_IF_ERROR(OpenLogins());
   RAFTKV_RETURN_IF_ERROR(Recover());
   if (stop_.stop_requested()) return ErrStopRequested();
+  // A replay may switch authentication on, and its entries with their secrets are in memory before.
+  if (recovered_.kv_store->auth_stamp() != 0 || recovered_.last_rights_change > replay_from_) {
+    ForbidCoreFiles();
+  }
   StartThreads();
   RAFTKV_RETURN_IF_ERROR(StartServers());
   raft_loop_->Start(event_loop_.get());
   upkeep_->Start();
   if (!options_.auth.jwt) token_use_sync_->Start();
+  periodic_.Start();
   const bool needs_login = recovered_.kv_store->auth_stamp() != 0;
-  if (needs_login) ForbidCoreFiles();
   if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
     LogWarning("{}", exposure);
   }
@@ -380,6 +383,7 @@ Metrics::Sources App::MetricSources() const {
           lease_loop_.get(),
           readers_.get(),
           upkeep_.get(),
+          space_.get(),
           replica_check_.get(),
           snapshot_sender_.get(),
           snapshot_receiver_.get(),
@@ -454,6 +458,7 @@ Status App::Stop() {
   if (api_) api_->StopStreams();
   if (api_) api_->maintenance().StopHashing();
   if (logins_) logins_->Stop();
+  periodic_.Stop();
   if (defragmenter_) defragmenter_->Stop();
   if (upkeep_) upkeep_->Stop();
   if (snapshot_receiver_) snapshot_receiver_->Stop();

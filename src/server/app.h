@@ -29,6 +29,7 @@
 #include "server/snapshot/snapshot_sender.h"
 #include "server/upkeep/auto_compactor.h"
 #include "server/upkeep/defragmenter.h"
+#include "server/upkeep/periodic_jobs.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
 #include "server/upkeep/token_use_sync.h"
@@ -36,6 +37,7 @@
 #include "store/apply_loop.h"
 #include "store/engine/directory_lock.h"
 #include "store/engine/engine.h"
+#include "store/engine/merge_limiter.h"
 #include "wal/first_start.h"
 #include "wal/log_writer.h"
 
@@ -85,7 +87,9 @@ class App {
   void MakeRaftLoop();
   void MakeLeaseLoop();
   void MakeTokenUseSync();
+  void MakeSpaceKeepers();
   void MakeUpkeep();
+  void AddPeriodicJobs();
   void MakeReplicaCheck();
   void MakeSessionLimitsRequest();
   void MakeAutoCompactor();
@@ -95,7 +99,6 @@ class App {
   void End(const std::string& reason);
   void OnRemoved(const std::string& reason);
   JoinedCluster KnownCluster() const;
-  Status Backup(const std::function<Status(std::string_view)>& write);
 
   Metrics::Sources MetricSources() const;
   Status StartServers();
@@ -131,6 +134,7 @@ class App {
   std::unique_ptr<WorkerPool> readers_;
   // One thread for slow work that can wait, such as hashes and comparisons.
   std::unique_ptr<WorkerPool> background_;
+  std::unique_ptr<SpaceWatch> space_;
   std::unique_ptr<Defragmenter> defragmenter_;
   std::atomic<bool> stopping_{false};
   std::unique_ptr<RaftLoop> raft_loop_;
@@ -145,6 +149,7 @@ class App {
   std::unique_ptr<AutoCompactor> auto_compactor_;
   std::unique_ptr<Upkeep> upkeep_;
   std::unique_ptr<TokenUseSync> token_use_sync_;
+  PeriodicJobs periodic_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<PeerService> peer_service_;
   std::unique_ptr<ClientApi> client_api_;

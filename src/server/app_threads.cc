@@ -12,8 +12,7 @@
 #include "server/process/exposure.h"
 #include "server/process/marker_file.h"
 #include "server/snapshot/snapshot_store.h"
-#include "store/files/engine_files.h"
-#include "store/snapshot/snapshot_file.h"
+#include "wal/cut_entries.h"
 
 namespace raftkv::server {
 namespace {
@@ -25,12 +24,6 @@ constexpr uint64_t kIdleLogTailBytes = 16 << 20;
 // How much a start may have to read of the WAL, beside what it replays.
 constexpr uint64_t kLogFlushEntries = 10'000;
 constexpr uint64_t kLogFlushBytes = 64 << 20;
-
-Status BackupCheckpoint(const std::string& path, uint64_t id,
-                        const std::function<Status(std::string_view)>& write) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto source, OpenCheckpointSource(path, id));
-  return store::WriteSnapshotFile(source.get(), write);
-}
 
 }  // namespace
 
@@ -45,8 +38,7 @@ void App::StartThreads() {
       [this](const std::string& reason) { OnRemoved(reason); }, peer_certificates_.to_show.get());
   readers_ = std::make_unique<WorkerPool>(kReaderThreads);
   background_ = std::make_unique<WorkerPool>(1);
-  defragmenter_ = std::make_unique<Defragmenter>(engine_.get(), options_.defrag_rate_bytes,
-                                                 options_.free_space_reserve_bytes);
+  MakeSpaceKeepers();
   MakeRaftLoop();
   MakeLeaseLoop();
   StartSnapshotSender();
@@ -82,6 +74,47 @@ void App::StartThreads() {
   MakeTokenUseSync();
   MakeSessionLimitsRequest();
   MakeUpkeep();
+  AddPeriodicJobs();
+  recovered_.kv_store->SetClusterObserver([this] {
+    if (recovered_.kv_store->auth_stamp() != 0) ForbidCoreFiles();
+    api_->cluster().UpdateFeatureLevel();
+  });
+}
+
+void App::MakeSpaceKeepers() {
+  const auto free_bytes = [this] { return FreeBytes(options_.data_dir); };
+  SpaceWatchHooks watch;
+  watch.free_bytes = free_bytes;
+  watch.alarm_is_raised = [this] { return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE); };
+  watch.change_alarm = [this](bool raise) {
+    api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
+  };
+  space_ = std::make_unique<SpaceWatch>(options_.free_space_reserve_bytes, std::move(watch));
+  DefragmenterHooks hooks;
+  hooks.free_bytes = free_bytes;
+  hooks.disk_is_full = [this] { return space_->level() == DiskSpace::kFull; };
+  hooks.on_rewritten = [this] { upkeep_->Tidy(); };
+  defragmenter_ = std::make_unique<Defragmenter>(
+      engine_.get(), recovered_.kv_store.get(),
+      DefragmenterOptions{options_.defrag_rate_bytes, options_.free_space_reserve_bytes},
+      std::move(hooks));
+}
+
+void App::AddPeriodicJobs() {
+  using Time = PeriodicJobs::Clock::time_point;
+  periodic_.Add([this](Time now) {
+    space_->Step(now);
+    metrics_.ObserveUpkeep(UpkeepTask::kSpace,
+                           std::chrono::duration<double>(PeriodicJobs::Clock::now() - now).count());
+  });
+  // The level also depends on configurations that are in the log and not applied yet.
+  periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
+  periodic_.Add([this](Time now) { replica_check_->Step(now); });
+  periodic_.Add([this](Time now) { auto_compactor_->Step(now); });
+  periodic_.Add([this](Time now) { defragmenter_->Step(now); });
+  if (session_limits_) {
+    periodic_.Add([this](Time now) { session_limits_->Step(recovered_.kv_store->applied(), now); });
+  }
 }
 
 void App::MakeRaftLoop() {
@@ -90,6 +123,7 @@ void App::MakeRaftLoop() {
   raft_options.run = recovered_.fence->run();
   raft_options.heartbeat_ticks = 1;
   raft_options.defer_commit = true;
+  raft_options.store_idle_commit = true;
   raft_options.election_ticks = options_.election_timeout_ms / options_.heartbeat_interval_ms;
   auto core = std::make_unique<raft::Core>(raft_options, recovered_.StartingState(),
                                            *recovered_.log_store, Rng(RandomId()));
@@ -248,7 +282,6 @@ void App::MakeUpkeep() {
   options.log_tail_bytes_idle = kIdleLogTailBytes;
   options.log_flush_entries = kLogFlushEntries;
   options.log_flush_bytes = kLogFlushBytes;
-  options.free_space_reserve_bytes = options_.free_space_reserve_bytes;
   UpkeepHooks hooks;
   hooks.applied = [this] { return recovered_.kv_store->applied().position.index; };
   hooks.durable_applied = [this]() -> StatusOr<Index> {
@@ -271,21 +304,17 @@ void App::MakeUpkeep() {
   hooks.deleted_to = [this] { return log_writer_->deleted_to(); };
   // What a snapshot being sent does not hold must still be there when it has arrived.
   hooks.hold_cut = [this] { return snapshot_sender_->sending(); };
-  hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
-  hooks.space_alarm_raised = [this] {
-    return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE);
+  hooks.space = [this] { return space_->level(); };
+  hooks.fit_merges = [this, limiter = store::MergeLimiter(engine_.get())]() mutable {
+    return limiter.FitTo(space_->free_bytes());
   };
-  hooks.change_alarm = [this](bool raise) {
-    api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
-  };
-  hooks.step = [this](Upkeep::Clock::time_point now) {
-    api_->alarms().Refresh();
-    raft_loop_->SetFeatureLevel(api_->cluster().FeatureLevel());
-    replica_check_->Step(now);
-    auto_compactor_->Step(now);
-    defragmenter_->CollectIfDue();
-    if (recovered_.kv_store->auth_stamp() != 0) ForbidCoreFiles();
-    if (session_limits_) session_limits_->Step(recovered_.kv_store->applied(), now);
+  hooks.merge_away_cut = [this](Index first) {
+    // The merge may have to wait for others, and flushes must not wait with it.
+    background_->Post([this, first] {
+      if (stopping_) return;
+      const Status merged = wal::MergeAwayCutEntries(engine_.get(), first, space_->free_bytes());
+      if (!merged.ok()) LogError("{}", merged.message());
+    });
   };
   hooks.took = [this](UpkeepTask task, double seconds) { metrics_.ObserveUpkeep(task, seconds); };
   upkeep_ = std::make_unique<Upkeep>(options, std::move(hooks));
@@ -369,25 +398,14 @@ MaintenanceWork App::MakeMaintenanceWork() {
   work.defragment = [this](const std::function<bool()>& give_up) {
     return defragmenter_->Run(give_up);
   };
-  work.backup = [this](const std::function<Status(std::string_view)>& write) {
-    return Backup(write);
+  work.backup = [this](BackupScope scope, const WriteBackupPiece& write) {
+    if (stopping_) return ErrStopped();
+    return WriteBackup(engine_.get(), options_.data_dir, scope, [&](std::string_view piece) {
+      return stopping_ ? ErrStopped() : write(piece);
+    });
   };
+  work.room_bytes = [this] { return space_->room_bytes(); };
   return work;
-}
-
-// --- Backups ----------------------------------------------------------------------------------
-
-// A checkpoint's files stay while it is read; what is written meanwhile is not in it.
-Status App::Backup(const std::function<Status(std::string_view)>& write) {
-  const uint64_t id = RandomId();
-  const std::string path = options_.data_dir + "/backup." + std::to_string(id);
-  RAFTKV_RETURN_IF_ERROR(engine_->MakeCheckpoint(path));
-  const Status status = BackupCheckpoint(path, id, [&](std::string_view piece) -> Status {
-    return stopping_ ? ErrStopped() : write(piece);
-  });
-  const Status removed = store::RemoveTree(path);
-  if (!removed.ok()) LogError("{}", removed.message());
-  return status;
 }
 
 }  // namespace raftkv::server

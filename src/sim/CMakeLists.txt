@@ -1,7 +1,7 @@
 # A cluster in one thread. seams.cc takes the place of library functions, so it is no part of the
 # library: a program has to name it.
 raftkv_library(raftkv_sim
-  SOURCES checker.cc clients.cc cluster.cc disk.cc env.cc faults.cc file_system.cc first_start.cc key_history.cc
+  SOURCES bad_table.cc checker.cc clients.cc cluster.cc disk.cc env.cc faults.cc file_system.cc first_start.cc key_history.cc
           lease_service.cc leases.cc network.cc node.cc node_services.cc plan.cc quiet.cc rights.cc rights_model.cc runner.cc watch_service.cc watcher.cc watches.cc
           timed/scenario.cc timed/timed_cluster.cc
   DEPENDS raftkv_replica raftkv_wal raftkv_store nlohmann_json::nlohmann_json)

@@ -143,6 +143,7 @@ DiskResult SimDisk::Read(const std::string& path, const Inode& file, uint64_t of
                          std::string_view* out) {
   const DiskResult result = Begin(DiskOp::kRead, path, offset, n);
   if (result != DiskResult::kOk && result != DiskResult::kShort) return result;
+  if (path == unreadable_) return DiskResult::kIoError;
   *out = std::string_view(file.data).substr(std::min<uint64_t>(offset, file.data.size()), n);
   // Whole pages of it, perhaps none: RocksDB's read-ahead asserts that.
   if (result == DiskResult::kShort && !out->empty()) {

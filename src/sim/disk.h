@@ -105,6 +105,8 @@ class SimDisk {
   // Null means that nothing fails.
   using FaultHook = std::function<DiskResult(DiskOp op, const std::string& path)>;
   void SetFaultHook(FaultHook hook) { fault_hook_ = std::move(hook); }
+  // Makes every read of one file fail; "" for none.
+  void SetUnreadable(std::string path) { unreadable_ = std::move(path); }
   // Sets the size of the disk in bytes; 0 means no limit.
   void SetCapacity(uint64_t bytes) { capacity_ = bytes; }
   // Returns whether a write failed for lack of space since the last Restart.
@@ -162,6 +164,7 @@ class SimDisk {
   uint64_t changes_left_ = UINT64_MAX;
   uint64_t capacity_ = 0;
   FaultHook fault_hook_;
+  std::string unreadable_;
   DiskTrace trace_;
 };
 

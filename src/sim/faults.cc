@@ -102,6 +102,14 @@ void Cluster::ScheduleFaults() {
   });
   Repeat(Fault::kSessionLimits, [this](Rng* rng) { ChangeSessionLimits(rng); });
   Repeat(Fault::kRights, [this](Rng* rng) { ChangeRights(rng); });
+  Repeat(Fault::kBadTable, [this](Rng* rng) {
+    Host* const host = AnyUp(rng);
+    const uint64_t pick = rng->Next();
+    if (host == nullptr) return;
+    Do(host, [&] {
+      if (host->node.ReadBesideBadTable(pick)) Happened(Fault::kBadTable);
+    });
+  });
 }
 
 // Marks the node as one whose disk may lose synced data. Returns false if that would leave no

@@ -8,6 +8,7 @@
 #include "common/crc32c.h"
 #include "common/mutation.h"
 #include "sim/seams.h"
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
@@ -472,8 +473,7 @@ StatusOr<uint32_t> SimNode::HashRecords() const {
   const SimEnv::Scope scope(const_cast<SimEnv*>(&env_));
   rocksdb::ReadOptions read;
   read.total_order_seek = true;
-  const std::unique_ptr<rocksdb::Iterator> it(
-      process_->engine->db()->NewIterator(read, process_->engine->kv().get()));
+  const auto it = store::OpenIterator(process_->engine->db(), process_->engine->kv().get(), read);
   uint32_t crc = Crc32c(store::EncodeSessionLimits(store().applied().session_limits));
   for (const char kind : store::kReplicatedKinds) {
     for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
@@ -493,14 +493,17 @@ void SimNode::FlushKv() {
   const SimEnv::Scope scope(&env_);
   store::Engine* const engine = process_->engine.get();
   OrFail(engine->FlushKv());
-  // As Defragmenter::CollectIfDue, for the little that a run writes.
+  // As Defragmenter::Step, for the little that a run writes.
   constexpr uint64_t kGrowthMin = 100'000;
   if (!process_->collector) {
     process_->collector = std::make_unique<store::BlobCollector>(
         engine, store::BlobCollectorOptions{.growth_min = kGrowthMin});
   }
   std::atomic<bool> canceled{false};
-  if (process_->collector->IsDue()) OrFail(process_->collector->Collect(&canceled));
+  if (!process_->collector->IsDue()) return;
+  OrFail(store::FromRocksDb(engine->db()->CompactRange({}, engine->kv().get(), nullptr, nullptr),
+                            "merging all tables"));
+  OrFail(process_->collector->Collect(/*garbage_share=*/1.0 / 3, &canceled));
 }
 
 void SimNode::CutLog() {

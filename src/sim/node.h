@@ -189,6 +189,10 @@ class SimNode : private server::ReplicaIo {
   void CutLog();
   void DeleteLeftovers();
 
+  // Reads all keys while a table can't be read (bad_table.h). Returns false if there is no such
+  // table yet.
+  bool ReadBesideBadTable(uint64_t pick);
+
   // These make snapshots on the leader and receive them on a follower.
   StatusOr<SnapshotData> MakeSnapshot(uint64_t id);
   Status TakeSnapshot(NodeId from, const SnapshotData& snapshot);

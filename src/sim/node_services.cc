@@ -1,6 +1,7 @@
 // The work of a node's threads for watches and leases.
 #include <utility>
 
+#include "sim/bad_table.h"
 #include "sim/node.h"
 
 namespace raftkv::sim {
@@ -33,6 +34,14 @@ void SimNode::RenewLease(uint64_t request, int64_t id) {
     process_->answers.push_back(std::move(given));
   };
   process_->leases->Ask(id, /*renew=*/true, SteadyNow(), answer);
+}
+
+bool SimNode::ReadBesideBadTable(uint64_t pick) {
+  const SimEnv::Scope scope(&env_);
+  const StatusOr<bool> done =
+      sim::ReadBesideBadTable(process_->engine.get(), store(), &disk_, pick);
+  OrFail(done.status());
+  return *done;
 }
 
 }  // namespace raftkv::sim

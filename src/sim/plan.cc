@@ -15,7 +15,7 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "pause",       "partition", "loss",       "duplicate",  "slow",       "sync-error",
     "write-error", "no-space",  "skew",       "clock-jump", "transfer",   "membership",
     "isolate",     "flaky",     "read-error", "slow-disk",  "short-read", "session-limits",
-    "wiped",       "rights"};
+    "wiped",       "rights",    "bad-table"};
 
 // Tiny limits make watches fall behind and their responses come in parts.
 server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
@@ -125,6 +125,8 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   node.lease.election_timeout = node.raft.election_ticks * node.replica.tick;
   node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
   sometimes(Fault::kRights, 25, 200 * kMillisecond, 2 * kSecond);
+  sometimes(Fault::kBadTable, 20, 5 * kSecond, 30 * kSecond);
+  node.raft.store_idle_commit = node.raft.defer_commit;  // the product sets both
   return plan;
 }
 

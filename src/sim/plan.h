@@ -41,6 +41,7 @@ enum class Fault : uint8_t {
   kSessionLimits,  // a leader changes how many sessions are remembered, and for how long
   kWiped,          // a node's whole directory is gone; only on the minority of kHarshLoss
   kRights,         // users, roles and passwords change; authentication goes on and off
+  kBadTable,       // one of several tables of a level can't be read, while the node reads its keys
   kCount,
 };
 inline constexpr size_t kFaultKinds = static_cast<size_t>(Fault::kCount);

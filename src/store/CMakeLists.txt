@@ -1,11 +1,13 @@
 # RocksDB: its files, and the one database of a node. The Raft log uses it too.
 raftkv_library(raftkv_engine
   SOURCES
+    files/blob_file_system.cc files/database_copy.cc
     files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
     files/wal_presence.cc files/wal_scanner.cc
     engine/blob_collector.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
-    engine/identity_codec.cc engine/info_log.cc engine/kv_prefix.cc engine/small_tables.cc
+    engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc engine/small_tables.cc
+    engine/merge_limiter.cc engine/state_size.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.
@@ -19,6 +21,7 @@ raftkv_library(raftkv_store
     records/record_frame.cc
     records/session_limits.cc
     rights/auth_state.cc rights/authorize.cc rights/key_set.cc
+    snapshot/record_tally.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc
     tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc

@@ -272,6 +272,7 @@ void BatchApplier::StoreMember(const etcdserverpb::Member& member) {
   if (cluster_->WasRemoved(NodeId(member.id()))) return;
   const std::string key = MemberKey(NodeId(member.id()));
   Put(key, EncodeMemberRecord(key, member.SerializeAsString()));
+  cluster_changed_ = true;
 }
 
 void BatchApplier::Configure(const Entry& entry) {

@@ -12,8 +12,10 @@
 
 #include "common/check.h"
 #include "common/etcd_errors.h"
+#include "common/log.h"
 #include "common/mutation.h"
 #include "store/batch_applier.h"
+#include "store/engine/iterator.h"
 #include "store/mvcc/delete_count.h"
 #include "store/mvcc/live_hash.h"
 #include "store/mvcc/mvcc_view.h"
@@ -29,11 +31,15 @@
 namespace raftkv::store {
 namespace {
 
+constexpr uint8_t kNoSpaceBit = 1;
+constexpr uint8_t kCorruptBit = 2;
+constexpr uint8_t kSelfCorruptBit = 4;
+
 // Whether the column family holds anything at all.
 StatusOr<bool> IsEmpty(Engine* engine, const FamilyHandle& kv) {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
+  const auto it = OpenIterator(engine->db(), kv.get(), options);
   it->SeekToFirst();
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: look for the first key"));
   return !it->Valid();
@@ -43,7 +49,7 @@ StatusOr<bool> IsEmpty(Engine* engine, const FamilyHandle& kv) {
 StatusOr<int64_t> NewestIndexed(Engine* engine, const FamilyHandle& kv) {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
+  const auto it = OpenIterator(engine->db(), kv.get(), options);
   it->SeekForPrev(std::string(1, kRevisionKind + 1));
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: look for the newest revision"));
   if (!it->Valid() || it->key().ToStringView().front() != kRevisionKind) return int64_t{0};
@@ -52,14 +58,10 @@ StatusOr<int64_t> NewestIndexed(Engine* engine, const FamilyHandle& kv) {
   return revision.main;
 }
 
-// The applied record and the data are written together, so they must tell the same story. The
-// newest revision's index entries outlive every compaction (see Compactor). A restore raises the
-// revision with nothing to show for it.
+// The applied record and the data are written together, so they must tell the same story.
 Status CheckAgainstData(Engine* engine, const FamilyHandle& kv, const AppliedRecord& applied) {
   RAFTKV_ASSIGN_OR_RETURN(const int64_t newest, NewestIndexed(engine, kv));
-  const int64_t expected = applied.revision == 1 ? 0 : applied.revision;
-  if (newest == expected) return Status::Ok();
-  if (applied.revision == applied.bumped_to && newest < applied.revision) return Status::Ok();
+  if (applied.FitsNewestChange(newest)) return Status::Ok();
   return {Code::kCorruption,
           "kv: the applied record says revision " + std::to_string(applied.revision) +
               ", but the newest change in the revision index is of " + std::to_string(newest)};
@@ -130,6 +132,7 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   newest_ = std::make_shared<NewestVersions>(engine_->newest_versions_bytes());
   auto served = std::make_shared<Served>(std::move(kv), newest_, current_);
   PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
+  PublishAlarms();
   std::lock_guard lock(mutex_);
   served_ = std::move(served);
   published_ = current_;
@@ -148,6 +151,7 @@ void KvStore::SwitchTo(uint64_t staged_id) {
                    std::to_string(current_.position.index.value()));
   const int64_t before = current_.revision;
   Install(std::move(kv), std::move(contents).value());
+  if (cluster_observer_) cluster_observer_();
   Report(before, {}, /*complete=*/false);
   TellLeaseObserver({{LeaseEvent::Kind::kReplaced}});
 }
@@ -206,9 +210,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
   } while (++next < entries.size() && !applier.full());
   applier.Finish();
-  if (std::shared_ptr<const AuthState> changed = applier.ChangedAuth()) {
-    PublishAuth(std::move(changed));
-  }
+  const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
+  if (changed_auth) PublishAuth(changed_auth);
   Write(&batch_);
   ClearForReuse(&batch_);
   if (Mutated(Mutation::kAppliedApart) && entries[next - 1].index.value() % 2 == 0) {
@@ -220,7 +223,9 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   // Watches must read past a raise in the store, which tells them of the compaction.
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to;
   current_ = applier.applied();
+  if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
+  if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
   Report(before, changes_, observed && !was_raised);
   TellLeaseObserver(std::move(applier.lease_events()));
   return next;
@@ -269,6 +274,32 @@ void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {
   published_ = applied;
 }
 
+void KvStore::PublishAlarms() {
+  uint8_t bits = 0;
+  for (const Alarm& alarm : cluster_.alarms) {
+    if (alarm.type == etcdserverpb::NOSPACE) bits |= kNoSpaceBit;
+    if (alarm.type != etcdserverpb::CORRUPT) continue;
+    bits |= kCorruptBit;
+    if (alarm.member == engine_->identity().node) bits |= kSelfCorruptBit;
+  }
+  raised_alarms_ = bits;
+}
+
+KvStore::RaisedAlarms KvStore::raised_alarms() const {
+  const uint8_t bits = raised_alarms_.load();
+  return {.no_space = (bits & kNoSpaceBit) != 0,
+          .corrupt = (bits & kCorruptBit) != 0,
+          .self_corrupt = (bits & kSelfCorruptBit) != 0};
+}
+
+Status KvStore::NoteDamage(Status status) const {
+  // Only the first is logged, because clients may repeat the read without end.
+  if (status.code() == Code::kCorruption && damaged_reads_.fetch_add(1) == 0) {
+    LogError("this member's data is damaged, so replace the member: {}", status.message());
+  }
+  return status;
+}
+
 void KvStore::PublishAuth(std::shared_ptr<const AuthState> auth) {
   // Disabling raises the revision, so that no two states with rights have the same stamp.
   const uint64_t stamp = auth->enabled() ? auth->revision() : 0;
@@ -300,7 +331,8 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
   });
   etcdserverpb::RangeResponse response;
   AnswerRoom room = AnswerRoom::ForRead(answer_bytes_max);
-  RAFTKV_RETURN_IF_ERROR(ReadRange(&view, bounds, request, &room, &response, request.skip_count()));
+  RAFTKV_RETURN_IF_ERROR(
+      NoteDamage(ReadRange(&view, bounds, request, &room, &response, request.skip_count())));
   if (room.given_up()) return ErrReadTooLarge(answer_bytes_max);
   return response;
 }
@@ -343,7 +375,7 @@ std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
   AnswerRoom room = AnswerRoom::ForRead();
   const Status status = ReadRange(&view, bounds, request, &room, &response);
   if (view.missed()) return std::nullopt;
-  if (!status.ok()) return status;
+  if (!status.ok()) return NoteDamage(status);
   return response;
 }
 
@@ -354,7 +386,7 @@ StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::Txn
       Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
   etcdserverpb::TxnResponse response;
   Transaction transaction(&view, bounds, AnswerRoom::ForRead(answer_bytes_max));
-  RAFTKV_RETURN_IF_ERROR(transaction.Run(request, &response));
+  RAFTKV_RETURN_IF_ERROR(NoteDamage(transaction.Run(request, &response)));
   if (transaction.room().given_up()) return ErrReadTooLarge(answer_bytes_max);
   return response;
 }
@@ -363,7 +395,7 @@ template <typename Request>
 Status KvStore::CheckDeletes(const Request& request) const {
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
-  return store::CheckDeletes(&view, bounds.revision, request);
+  return NoteDamage(store::CheckDeletes(&view, bounds.revision, request));
 }
 
 template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&) const;
@@ -381,9 +413,10 @@ StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) c
     history.compacted = compact_revision;
     return history;
   }
-  RAFTKV_ASSIGN_OR_RETURN(
-      history.changes, store::ReadHistory(engine_->db(), served->kv, snapshot.snapshot(), request,
-                                          std::max(revision, request.from - 1)));
+  auto changes = store::ReadHistory(engine_->db(), served->kv, snapshot.snapshot(), request,
+                                    std::max(revision, request.from - 1));
+  if (!changes.ok()) return NoteDamage(changes.status());
+  history.changes = *std::move(changes);
   return history;
 }
 
@@ -420,7 +453,9 @@ StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bo
   Hash hash;
   hash.revision = revision > 0 ? revision : bounds.revision;
   hash.compact_revision = bounds.compact_revision;
-  RAFTKV_ASSIGN_OR_RETURN(hash.hash, HashLiveKeys(&view, hash.revision, stop));
+  const StatusOr<uint32_t> keys = HashLiveKeys(&view, hash.revision, stop);
+  if (!keys.ok()) return NoteDamage(keys.status());
+  hash.hash = *keys;
   RAFTKV_ASSIGN_OR_RETURN(const UnversionedHash leases,
                           HashUnversioned(engine_->db(), Serve()->kv, stop));
   hash.leases_hash = leases.hash;

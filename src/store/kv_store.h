@@ -115,6 +115,26 @@ class KvStore {
   // Returns the alarms that are raised.
   std::vector<etcdserverpb::AlarmMember> Alarms() const;
 
+  // Says which kinds of alarm are raised.
+  struct RaisedAlarms {
+    bool no_space = false;      // by any member
+    bool corrupt = false;       // for any member
+    bool self_corrupt = false;  // for this member
+  };
+  // Takes no lock. The answer changes before anybody can see that the alarm's entry is applied.
+  RaisedAlarms raised_alarms() const;
+  // Sets a function that the apply thread calls after a change of members, of their attributes or
+  // of rights, before it answers any client. Call this before the first Apply.
+  void SetClusterObserver(std::function<void()> observer) {
+    cluster_observer_ = std::move(observer);
+  }
+
+  // Counts and logs `status` if it says that stored data is damaged, and returns it. Reads do this
+  // themselves.
+  Status NoteDamage(Status status) const;
+  // Returns how many reads have met damaged data since the start.
+  uint64_t damaged_reads() const { return damaged_reads_.load(); }
+
   // Holds the result of HashAt.
   struct Hash {
     uint32_t hash = 0;
@@ -208,6 +228,7 @@ class KvStore {
   void Write(rocksdb::WriteBatch* batch);
   void TellLeaseObserver(std::vector<LeaseEvent> events) const;
   void Publish(const AppliedRecord& applied, bool cluster_changed);
+  void PublishAlarms();
   void PublishAuth(std::shared_ptr<const AuthState> auth);
   void Report(int64_t before, const std::vector<Change>& changes, bool complete) const;
   void Install(FamilyHandle kv, Contents contents);
@@ -215,6 +236,7 @@ class KvStore {
   Engine* const engine_;
   std::function<void(std::vector<LeaseEvent>)> lease_observer_;
   std::function<void()> auth_observer_;
+  std::function<void()> cluster_observer_;
 
   // Used by the apply thread only. sessions_, leases_, compactor_ and newest_ belong to one column
   // family, and are made anew for another.
@@ -229,6 +251,8 @@ class KvStore {
 
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};
+  std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
+  mutable std::atomic<uint64_t> damaged_reads_{0};
 
   // What readers use. All of it is guarded by mutex_, and changes together when the state is
   // replaced.

@@ -10,6 +10,7 @@
 #include "common/membership_codec.h"
 #include "common/mutation.h"
 #include "common/stop.h"
+#include "store/engine/iterator.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
 
@@ -109,8 +110,7 @@ Status LogStore::RecoverEntries(const std::stop_token& stop, const OnCommand& on
   read.verify_checksums = true;
   read.fill_cache = false;  // entries are read once here; the cache is for those who come later
   read.readahead_size = 2 << 20;
-  const std::unique_ptr<rocksdb::Iterator> it(
-      engine_->db()->NewIterator(read, engine_->raft_log()));
+  const auto it = store::OpenIterator(engine_->db(), engine_->raft_log(), read);
   for (it->Seek(LogKey(log->first)); it->Valid(); it->Next()) {
     if (stop.stop_requested()) return ErrStopRequested();
     const std::optional<Index> index = ParseLogKey(it->key().ToStringView());
@@ -183,8 +183,7 @@ Status LogStore::Read(Index from, Index to, uint64_t bytes_max, std::vector<Entr
   rocksdb::ReadOptions read;
   read.verify_checksums = true;
   read.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(
-      engine_->db()->NewIterator(read, engine_->raft_log()));
+  const auto it = store::OpenIterator(engine_->db(), engine_->raft_log(), read);
   uint64_t bytes = 0;
   it->Seek(LogKey(from));
   for (Index index = from; index <= to; ++index, it->Next()) {
@@ -309,8 +308,8 @@ StatusOr<Index> LogStore::FindLeftovers(Index first) const {
   const rocksdb::Slice upper_bound(end);
   rocksdb::ReadOptions read;
   read.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(
-      engine_->db()->NewIterator(read, engine_->raft_log()));
+  // An entry that is overlooked here only stays on the disk for longer.
+  const auto it = store::OpenLossyIterator(engine_->db(), engine_->raft_log(), read);
   it->SeekToFirst();
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(it->status(), "looking for what the log was cut of"));
   if (!it->Valid()) return first;

@@ -102,6 +102,9 @@ LAYERS = {
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")
 INCLUDE_NAME = re.compile(r'(?:<([^>]+)>|"([^"]+)")')
 SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
+# A reader of one table file may make its own iterator: it can't drop an error between tables.
+RAW_ITERATOR = re.compile(r"(?<!reader\.)\bNewIterators?\s*\(")
+ITERATOR_HOME = "src/store/engine/iterator.cc"
 SLEEPLESS_TESTS = ("raft", "wal", "store")
 
 
@@ -149,6 +152,8 @@ def check_file(root, path):
     if len(lines) > LINES_MAX:
         yield f"{relative}:{len(lines)}: {len(lines)} lines; the most is {LINES_MAX}"
     for number, line in enumerate(lines, 1):
+        if RAW_ITERATOR.search(line.split("//")[0]) and str(relative) != ITERATOR_HOME:
+            yield f"{relative}:{number}: this iterator may drop read errors: use store/engine/iterator.h"
         include = INCLUDE.match(line)
         if include is None:
             continue

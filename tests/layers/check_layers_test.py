@@ -43,6 +43,11 @@ class CheckLayersTest(unittest.TestCase):
     def test_a_tree_that_keeps_the_rules_passes(self):
         self.assertEqual(self.problems_with({}), [])
 
+    def test_only_one_file_asks_rocksdb_for_iterators(self):
+        line = "auto* it = db->NewIterator(options, family);\n"
+        self.assert_one_problem("src/store/x.cc", line, "may drop read errors")
+        self.assertEqual(self.problems_with({"src/store/engine/iterator.cc": line}), [])
+
     def test_what_each_layer_may_not_include(self):
         forbidden = {
             "src/common/x.h": ['"raft/core.h"', '"store/engine/engine.h"', "<rocksdb/db.h>", "<unistd.h>",

@@ -106,9 +106,8 @@ class WholeApiTest : public RaftLoopTest {
   static MaintenanceWork Work() {
     MaintenanceWork work;
     work.defragment = [](const std::function<bool()>&) { return Status::Ok(); };
-    work.backup = [](const std::function<Status(std::string_view)>& write) {
-      return write("a backup");
-    };
+    work.room_bytes = [] { return 0; };
+    work.backup = [](BackupScope, const WriteBackupPiece& write) { return write("a backup"); };
     return work;
   }
 

@@ -90,16 +90,14 @@ struct Fake {
   uint64_t apply_us = 0;
   Index first = Index(1);
   Index first_needed;
-  uint64_t free = 1 << 30;
-  bool raised = false;
   bool hold = false;
   bool deletes = true;
   int flushes = 0;
   int log_flushes = 0;
   size_t cuts_at_log_flush = 0;
   std::vector<Index> cuts;
-  std::vector<bool> changes;
-  std::vector<Upkeep::Clock::time_point> steps;
+  DiskSpace space = DiskSpace::kPlenty;
+  std::vector<Index> merged_away;
   std::vector<UpkeepTask> took;
 
   UpkeepHooks Hooks() {
@@ -123,10 +121,9 @@ struct Fake {
     hooks.cut = [this](Index index) { cuts.push_back(index); };
     hooks.deleted_to = [this] { return deletes && !cuts.empty() ? cuts.back() + 1 : Index(1); };
     hooks.hold_cut = [this] { return hold; };
-    hooks.free_bytes = [this]() -> StatusOr<uint64_t> { return free; };
-    hooks.space_alarm_raised = [this] { return raised; };
-    hooks.change_alarm = [this](bool raise) { changes.push_back(raise); };
-    hooks.step = [this](Upkeep::Clock::time_point now) { steps.push_back(now); };
+    hooks.space = [this] { return space; };
+    hooks.fit_merges = [] { return Status::Ok(); };
+    hooks.merge_away_cut = [this](Index index) { merged_away.push_back(index); };
     hooks.took = [this](UpkeepTask task, double) { took.push_back(task); };
     return hooks;
   }
@@ -136,7 +133,6 @@ UpkeepOptions Options() {
   UpkeepOptions options;
   options.flush = {.entries_max = 100, .bytes_max = 1000, .apply_us_max = 500};
   options.log_tail_entries = 40;
-  options.free_space_reserve_bytes = 1000;
   return options;
 }
 
@@ -290,8 +286,8 @@ TEST(UpkeepTest, FlushesTheLogOnceAfterTheCutWasCarriedOut) {
   EXPECT_EQ(node.log_flushes, 2);
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(maintenance.stats().log_flushes, 2u);
-  EXPECT_EQ(node.took, (std::vector{UpkeepTask::kFlush, UpkeepTask::kSpace, UpkeepTask::kFlushLog,
-                                    UpkeepTask::kFlushLog}));
+  EXPECT_EQ(node.took,
+            (std::vector{UpkeepTask::kFlush, UpkeepTask::kFlushLog, UpkeepTask::kFlushLog}));
 }
 
 TEST(UpkeepTest, CutsNothingThatASnapshotUnderWayNeeds) {
@@ -307,36 +303,34 @@ TEST(UpkeepTest, CutsNothingThatASnapshotUnderWayNeeds) {
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(460)});
 }
 
-TEST(UpkeepTest, RaisesAndLowersItsSpaceAlarmOnceASecond) {
+TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
-  auto now = Upkeep::Clock::time_point{} + seconds(1000);
+  UpkeepOptions options = Options();
+  options.log_flush_entries = options.log_flush_bytes = 1'000'000;
+  Upkeep maintenance(options, node.Hooks());
+  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
+  node.applied = Index(30);
+  node.first_needed = Index(28);
   maintenance.Step(now);
-  EXPECT_TRUE(node.changes.empty());
-  node.free = 999;
-  maintenance.Step(now);
-  EXPECT_TRUE(node.changes.empty()) << "it looked a moment ago";
-  now += seconds(1);
-  maintenance.Step(now);
-  EXPECT_EQ(node.changes, std::vector<bool>{true});
-  node.raised = true;
-  node.free = 1100;
-  now += seconds(1);
-  maintenance.Step(now);
-  EXPECT_EQ(node.changes.size(), 1u);
-  node.free = 1300;
-  now += seconds(1);
-  maintenance.Step(now);
-  EXPECT_EQ(node.changes, (std::vector<bool>{true, false}));
+  EXPECT_EQ(node.flushes, 0);
+  node.space = DiskSpace::kFull;
+  for (int i = 0; i < 5; ++i) maintenance.Step(now + seconds(i));
+  EXPECT_EQ(node.flushes, 1);
+  EXPECT_EQ(node.cuts, std::vector<Index>{Index(27)});
+  EXPECT_EQ(node.log_flushes, 1) << "nothing was applied since the first";
+  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(28)});
 }
 
-TEST(UpkeepTest, EveryStepIsPassedOn) {
+TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
-  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  maintenance.Step(now);
-  maintenance.Step(now + seconds(1));
-  EXPECT_EQ(node.steps, (std::vector{now, now + seconds(1)}));
+  UpkeepOptions options = Options();
+  options.log_flush_entries = options.log_flush_bytes = 1'000'000;
+  Upkeep maintenance(options, node.Hooks());
+  node.applied = Index(90);
+  maintenance.Tidy();
+  for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(i));
+  EXPECT_EQ(node.log_flushes, 1);
+  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(51)});
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ raftkv_test(store_apply_loop_test
   DEPENDS raftkv_store_harness)
 
 raftkv_test(store_snapshot_test
-  SOURCES snapshot_test.cc raise_revision_test.cc
+  SOURCES damaged_tables_test.cc snapshot_test.cc raise_revision_test.cc
   DEPENDS raftkv_store_harness)
 raftkv_test(store_switch_test
   SOURCES switch_test.cc

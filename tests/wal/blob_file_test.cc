@@ -1,7 +1,9 @@
 // Large values lie in blob files: damage there is found, and their room is freed.
 #include "store/files/blob_file.h"
 
+#include <chrono>
 #include <filesystem>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -158,7 +160,8 @@ TEST_F(BlobFileTest, CollectionFreesWhatIsNotInUse) {
     }
     ASSERT_TRUE(engine_->FlushKv().ok());
     if (collector.IsDue()) {
-      ASSERT_TRUE(collector.Collect(&canceled).ok());
+      ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
+      ASSERT_TRUE(collector.Collect(0.5, &canceled).ok());
       EXPECT_FALSE(collector.IsDue());
       ++collections;
     }
@@ -179,17 +182,38 @@ TEST_F(BlobFileTest, MovingAllLeavesOnlyWhatIsInUse) {
   std::atomic<bool> canceled{false};
   store::BlobCollector collector(engine_.get());
   const std::string file = BlobFiles().at(0);
-  ASSERT_TRUE(collector.MoveAll(&canceled).ok());
+  ASSERT_TRUE(collector.Collect(0.1, &canceled).ok());
   EXPECT_TRUE(fs::exists(file)) << "nothing would be freed";
   for (int i = 0; i < 3; ++i) Delete(std::to_string(i));
   ASSERT_TRUE(engine_->FlushKv().ok());
   ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
-  store::BlobCollector without_room(engine_.get(), {.reserve_bytes = fs::space(file).capacity});
-  ASSERT_TRUE(without_room.MoveAll(&canceled).ok());
-  EXPECT_GT(BlobBytes(), 10 * store::kLargeValueBytes) << "moving would use up the reserve";
-  ASSERT_TRUE(collector.MoveAll(&canceled).ok());
+  store::BlobCollector without_room(engine_.get(), {.floor_bytes = fs::space(file).capacity});
+  EXPECT_EQ(without_room.Collect(0.1, &canceled).code(), Code::kResourceExhausted);
+  EXPECT_GT(BlobBytes(), 10 * store::kLargeValueBytes) << "moving would fill the disk";
+  ASSERT_TRUE(collector.Collect(0.1, &canceled).ok());
   EXPECT_LT(BlobBytes(), 8 * store::kLargeValueBytes);
   EXPECT_EQ(Get("9"), LargeValue(9));
+}
+
+TEST_F(BlobFileTest, ADeletedFileIsClosedSoThatItsSpaceIsFree) {
+  Put("key", LargeValue(1));
+  ASSERT_TRUE(engine_->FlushKv().ok());
+  const std::string file = BlobFiles().at(0);
+  EXPECT_EQ(Get("key"), LargeValue(1));
+  Delete("key");
+  ASSERT_TRUE(engine_->FlushKv().ok());
+  ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
+  // The file is deleted in the background, once this thread has let go of the old tables.
+  ASSERT_TRUE(engine_->DeleteUnusedFiles().ok());
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (fs::exists(file)) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    std::this_thread::yield();
+  }
+  for (const auto& descriptor : fs::directory_iterator("/proc/self/fd")) {
+    std::error_code error;
+    EXPECT_FALSE(fs::read_symlink(descriptor, error).native().starts_with(file));
+  }
 }
 
 TEST_F(BlobFileTest, AStateThatWasReplacedTakesItsFilesAlong) {

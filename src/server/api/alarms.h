@@ -1,7 +1,5 @@
-// Remembers which alarms are raised, so that a request can be refused without reading the store.
+// Says which requests the raised alarms forbid.
 #pragma once
-
-#include <atomic>
 
 #include "common/status.h"
 #include "common/types.h"
@@ -14,10 +12,8 @@ namespace raftkv::server {
 class Alarms {
  public:
   // Reads the alarms from `store`, which must outlive this object.
-  Alarms(NodeId self, const store::KvStore* store) : self_(self), store_(store) { Refresh(); }
+  explicit Alarms(const store::KvStore* store) : store_(store) {}
 
-  // Reads the alarms from the store again. Cheap; call it often.
-  void Refresh();
   // Returns whether `member` has raised an alarm of this type, as of the applied state.
   bool Has(NodeId member, etcdserverpb::AlarmType type) const;
 
@@ -28,11 +24,7 @@ class Alarms {
   Status CheckRead() const;
 
  private:
-  const NodeId self_;
   const store::KvStore* const store_;
-  std::atomic<bool> no_space_{false};      // raised by some member
-  std::atomic<bool> corrupt_{false};       // raised for some member
-  std::atomic<bool> self_corrupt_{false};  // raised for this node
 };
 
 }  // namespace raftkv::server

@@ -206,6 +206,11 @@ uint32_t ClusterApi::FeatureLevel() const {
   return level;
 }
 
+void ClusterApi::UpdateFeatureLevel() {
+  const std::lock_guard lock(level_mutex_);
+  raft_loop_->SetFeatureLevel(FeatureLevel());
+}
+
 void ClusterApi::PublishAttributes() {
   if (publishing_.exchange(true)) return;
   // The raft thread calls this, and must not wait for a disk: heartbeats would be late.

@@ -52,6 +52,8 @@ class ClusterApi {
   // otherwise no lease could be granted until a newly added member starts. The result is never
   // below the level of the features that were already used. Reads the store.
   uint32_t FeatureLevel() const;
+  // Gives FeatureLevel() to the raft loop, which refuses the commands of higher levels.
+  void UpdateFeatureLevel();
 
   // Publishes this member's name, client URLs and feature level through the log, unless that was
   // done before. Call it after each leader change; it tries until it succeeds or the node stops.
@@ -75,6 +77,7 @@ class ClusterApi {
   const Dialer dialer_;
   mutable std::mutex base_mutex_;
   Membership base_;
+  std::mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
 };
 

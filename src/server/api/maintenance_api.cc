@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "server/api/field_checks.h"
 #include "server/config/options.h"
+#include "store/engine/state_size.h"
 
 namespace raftkv::server {
 namespace {
@@ -15,6 +16,8 @@ namespace {
 constexpr int kBackupsMax = 2;
 constexpr int kDefragmentationsMax = 2;
 constexpr int kHashesMax = 64;
+// How long a backup waits for a majority: long enough for an election that is under way.
+constexpr int kBackupElectionTimeouts = 3;
 
 raftkv::Status TooMany(const std::string& what) {
   return {Code::kResourceExhausted,
@@ -38,9 +41,10 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   parts_.path->FillHeader(response.mutable_header());
   response.mutable_header()->set_revision(parts_.store->revision());
   response.set_version(kEtcdApiVersion);
-  response.set_dbsize(static_cast<int64_t>(parts_.engine->DiskBytes()));
-  response.set_dbsizeinuse(static_cast<int64_t>(
-      parts_.engine->IntProperty(parts_.engine->kv().get(), "rocksdb.estimate-live-data-size")));
+  const store::StateSize size = store::MeasureState(parts_.engine);
+  response.set_dbsize(static_cast<int64_t>(size.Bytes()));
+  response.set_dbsizeinuse(static_cast<int64_t>(size.BytesInUse()));
+  response.set_dbsizequota(static_cast<int64_t>(size.Bytes() + work_.room_bytes()));
   response.set_leader(raft.leader.value());
   response.set_raftindex(raft.commit.value());
   response.set_raftterm(raft.term.value());
@@ -70,13 +74,7 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
     return;
   }
   if (request.action() != etcdserverpb::AlarmRequest::GET) {
-    Done<etcdserverpb::AlarmResponse> refresh_first = [this, done = std::move(done)](
-                                                          raftkv::Status status,
-                                                          etcdserverpb::AlarmResponse&& response) {
-      parts_.alarms->Refresh();
-      done(std::move(status), std::move(response));
-    };
-    parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(refresh_first));
+    parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(done));
     return;
   }
   parts_.raft_loop->ReadBarrier([this, request, done = std::move(done)](raftkv::Status status) {
@@ -172,26 +170,50 @@ void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestCo
          });
 }
 
-void MaintenanceApi::Snapshot(std::function<bool(const etcdserverpb::SnapshotResponse&)> write,
+void MaintenanceApi::Snapshot(WriteSnapshotResponse write,
                               std::function<void(raftkv::Status)> done) {
   if (!backups_.Enter()) {
     done(TooMany("backups"));
     return;
   }
-  parts_.admin->Post([this, write = std::move(write), done = std::move(done)] {
-    raftkv::Status status = work_.backup([&write](std::string_view piece) -> raftkv::Status {
-      // gRPC's and its clients' messages are limited to 4 MiB.
-      constexpr size_t kPieceMax = 64 << 10;
-      for (size_t at = 0; at < piece.size(); at += kPieceMax) {
-        etcdserverpb::SnapshotResponse response;
-        response.set_blob(std::string(piece.substr(at, kPieceMax)));
-        if (!write(response)) return {Code::kCancelled, "the client has gone away"};
-      }
-      return raftkv::Status::Ok();
-    });
+  const auto send = [this, write = std::move(write), done = std::move(done)](bool is_confirmed) {
+    raftkv::Status status = parts_.store->NoteDamage(SendBackup(is_confirmed, write));
     backups_.Leave();
     if (!status.ok()) LogWarning("a backup was not finished: {}", status.message());
     done(std::move(status));
+  };
+  parts_.raft_loop->ReadBarrier(
+      [this, send](const raftkv::Status& barrier) {
+        parts_.admin->Post([send, is_confirmed = barrier.ok()] { send(is_confirmed); });
+      },
+      kBackupElectionTimeouts * ready_timeout_, /*internal=*/true);
+}
+
+raftkv::Status MaintenanceApi::SendBackup(bool is_confirmed,
+                                          const WriteSnapshotResponse& write) const {
+  if (!is_confirmed && parts_.raft_loop->status().lost_acknowledged) {
+    return {Code::kFailedPrecondition,
+            "raftkv: this member has lost writes that it had acknowledged, and has not fetched "
+            "them again; take the backup from another member"};
+  }
+  etcdserverpb::SnapshotResponse response;
+  if (!parts_.alarms->CheckRead().ok()) {
+    response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");
+  } else if (!is_confirmed) {
+    response.set_warning(
+        "no majority confirmed that this member is up to date. The backup has every write in its "
+        "log, also any that was never acknowledged; other members may have newer ones");
+  }
+  const BackupScope scope = is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog;
+  return work_.backup(scope, [&](std::string_view piece) -> raftkv::Status {
+    // gRPC's and its clients' messages are limited to 4 MiB.
+    constexpr size_t kPieceMax = 64 << 10;
+    for (size_t at = 0; at < piece.size(); at += kPieceMax) {
+      response.set_blob(std::string(piece.substr(at, kPieceMax)));
+      if (!write(response)) return {Code::kCancelled, "the client has gone away"};
+      response.clear_warning();
+    }
+    return raftkv::Status::Ok();
   });
 }
 

@@ -10,6 +10,7 @@
 #include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
+#include "server/snapshot/backup.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "store/records/session_limits.h"
@@ -21,7 +22,9 @@ struct MaintenanceWork {
   // Defragments the database (Defragmenter::Run).
   std::function<Status(const std::function<bool()>& give_up)> defragment;
   // Writes a backup to `write`, piece by piece, until that fails.
-  std::function<Status(const std::function<Status(std::string_view)>& write)> backup;
+  std::function<Status(BackupScope scope, const WriteBackupPiece& write)> backup;
+  // Returns how many more bytes may be stored before the NOSPACE alarm (SpaceWatch::room_bytes).
+  std::function<uint64_t()> room_bytes;
 };
 
 // Limits how many operations are under way at once.
@@ -75,8 +78,10 @@ class MaintenanceApi {
   void HashKV(etcdserverpb::HashKVRequest request, const RequestContext& context,
               Done<etcdserverpb::HashKVResponse> done);
   // Gives a backup to `write` in pieces, on a thread that may block, until `write` returns false.
-  void Snapshot(std::function<bool(const etcdserverpb::SnapshotResponse&)> write,
-                std::function<void(raftkv::Status)> done);
+  // The backup has every write that was acknowledged before the call. If no majority confirms
+  // that, it has all that this member's log holds, and its first piece carries a warning.
+  using WriteSnapshotResponse = std::function<bool(const etcdserverpb::SnapshotResponse&)>;
+  void Snapshot(WriteSnapshotResponse write, std::function<void(raftkv::Status)> done);
 
   // Hashes the live keys as of `revision`; 0: the newest.
   void HashAt(int64_t revision, Done<store::KvStore::Hash> done);
@@ -105,6 +110,8 @@ class MaintenanceApi {
   etcdserverpb::StatusResponse NodeStatus() const;
 
  private:
+  raftkv::Status SendBackup(bool is_confirmed, const WriteSnapshotResponse& write) const;
+
   const Parts parts_;
   const MaintenanceWork work_;
   const std::chrono::milliseconds ready_timeout_;

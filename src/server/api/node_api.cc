@@ -99,7 +99,7 @@ Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
 NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
                  Membership base)
     : admin_(kAdminThreads),
-      alarms_(options.id, parts.store),
+      alarms_(parts.store),
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
             parts.raft_loop, parts.event_loop, parts.readers),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,

@@ -7,8 +7,6 @@
 namespace raftkv::server {
 namespace {
 
-// etcd's "size in use" is left out on purpose: its alerts take the difference from the total size
-// as a reason to defragment, but here that difference is mostly the log.
 constexpr std::pair<std::string_view, std::string_view> kEtcdNames[] = {
     {"raftkv_raft_has_leader", "etcd_server_has_leader"},
     {"raftkv_raft_is_leader", "etcd_server_is_leader"},
@@ -20,7 +18,9 @@ constexpr std::pair<std::string_view, std::string_view> kEtcdNames[] = {
     {"raftkv_raft_proposals_failed_total", "etcd_server_proposals_failed_total"},
     {"raftkv_log_sync_duration_seconds", "etcd_disk_wal_fsync_duration_seconds"},
     {"raftkv_log_bytes_total", "etcd_disk_wal_write_bytes_total"},
-    {"raftkv_disk_bytes", "etcd_mvcc_db_total_size_in_bytes"},
+    {"raftkv_db_size_bytes", "etcd_mvcc_db_total_size_in_bytes"},
+    {"raftkv_db_size_in_use_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"},
+    {"raftkv_db_quota_bytes", "etcd_server_quota_backend_bytes"},
     {"raftkv_revision", "etcd_debugging_mvcc_current_revision"},
     {"raftkv_compact_revision", "etcd_debugging_mvcc_compact_revision"},
     {"raftkv_watch_streams", "etcd_debugging_mvcc_watch_stream_total"},

@@ -17,6 +17,7 @@
 #include "server/config/options.h"
 #include "server/metrics/etcd_names.h"
 #include "server/process/logging.h"
+#include "store/engine/state_size.h"
 
 namespace raftkv::server {
 namespace {
@@ -237,7 +238,15 @@ void Metrics::CollectMaintenance(const Sources& sources) {
   SetCounter("raftkv_replica_checks_total", "Comparisons of the members' data that were started",
              sources.replica_check->started());
   SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
-           stats.free_bytes);
+           sources.space->free_bytes());
+  const store::StateSize size = store::MeasureState(sources.engine);
+  SetGauge("raftkv_db_size_bytes", "Size of the applied state, without the Raft log", size.Bytes());
+  SetGauge("raftkv_db_size_in_use_bytes", "What a defragmentation would leave of it, estimated",
+           size.BytesInUse());
+  SetGauge("raftkv_db_quota_bytes", "The size at which this member would raise NOSPACE",
+           size.Bytes() + sources.space->room_bytes());
+  SetCounter("raftkv_damaged_reads_total", "Reads that failed because stored data is damaged",
+             sources.store->damaged_reads());
   double alarms[3] = {0, 0, 0};
   for (const etcdserverpb::AlarmMember& alarm : sources.store->Alarms()) {
     if (alarm.alarm() >= 0 && alarm.alarm() < 3) ++alarms[alarm.alarm()];

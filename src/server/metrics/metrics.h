@@ -52,6 +52,7 @@ class Metrics {
     LeaseLoop* lease_loop = nullptr;
     WorkerPool* readers = nullptr;
     Upkeep* maintenance = nullptr;
+    const SpaceWatch* space = nullptr;
     ReplicaCheck* replica_check = nullptr;
     SnapshotSender* snapshot_sender = nullptr;
     SnapshotReceiver* snapshot_receiver = nullptr;

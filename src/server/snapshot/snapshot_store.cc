@@ -67,16 +67,21 @@ StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const s
 
 }  // namespace
 
-StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std::string& path,
-                                                                      uint64_t id) {
+store::EngineOptions CheckpointOptions(const std::string& path) {
   store::EngineOptions options;
   options.path = path;
   options.block_cache_bytes = 8 << 20;  // it is read once, in order
   options.open_tables_max = 64;
+  options.merges_tables = false;
   // The log may have been written to while its file was linked: a cut-off write at its end is no
   // damage here, and what the applied state holds does not depend on it.
   options.wal_recovery = store::WalRecovery::kTornTail;
-  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
+  return options;
+}
+
+StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std::string& path,
+                                                                      uint64_t id) {
+  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(CheckpointOptions(path)));
   // In force where no configuration entry was ever applied: then none was cut off the log either,
   // and its start still has the first configuration.
   RAFTKV_ASSIGN_OR_RETURN(const Membership base, wal::LogStore(checkpoint.get()).BaseMembership());

@@ -10,6 +10,9 @@
 
 namespace raftkv::server {
 
+// Returns the options for opening a checkpoint in `path`, or a copy of one.
+store::EngineOptions CheckpointOptions(const std::string& path);
+
 // Opens the checkpoint that Engine::MakeCheckpoint made in `path` as the snapshot `id`. A snapshot
 // contains only the applied state, so the checkpoint's Raft log is ignored.
 StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std::string& path,

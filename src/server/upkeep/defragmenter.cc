@@ -1,56 +1,75 @@
 #include "server/upkeep/defragmenter.h"
 
-#include <chrono>
+#include <pthread.h>
+
+#include <algorithm>
 #include <map>
-#include <string>
+#include <thread>
+#include <utility>
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "server/upkeep/reclaim_plan.h"
 
 namespace raftkv::server {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 constexpr auto kGiveUpPoll = std::chrono::milliseconds(100);
+// Short, because a fast disk takes several megabytes in this time.
+constexpr auto kSupervisePoll = std::chrono::milliseconds(5);
 
-bool IsReady(const std::shared_future<Status>& future) {
-  return future.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+bool IsRunning(const std::shared_future<Status>& run) {
+  return run.valid() && run.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+}
+
+// Returns how much of the disk a run leaves free, for the log and for flushes.
+uint64_t FloorBytes(uint64_t reserve_bytes) {
+  return std::clamp<uint64_t>(reserve_bytes / 4, 4 << 20, 64 << 20);
+}
+
+// Returns the tables of the lowest level that has any: their sizes, by their last key.
+std::map<std::string, uint64_t> LowestTables(store::Engine* engine, const store::FamilyHandle& kv) {
+  rocksdb::ColumnFamilyMetaData data;
+  engine->db()->GetColumnFamilyMetaData(kv.get(), &data);
+  std::map<std::string, uint64_t> tables;
+  for (const rocksdb::LevelMetaData& level : data.levels) {
+    if (level.level == 0 || level.files.empty()) continue;
+    tables.clear();
+    for (const rocksdb::SstFileMetaData& file : level.files) tables[file.largestkey] = file.size;
+  }
+  return tables;
+}
+
+// Deletes what a cancelled merge had written. RocksDB would leave it for up to six hours.
+void DeleteUnusedFiles(store::Engine* engine) {
+  const Status status = engine->DeleteUnusedFiles();
+  if (!status.ok()) LogError("{}", status.message());
 }
 
 }  // namespace
 
-Defragmenter::Defragmenter(store::Engine* engine, uint64_t rate_bytes, uint64_t reserve_bytes)
+Defragmenter::Defragmenter(store::Engine* engine, const store::KvStore* store,
+                           const DefragmenterOptions& options, DefragmenterHooks hooks)
     : engine_(engine),
-      rate_bytes_(rate_bytes),
-      collector_options_{.reserve_bytes = reserve_bytes},
-      collector_(engine, collector_options_) {}
+      store_(store),
+      options_(options),
+      hooks_(std::move(hooks)),
+      collector_(engine, {.reserve_bytes = options.reserve_bytes,
+                          .floor_bytes = FloorBytes(options.reserve_bytes)}) {}
 
 Defragmenter::~Defragmenter() { Stop(); }
 
 void Defragmenter::Stop() {
-  std::shared_future<Status> run;
-  std::shared_future<Status> collection;
+  std::shared_future<Status> requested;
+  std::shared_future<Status> automatic;
   {
     std::lock_guard lock(mutex_);
     stopped_ = true;
-    run = run_;
-    collection = collection_;
+    requested = requested_run_;
+    automatic = automatic_run_;
   }
-  stop_.notify_all();
-  if (run.valid()) run.wait();
-  if (collection.valid()) collection.wait();
-}
-
-void Defragmenter::CollectIfDue() {
-  std::lock_guard lock(mutex_);
-  if (stopped_ || (collection_.valid() && !IsReady(collection_)) || !collector_.IsDue()) return;
-  collection_ = std::async(std::launch::async, [this] {
-                  std::lock_guard moving(moving_);
-                  const Status status = collector_.Collect(&stopped_);
-                  if (!status.ok()) LogError("{}", status.message());
-                  return status;
-                }).share();
+  if (requested.valid()) requested.wait();
+  if (automatic.valid()) automatic.wait();
 }
 
 Status Defragmenter::Run(const std::function<bool()>& give_up) {
@@ -58,10 +77,15 @@ Status Defragmenter::Run(const std::function<bool()>& give_up) {
   {
     std::lock_guard lock(mutex_);
     if (stopped_) return ErrStopped();
-    if (!run_.valid() || IsReady(run_)) {
-      run_ = std::async(std::launch::async, [this] { return Rewrite(); }).share();
+    if (!IsRunning(requested_run_)) {
+      requested_ = true;
+      requested_run_ = std::async(std::launch::async, [this] {
+                         Status status = Supervise(Cause::kRequest);
+                         requested_ = false;
+                         return status;
+                       }).share();
     }
-    run = run_;
+    run = requested_run_;
   }
   while (run.wait_for(kGiveUpPoll) != std::future_status::ready) {
     if (give_up()) return {Code::kCancelled, "defragmentation goes on without the caller"};
@@ -69,58 +93,154 @@ Status Defragmenter::Run(const std::function<bool()>& give_up) {
   return run.get();
 }
 
-// Piece by piece, so that neither the disk nor a stop waits for the whole of it. A piece ends where
-// a table of the lowest level does.
-Status Defragmenter::Rewrite() {
-  const auto begin = Clock::now();
+void Defragmenter::Step(Clock::time_point now) {
+  std::lock_guard lock(mutex_);
+  if (stopped_ || requested_ || IsRunning(automatic_run_)) return;
+  if (automatic_run_.valid()) FinishAutomaticRun(now);
+  // Merging would only meet the damage again.
+  if (store_->damaged_reads() > 0) return;
+  Plan(now);
+  if (WouldFailAgain(now)) return;
+  // While puts are refused there is nobody to spare.
+  if (!due_ || now < *due_ || (now < rest_until_ && !planned_for_.disk_is_full)) return;
+  due_.reset();
+  began_ = now;
+  automatic_run_ =
+      std::async(std::launch::async, [this] { return Supervise(Cause::kAutomatic); }).share();
+}
+
+void Defragmenter::Plan(Clock::time_point now) {
+  if (now < next_plan_) return;
+  next_plan_ = now + std::chrono::seconds(1);
+  {
+    const std::lock_guard running(running_);
+    if (collector_.IsDue()) due_ = std::min(due_.value_or(now), now);
+  }
+  const Situation situation{engine_->kv()->GetName(), store_->applied().compacted_to,
+                            hooks_.disk_is_full()};
+  if (std::exchange(planned_for_, situation) == situation) return;
+  const auto delay = ReclaimDelay(store::MeasureState(engine_), situation.disk_is_full);
+  if (delay) due_ = std::min(due_.value_or(now + *delay), now + *delay);
+}
+
+void Defragmenter::FinishAutomaticRun(Clock::time_point now) {
+  constexpr int kRestFactor = 10;
+  constexpr auto kRestMin = std::chrono::seconds(5);
+  const Status status = std::exchange(automatic_run_, {}).get();
+  if (status.code() == Code::kCancelled) {
+    planned_for_ = {};  // the requested run that took its place may have failed
+    return;
+  }
+  rest_until_ = now + std::max<Clock::duration>(kRestMin, kRestFactor * (now - began_));
+  failure_.reset();
+  if (status.ok()) return;
+  LogWarning("the space of deleted data was not freed: {}", status.message());
+  failure_ = {planned_for_, FreeBytesNow(), now};
+  due_ = now;
+}
+
+// A run that lacked room is repeated once more was compacted, or clearly more of the disk is free.
+bool Defragmenter::WouldFailAgain(Clock::time_point now) const {
+  constexpr auto kPauseMin = std::chrono::seconds(5);
+  constexpr auto kPauseMax = std::chrono::minutes(30);
+  constexpr uint64_t kMoreFreeBytes = 16 << 20;
+  if (!failure_ || now >= failure_->time + kPauseMax) return false;
+  if (now < failure_->time + kPauseMin) return true;
+  const uint64_t free = FreeBytesNow();
+  return planned_for_ == failure_->situation &&
+         free - std::min(free, failure_->free_bytes) < kMoreFreeBytes;
+}
+
+uint64_t Defragmenter::FreeBytesNow() const {
+  const StatusOr<uint64_t> bytes = hooks_.free_bytes();
+  return bytes.ok() ? *bytes : UINT64_MAX;
+}
+
+// Runs Rewrite on another thread, and cancels it when the node stops, when a requested run waits
+// for an automatic one, or before the disk is full, which would end the node.
+Status Defragmenter::Supervise(Cause cause) {
+  pthread_setname_np(pthread_self(), "defragment");
+  const std::lock_guard running(running_);
+  const uint64_t floor = std::min(FloorBytes(options_.reserve_bytes), FreeBytesNow() / 2);
+  canceled_ = false;
+  std::future<Status> work =
+      std::async(std::launch::async, [this, cause] { return Rewrite(cause); });
+  Status interruption = Status::Ok();
+  while (interruption.ok() && work.wait_for(kSupervisePoll) != std::future_status::ready) {
+    if (stopped_) {
+      interruption = ErrStopped();
+    } else if (cause == Cause::kAutomatic && requested_) {
+      interruption = {Code::kCancelled, "a defragmentation was requested"};
+    } else if (FreeBytesNow() < floor) {
+      interruption = store::ErrNoRoomToDefragment(FloorBytes(options_.reserve_bytes));
+    }
+  }
+  canceled_ = !interruption.ok();
+  Status status = work.get();
+  if (interruption.ok()) return store_->NoteDamage(std::move(status));
+  if (!stopped_) DeleteUnusedFiles(engine_);
+  return interruption;
+}
+
+Status Defragmenter::Rewrite(Cause cause) {
+  const bool is_thorough = cause == Cause::kRequest || hooks_.disk_is_full();
+  const Clock::time_point begin = Clock::now();
+  // A compaction is answered before the old versions are deleted.
+  const int64_t compact_revision = store_->compact_revision();
+  WaitUntil([&] { return store_->applied().compacted_to >= compact_revision; });
+  if (canceled_) return Status::Ok();
   const uint64_t before = engine_->DiskBytes();
-  const store::FamilyHandle kv = engine_->kv();
   RAFTKV_RETURN_IF_ERROR(engine_->FlushKv());
-  rocksdb::ColumnFamilyMetaData data;
-  engine_->db()->GetColumnFamilyMetaData(kv.get(), &data);
-  std::map<std::string, uint64_t> pieces;  // by their last key: bytes
-  for (const rocksdb::LevelMetaData& level : data.levels) {
-    if (level.level == 0 || level.files.empty()) continue;
-    pieces.clear();
-    for (const rocksdb::SstFileMetaData& file : level.files) pieces[file.largestkey] = file.size;
-  }
-  uint64_t rewritten = 0;
-  std::string from;
-  for (const auto& [to, bytes] : pieces) {
-    RAFTKV_RETURN_IF_ERROR(Compact(kv, from, &to));
-    from = to + '\0';  // the next piece does not touch this one's table again
-    rewritten += bytes;
-    if (rate_bytes_ > 0) Pause(begin + std::chrono::milliseconds(rewritten * 1000 / rate_bytes_));
-  }
-  RAFTKV_RETURN_IF_ERROR(Compact(kv, from, nullptr));
-  // By now it is known which large values are not in use.
-  std::lock_guard moving(moving_);
-  RAFTKV_RETURN_IF_ERROR(store::BlobCollector(engine_, collector_options_).MoveAll(&stopped_));
-  if (stopped_) return ErrStopped();
-  LogInfo("defragmented pieces={} disk_bytes={}..{} seconds={:.3f}", pieces.size() + 1, before,
-          engine_->DiskBytes(), std::chrono::duration<double>(Clock::now() - begin).count());
+  RAFTKV_ASSIGN_OR_RETURN(const size_t pieces, MergeTables(is_thorough));
+  if (canceled_) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(
+      collector_.Collect(is_thorough ? kThoroughGarbageShare : kUsualGarbageShare, &canceled_));
+  if (canceled_) return Status::Ok();
+  LogInfo("{} pieces={} disk_bytes={}..{} seconds={:.3f}",
+          cause == Cause::kRequest ? "defragmented" : "freed the space of deleted data", pieces,
+          before, engine_->DiskBytes(),
+          std::chrono::duration<double>(Clock::now() - begin).count());
+  hooks_.on_rewritten();
   return Status::Ok();
 }
 
-// From `from` ("": the beginning) to `to` (null: the end).
-Status Defragmenter::Compact(const store::FamilyHandle& kv, const std::string& from,
-                             const std::string* to) {
-  if (stopped_) return ErrStopped();
+// Merges piece by piece, so that little room is needed at a time. A piece ends where a table of the
+// lowest level ends. Unless `is_thorough`, such a table stays if no newer table overlaps it.
+StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough) {
+  const store::FamilyHandle kv = engine_->kv();
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
-  options.canceled = &stopped_;
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  const rocksdb::Slice first(from);
-  const rocksdb::Slice last(to == nullptr ? rocksdb::Slice() : rocksdb::Slice(*to));
-  const rocksdb::Status status = engine_->db()->CompactRange(
-      options, kv.get(), from.empty() ? nullptr : &first, to == nullptr ? nullptr : &last);
-  if (stopped_) return ErrStopped();
-  return store::FromRocksDb(status, "defragmenting");
+  options.canceled = &canceled_;
+  if (is_thorough) {
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  }
+  std::string from;
+  const auto merge_up_to = [&](const rocksdb::Slice* last) {
+    const rocksdb::Slice first(from);
+    const rocksdb::Status status =
+        engine_->db()->CompactRange(options, kv.get(), from.empty() ? nullptr : &first, last);
+    // A snapshot that has replaced the state has freed all of the old one.
+    if (canceled_ || status.IsColumnFamilyDropped()) return Status::Ok();
+    return store::FromRocksDb(status, "defragmenting");
+  };
+  Clock::time_point next_piece = Clock::now();
+  const std::map<std::string, uint64_t> pieces = LowestTables(engine_, kv);
+  for (const auto& [last_key, bytes] : pieces) {
+    const rocksdb::Slice last(last_key);
+    RAFTKV_RETURN_IF_ERROR(merge_up_to(&last));
+    from = last_key + '\0';  // the next piece does not touch this one's table again
+    if (options_.rate_bytes > 0) {
+      next_piece += std::chrono::milliseconds(bytes * 1000 / options_.rate_bytes);
+    }
+    WaitUntil([&] { return Clock::now() >= next_piece || hooks_.disk_is_full(); });
+    if (canceled_) break;
+  }
+  RAFTKV_RETURN_IF_ERROR(merge_up_to(nullptr));
+  return pieces.size() + 1;
 }
 
-void Defragmenter::Pause(Clock::time_point until) {
-  std::unique_lock lock(mutex_);
-  stop_.wait_until(lock, until, [this] { return stopped_.load(); });
+void Defragmenter::WaitUntil(const std::function<bool()>& is_over) const {
+  while (!canceled_ && !is_over()) std::this_thread::sleep_for(kSupervisePoll);
 }
 
 }  // namespace raftkv::server

@@ -1,60 +1,108 @@
-// Frees disk space by rewriting the applied state without deleted and overwritten data. It rewrites
-// the whole state on request, and large values automatically.
+// Frees the disk space of deleted and overwritten data by rewriting the applied state, on request
+// and by itself (reclaim_plan.h). It never fills the disk: a run that would is stopped, and fails.
 #pragma once
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "common/status.h"
 #include "store/engine/blob_collector.h"
 #include "store/engine/engine.h"
+#include "store/kv_store.h"
 
 namespace raftkv::server {
 
-// Runs on threads of its own, one run of each kind at a time, while reads and writes go on.
-// Thread-safe.
+struct DefragmenterOptions {
+  // Bytes of tables that are rewritten a second; 0: no limit. The limit does not apply to large
+  // values, nor while the disk is full.
+  uint64_t rate_bytes = 0;
+  uint64_t reserve_bytes = 0;  // as --free-space-reserve-bytes
+};
+
+// Holds the functions that Defragmenter uses, on any thread. All must be set.
+struct DefragmenterHooks {
+  std::function<StatusOr<uint64_t>()> free_bytes;  // as of now
+  std::function<bool()> disk_is_full;
+  std::function<void()> on_rewritten;  // called after each run that succeeded
+};
+
+// Runs on threads of its own, one run at a time, while reads and writes go on. One thread calls
+// Step; the other functions are thread-safe.
 class Defragmenter {
  public:
-  // Creates a defragmenter that rewrites at most `rate_bytes` of tables a second; 0 means no limit.
-  // Large values are moved without a rate limit, if that frees enough space and leaves
-  // `reserve_bytes` of the disk free. `engine` must outlive this object.
-  Defragmenter(store::Engine* engine, uint64_t rate_bytes, uint64_t reserve_bytes);
+  using Clock = std::chrono::steady_clock;
+
+  // `engine` and `store` must outlive this object.
+  Defragmenter(store::Engine* engine, const store::KvStore* store,
+               const DefragmenterOptions& options, DefragmenterHooks hooks);
   ~Defragmenter();
 
-  // Waits for the current run, or starts one, and returns its result. `give_up` is called
-  // regularly; if it returns true, Run returns kCancelled, but the run itself continues.
+  // Waits for the run that was requested before, or starts one, and returns its result. `give_up`
+  // is called regularly; if it returns true, Run returns kCancelled, but the run itself continues.
+  // Returns kResourceExhausted if the disk is too full.
   Status Run(const std::function<bool()>& give_up);
 
-  // Starts a collection of large values that are not in use (blob_collector.h), if one is due and
-  // none runs. Does not wait for it.
-  void CollectIfDue();
+  // Starts an automatic run if one is due. Does not wait for it.
+  void Step(Clock::time_point now);
 
   // Stops all running work, even in the middle of a key range. Idempotent.
   void Stop();
 
  private:
-  Status Rewrite();
-  Status Compact(const store::FamilyHandle& kv, const std::string& from, const std::string* to);
-  void Pause(std::chrono::steady_clock::time_point until);
+  enum class Cause { kRequest, kAutomatic };
+  // Holds what a plan was made from. While it stays the same, there is nothing new to free.
+  struct Situation {
+    std::string family;
+    int64_t compacted_to = -1;
+    bool disk_is_full = false;
+
+    bool operator==(const Situation&) const = default;
+  };
+
+  struct Failure {
+    Situation situation;
+    uint64_t free_bytes = 0;
+    Clock::time_point time;
+  };
+
+  uint64_t FreeBytesNow() const;
+  bool WouldFailAgain(Clock::time_point now) const;
+  void Plan(Clock::time_point now);
+  void FinishAutomaticRun(Clock::time_point now);
+  Status Supervise(Cause cause);
+  Status Rewrite(Cause cause);
+  // Returns in how many pieces it merged.
+  StatusOr<size_t> MergeTables(bool is_thorough);
+  void WaitUntil(const std::function<bool()>& is_over) const;
 
   store::Engine* const engine_;
-  const uint64_t rate_bytes_;
-  const store::BlobCollectorOptions collector_options_;
+  const store::KvStore* const store_;
+  const DefragmenterOptions options_;
+  const DefragmenterHooks hooks_;
 
-  // Held while large values are moved. Each move checks for free space only when it begins.
-  std::mutex moving_;
-  std::mutex mutex_;
-  std::condition_variable stop_;
-  std::atomic<bool> stopped_{false};       // RocksDB reads it too
-  std::shared_future<Status> run_;         // the latest run
-  store::BlobCollector collector_;         // used by the collection alone, while it runs
-  std::shared_future<Status> collection_;  // the latest one
+  std::atomic<bool> stopped_{false};
+  std::atomic<bool> requested_{false};  // a requested run waits or runs; an automatic one gives way
+  std::mutex mutex_;                    // guards the next two
+  std::shared_future<Status> requested_run_;
+  std::shared_future<Status> automatic_run_;
+
+  std::mutex running_;  // held during a run; guards collector_
+  store::BlobCollector collector_;
+  std::atomic<bool> canceled_{false};  // ends the current run; RocksDB reads it too
+
+  // Used by Step only.
+  Situation planned_for_;
+  std::optional<Clock::time_point> due_;
+  std::optional<Failure> failure_;  // of the last automatic run
+  Clock::time_point began_;         // of the last automatic run
+  Clock::time_point rest_until_;    // no automatic run begins before then
+  Clock::time_point next_plan_;
 };
 
 }  // namespace raftkv::server

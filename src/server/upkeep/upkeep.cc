@@ -1,10 +1,8 @@
 #include "server/upkeep/upkeep.h"
 
-#include <sys/statvfs.h>
+#include <pthread.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <utility>
 
 #include "common/log.h"
@@ -14,7 +12,6 @@ namespace raftkv::server {
 namespace {
 
 constexpr auto kStepEvery = std::chrono::milliseconds(100);
-constexpr auto kSpaceCheckEvery = std::chrono::seconds(1);
 constexpr uint64_t kCutStepMax = 200'000;
 
 double Seconds(Upkeep::Clock::time_point since) {
@@ -23,20 +20,12 @@ double Seconds(Upkeep::Clock::time_point since) {
 
 }  // namespace
 
-StatusOr<uint64_t> FreeBytes(const std::string& path) {
-  struct statvfs info {};
-  if (statvfs(path.c_str(), &info) != 0) {
-    return Status(Code::kIoError,
-                  "can't see the free space of " + path + ": " + std::strerror(errno));
-  }
-  return static_cast<uint64_t>(info.f_bavail) * info.f_frsize;
-}
-
 Upkeep::Upkeep(const UpkeepOptions& options, UpkeepHooks hooks)
     : options_(options), hooks_(std::move(hooks)) {}
 
 void Upkeep::Start() {
   thread_ = std::jthread([this](const std::stop_token& stop) {
+    pthread_setname_np(pthread_self(), "upkeep");
     while (!stop.stop_requested()) {
       Step(Clock::now());
       WaitForStop(stop, kStepEvery);
@@ -50,7 +39,8 @@ void Upkeep::Stop() {
 }
 
 void Upkeep::Step(Clock::time_point now) {
-  hooks_.step(now);
+  space_ = hooks_.space();
+  if (const Status fitted = hooks_.fit_merges(); !fitted.ok()) LogError("{}", fitted.message());
   durable_before_ = durable_;
   const StatusOr<Index> durable = hooks_.durable_applied();
   if (durable.ok()) durable_ = *durable;
@@ -61,15 +51,29 @@ void Upkeep::Step(Clock::time_point now) {
   tail_bytes_.Sample(applied, bytes);
   idle_tail_bytes_.Sample(applied, bytes);
   wal_bytes_.Sample(applied, bytes);
-  FlushIfDue(applied);
+  const bool begins_tidying = !is_tidying_ && TidyIsDue(applied, now);
+  is_tidying_ = is_tidying_ || begins_tidying;
+  FlushIfDue(applied, /*is_forced=*/begins_tidying && applied > durable_);
   CutIfDue();
   FlushLogIfDue();
-  WatchSpace(now);
 }
 
-void Upkeep::FlushIfDue(Index applied) {
+// The log and the WAL may take several times the reserve, so they are kept small before the alarm.
+bool Upkeep::TidyIsDue(Index applied, Clock::time_point now) {
+  constexpr uint64_t kWalBytesWhenLow = 16 << 20;
+  constexpr auto kPauseWhenFull = std::chrono::seconds(2);
+  if (space_ == DiskSpace::kFull && applied > tidied_when_full_ && now >= next_tidy_) {
+    tidied_when_full_ = applied;
+    next_tidy_ = now + kPauseWhenFull;
+    return true;
+  }
+  return tidy_asked_.exchange(false) ||
+         (space_ != DiskSpace::kPlenty && wal_bytes_.After(log_flushed_up_to_) >= kWalBytesWhenLow);
+}
+
+void Upkeep::FlushIfDue(Index applied, bool is_forced) {
   const ReplayCost cost{bytes_.After(durable_), apply_us_.After(durable_)};
-  if (!FlushIsDue(options_.flush, applied, durable_, cost)) return;
+  if (!is_forced && !FlushIsDue(options_.flush, applied, durable_, cost)) return;
   const auto begin = Clock::now();
   const Status flushed = hooks_.flush();
   const double seconds = Seconds(begin);
@@ -93,7 +97,7 @@ uint64_t Upkeep::TailEntries() {
   const uint64_t idle = EntriesOf(options_.log_tail_bytes_idle, &idle_tail_bytes_);
   const Index needed = hooks_.first_needed();
   const uint64_t behind = needed.none() || needed > durable_ ? 0 : durable_ - needed + 1;
-  return std::min(most, std::max(idle, behind));
+  return std::min(most, space_ == DiskSpace::kFull ? behind : std::max(idle, behind));
 }
 
 // Before the durable state, the last entries that hold `bytes`.
@@ -129,6 +133,7 @@ void Upkeep::FlushLogIfDue() {
     LogError("can't flush the log: {}", flushed.message());
     return;
   }
+  if (std::exchange(is_tidying_, false)) hooks_.merge_away_cut(hooks_.deleted_to());
   log_flushed_at_ = durable_;
   log_flushed_up_to_ = applied;
   hooks_.took(UpkeepTask::kFlushLog, Seconds(begin));
@@ -137,41 +142,18 @@ void Upkeep::FlushLogIfDue() {
 }
 
 bool Upkeep::LogFlushIsDue() {
-  if (durable_ == log_flushed_at_ || durable_ != durable_before_) return false;
   const Index applied = hooks_.applied();
   const uint64_t entries = applied > log_flushed_up_to_ ? applied - log_flushed_up_to_ : 0;
-  if (entries < options_.log_flush_entries &&
-      wal_bytes_.After(log_flushed_up_to_) < options_.log_flush_bytes) {
-    return false;
-  }
+  const bool has_grown = entries >= options_.log_flush_entries ||
+                         wal_bytes_.After(log_flushed_up_to_) >= options_.log_flush_bytes;
+  if (durable_ != durable_before_) return false;
+  if (!is_tidying_ && (durable_ == log_flushed_at_ || !has_grown)) return false;
   // A cut that does not come must not keep the WAL for ever.
   constexpr int kStepsMax = 20;
   const bool is_deleted = cut_asked_ < hooks_.deleted_to();
   if (!is_deleted && ++waited_for_cut_ < kStepsMax) return false;
   waited_for_cut_ = 0;
   return true;
-}
-
-void Upkeep::WatchSpace(Clock::time_point now) {
-  if (options_.free_space_reserve_bytes == 0 || now < next_space_check_) return;
-  next_space_check_ = now + kSpaceCheckEvery;
-  const auto begin = Clock::now();
-  const StatusOr<uint64_t> free = hooks_.free_bytes();
-  hooks_.took(UpkeepTask::kSpace, Seconds(begin));
-  if (!free.ok()) {
-    LogError("{}", free.status().message());
-    return;
-  }
-  {
-    std::lock_guard lock(mutex_);
-    stats_.free_bytes = *free;
-  }
-  const std::optional<bool> change =
-      SpaceAlarmChange(hooks_.space_alarm_raised(), *free, options_.free_space_reserve_bytes);
-  if (!change) return;
-  LogWarning("{} the NOSPACE alarm free_bytes={} reserve_bytes={}",
-             *change ? "raising" : "lowering", *free, options_.free_space_reserve_bytes);
-  hooks_.change_alarm(*change);
 }
 
 UpkeepStats Upkeep::stats() const {

@@ -1,5 +1,6 @@
 // Does a node's background work: flushes the applied state so that a restart has little to replay,
-// then has old log entries deleted and the WAL freed, and watches the free disk space.
+// then has old log entries deleted and the WAL freed. It does so sooner while the disk is nearly
+// full. All of this may wait for the disk; what must not is in PeriodicJobs.
 #pragma once
 
 #include <atomic>
@@ -11,6 +12,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "server/upkeep/space_watch.h"
 #include "server/upkeep/upkeep_plan.h"
 
 namespace raftkv::server {
@@ -27,7 +29,6 @@ struct UpkeepOptions {
   // log is flushed after each flush of the applied state.
   uint64_t log_flush_entries = 0;
   uint64_t log_flush_bytes = 0;
-  uint64_t free_space_reserve_bytes = 0;  // 0: not watched
 };
 
 // Names the tasks whose duration is measured. kCut is the part that the log writer does.
@@ -48,18 +49,15 @@ struct UpkeepHooks {
   std::function<void(Index)> cut;
   std::function<Index()> deleted_to;  // entries below it are deleted, after a cut
   std::function<bool()> hold_cut;     // true while the log's oldest entries are still needed
-  std::function<StatusOr<uint64_t>()> free_bytes;
-  std::function<bool()> space_alarm_raised;      // raised by this node
-  std::function<void(bool raise)> change_alarm;  // may be called again until it has taken effect
-  // Runs work that has its own schedule (ReplicaCheck) or none. Called at every step.
-  std::function<void(std::chrono::steady_clock::time_point now)> step;
+  std::function<DiskSpace()> space;
+  std::function<Status()> fit_merges;               // store::MergeLimiter::FitTo
+  std::function<void(Index first)> merge_away_cut;  // starts wal::MergeAwayCutEntries
   std::function<void(UpkeepTask, double seconds)> took;
 };
 
 struct UpkeepStats {
   uint64_t flushes = 0;
   uint64_t log_flushes = 0;
-  uint64_t free_bytes = 0;   // as last seen
   double flush_seconds = 0;  // time in flushes, during which no other upkeep runs
 };
 
@@ -77,16 +75,20 @@ class Upkeep {
   // Does everything that is due at `now`.
   void Step(Clock::time_point now);
 
+  // Frees the space of the log and the WAL at the next steps, without waiting until that is due.
+  // Thread-safe.
+  void Tidy() { tidy_asked_ = true; }
+
   UpkeepStats stats() const;
 
  private:
-  void FlushIfDue(Index applied);
+  bool TidyIsDue(Index applied, Clock::time_point now);
+  void FlushIfDue(Index applied, bool is_forced);
   void CutIfDue();
   uint64_t TailEntries();
   uint64_t EntriesOf(uint64_t bytes, ReplayMeter* meter) const;
   void FlushLogIfDue();
   bool LogFlushIsDue();
-  void WatchSpace(Clock::time_point now);
 
   const UpkeepOptions options_;
   const UpkeepHooks hooks_;
@@ -105,14 +107,15 @@ class Upkeep {
   Index log_flushed_at_;
   Index log_flushed_up_to_;
   int waited_for_cut_ = 0;  // steps
-  Clock::time_point next_space_check_{};
+  DiskSpace space_ = DiskSpace::kPlenty;
+  bool is_tidying_ = false;  // until the log is flushed
+  Index tidied_when_full_;   // the applied index when the log was last cut for a full disk
+  Clock::time_point next_tidy_;
+  std::atomic<bool> tidy_asked_{false};
 
   mutable std::mutex mutex_;
   UpkeepStats stats_;
   std::jthread thread_;  // last: it uses all of the above
 };
-
-// Returns the bytes that this user may still write to the file system that contains `path`.
-StatusOr<uint64_t> FreeBytes(const std::string& path);
 
 }  // namespace raftkv::server

@@ -24,33 +24,47 @@ rocksdb::ColumnFamilyMetaData MetadataOf(Engine* engine, const FamilyHandle& kv)
   return metadata;
 }
 
-// Returns how many of the oldest blob files are worth emptying, by moving their values in use to a
-// new file. At least half of their bytes must be garbage, and the garbage must be no smaller than
-// the tables that refer to them, which have to be rewritten.
-size_t BlobFilesToMove(const rocksdb::ColumnFamilyMetaData& kv) {
+// Returns the number of the newest blob file that is worth emptying together with all older ones,
+// or 0. At least `garbage_share` of their bytes must be garbage. The tables that refer to them have
+// to be rewritten, so the garbage must also be that share of their size.
+uint64_t LastFileToEmpty(const rocksdb::ColumnFamilyMetaData& kv, double garbage_share) {
   std::map<uint64_t, uint64_t> tables;  // by the oldest blob file that they refer to: bytes
   for (const rocksdb::LevelMetaData& level : kv.levels) {
     for (const rocksdb::SstFileMetaData& table : level.files) {
       tables[table.oldest_blob_file_number] += table.size;
     }
   }
-  size_t chosen = 0;
-  size_t files = 0;
+  uint64_t chosen = 0;
   uint64_t garbage_bytes = 0;
   uint64_t blob_bytes = 0;
   uint64_t table_bytes = 0;
   auto table = tables.upper_bound(0);  // 0: refers to none
   for (const rocksdb::BlobMetaData& file : kv.blob_files) {
-    ++files;
     garbage_bytes += file.garbage_blob_bytes;
     blob_bytes += file.total_blob_bytes;
     for (; table != tables.end() && table->first <= file.blob_file_number; ++table) {
       table_bytes += table->second;
     }
-    const uint64_t worth = std::max({uint64_t{1}, blob_bytes - blob_bytes / 2, table_bytes});
-    if (garbage_bytes >= worth) chosen = files;
+    const double worth = garbage_share * static_cast<double>(std::max(blob_bytes, table_bytes));
+    if (file.garbage_blob_bytes > 0 && static_cast<double>(garbage_bytes) >= worth) {
+      chosen = file.blob_file_number;
+    }
   }
   return chosen;
+}
+
+// Returns the free bytes of the disk, or plenty if the disk does not say. RocksDB deletes a merge's
+// old files after the merge has returned, so this waits a moment if fewer than `needed` are free.
+uint64_t WaitForFreeBytes(Engine* engine, uint64_t needed) {
+  constexpr int kLooksMax = 20;
+  constexpr int kPauseMicroseconds = 50'000;
+  rocksdb::Env* const env = engine->db()->GetEnv();
+  uint64_t free_bytes = 0;
+  for (int looks = 1;; ++looks) {
+    if (!env->GetFreeSpace(engine->db()->GetName(), &free_bytes).ok()) return UINT64_MAX;
+    if (free_bytes >= needed || looks == kLooksMax) return free_bytes;
+    env->SleepForMicroseconds(kPauseMicroseconds);
+  }
 }
 
 }  // namespace
@@ -77,73 +91,93 @@ bool BlobCollector::IsDue() {
   return growth >= collected_ + BytesOfReferringTables(MetadataOf(engine_, kv));
 }
 
-Status BlobCollector::Collect(std::atomic<bool>* canceled) {
+Status BlobCollector::Collect(double garbage_share, std::atomic<bool>* canceled) {
+  // RocksDB moves a table that overlaps nothing to the next level without reading it, so a step
+  // may leave its files. The next one then finds the table where it is rewritten.
+  constexpr int kIdleStepsMax = 2;
   const FamilyHandle kv = engine_->kv();
   const uint64_t before = BlobBytes(kv);
-  RAFTKV_RETURN_IF_ERROR(Compact(kv, SIZE_MAX, /*move=*/false, canceled));
-  const size_t files = BlobFilesToMove(MetadataOf(engine_, kv));
-  if (files > 0) RAFTKV_RETURN_IF_ERROR(Compact(kv, files, /*move=*/true, canceled));
-  if (*canceled) return Status::Ok();
+  rocksdb::ColumnFamilyMetaData metadata = MetadataOf(engine_, kv);
+  const uint64_t last = LastFileToEmpty(metadata, garbage_share);
+  const auto oldest = [&metadata] {
+    return metadata.blob_files.empty() ? UINT64_MAX : metadata.blob_files.front().blob_file_number;
+  };
+  for (int idle_steps = 0; oldest() <= last && idle_steps < kIdleStepsMax;) {
+    RAFTKV_ASSIGN_OR_RETURN(const size_t files, FilesThatFit(metadata, last));
+    RAFTKV_RETURN_IF_ERROR(Move(kv, metadata, files, canceled));
+    if (*canceled || engine_->kv() != kv) return Status::Ok();
+    const uint64_t oldest_before = oldest();
+    metadata = MetadataOf(engine_, kv);
+    idle_steps = oldest() == oldest_before ? idle_steps + 1 : 0;
+  }
+  family_ = kv->GetName();
   collected_ = BlobBytes(kv);
-  LogInfo("collected large values that are not in use, blob_bytes={}..{} moved_files={}", before,
-          collected_, files);
+  if (oldest() <= last) return {Code::kInternal, "RocksDB did not empty the oldest blob file"};
+  if (last != 0) LogInfo("collected large values, blob_bytes={}..{}", before, collected_);
   return Status::Ok();
 }
 
-Status BlobCollector::MoveAll(std::atomic<bool>* canceled) {
-  const FamilyHandle kv = engine_->kv();
-  uint64_t bytes = 0;
-  uint64_t garbage_bytes = 0;
-  for (const rocksdb::BlobMetaData& file : MetadataOf(engine_, kv).blob_files) {
-    bytes += file.total_blob_bytes;
-    garbage_bytes += file.garbage_blob_bytes;
+StatusOr<size_t> BlobCollector::FilesThatFit(const rocksdb::ColumnFamilyMetaData& kv,
+                                             uint64_t last) const {
+  const auto in_use = [](const rocksdb::BlobMetaData& file) {
+    return file.total_blob_bytes - std::min(file.total_blob_bytes, file.garbage_blob_bytes);
+  };
+  const uint64_t needed = options_.floor_bytes + in_use(kv.blob_files.front());
+  const uint64_t free_bytes = WaitForFreeBytes(engine_, needed);
+  if (free_bytes < needed) return ErrNoRoomToDefragment(needed - free_bytes);
+  constexpr uint64_t kPlentyBytes = 256 << 20;
+  const bool is_plenty = free_bytes - std::min(free_bytes, options_.reserve_bytes) >= kPlentyBytes;
+  // Half, because tables are rewritten too, and clients go on writing.
+  const uint64_t room =
+      (free_bytes - (is_plenty ? options_.reserve_bytes : options_.floor_bytes)) / 2;
+  size_t files = 1;
+  for (uint64_t bytes = in_use(kv.blob_files.front()); files < kv.blob_files.size(); ++files) {
+    bytes += in_use(kv.blob_files[files]);
+    if (bytes > room || kv.blob_files[files].blob_file_number > last) break;
   }
-  if (garbage_bytes < bytes / 10 + 1) return Status::Ok();
-  return Compact(kv, SIZE_MAX, /*move=*/true, canceled);
+  return files;
 }
 
-bool BlobCollector::HasSpaceToMove(const rocksdb::ColumnFamilyMetaData& kv, size_t files) const {
-  // A disk that is full ends the node, and other replicas are as full at the same time.
-  constexpr uint64_t kForWritesMeanwhile = 768 << 20;
-  const uint64_t left_free = options_.reserve_bytes + kForWritesMeanwhile;
-  uint64_t in_use = 0;
-  for (size_t i = 0; i < files; ++i) {
-    const rocksdb::BlobMetaData& file = kv.blob_files[i];
-    in_use += file.total_blob_bytes - std::min(file.total_blob_bytes, file.garbage_blob_bytes);
+Status BlobCollector::Move(const FamilyHandle& kv, const rocksdb::ColumnFamilyMetaData& metadata,
+                           size_t files, std::atomic<bool>* canceled) {
+  // One range for all tables that refer to the files. With a range for each table, the same values
+  // would be moved again and again.
+  const uint64_t newest = metadata.blob_files[files - 1].blob_file_number;
+  std::optional<std::string> from;
+  std::string to;
+  for (const rocksdb::LevelMetaData& level : metadata.levels) {
+    for (const rocksdb::SstFileMetaData& table : level.files) {
+      if (table.oldest_blob_file_number == 0 || table.oldest_blob_file_number > newest) continue;
+      from = std::min(from.value_or(table.smallestkey), table.smallestkey);
+      to = std::max(to, table.largestkey);
+    }
   }
-  uint64_t free_bytes = 0;
-  const rocksdb::Status known =
-      engine_->db()->GetEnv()->GetFreeSpace(engine_->db()->GetName(), &free_bytes);
-  if (!known.ok() || free_bytes >= in_use + left_free) return true;
-  LogWarning(
-      "large values that are no longer in use stay on the disk, because moving the others needs {} "
-      "bytes more than are free; make room",
-      in_use + left_free - free_bytes);
-  return false;
-}
-
-Status BlobCollector::Compact(const FamilyHandle& kv, size_t files, bool move,
-                              std::atomic<bool>* canceled) {
-  const rocksdb::ColumnFamilyMetaData metadata = MetadataOf(engine_, kv);
-  const size_t count = metadata.blob_files.size();
-  files = std::min(files, count);
-  if (count == 0 || (move && !HasSpaceToMove(metadata, files))) return Status::Ok();
+  if (!from) return Status::Ok();
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.canceled = canceled;
-  if (move) {
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
-    // RocksDB multiplies this by the number of files and rounds down. Files that a flush adds
-    // meanwhile hardly change it.
-    options.blob_garbage_collection_age_cutoff =
-        files == count ? 1.0 : (static_cast<double>(files) + 0.5) / static_cast<double>(count);
-  }
-  // All keys at once: with a range for each table, the same values would be moved again and again.
-  const rocksdb::Status status = engine_->db()->CompactRange(options, kv.get(), nullptr, nullptr);
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+  // RocksDB multiplies this by the number of files and rounds down. Files that a flush adds
+  // meanwhile hardly change it.
+  const size_t count = metadata.blob_files.size();
+  options.blob_garbage_collection_age_cutoff =
+      files == count ? 1.0 : (static_cast<double>(files) + 0.5) / static_cast<double>(count);
+  const rocksdb::Slice first(*from);
+  const rocksdb::Slice end(to);
+  const rocksdb::Status status = engine_->db()->CompactRange(options, kv.get(), &first, &end);
   // A snapshot took the family's place, or the node stops.
   if (*canceled || status.IsColumnFamilyDropped()) return Status::Ok();
   return FromRocksDb(status, "collecting large values that are not in use");
+}
+
+Status ErrNoRoomToDefragment(uint64_t bytes_missing) {
+  constexpr uint64_t kMebibyte = 1 << 20;
+  return {Code::kResourceExhausted,
+          "raftkv: the disk is too full to defragment, because data in use is copied before its "
+          "old place is freed; free at least " +
+              std::to_string(bytes_missing / kMebibyte + 1) +
+              " MiB more, or delete and compact more keys, and try again"};
 }
 
 }  // namespace raftkv::store

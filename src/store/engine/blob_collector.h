@@ -24,36 +24,40 @@ namespace raftkv::store {
 
 struct BlobCollectorOptions {
   uint64_t growth_min = 128 << 20;  // in bytes; see BlobCollector
-  uint64_t reserve_bytes = 0;  // values are not moved if that could leave less of the disk free
+  // Moves stay out of this much of the free space if there is plenty more, so that they don't raise
+  // the NOSPACE alarm. Otherwise they use it: that is what it is reserved for.
+  uint64_t reserve_bytes = 0;
+  uint64_t floor_bytes = 0;  // no move is begun that would leave less of the disk free
 };
+
+// Returns the error of a defragmentation that needs so much more free space.
+Status ErrNoRoomToDefragment(uint64_t bytes_missing);
 
 // This class is not thread-safe.
 class BlobCollector {
  public:
   // Makes a collector. A collection is due once the blob files have grown by `growth_min` bytes,
   // and also by the size that they and the tables that refer to them had after the last collection.
-  // Up to half of that size may still have been garbage. So the files can take four times the size
-  // of the values in use, and five times while those values are moved.
+  // This finds values that were overwritten. Deleted ones are found sooner (reclaim_plan.h).
   explicit BlobCollector(Engine* engine, const BlobCollectorOptions& options = {});
 
   // Returns whether a collection is due. Costs next to nothing, so it can be called after every
   // flush.
   bool IsDue();
-  // Compacts the tables, so that records meet their deletions. Then moves values out of files that
-  // are mostly garbage. May take long; reads and writes go on meanwhile. Ends early, without an
-  // error, once `canceled` is true.
-  Status Collect(std::atomic<bool>* canceled);
-  // Moves all values in use to new files, if at least a tenth of what lies in the files is known
-  // not to be in use. Ends as Collect does.
-  Status MoveAll(std::atomic<bool>* canceled);
+  // Empties the oldest blob files, as far as at least `garbage_share` of their bytes is known not
+  // to be in use. RocksDB knows that once the tables are merged, so merge them first. Values are
+  // moved in steps that fit on the disk, and each step frees room for the next. Returns
+  // kResourceExhausted if not even one file fits. May take long; reads and writes go on meanwhile.
+  // Ends early, without an error, once `canceled` is true.
+  Status Collect(double garbage_share, std::atomic<bool>* canceled);
 
  private:
   uint64_t BlobBytes(const FamilyHandle& kv) const;
-  // Returns whether the values in use in the oldest `files` blob files fit on the disk once more.
-  // If not, logs a warning.
-  bool HasSpaceToMove(const rocksdb::ColumnFamilyMetaData& kv, size_t files) const;
-  // Compacts the tables. With `move`, the values in the oldest `files` blob files go to new ones.
-  Status Compact(const FamilyHandle& kv, size_t files, bool move, std::atomic<bool>* canceled);
+  // Returns how many of the oldest files, up to the one numbered `last`, to empty in one step.
+  StatusOr<size_t> FilesThatFit(const rocksdb::ColumnFamilyMetaData& kv, uint64_t last) const;
+  // Moves the values in use in the oldest `files` blob files to new ones.
+  Status Move(const FamilyHandle& kv, const rocksdb::ColumnFamilyMetaData& metadata, size_t files,
+              std::atomic<bool>* canceled);
 
   Engine* const engine_;
   const BlobCollectorOptions options_;

@@ -27,7 +27,18 @@ namespace fs = std::filesystem;
 // Once RocksDB stops taking writes, the log writer aborts at its next one; this says why.
 class BackgroundErrorLog : public rocksdb::EventListener {
  public:
+  // A defragmentation that meets a damaged block has changed nothing, and its caller gets the error.
+  // It must not end a node that can still serve its other keys. RocksDB makes both calls on the
+  // compaction's thread.
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo& info) override {
+    caller_gets_error_ = info.status.IsCorruption() &&
+                         info.compaction_reason == rocksdb::CompactionReason::kManualCompaction;
+  }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
+    if (std::exchange(caller_gets_error_, false) && status->IsCorruption()) {
+      *status = rocksdb::Status::OK();
+      return;
+    }
     LogCritical("RocksDB stopped writing after an error in the background, reason={} error={}",
                 static_cast<int>(reason), status->ToString());
   }
@@ -36,8 +47,12 @@ class BackgroundErrorLog : public rocksdb::EventListener {
   void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
     const rocksdb::Status& status = info.status;
     if (status.ok() || status.IsShutdownInProgress() || status.IsColumnFamilyDropped()) return;
+    if (status.IsManualCompactionPaused()) return;
     LogError("a compaction failed, family={} error={}", info.cf_name, status.ToString());
   }
+
+ private:
+  static inline thread_local bool caller_gets_error_ = false;
 };
 
 rocksdb::Env* EnvOf(const EngineOptions& options) {

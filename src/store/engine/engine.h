@@ -58,6 +58,7 @@ struct EngineOptions {
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
+  bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
   // The place where OpenReadOnly may write its own info log while a node runs on the database.
   // Nothing else uses it.
@@ -151,6 +152,9 @@ class Engine {
   // Makes a hard-linked copy of the current database in `path`, which must not exist. Flushes kv
   // first, and does not hold up writes. Open the copy with OpenReadOnly; remove it with RemoveTree.
   Status MakeCheckpoint(const std::string& path);
+
+  // Deletes the files that the database does not need, such as the output of a cancelled merge.
+  Status DeleteUnusedFiles();
 
   // Returns the value of `key` in kv as of the last flush. Reads with ReadTier kPersistedTier,
   // which is right only for a column family that is written without WAL. Returns kNotFound before

@@ -129,6 +129,12 @@ Status Engine::CheckBlobFiles() const {
   return status;
 }
 
+// RocksDB looks at every file in the directory when deletions are allowed again.
+Status Engine::DeleteUnusedFiles() {
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(db_->DisableFileDeletions(), "pausing file deletions"));
+  return FromRocksDb(ResumeFileDeletions(*db_), "deleting unused files");
+}
+
 Status Engine::FindBlobFiles() const {
   rocksdb::ColumnFamilyMetaData metadata;
   db_->GetColumnFamilyMetaData(kv().get(), &metadata);

@@ -49,9 +49,9 @@ void SetDurability(const EngineOptions& options, rocksdb::DBOptions* db) {
   db->use_fsync = false;
   // The log writer syncs each batch, so there is nothing to smooth.
   db->wal_bytes_per_sync = 0;
-  // Blocks of the WAL are allocated ahead (without changing the file's size), so that they lie
-  // together. That a sync need not write the file system's maps takes more (wal_file_system.h).
-  db->allow_fallocate = true;
+  // RocksDB would take 141 MiB for each WAL file and 70 MiB for each table that it begins, which a
+  // small or nearly full disk does not have. wal_file_system.h allocates the WAL in small steps.
+  db->allow_fallocate = false;
   // Checksums on everything read, and a read error or failed flush stops all writing.
   db->paranoid_checks = true;
   // After a failed sync nobody knows what is on the disk: the process ends, it does not resume.
@@ -66,9 +66,10 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // in them; past this size RocksDB flushes what pins the oldest.
   db->max_total_wal_size = options.wal_bytes_max;
   // Three at least: one for flushes, and two for compactions. A long one, such as BlobCollector's,
-  // would else keep level 0 from being merged, until writes stop.
+  // would else keep level 0 from being merged, until writes stop. Seven at most: with eight,
+  // two flushes run at once, and before RocksDB 7.9 a failed one can then be repeated out of order.
   db->max_background_jobs =
-      static_cast<int>(std::clamp(std::thread::hardware_concurrency(), 3u, 8u));
+      static_cast<int>(std::clamp(std::thread::hardware_concurrency(), 3u, 7u));
   // -1 would keep a descriptor and a table reader for every table there is. RocksDB takes ten off
   // for other files.
   db->max_open_files = options.open_tables_max + 10;
@@ -149,6 +150,7 @@ rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
   // Never set memtable_insert_with_hint_prefix_extractor here: before RocksDB 9.2.0 it can corrupt
   // the memtable together with DeleteRange, with which the log is cut.
   rocksdb::ColumnFamilyOptions family;
+  family.disable_auto_compactions = !options.merges_tables;
   family.write_buffer_size = options.log_memtable_bytes;
   family.max_write_buffer_number = 2;
   family.num_levels = 4;
@@ -164,6 +166,7 @@ rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
 rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
                                              const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::ColumnFamilyOptions family;
+  family.disable_auto_compactions = !options.merges_tables;
   family.write_buffer_size = options.kv_memtable_bytes;
   family.max_write_buffer_number = 3;
   // Levels sized from the bottom up keep the space overhead near 10% whatever the data's size.

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "store/files/blob_file_system.h"
 #include "store/files/engine_files.h"
 #include "store/files/table_file_system.h"
 #include "store/files/wal_format.h"
@@ -293,9 +294,8 @@ std::shared_ptr<rocksdb::FileSystem> NewWalFileSystem(std::shared_ptr<rocksdb::F
 rocksdb::Env* DefaultEnv(WalReading reading) {
   const auto make = [](WalReading wanted) {
     // RocksDB's own is never destroyed either: background threads outlive main.
-    return rocksdb::NewCompositeEnv(NewTableFileSystem(NewWalFileSystem(
-                                        rocksdb::FileSystem::Default(), kWalFillBytes, wanted)))
-        .release();
+    const auto wal = NewWalFileSystem(rocksdb::FileSystem::Default(), kWalFillBytes, wanted);
+    return rocksdb::NewCompositeEnv(NewBlobFileSystem(NewTableFileSystem(wal))).release();
   };
   if (reading == WalReading::kWhileWritten) {
     static rocksdb::Env* const live = make(WalReading::kWhileWritten);

@@ -32,8 +32,8 @@ enum class WalReading { kAtRest, kWhileWritten };
 std::shared_ptr<rocksdb::FileSystem> NewWalFileSystem(std::shared_ptr<rocksdb::FileSystem> base,
                                                       uint64_t fill_bytes, WalReading reading);
 
-// Returns the default environment, which accesses the machine's files through this file system, and
-// tables through the one in table_file_system.h. An engine uses it if its options have no
+// Returns the default environment, which accesses the machine's files through this file system and
+// those of table_file_system.h and blob_file_system.h. An engine uses it if its options have no
 // environment.
 rocksdb::Env* DefaultEnv(WalReading reading = WalReading::kAtRest);
 

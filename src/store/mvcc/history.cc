@@ -16,6 +16,7 @@ StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                                 const FamilyHandle& kv, std::string_view key,
                                                 Revision revision, rocksdb::PinnableSlice* bytes) {
   const std::string data_key = DataKey(key, revision);
+  bytes->Reset();  // a database that is open only for reading does not do that itself
   const rocksdb::Status status = db->Get(options, kv.get(), data_key, bytes);
   if (status.IsNotFound()) return std::optional<KeyVersion>();
   // RocksDB says OK and gives nothing when the table that may have it is not open.

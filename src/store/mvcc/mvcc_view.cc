@@ -4,6 +4,7 @@
 
 #include "common/check.h"
 #include "store/engine/engine.h"
+#include "store/engine/iterator.h"
 
 namespace raftkv::store {
 namespace {
@@ -110,7 +111,7 @@ rocksdb::Iterator* MvccView::PointIterator() {
     // A view with a scan iterator answers everything from it: a second iterator would see a later
     // state.
     if (scan_ && overlay_ == nullptr) return scan_.get();
-    point_.reset(db_->NewIterator(in_memory_ ? InMemoryPointOptions() : PointOptions(), kv_.get()));
+    point_ = OpenIterator(db_, kv_.get(), in_memory_ ? InMemoryPointOptions() : PointOptions());
   }
   return point_.get();
 }
@@ -124,7 +125,7 @@ rocksdb::Iterator* MvccView::ScanIterator() {
       options.fill_cache = false;
       options.readahead_size = 2 << 20;
     }
-    scan_.reset(db_->NewIterator(options, kv_.get()));
+    scan_ = OpenIterator(db_, kv_.get(), options);
   }
   return scan_.get();
 }

@@ -29,6 +29,12 @@ struct AppliedRecord {
   // clock (mvcc/revision_clock.h). A restore can't do that, because each member restores by itself.
   bool awaits_raise = false;
 
+  // Returns whether `newest` (0: none) can be the newest revision in the revision index. Its
+  // entries outlive every compaction (see Compactor), but a restore raises the revision without any.
+  bool FitsNewestChange(int64_t newest) const {
+    return newest == (revision == 1 ? 0 : revision) || (revision == bumped_to && newest < revision);
+  }
+
   bool operator==(const AppliedRecord&) const = default;
 };
 

@@ -116,6 +116,7 @@ Status SnapshotCheck::VisitRecords(std::string_view body, const Visitor& visit) 
     if (key == AppliedKey()) has_applied_ = true;
     if (key.front() == kDataKind) CountKey(key, record);
     ++records_;
+    tally_.Add(key);
     if (visit) RAFTKV_RETURN_IF_ERROR(visit(key, record));
   }
   last_key_ = key;
@@ -145,7 +146,7 @@ Status SnapshotCheck::Finish() const {
     return Incomplete("the digest of its chunks is not the one in its trailer");
   }
   if (!has_applied_) return Incomplete("it has no applied record");
-  return Status::Ok();
+  return tally_.Check(header_.applied);
 }
 
 }  // namespace raftkv::store

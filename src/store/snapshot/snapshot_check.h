@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "common/status.h"
+#include "store/snapshot/record_tally.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
 
@@ -44,6 +45,7 @@ class SnapshotCheck {
   SnapshotHeader header_;
   std::optional<SnapshotTrailer> trailer_;
   Sha256 digest_;
+  RecordTally tally_;
   uint64_t records_ = 0;
   uint64_t keys_ = 0;
   std::string last_key_;

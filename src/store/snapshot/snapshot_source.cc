@@ -7,6 +7,7 @@
 #include <rocksdb/options.h>
 
 #include "common/coding.h"
+#include "store/engine/iterator.h"
 #include "store/records/mvcc.h"
 #include "store/tables/cluster_state.h"
 
@@ -17,17 +18,21 @@ SnapshotSource::SnapshotSource(std::unique_ptr<Engine> engine, SnapshotHeader he
 
 // Returns the chunk `number`. The last call, or Rewind, must have left next_key_ at its start.
 StatusOr<std::string> SnapshotSource::Read(uint64_t number) {
+  const bool first_time = number == starts_.size();
   uint64_t records = 0;
   std::string chunk;
   if (number == 0) {
     chunk = EncodeChunk(header_.id, 0, ChunkKind::kHeader, EncodeSnapshotHeader(header_));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(const std::string body, ReadBody(&records));
-    if (records == 0) return Trailer(number);
+    RAFTKV_ASSIGN_OR_RETURN(const std::string body, ReadBody(first_time, &records));
+    if (records == 0) {
+      RAFTKV_RETURN_IF_ERROR(tally_.Check(header_.applied));
+      return Trailer(number);
+    }
     chunk = EncodeChunk(header_.id, number, ChunkKind::kRecords, body);
   }
-  if (number == starts_.size()) {
-    // For the first time. What is read again after a Rewind is in the digest already.
+  if (first_time) {
+    // What is read again after a Rewind is in the digest already.
     starts_.push_back(next_key_);
     digest_.Update(chunk);
     records_ += records;
@@ -35,13 +40,13 @@ StatusOr<std::string> SnapshotSource::Read(uint64_t number) {
   return chunk;
 }
 
-StatusOr<std::string> SnapshotSource::ReadBody(uint64_t* records) {
+StatusOr<std::string> SnapshotSource::ReadBody(bool first_time, uint64_t* records) {
   if (!it_) {
     rocksdb::ReadOptions options;
     options.total_order_seek = true;
     options.fill_cache = false;
     options.readahead_size = 2 << 20;
-    it_.reset(engine_->db()->NewIterator(options, kv_.get()));
+    it_ = OpenIterator(engine_->db(), kv_.get(), options);
     it_->Seek(next_key_);
   }
   std::string body;
@@ -50,6 +55,7 @@ StatusOr<std::string> SnapshotSource::ReadBody(uint64_t* records) {
     AppendLengthPrefixed(&body, it_->key().ToStringView());
     AppendLengthPrefixed(&body, it_->value().ToStringView());
     next_key_.assign(it_->key().data(), it_->key().size());
+    if (first_time) tally_.Add(it_->key().ToStringView());
     ++*records;
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it_->status(), "reading a snapshot"));

@@ -9,6 +9,7 @@
 
 #include "common/status.h"
 #include "store/engine/engine.h"
+#include "store/snapshot/record_tally.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
 
@@ -27,7 +28,8 @@ class SnapshotSource {
   const SnapshotHeader& header() const { return header_; }
 
   // Writes the next chunk to `chunk`. Returns false if the last one read was the trailer. Returns
-  // kCorruption for a record that fails its checksum, because such a snapshot must not be sent.
+  // kCorruption for a record that fails its checksum, and in place of the trailer if records are
+  // missing, because such a snapshot must not be sent.
   StatusOr<bool> Next(std::string* chunk);
   // Continues with chunk `number`, which must have been read before (or be the next). The chunks
   // contain the same bytes again. Used after a connection broke.
@@ -38,7 +40,7 @@ class SnapshotSource {
   SnapshotSource(std::unique_ptr<Engine> engine, SnapshotHeader header);
 
   StatusOr<std::string> Read(uint64_t number);
-  StatusOr<std::string> ReadBody(uint64_t* records);
+  StatusOr<std::string> ReadBody(bool first_time, uint64_t* records);
   std::string Trailer(uint64_t number);
 
   std::unique_ptr<Engine> engine_;  // declared before kv_ and it_, which must be destroyed first
@@ -50,6 +52,7 @@ class SnapshotSource {
   std::vector<std::string> starts_;        // for each chunk read: where the one after it begins
   std::optional<uint64_t> trailer_;        // the trailer's number, once it is known
   Sha256 digest_;
+  RecordTally tally_;
   uint64_t records_ = 0;
 };
 

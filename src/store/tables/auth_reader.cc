@@ -6,6 +6,7 @@
 #include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 
 namespace raftkv::store {
@@ -13,7 +14,7 @@ namespace raftkv::store {
 StatusOr<AuthState> ReadAuthState(rocksdb::DB* db, const FamilyHandle& kv) {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
-  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  const auto it = OpenIterator(db, kv.get(), options);
   AuthState state;
   for (const char kind : kRightsKinds) {
     for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {

@@ -7,6 +7,8 @@
 
 #include <rocksdb/db.h>
 
+#include "store/engine/iterator.h"
+
 namespace raftkv::store {
 
 // Holds a RocksDB iterator together with its upper bound, which must live as long as the iterator.
@@ -21,7 +23,7 @@ class BoundedIterator {
     options.snapshot = snapshot;
     options.total_order_seek = true;
     options.iterate_upper_bound = &bound_;
-    iterator_.reset(db->NewIterator(options, kv));
+    iterator_ = OpenIterator(db, kv, options);
   }
   BoundedIterator(const BoundedIterator&) = delete;
 

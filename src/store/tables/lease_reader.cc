@@ -9,6 +9,7 @@
 
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
 
@@ -89,9 +90,10 @@ StatusOr<UnversionedHash> HashUnversioned(rocksdb::DB* db, const FamilyHandle& k
   options.total_order_seek = true;
   options.fill_cache = false;
   // One iterator sees one state, so that the applied record is that of the leases.
-  std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(options, kv.get()));
+  const auto it = OpenIterator(db, kv.get(), options);
   UnversionedHash hash;
   it->Seek(AppliedKey());
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the applied record"));
   if (it->Valid() && it->key() == AppliedKey()) {
     RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord applied,
                             DecodeAppliedRecord(it->value().ToStringView()));

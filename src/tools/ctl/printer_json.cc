@@ -154,6 +154,7 @@ Json ToJson(const etcdserverpb::StatusResponse& response) {
   SetStrings(&json, "errors", response.errors());
   Set(&json, "dbSizeInUse", response.dbsizeinuse());
   Set(&json, "isLearner", response.islearner());
+  Set(&json, "dbSizeQuota", response.dbsizequota());
   return json;
 }
 

@@ -66,17 +66,24 @@ Status SyncDirectoryOf(const std::string& path) {
   return status;
 }
 
-// Writes an endpoint's snapshot to `path` and syncs it. Errors of the file go to `disk`.
+// Writes an endpoint's snapshot to `path` and syncs it. Errors of the file go to `disk`, and what
+// the member says about the snapshot to `warning`. If it says anything, the transfer ends at once,
+// unless `accepts_warning`.
 CallResult Fetch(Client* client, const std::string& endpoint, const std::string& path,
-                 Status* disk) {
+                 bool accepts_warning, Status* disk, std::string* warning) {
+  warning->clear();
   return client->Stream(
       endpoint, [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
         Maintenance::Stub stub(channel);
         const auto reader = stub.Snapshot(context, etcdserverpb::SnapshotRequest());
         OutputFile file(path);
         etcdserverpb::SnapshotResponse part;
-        while (file.status().ok() && reader->Read(&part)) file.Write(part.blob());
-        if (!file.status().ok()) context->TryCancel();
+        while (file.status().ok() && reader->Read(&part)) {
+          if (!part.warning().empty()) *warning = part.warning();
+          if (!warning->empty() && !accepts_warning) break;
+          file.Write(part.blob());
+        }
+        if (!file.status().ok() || (!warning->empty() && !accepts_warning)) context->TryCancel();
         const grpc::Status status = reader->Finish();
         if (status.ok()) file.Sync();
         *disk = file.status();
@@ -104,8 +111,18 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   const RemovedOnSignal removed_on_signal(part);
   CallResult result;
   Status disk;
-  for (const std::string& endpoint : client->options().endpoints) {
-    result = Fetch(client, endpoint, part, &disk);
+  std::string warning;
+  // An endpoint that warns of its snapshot is asked again only after all others.
+  std::vector<std::string> endpoints = client->options().endpoints;
+  const size_t first_tries = endpoints.size();
+  for (size_t i = 0; i < endpoints.size(); ++i) {
+    const std::string endpoint = endpoints[i];
+    const bool accepts_warning = i >= first_tries || endpoints.size() == i + 1;
+    result = Fetch(client, endpoint, part, accepts_warning, &disk, &warning);
+    if (!warning.empty() && !accepts_warning && disk.ok()) {
+      endpoints.push_back(endpoint);
+      continue;
+    }
     if (result.verdict == Verdict::kDone || !disk.ok()) break;
     *output.err << "raftkvctl: snapshot save: " << endpoint << ": " << result.error << "\n";
   }
@@ -125,6 +142,10 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   }
   if (const Status status = SyncDirectoryOf(file->path); !status.ok()) {
     return Fail(output, "snapshot save", status.message());
+  }
+  if (!warning.empty()) {
+    *output.err << "raftkvctl: snapshot save: warning: " << result.endpoint << ": "
+                << EscapeText(warning) << "\n";
   }
   *output.out << output.printer->SnapshotSaved(Summarize(*info), path);
   return kExitOk;

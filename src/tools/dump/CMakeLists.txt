@@ -23,6 +23,7 @@ raftkv_library(raftkv_dump
     keys_command.cc
     lease_check.cc
     leases_command.cc
+    left_out.cc
     log_command.cc
     log_reader.cc
     manifest.cc

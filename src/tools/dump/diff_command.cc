@@ -8,6 +8,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/describe.h"
@@ -116,7 +117,7 @@ class Entries {
     rocksdb::ReadOptions options;
     options.fill_cache = false;
     options.readahead_size = 2 << 20;
-    it_.reset(engine->db()->NewIterator(options, engine->raft_log()));
+    it_ = store::OpenIterator(engine->db(), engine->raft_log(), options);
     it_->Seek(wal::LogKey(from));
   }
   // Nothing when there is none at `index`.

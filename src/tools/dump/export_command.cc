@@ -11,6 +11,7 @@
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
 #include "tools/dump/export_format.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/log_reader.h"
 #include "tools/dump/progress.h"
 #include "tools/dump/rebuild_flags.h"
@@ -125,7 +126,11 @@ Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), flags_.options()));
   const store::AppliedRecord applied = state->kv().applied();
-  return Write(state->engine(), applied, applied.revision, report);
+  RAFTKV_RETURN_IF_ERROR(Write(state->engine(), applied, applied.revision, report));
+  if (target.IsNewest()) {
+    ReportLeftOut(directory, applied.position.index, "--to last includes them", report);
+  }
+  return Status::Ok();
 }
 
 Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& applied,

@@ -8,6 +8,7 @@
 #include <rocksdb/iterator.h>
 
 #include "common/crc32c.h"
+#include "store/engine/iterator.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
 #include "tools/ctl/printer.h"
@@ -176,8 +177,7 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     report->Problem(applied.status().message());
   }
   const std::string prefix = store::DataPrefix(key_);
-  const std::unique_ptr<rocksdb::Iterator> it(
-      engine->db()->NewIterator(rocksdb::ReadOptions(), engine->kv().get()));
+  const auto it = store::OpenIterator(engine->db(), engine->kv().get());
   for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
     const std::string_view data_key(it->key().data(), it->key().size());
     std::string user_key;
@@ -215,15 +215,17 @@ Status HistoryCommand::Replay(const NodeDirectory& directory, Report* report) {
   options.report = report;
   options.prefer_empty = true;
   options.alone = [&](const Entry& entry) { return by_index.contains(entry.index); };
+  Status read = Status::Ok();
   options.applied = [&](const Entry& entry, store::Engine* engine) {
-    const std::unique_ptr<rocksdb::Iterator> it(
-        engine->db()->NewIterator(rocksdb::ReadOptions(), engine->kv().get()));
+    const auto it = store::OpenIterator(engine->db(), engine->kv().get());
     it->Seek(prefix);
+    if (read.ok()) read = store::FromRocksDb(it->status(), "reading the key's versions");
     if (!it->Valid() || !it->key().starts_with(prefix)) return;
     newest[entry.index] = store::DataKeyRevision({it->key().data(), it->key().size()});
   };
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), options));
+  RAFTKV_RETURN_IF_ERROR(read);
   replayed_ = true;
   replayed_from_ = state->base_position();
   replayed_from_revision_ = state->base_revision();

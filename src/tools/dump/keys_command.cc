@@ -7,6 +7,7 @@
 #include "tools/ctl/printer.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/progress.h"
 #include "tools/dump/rebuild.h"
 #include "tools/dump/scratch.h"
@@ -108,8 +109,8 @@ class KeysCommand : public DirectoryCommand {
     options->add_option("--limit", limit_, "At most so many");
     options->add_option("--revision", revision_, "As of this revision (0: the newest)");
     options->add_flag("--replay", replay_,
-                      "Apply the log after the applied state, up to the commit index on disk: what "
-                      "a restarted node serves before it hears from others");
+                      "Apply the log after the applied state, as far as it is known to be "
+                      "committed: what a restarted node serves before it hears from others");
     options->add_option("--through", through_, "Replay up to this index, or 'last'");
     options->add_option("--scratch-dir", scratch_dir_,
                         "Where to make the copy for --replay (default: $TMPDIR or /tmp; on the "
@@ -154,7 +155,7 @@ Status KeysCommand::PrepareOptions() {
 
 Status KeysCommand::SetThrough() {
   // The commit index on disk may lag what was applied: then the state as it is.
-  rebuild_.target.kind = Target::Kind::kCommit;
+  rebuild_.target.kind = Target::Kind::kCertain;
   if (through_.empty()) return Status::Ok();
   if (!replay_) return Status(Code::kInvalidArgument, "--through needs --replay");
   if (through_ == "last") {
@@ -184,6 +185,13 @@ Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
   PrintState(applied, revision, replayed ? replayed->replayed() : 0, report);
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(Show(engine, revision, &shown, report));
+  if (rebuild_.target.IsNewest() && revision_ == 0) {
+    ReportLeftOut(directory, applied.position.index,
+                  live()    ? "ask the node for them"
+                  : replay_ ? "add --through last to apply them, though they may not be committed"
+                            : "add --replay to apply them",
+                  report);
+  }
   const std::string what = history_ ? "versions" : "keys";
   const bool limited = limit_ && shown == *limit_;
   report->Print(std::to_string(shown) + " " + what + (limited ? " shown, as --limit says" : ""),

@@ -13,6 +13,7 @@
 #include "tools/ctl/requests.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
@@ -124,6 +125,7 @@ Status LeasesCommand::RunOn(const NodeDirectory& directory, Report* report) {
       });
   RAFTKV_RETURN_IF_ERROR(read);
   RAFTKV_RETURN_IF_ERROR(reading);
+  ReportNotStored(directory, kShowTheLog, report);
   report->Print(std::to_string(shown) + " leases",
                 Json{{"type", "end"}, {"leases", shown}, {"problems", report->problems()}});
   return Status::Ok();

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "store/engine/iterator.h"
 #include "wal/keys.h"
 
 namespace raftkv::tools::dump {
@@ -22,7 +23,7 @@ std::unique_ptr<rocksdb::Iterator> NewLogIterator(store::Engine* engine) {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
   options.fill_cache = false;
-  return std::unique_ptr<rocksdb::Iterator>(engine->db()->NewIterator(options, engine->raft_log()));
+  return store::OpenIterator(engine->db(), engine->raft_log(), options);
 }
 
 std::optional<Index> KeyOf(const rocksdb::Iterator& it) {

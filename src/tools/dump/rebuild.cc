@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 
 #include "common/random_id.h"
+#include "store/files/database_copy.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/log_reader.h"
@@ -159,6 +160,9 @@ class RebuiltState::Builder {
     switch (options_.target.kind) {
       case Target::Kind::kLast:
         break;
+      case Target::Kind::kCertain:
+        if (IsOnlyVoter()) break;
+        [[fallthrough]];
       case Target::Kind::kCommit:
         last_ = std::max(recovered_.hard_state.commit, stored_.position.index);
         break;
@@ -173,6 +177,13 @@ class RebuiltState::Builder {
         break;
     }
     return Status::Ok();
+  }
+
+  // The only voter commits its whole log when it starts.
+  bool IsOnlyVoter() const {
+    const Membership& newest =
+        recovered_.configs.empty() ? recovered_.membership : recovered_.configs.back().membership;
+    return !newest.IsJoint() && newest.voters == std::set{directory_.engine()->identity().node};
   }
 
   bool IsBehindTarget(const store::AppliedRecord& base) const {
@@ -202,7 +213,7 @@ class RebuiltState::Builder {
                                            ", but the state was applied only up to " +
                                            Text(stored_.position.index));
     }
-    RAFTKV_RETURN_IF_ERROR(CopyDatabase(directory_.db_path(), path_));
+    RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(directory_.db_path(), path_));
     return Open(directory_.scan().recovery);
   }
 
@@ -214,7 +225,7 @@ class RebuiltState::Builder {
   Status OpenBackup() {
     state_->base_ = "the backup";
     const std::string tables = path_ + ".tables";
-    RAFTKV_RETURN_IF_ERROR(MakeDirectory(tables));
+    RAFTKV_RETURN_IF_ERROR(store::MakeDirectory(tables));
     store::SnapshotSink sink(tables, std::nullopt);
     RAFTKV_ASSIGN_OR_RETURN(const store::SnapshotFileInfo info,
                             store::ReadSnapshotFile(options_.snapshot_file, &sink));

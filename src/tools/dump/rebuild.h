@@ -25,11 +25,15 @@ struct Target {
   enum class Kind {
     kLast,      // the end of the log
     kCommit,    // the commit index in the hard state, which may lag what was acknowledged
+    kCertain,   // as kCommit, but the end of the log if this node is the only voter
     kIndex,     // an index of the log
     kRevision,  // a revision of the store: up to the entry that made it
   };
   Kind kind = Kind::kLast;
   uint64_t value = 0;
+
+  // Returns whether the user asked for the newest state, and not for a certain point.
+  bool IsNewest() const { return kind != Kind::kIndex && kind != Kind::kRevision; }
 };
 
 // Parses "last", "commit", "index:123" or "revision:456". Returns kInvalidArgument for a bare

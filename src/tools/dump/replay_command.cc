@@ -1,6 +1,7 @@
 // raftkv-dump replay: the state as of an earlier point, as the directory of a new cluster's node.
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/out_directory.h"
 #include "tools/dump/rebuild_flags.h"
 #include "tools/support/new_cluster.h"
@@ -67,6 +68,9 @@ Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
                      {"cluster_id", IdText(restore_.identity.cluster.value())},
                      {"node_id", IdText(restore_.identity.node.value())},
                      {"new_revision", store::RestoredRevision(applied.revision, restore_)}});
+  if (flags_.options().target.IsNewest()) {
+    ReportLeftOut(directory, applied.position.index, "--to last includes them", report);
+  }
   return Status::Ok();
 }
 

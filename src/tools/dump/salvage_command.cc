@@ -84,7 +84,7 @@ Status SalvageCommand::MakeState(const std::string& db_path, const TableList& ta
   TableList all = tables;
   all.DistrustManifest();
   RAFTKV_ASSIGN_OR_RETURN(database_, SalvagedDatabase::Make(db_path, all, *scratch_));
-  const Extent extent = ExtentOf(*database_, all);
+  RAFTKV_ASSIGN_OR_RETURN(const Extent extent, ExtentOf(*database_, all));
   database_.reset();
   RAFTKV_RETURN_IF_ERROR(make(tables));
   if (state_->Covers(extent)) return Status::Ok();

@@ -10,6 +10,7 @@
 
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/files/database_copy.h"
 #include "store/files/engine_files.h"
 #include "store/files/wal_file_system.h"
 #include "store/files/wal_format.h"
@@ -169,15 +170,15 @@ StatusOr<std::unique_ptr<SalvagedDatabase>> SalvagedDatabase::Make(
     const std::string& db_path, const TableList& tables, const ScratchDirectory& scratch) {
   const std::string path = scratch.path() + "/repaired";
   RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path));
-  RAFTKV_RETURN_IF_ERROR(MakeDirectory(path));
+  RAFTKV_RETURN_IF_ERROR(store::MakeDirectory(path));
   for (const SstFile& table : tables.files) {
     // Without a list every table counts: one that compaction replaced says nothing wrong, it only
     // says again what others say.
     if (!table.status.ok() || !tables.Counts(table)) continue;
-    RAFTKV_RETURN_IF_ERROR(CopyFile(table.path, path + "/" + table.name));
+    RAFTKV_RETURN_IF_ERROR(store::CopyFile(table.path, path + "/" + table.name));
   }
   for (const BlobFile& file : tables.blob_files) {
-    if (file.bytes > 0) RAFTKV_RETURN_IF_ERROR(CopyFile(file.path, path + "/" + file.name));
+    if (file.bytes > 0) RAFTKV_RETURN_IF_ERROR(store::CopyFile(file.path, path + "/" + file.name));
   }
   RAFTKV_RETURN_IF_ERROR(CallInChild([&path] { return Repair(path); }).status());
   RAFTKV_RETURN_IF_ERROR(ListBlobFilesAgain(path));

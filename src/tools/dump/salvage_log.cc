@@ -8,6 +8,7 @@
 
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
+#include "store/engine/iterator.h"
 #include "tools/dump/describe.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
@@ -49,15 +50,21 @@ SalvagedLog::SalvagedLog(const SalvagedDatabase& database, const TableList& tabl
   }
 }
 
-LogPosition SalvagedLog::end() const {
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(rocksdb::ReadOptions(), family_));
+// If the log's start is not known, only the range deletions tell which entries were cut off.
+std::unique_ptr<rocksdb::Iterator> SalvagedLog::Entries() const {
+  return knows_start_ ? store::OpenIterator(db_, family_) : store::OpenLossyIterator(db_, family_);
+}
+
+StatusOr<LogPosition> SalvagedLog::End() const {
+  const auto it = Entries();
   for (it->SeekToLast(); it->Valid(); it->Prev()) {
     const std::optional<Index> index = wal::ParseLogKey(it->key().ToStringView());
     if (!index) continue;
     const StatusOr<wal::EntryView> entry = wal::DecodeEntryView(*index, it->value().ToStringView());
-    return {*index, entry.ok() ? entry->term : Term(UINT64_MAX)};
+    return LogPosition{*index, entry.ok() ? entry->term : Term(UINT64_MAX)};
   }
-  return {};
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(it->status(), "looking for the end of the log"));
+  return LogPosition();
 }
 
 bool SalvagedLog::MayBeInLostTable(Index index) const {
@@ -88,7 +95,7 @@ Status SalvagedLog::Prove(const LogPosition& after) {
   unproven_ = 0;
   unproven_last_ = Index();
   Term term = after.term;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(rocksdb::ReadOptions(), family_));
+  const auto it = Entries();
   for (it->Seek(wal::LogKey(after.index + 1)); it->Valid(); it->Next()) {
     const std::optional<Index> index = wal::ParseLogKey(it->key().ToStringView());
     if (!index) continue;
@@ -117,7 +124,7 @@ Status SalvagedLog::Prove(const LogPosition& after) {
 }
 
 Status SalvagedLog::Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const {
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(rocksdb::ReadOptions(), family_));
+  const auto it = Entries();
   uint64_t bytes = 0;
   Index next = from;
   for (it->Seek(wal::LogKey(from)); it->Valid() && next <= to; it->Next(), ++next) {

@@ -27,7 +27,7 @@ class SalvagedLog : public raft::LogReader {
   Index commit() const { return commit_; }
   // Returns the position of the last remaining entry, proven or not; the index is none if no entry
   // remains. If that entry is damaged, the term is the highest possible one.
-  LogPosition end() const;
+  StatusOr<LogPosition> End() const;
 
   // Finds the entries that are proven to follow a state as of `after`: they are intact and
   // contiguous, their terms never decrease, and none of them can have been replaced by an entry in
@@ -46,6 +46,7 @@ class SalvagedLog : public raft::LogReader {
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override;
 
  private:
+  std::unique_ptr<rocksdb::Iterator> Entries() const;
   std::string CheckJoin(const LogPosition& after) const;
   bool MayBeInLostTable(Index index) const;
 

@@ -11,9 +11,11 @@
 #include "raft/acknowledged.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/engine/iterator.h"
 #include "store/files/engine_files.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/snapshot/record_tally.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/rebuild.h"
 #include "tools/dump/salvage_log.h"
@@ -101,12 +103,13 @@ Index StoredIndex(const SalvagedDatabase& database) {
 
 }  // namespace
 
-Extent ExtentOf(const SalvagedDatabase& database, const TableList& tables) {
+StatusOr<Extent> ExtentOf(const SalvagedDatabase& database, const TableList& tables) {
   const SalvagedLog log(database, tables);
-  return {.log_cut = log.before_first().index,
-          .log_end = log.end(),
-          .commit = log.commit(),
-          .applied = StoredIndex(database)};
+  RAFTKV_ASSIGN_OR_RETURN(const LogPosition log_end, log.End());
+  return Extent{.log_cut = log.before_first().index,
+                .log_end = log_end,
+                .commit = log.commit(),
+                .applied = StoredIndex(database)};
 }
 
 class SalvagedState::Builder {
@@ -119,10 +122,10 @@ class SalvagedState::Builder {
         kv_name_(database.KvFamily()),
         state_(new SalvagedState()) {
     state_->path_ = scratch.path() + "/state";
-    state_->extent_ = ExtentOf(database, tables);
   }
 
   StatusOr<std::unique_ptr<SalvagedState>> Build() {
+    RAFTKV_ASSIGN_OR_RETURN(state_->extent_, ExtentOf(database_, tables_));
     RAFTKV_RETURN_IF_ERROR(ReadIdentity());
     RAFTKV_RETURN_IF_ERROR(MakeEngine());
     const std::optional<Base> stored = StoredBase();
@@ -210,7 +213,7 @@ class SalvagedState::Builder {
     rocksdb::ReadOptions options;
     options.total_order_seek = true;
     options.fill_cache = false;
-    const std::unique_ptr<rocksdb::Iterator> it(database_.db()->NewIterator(options, family));
+    const auto it = store::OpenIterator(database_.db(), family, options);
     for (it->SeekToFirst(); it->Valid(); it->Next()) {
       RAFTKV_RETURN_IF_ERROR(each(it->key().ToStringView(), it->value().ToStringView()));
     }
@@ -220,13 +223,16 @@ class SalvagedState::Builder {
   // Copies all of it. kCorruption where it is not whole.
   Status CopyStored() {
     KvWriter writer(state_->engine_.get());
+    store::RecordTally tally;
     const Status copied = ForEachStored([&](std::string_view key, std::string_view record) {
       RAFTKV_RETURN_IF_ERROR(store::CheckRecord(key, record));
+      if (!key.empty()) tally.Add(key);
       return writer.Put(key, record);
     });
     RAFTKV_RETURN_IF_ERROR(copied);
     RAFTKV_RETURN_IF_ERROR(writer.Flush());
-    return store::KvStore::Open(state_->engine_.get()).status();
+    RAFTKV_ASSIGN_OR_RETURN(const auto copy, store::KvStore::Open(state_->engine_.get()));
+    return tally.Check(copy->applied());
   }
 
   // The same, but where it is not whole this is false, and nothing is left in the scratch database.

@@ -31,7 +31,7 @@ struct Extent {
   Index commit;
   Index applied;
 };
-Extent ExtentOf(const SalvagedDatabase& database, const TableList& tables);
+StatusOr<Extent> ExtentOf(const SalvagedDatabase& database, const TableList& tables);
 
 // Holds the salvaged state. A state is proven if the node really had it. That is true of the stored
 // state if all its tables are intact, of an earlier state if everything lost was flushed after

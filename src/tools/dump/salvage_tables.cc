@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "store/files/blob_file.h"
+#include "store/files/database_copy.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -16,14 +17,14 @@ constexpr std::string_view kManifestPrefix = "MANIFEST-";
 
 // Tables, blob files and MANIFEST files, without CURRENT and the WAL.
 Status CopyTables(const std::string& db_path, const std::string& copy) {
-  RAFTKV_RETURN_IF_ERROR(MakeDirectory(copy));
+  RAFTKV_RETURN_IF_ERROR(store::MakeDirectory(copy));
   std::error_code error;
   for (fs::directory_iterator it(db_path, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename();
     const bool is_wanted = name.ends_with(".sst") || store::BlobFileNumber(name) != 0 ||
                            name.starts_with(kManifestPrefix);
     if (!is_wanted) continue;
-    RAFTKV_RETURN_IF_ERROR(CopyFile(it->path(), copy + "/" + name));
+    RAFTKV_RETURN_IF_ERROR(store::CopyFile(it->path(), copy + "/" + name));
   }
   if (error) return Status(Code::kIoError, "listing " + db_path + ": " + error.message());
   return Status::Ok();

@@ -8,6 +8,7 @@
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
 #include "tools/dump/facts.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
@@ -105,6 +106,7 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
         if (!status.ok()) report->Problem(status.message());
         return true;
       }));
+  ReportNotStored(directory, kShowTheLog, report);
   report->Print(std::to_string(shown) + " sessions",
                 Json{{"type", "end"}, {"sessions", shown}, {"problems", report->problems()}});
   return Status::Ok();

@@ -4,6 +4,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 
 namespace raftkv::tools::dump {
@@ -17,7 +18,7 @@ class Records {
     options.total_order_seek = true;
     options.fill_cache = false;
     options.readahead_size = 2 << 20;
-    it_.reset(engine->db()->NewIterator(options, kv_.get()));
+    it_ = store::OpenIterator(engine->db(), kv_.get(), options);
     it_->Seek(std::string(1, kind));
   }
 
@@ -85,7 +86,7 @@ StatusOr<uint64_t> Merge(Side* a, Side* b, const OnDifference& on_difference) {
     // Below 0: only a has it; above 0: only b.
     const int order = !b->Valid() ? -1 : !a->Valid() ? 1 : a->key().compare(b->key());
     if (order != 0) {
-      on_difference({std::string(order < 0 ? a->key() : b->key()), order<0, order> 0});
+      on_difference({std::string(order < 0 ? a->key() : b->key()), order < 0, order > 0});
     } else if (a->value() != b->value()) {
       on_difference({std::string(a->key()), true, true});
     }

@@ -4,6 +4,8 @@
 
 #include <rocksdb/iterator.h>
 
+#include "store/engine/iterator.h"
+
 namespace raftkv::tools::dump {
 namespace {
 
@@ -23,7 +25,7 @@ Status Walk(store::Engine* engine, const DataRange& range, const std::string& wh
   options.total_order_seek = true;
   options.fill_cache = false;
   options.iterate_upper_bound = &end;
-  const std::unique_ptr<rocksdb::Iterator> it(engine->db()->NewIterator(options, kv.get()));
+  const auto it = store::OpenIterator(engine->db(), kv.get(), options);
   for (it->Seek(range.from); it->Valid(); it->Next()) {
     if (!each(it->key().ToStringView(), it->value().ToStringView())) break;
   }

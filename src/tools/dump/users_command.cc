@@ -9,6 +9,7 @@
 #include "store/records/auth.h"
 #include "tools/dump/commands.h"
 #include "tools/dump/directory_command.h"
+#include "tools/dump/left_out.h"
 #include "tools/dump/state_reader.h"
 #include "tools/support/text.h"
 
@@ -125,6 +126,7 @@ Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(for_each(store::kRoleKind, rights::Role(), ShowRole));
   const uint64_t roles = std::exchange(shown, 0);
   RAFTKV_RETURN_IF_ERROR(for_each(store::kUserKind, rights::User(), ShowUser));
+  ReportNotStored(directory, kShowTheLog, report);
   report->Print(
       std::to_string(shown) + " users, " + std::to_string(roles) + " roles",
       Json{{"type", "end"}, {"users", shown}, {"roles", roles}, {"problems", report->problems()}});

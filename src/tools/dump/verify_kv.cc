@@ -13,6 +13,7 @@
 #include <rocksdb/iterator.h>
 
 #include "rpc.pb.h"
+#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
 #include "tools/dump/auth_check.h"
@@ -268,7 +269,7 @@ class KvVerifier {
     options.fill_cache = false;
     options.verify_checksums = true;
     options.readahead_size = 2 << 20;
-    const std::unique_ptr<rocksdb::Iterator> it(engine_->db()->NewIterator(options, kv_.get()));
+    const auto it = store::OpenIterator(engine_->db(), kv_.get(), options);
     last_.clear();
     for (it->Seek(from); it->Valid(); it->Next()) {
       const std::string_view key = it->key().ToStringView();

@@ -12,6 +12,7 @@
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/engine/identity_codec.h"
+#include "store/engine/iterator.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
@@ -122,8 +123,7 @@ class LogVerifier {
     Report(meta_.before_first.status(), wal::kLogStartKey,
            "where the log begins is not known: entries that were cut off could come back");
     rocksdb::ReadOptions options;
-    const std::unique_ptr<rocksdb::Iterator> it(
-        engine_->db()->NewIterator(options, engine_->raft_meta()));
+    const auto it = store::OpenIterator(engine_->db(), engine_->raft_meta(), options);
     for (it->SeekToFirst(); it->Valid(); it->Next()) {
       const std::string key = it->key().ToString();
       if (key == store::kIdentityKey || key == store::kKvFamilyKey || key == wal::kHardStateKey ||

@@ -12,6 +12,7 @@
 #include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
+#include "store/engine/iterator.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
@@ -117,8 +118,8 @@ class WindowVerifier {
         candidates_{applied.revision} {
     rocksdb::ReadOptions options;
     options.total_order_seek = true;
-    index_.reset(engine->db()->NewIterator(options, kv_.get()));
-    log_.reset(engine->db()->NewIterator(options, engine->raft_log()));
+    index_ = store::OpenIterator(engine->db(), kv_.get(), options);
+    log_ = store::OpenIterator(engine->db(), engine->raft_log(), options);
     const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), kv_);
     had_auth_ = !auth.ok() || auth->enabled();
   }
@@ -144,6 +145,7 @@ class WindowVerifier {
       if (!GoBackOver(index, *change)) return;
       if (candidates_.size() > kCandidatesMax) return Stopped(index);
     }
+    if (!log_->status().ok()) return Stopped(index);
     findings_->Done(kReplay, "entries " + std::to_string(bounds.first.value()) + " to " +
                                  std::to_string(to.value()) +
                                  ", all that the log still has, are in the state");
@@ -199,7 +201,7 @@ class WindowVerifier {
       any = true;
       if (!ExplainsOne(change, at, record)) return false;
     }
-    return any || revision <= applied_.compact_revision;
+    return any || !index_->status().ok() || revision <= applied_.compact_revision;
   }
 
   bool ExplainsOne(const Change& change, store::Revision at, const store::RevisionRecord& record) {

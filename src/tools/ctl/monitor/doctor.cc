@@ -27,6 +27,7 @@ class Examination {
     Check("quorum", "there is a leader, and the cluster survives the loss of a member",
           &Examination::Quorum);
     Check("alarms", "no alarm is raised", &Examination::Alarms);
+    Check("data", "no read has met damaged data", &Examination::Damage);
     Check("versions", "the members run the same version", &Examination::Versions);
     Check("replication", "the members are up to date", &Examination::Replication);
     Check("clock", "the clocks agree within a second", &Examination::Clocks);
@@ -160,6 +161,13 @@ class Examination {
             "busy program writes to.");
   }
 
+  void Damage(const MemberOverview& member) {
+    const double reads = MetricOf(member, "raftkv_damaged_reads_total");
+    if (reads == 0) return;
+    Problem(fmt::format("{} has damaged data: {:.0f} of its reads failed", NameOf(member), reads),
+            "Its log names the file. Use 'raftkvctl member replace', and check its disk.");
+  }
+
   void Space(const MemberOverview& member) {
     constexpr uint64_t kFreeMin = 2'000'000'000;
     const auto free = static_cast<uint64_t>(MetricOf(member, "raftkv_free_space_bytes"));
@@ -208,9 +216,9 @@ class Examination {
                 "Others on the network can read data and passwords. 'raftkvctl certs' makes "
                 "certificates; see docs/operate/tls.md.");
       } else if (MetricOf(member, "raftkv_auth_enabled") == 0) {
-        Warning(
-            "authentication is off at " + url,
-            "Every client that can connect may read and change everything. See docs/operate/users.md.");
+        Warning("authentication is off at " + url,
+                "Every client that can connect may read and change everything. See "
+                "docs/operate/users.md.");
       }
     }
   }

@@ -1,0 +1,24 @@
+#include "server/upkeep/reclaim_plan.h"
+
+namespace raftkv::server {
+
+std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& size,
+                                                      bool disk_is_full) {
+  constexpr uint64_t kBytesWorthIt = 4 << 20;
+  constexpr uint64_t kMergedBytesPerMs = 32 << 10;
+  constexpr uint64_t kWaitFactor = 100;
+  constexpr std::chrono::milliseconds kAtOnce(0);
+  if (size.deletions == 0 && size.blob_garbage_bytes == 0) return std::nullopt;
+  if (disk_is_full) return kAtOnce;
+  if (size.Bytes() < kBytesWorthIt) return std::nullopt;
+  if (static_cast<double>(size.Bytes() - size.BytesInUse()) >=
+      kUsualGarbageShare * static_cast<double>(size.Bytes())) {
+    return kAtOnce;
+  }
+  if (size.deletions == 0) return std::nullopt;
+  // A few deletions may hide most of the large values, and the merge that shows it is cheap.
+  if (size.blob_bytes >= size.table_bytes) return kAtOnce;
+  return std::chrono::milliseconds(kWaitFactor * size.table_bytes / kMergedBytesPerMs);
+}
+
+}  // namespace raftkv::server

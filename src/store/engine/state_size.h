@@ -1,0 +1,26 @@
+// Measures the applied state as etcd measures its database file: without the Raft log, and with
+// the history that is not compacted yet.
+#pragma once
+
+#include <cstdint>
+
+#include "store/engine/engine.h"
+
+namespace raftkv::store {
+
+struct StateSize {
+  uint64_t table_bytes = 0;         // of tables, and of what waits in memory to be written to one
+  uint64_t blob_bytes = 0;          // of blob files
+  uint64_t blob_garbage_bytes = 0;  // the part of them that is known not to be in use
+  uint64_t entries = 0;             // RocksDB's records and deletion markers together
+  uint64_t deletions = 0;           // the markers alone; each may hide a record that takes space
+
+  uint64_t Bytes() const { return table_bytes + blob_bytes; }
+  // Estimates what a defragmentation would leave. Takes deleted records to be of average size.
+  uint64_t BytesInUse() const;
+};
+
+// May wait for the disk, if a table is not open.
+StateSize MeasureState(Engine* engine);
+
+}  // namespace raftkv::store

@@ -1,0 +1,48 @@
+#include "store/files/database_copy.h"
+
+#include <filesystem>
+
+namespace raftkv::store {
+namespace {
+
+namespace fs = std::filesystem;
+
+Status CopyFailed(const std::string& what, const std::error_code& error) {
+  return {Code::kIoError, what + ": " + error.message()};
+}
+
+}  // namespace
+
+Status MakeDirectory(const std::string& path) {
+  std::error_code error;
+  if (fs::create_directory(path, error)) return Status::Ok();
+  return CopyFailed("making " + path, error ? error : std::make_error_code(std::errc::file_exists));
+}
+
+Status CopyFile(const std::string& from, const std::string& to) {
+  std::error_code error;
+  // Tables and blob files never change once they are written.
+  if (from.ends_with(".sst") || from.ends_with(".blob")) {
+    fs::create_hard_link(from, to, error);
+    if (!error) return Status::Ok();
+    // Another file system, or a file that is not ours to link: copy.
+    error.clear();
+  }
+  fs::copy_file(from, to, error);
+  return error ? CopyFailed("copying " + from + " to " + to, error) : Status::Ok();
+}
+
+Status CopyDatabase(const std::string& db_path, const std::string& copy_path) {
+  RAFTKV_RETURN_IF_ERROR(MakeDirectory(copy_path));
+  std::error_code error;
+  fs::directory_iterator it(db_path, error);
+  if (error) return CopyFailed("listing " + db_path, error);
+  for (; it != fs::directory_iterator(); it.increment(error)) {
+    if (error) return CopyFailed("listing " + db_path, error);
+    if (!it->is_regular_file(error)) continue;
+    RAFTKV_RETURN_IF_ERROR(CopyFile(it->path(), fs::path(copy_path) / it->path().filename()));
+  }
+  return Status::Ok();
+}
+
+}  // namespace raftkv::store

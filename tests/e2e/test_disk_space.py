@@ -1,0 +1,158 @@
+"""The space of deleted data comes back, also on a full disk, and sizes mean what etcd's mean."""
+
+import concurrent.futures
+import json
+import random
+import subprocess
+
+import pytest
+from harness.client import RpcFailed, attempt, op_put
+from harness.disk import free_bytes, small_file_system
+from harness.tools import raftkvctl
+from harness.wait import wait_until
+
+pytestmark = pytest.mark.raftkv_only
+
+_MIB = 1 << 20
+_GROUPS = 10
+
+
+@pytest.fixture
+def on_volume(make_cluster):
+    """Starts a node on a file system of its own, of so many mebibytes."""
+    nodes = []
+
+    def start(mib, **flags):
+        node = make_cluster(1, **flags).nodes[0]
+        if not small_file_system(node.data_dir, mib):
+            pytest.skip("a file system of the test's own can't be mounted here")
+        nodes.append(node)
+        return node.start().wait_ready()
+
+    yield start
+    for node in nodes:
+        node.kill()
+        subprocess.run(["umount", node.data_dir], check=True)
+
+
+def fill(node, value_bytes, total_bytes):
+    """Puts random values, spread evenly over the groups, until the total or the alarm is reached."""
+    rng = random.Random(value_bytes)
+    per_txn = min(max(_MIB // value_bytes, 1), 128)
+    for first in range(0, total_bytes // value_bytes, per_txn):
+        puts = [op_put(b"%d/%09d" % (n % _GROUPS, n), rng.randbytes(value_bytes))
+                for n in range(first, first + per_txn)]
+        try:
+            node.client.txn(success=puts, timeout_s=30)
+        except RpcFailed as error:
+            assert "database space exceeded" in str(error)
+            return
+
+
+def delete_and_compact(node, groups):
+    for group in range(groups):
+        revision = node.client.delete(b"%d/" % group, b"%d0" % group, timeout_s=30).header.revision
+    raftkvctl([node], "compact", revision)
+
+
+def last_group(node):
+    return node.client.prefix(b"%d/" % (_GROUPS - 1), limit=3, timeout_s=30)
+
+
+def status_of(node):
+    return json.loads(raftkvctl([node], "status", "-w", "json"))[0]["Status"]
+
+
+@pytest.mark.deadline(120)
+@pytest.mark.parametrize("value_bytes, deleted_groups, asks", [
+    (100 << 10, 9, True), (100 << 10, 5, False), (5 << 10, 9, False), (_MIB, 5, True), (2000, 5, True),
+    (2000, 9, False)])
+def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
+    node = on_volume(300, free_space_reserve_bytes=64 * _MIB)
+    fill(node, value_bytes, 400 * _MIB)
+    # What the node frees by itself, of its log, may end the alarm once more.
+    wait_until(lambda: node.metric("raftkv_log_entries") == 0 or fill(node, value_bytes, 400 * _MIB),
+               "the log is cut under the alarm", 60, poll_s=0.5)
+    assert "NOSPACE" in raftkvctl([node], "alarm", "list")
+    # RocksDB keeps the files open that it has read from.
+    node.client.hash_kv()
+    kept, size = last_group(node), node.status().dbSize
+    delete_and_compact(node, deleted_groups)
+    if asks:
+        raftkvctl([node], "defrag")
+        assert node.status().dbSize < size * (_GROUPS - deleted_groups + 1) / _GROUPS
+    wait_until(lambda: attempt(node.client.put, b"new", b"v"), "puts are taken again", 40, poll_s=0.2)
+    assert raftkvctl([node], "alarm", "list") == ""
+    assert (last_group(node).kvs, last_group(node).count) == (kept.kvs, kept.count)
+
+
+@pytest.mark.deadline(90)
+@pytest.mark.parametrize("value_bytes", [1000, 100 << 10])
+def test_space_comes_back_with_no_alarm_and_nobody_asking(on_volume, value_bytes):
+    node = on_volume(8192)
+    empty = free_bytes(node.data_dir)
+    fill(node, value_bytes, 60 * _MIB)
+    node.client.hash_kv()
+    delete_and_compact(node, 9)
+    # The log keeps 16 MiB for members that lag, and a little more.
+    wait_until(lambda: empty - free_bytes(node.data_dir) < 45 * _MIB and node.status().dbSize < 10 * _MIB,
+               lambda: f"the space is back; {empty - free_bytes(node.data_dir)} bytes are used", 40, poll_s=0.2)
+
+
+@pytest.mark.deadline(90)
+def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
+    node = on_volume(200, free_space_reserve_bytes=32 * _MIB)
+    fill(node, 100 << 10, 30 * _MIB)
+    node.stop()  # which puts all values into one file
+    ballast = node.data_dir / "ballast"
+
+    def leave_little():
+        with open(ballast, "ab") as file:
+            file.write(bytes(free_bytes(node.data_dir) - 10 * _MIB))
+
+    leave_little()
+    node.start().wait_ready()
+    wait_until(lambda: free_bytes(node.data_dir) > 35 * _MIB, "the log is freed under the alarm", 30)
+    leave_little()
+    kept = last_group(node)
+    delete_and_compact(node, 1)
+    assert "too full to defragment" in raftkvctl([node], "defrag", code=1)
+    ballast.unlink()
+    raftkvctl([node], "defrag")
+    assert node.status().dbSize < 28 * _MIB and last_group(node).kvs == kept.kvs
+
+
+@pytest.mark.deadline(90)
+def test_a_new_node_fits_a_volume_of_400_mb_with_default_flags(on_volume):
+    node = on_volume(381)
+    node.client.put(b"k", b"v")
+    assert free_bytes(node.data_dir) > 375 * _MIB and node.status().dbSize < _MIB
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for _ in pool.map(lambda i: node.client.put(b"k%d" % i, bytes(10_000)), range(500)):
+            pass
+    assert raftkvctl([node], "alarm", "list") == ""
+    assert 100 * _MIB < status_of(node)["dbSizeQuota"] < 126 * _MIB
+
+
+@pytest.mark.deadline(90)
+@pytest.mark.parametrize("value_bytes", [1000, 100 << 10])
+def test_sizes_mean_what_etcds_mean(make_cluster, value_bytes):
+    node = make_cluster(1).start().nodes[0]
+    fill(node, value_bytes, 20 * _MIB)
+    for defragmented in (False, True):
+        if defragmented:
+            raftkvctl([node], "defrag")
+        status = status_of(node)
+        assert 20 * _MIB <= status["dbSizeInUse"] <= status["dbSize"] < 26 * _MIB, defragmented
+        assert status["dbSizeInUse"] > 0.99 * status["dbSize"] and status["dbSizeQuota"] > status["dbSize"]
+        assert node.metric("etcd_mvcc_db_total_size_in_bytes") == status["dbSize"]
+        assert node.metric("etcd_mvcc_db_total_size_in_use_in_bytes") == status["dbSizeInUse"]
+        assert node.metric("etcd_server_quota_backend_bytes") > status["dbSize"]
+    # History is in use until it is compacted.
+    revision = node.client.delete(b"0", b"8").header.revision
+    assert status_of(node)["dbSizeInUse"] >= 20 * _MIB
+    node.client.compact(revision, physical=True)
+    assert status_of(node)["dbSizeInUse"] < 13 * _MIB
+    raftkvctl([node], "defrag")
+    status = status_of(node)
+    assert 3.5 * _MIB < status["dbSizeInUse"] == status["dbSize"] < 6 * _MIB
