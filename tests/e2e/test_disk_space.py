@@ -152,7 +152,7 @@ def test_sizes_mean_what_etcds_mean(make_cluster, value_bytes):
     revision = node.client.delete(b"0", b"8").header.revision
     assert status_of(node)["dbSizeInUse"] >= 20 * _MIB
     node.client.compact(revision, physical=True)
-    assert status_of(node)["dbSizeInUse"] < 13 * _MIB
+    assert status_of(node)["dbSizeInUse"] < 16 * _MIB  # an estimate, until the tables are merged
     raftkvctl([node], "defrag")
     status = status_of(node)
     assert 3.5 * _MIB < status["dbSizeInUse"] == status["dbSize"] < 6 * _MIB

@@ -40,7 +40,8 @@ class NodeApiTest : public RaftLoopTest {
   explicit NodeApiTest(int voters = 1, milliseconds timeout = seconds(30))
       : node_(dir_, voters, WithTimeout(timeout)),
         readers_(1),
-        api_(Options(), PartsOf(&node_, &readers_, /*event_loop=*/nullptr), {}, {}) {}
+        api_(Options(), PartsOf(&node_, &readers_, /*event_loop=*/nullptr),
+             {.room_bytes = [] { return 0; }}, {}) {}
   ~NodeApiTest() override { readers_.Stop(); }
 
   RaftLoopOptions WithTimeout(milliseconds timeout) {

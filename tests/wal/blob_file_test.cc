@@ -196,6 +196,9 @@ TEST_F(BlobFileTest, MovingAllLeavesOnlyWhatIsInUse) {
 }
 
 TEST_F(BlobFileTest, ADeletedFileIsClosedSoThatItsSpaceIsFree) {
+  // The small values make the tables overlap. Otherwise RocksDB would not merge them.
+  Put("a", "small");
+  Put("z", "small");
   Put("key", LargeValue(1));
   ASSERT_TRUE(engine_->FlushKv().ok());
   const std::string file = BlobFiles().at(0);
