@@ -38,7 +38,7 @@ RandomRun::RandomRun(uint64_t seed, size_t voters, size_t spares, bool lossy, bo
   }
   options_ = ChooseOptions();
   options_.defer_commit = seed % 2 == 1;
-  options_.store_idle_commit = seed % 4 >= 2;
+  options_.store_idle_commit = seed % 4 == 3;  // as in a node: together with defer_commit
   Membership membership;
   for (uint64_t id = 1; id <= voters; ++id) membership.voters.insert(NodeId(id));
   LogPosition start;
