@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "sim/checker.h"
-#include "sim/node.h"
+#include "sim/judges/checker.h"
+#include "sim/judges/watcher.h"
+#include "sim/machine/seams.h"
+#include "sim/node/node.h"
 #include "sim/plan.h"
-#include "sim/seams.h"
-#include "sim/watcher.h"
 
 namespace raftkv::sim {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "sim/cluster.h"
-#include "sim/watcher.h"
+#include "sim/judges/watcher.h"
 
 namespace raftkv::sim {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "sim/node.h"
+#include "sim/node/node.h"
 
 namespace raftkv::sim {
 

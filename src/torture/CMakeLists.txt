@@ -1,10 +1,13 @@
 # Everything but main and the shim, so that tests can reach it. It knows a node only from outside: by
 # its client API, its process and its files.
 raftkv_library(raftkv_torture_lib
-  SOURCES answers.cc cluster.cc historian.cc lease_holders.cc lease_judge.cc machine.cc nemesis.cc network.cc
-          observer.cc options.cc process.cc recorder.cc report.cc report_html.cc run.cc security.cc store_history.cc
-          stream_proof.cc undo_log.cc watch_call.cc watch_judge.cc watchers.cc wipe.cc workload.cc
-          lockers.cc foreign/compare.cc foreign/mounted_disk.cc foreign/socket_owner.cc foreign/start_command.cc
+  SOURCES cluster.cc options.cc process.cc run.cc security.cc
+          clients/historian.cc clients/lease_holders.cc clients/lockers.cc clients/observer.cc clients/recorder.cc
+          clients/watch_call.cc clients/watchers.cc clients/workload.cc
+          faults/nemesis.cc faults/network.cc faults/undo_log.cc faults/wipe.cc
+          foreign/compare.cc foreign/mounted_disk.cc foreign/socket_owner.cc foreign/start_command.cc
+          judges/answers.cc judges/lease_judge.cc judges/store_history.cc judges/stream_proof.cc judges/watch_judge.cc
+          reports/machine.cc reports/report.cc reports/report_html.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
@@ -14,7 +17,7 @@ raftkv_binary(raftkv-torture
 
 # Loaded into the nodes, so that the proxy between them knows who calls. In every build: it is never
 # instrumented itself, and gets on with a node that is.
-add_library(raftkv_torture_caller MODULE shim_caller.cc)
+add_library(raftkv_torture_caller MODULE faults/shim_caller.cc)
 target_link_libraries(raftkv_torture_caller PRIVATE raftkv_options ${CMAKE_DL_LIBS})
 target_compile_options(raftkv_torture_caller PRIVATE -fno-sanitize=all)
 target_link_options(raftkv_torture_caller PRIVATE -fno-sanitize=all)
@@ -26,7 +29,7 @@ add_dependencies(raftkv-torture raftkv_torture_caller)
 
 # Loaded into the nodes, for power cuts and clocks. Not with sanitizers, which want to be the first library of a process.
 if(NOT RAFTKV_SANITIZE)
-  add_library(raftkv_torture_shim MODULE shim.cc shim_clock.cc foreign/shim_go_clock.cc undo_log.cc
+  add_library(raftkv_torture_shim MODULE faults/shim.cc faults/shim_clock.cc foreign/shim_go_clock.cc faults/undo_log.cc
               ../common/check.cc ../common/coding.cc ../common/status.cc)
   target_link_libraries(raftkv_torture_shim PRIVATE raftkv_options ${CMAKE_DL_LIBS})
   set_target_properties(raftkv_torture_shim PROPERTIES

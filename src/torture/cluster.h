@@ -11,11 +11,11 @@
 
 #include "common/rng.h"
 #include "common/status.h"
+#include "torture/faults/network.h"
+#include "torture/faults/undo_log.h"
 #include "torture/foreign/mounted_disk.h"
-#include "torture/network.h"
 #include "torture/options.h"
 #include "torture/process.h"
-#include "torture/undo_log.h"
 
 namespace raftkv::torture {
 

@@ -9,7 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "common/text.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "torture/foreign/start_command.h"
 
 namespace raftkv::torture {
@@ -133,7 +133,8 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.add_option("--dir", o.directory,
                  "Where to keep data and logs; default: a temporary directory, which a pass leaves "
                  "without data");
-  app.add_option("--history", o.history, "Where to write the history (docs/reference/raftkv-torture.md)");
+  app.add_option("--history", o.history,
+                 "Where to write the history (docs/reference/raftkv-torture.md)");
   app.add_option("--report", o.report,
                  "Where to write the report; .txt, .json and .html are added");
   app.add_option("--raftkvd", o.raftkvd, "The server; default: beside this program");

@@ -20,15 +20,15 @@
 
 #include "check/history_file.h"
 #include "check/picture.h"
+#include "torture/clients/observer.h"
+#include "torture/clients/recorder.h"
+#include "torture/clients/workload.h"
 #include "torture/cluster.h"
-#include "torture/machine.h"
-#include "torture/nemesis.h"
-#include "torture/observer.h"
-#include "torture/recorder.h"
-#include "torture/report.h"
+#include "torture/faults/nemesis.h"
+#include "torture/judges/stream_proof.h"
+#include "torture/reports/machine.h"
+#include "torture/reports/report.h"
 #include "torture/security.h"
-#include "torture/stream_proof.h"
-#include "torture/workload.h"
 
 namespace raftkv::torture {
 namespace {
@@ -205,7 +205,7 @@ class TortureRun {
   }
 
   Status Prepare() {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = OnSignal;
     sigaction(SIGINT, &action, nullptr);
     sigaction(SIGTERM, &action, nullptr);

@@ -12,7 +12,7 @@
 #include "tls/issue.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
-#include "torture/network.h"
+#include "torture/faults/network.h"
 
 namespace raftkv::torture {
 namespace {

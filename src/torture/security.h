@@ -13,7 +13,7 @@
 
 #include "common/rng.h"
 #include "common/status.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 
 namespace raftkv::torture {
 

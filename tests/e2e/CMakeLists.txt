@@ -10,7 +10,8 @@ function(raftkv_e2e_test name timeout)
     RAFTKV_BIN_DIR=${CMAKE_BINARY_DIR}/bin
     RAFTKV_E2E_LOGS=${CMAKE_BINARY_DIR}/e2e-logs
     PYTHONDONTWRITEBYTECODE=1)
-  raftkv_pytest(e2e_${name} test_${name}.py ${timeout})
+  file(GLOB file RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */test_${name}.py)
+  raftkv_pytest(e2e_${name} ${file} ${timeout})
   set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "${environment}")
   if(name IN_LIST slow_side_by_side)
     set_tests_properties(e2e_${name} PROPERTIES LABELS slow COST ${timeout})

@@ -3,8 +3,8 @@
 set(targets client_hello command config_file export_file fence history http2_calls http_request kv_record
     log_record membership peer_frame rest_target snapshot wal_file)
 # Of raftkv-dump only what is needed: all of it would have make fuzz build gRPC's stubs.
-set(dump_sources ${CMAKE_SOURCE_DIR}/src/tools/dump/export_format.cc
-    ${CMAKE_SOURCE_DIR}/src/tools/dump/wal_records.cc)
+set(dump_sources ${CMAKE_SOURCE_DIR}/src/tools/dump/commands/export_format.cc
+    ${CMAKE_SOURCE_DIR}/src/tools/dump/read/wal_records.cc)
 set(sources memory_file.cc ${dump_sources})
 foreach(target ${targets})
   list(APPEND sources ${target}.cc)

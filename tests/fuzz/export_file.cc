@@ -1,10 +1,10 @@
-// What raftkv-dump import reads (src/tools/dump/export_format.h). The first byte chooses whether
+// What raftkv-dump import reads (src/tools/dump/commands/export_format.h). The first byte chooses whether
 // the last line, with its checksum, is put at the end: no fuzzer guesses it.
 #include <algorithm>
 
 #include "fuzz/fuzz.h"
 #include "store/snapshot/sha256.h"
-#include "tools/dump/export_format.h"
+#include "tools/dump/commands/export_format.h"
 
 namespace raftkv::fuzz {
 namespace {

@@ -22,7 +22,7 @@
 #include "store/records/session_limits.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
-#include "tools/dump/export_format.h"
+#include "tools/dump/commands/export_format.h"
 #include "wal/entry_codec.h"
 
 namespace raftkv::fuzz {

@@ -13,7 +13,7 @@
 #include "store/files/manifest_file.h"
 #include "store/files/wal_file_scan.h"
 #include "store/files/wal_format.h"
-#include "tools/dump/wal_records.h"
+#include "tools/dump/read/wal_records.h"
 
 namespace raftkv::fuzz {
 namespace {

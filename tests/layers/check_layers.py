@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Checks from the sources what keeps the layers apart: who may include what (the table below is the
-layer DAG of docs/internals/architecture.md), how long a file may get, and that unit tests do not sleep.
+layer DAG of docs/internals/architecture.md), how long a file and a folder may get, and that unit tests do not sleep.
 
 usage: check_layers.py REPOSITORY      prints one line a violation; exits 1 if there is any
 """
 
+import collections
 import pathlib
 import re
 import sys
 
 LINES_MAX = 600
+FILES_MAX = 44
 
 # C++20's standard headers, and the C headers by their C++ names.
 STD = frozenset("""
@@ -90,12 +92,14 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[2:]},
     # Serves every protocol alike, so it knows none.
-    "server/api": Layer([*MEMBER, *SERVER[:SERVER.index("server/api") + 1]],
-                        r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h"),
+    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
+                     r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
+       for folder in ("server/api", "server/api/locks")},
     "sim": Layer(["sim/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
-    "torture": Layer(["torture/*", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
+    "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
+    "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
     "tools": Layer(["tools/*", "check", "tls", "raft", "wal", *STORE], ANYTHING, ANYTHING),
 }
 
@@ -175,6 +179,14 @@ def check_sleeps(root):
                     yield f"{path.relative_to(root)}:{number}: a unit test sleeps: drive time instead"
 
 
+def check_folders(root):
+    sources = [p for top in ("src", "tests", "bench") for p in (root / top).rglob("*")
+               if p.suffix in (".h", ".cc", ".py")]
+    for folder, count in sorted(collections.Counter(p.parent for p in sources).items()):
+        if count > FILES_MAX:
+            yield f"{folder.relative_to(root)}:1: {count} source files; the most is {FILES_MAX}: group them by subject"
+
+
 def cpp_files(folder):
     return sorted(p for p in folder.rglob("*") if p.suffix in (".h", ".cc", ".cpp", ".hpp"))
 
@@ -186,7 +198,7 @@ def check(root):
     if not files:
         raise SystemExit(f"check_layers: no sources under {root}/src")
     problems = [problem for path in files for problem in check_file(root, path)]
-    return problems + list(check_sleeps(root))
+    return problems + list(check_sleeps(root)) + list(check_folders(root))
 
 
 def main():

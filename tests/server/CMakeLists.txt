@@ -7,8 +7,8 @@ raftkv_test(server_test
           client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc
   DEPENDS raftkv_server raftkv_grpc)
 raftkv_test(server_auth_test
-  SOURCES tokens_test.cc jwt_test.cc logins_test.cc recent_logins_test.cc audit_log_test.cc auth_flags_test.cc exposure_test.cc gate_test.cc
-          field_checks_test.cc
+  SOURCES auth/tokens_test.cc auth/jwt_test.cc auth/logins_test.cc auth/recent_logins_test.cc auth/audit_log_test.cc auth/auth_flags_test.cc auth/exposure_test.cc auth/gate_test.cc
+          auth/field_checks_test.cc
   DEPENDS raftkv_server)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc

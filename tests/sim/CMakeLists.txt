@@ -1,6 +1,6 @@
 raftkv_test(sim_test SEPARATE
   SOURCES checker_test.cc cluster_test.cc disk_test.cc env_test.cc timed_test.cc watcher_test.cc
-          ${CMAKE_SOURCE_DIR}/src/sim/seams.cc
+          ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
   DEPENDS raftkv_sim
   TIMEOUT 900)
 target_link_libraries(sim_test PRIVATE ${CMAKE_DL_LIBS})

@@ -1,6 +1,6 @@
 // What the checker must not complain of, each a run that failed although nothing was wrong; and
 // what it must.
-#include "sim/checker.h"
+#include "sim/judges/checker.h"
 
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "sim/node.h"
-#include "sim/seams.h"
+#include "sim/machine/seams.h"
+#include "sim/node/node.h"
 #include "store/records/command.h"
 
 namespace raftkv::sim {

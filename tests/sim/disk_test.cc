@@ -1,5 +1,5 @@
 // The simulated disk: what a crash may keep and what it must keep.
-#include "sim/disk.h"
+#include "sim/machine/disk.h"
 
 #include <gtest/gtest.h>
 

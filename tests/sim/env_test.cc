@@ -1,5 +1,5 @@
 // RocksDB on one thread over the simulated disk: it runs, and always the same way.
-#include "sim/env.h"
+#include "sim/machine/env.h"
 
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
@@ -10,7 +10,7 @@
 
 #include <rocksdb/sst_file_writer.h>
 
-#include "sim/seams.h"
+#include "sim/machine/seams.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/files/manifest_check.h"

@@ -98,8 +98,8 @@ class SimMutationsTest(unittest.TestCase):
         self.assert_wrong("no enum Mutation", FOUND, header="")
 
     def test_a_bug_in_a_stand_in_alone_has_a_test_of_the_product(self):
-        moved = {**SOURCES, "wal/log_store.cc": "", "sim/node.cc": SOURCES["wal/log_store.cc"]}
-        self.assert_wrong("stale-tail is in sim/node.cc: STAND_INS is to name", FOUND, sources=moved)
+        moved = {**SOURCES, "wal/log_store.cc": "", "sim/node/node.cc": SOURCES["wal/log_store.cc"]}
+        self.assert_wrong("stale-tail is in sim/node/node.cc: STAND_INS is to name", FOUND, sources=moved)
         self.assert_wrong("stale-tail is put back nowhere", FOUND, sources={**SOURCES, "wal/log_store.cc": ""})
         self.run_on(FOUND, sources={**moved, "wal/log_store.cc": SOURCES["wal/log_store.cc"]})
 

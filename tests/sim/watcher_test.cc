@@ -1,12 +1,12 @@
 // What a simulated client that watches keys must complain of, and what it must not.
-#include "sim/watcher.h"
+#include "sim/judges/watcher.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "sim/checker.h"
+#include "sim/judges/checker.h"
 #include "store/records/command.h"
 
 namespace raftkv::sim {

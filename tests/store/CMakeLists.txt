@@ -43,7 +43,7 @@ raftkv_test(store_rights_test
   DEPENDS raftkv_store_harness)
 raftkv_test(store_rights_model_test
   SOURCES rights_model_test.cc random_requests.cc reference_model.cc
-          ${CMAKE_SOURCE_DIR}/src/sim/rights_model.cc
+          ${CMAKE_SOURCE_DIR}/src/sim/judges/rights_model.cc
   DEPENDS raftkv_store_harness
   TIMEOUT 300)
 raftkv_test(store_cluster_clock_test

@@ -2,7 +2,7 @@
 // splits, restarts and crashes.
 //
 // RAFTKV_SEED=N runs one seed; RAFTKV_SEEDS=N runs that many.
-#include "sim/rights_model.h"
+#include "sim/judges/rights_model.h"
 
 #include <gtest/gtest.h>
 

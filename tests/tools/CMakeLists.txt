@@ -1,32 +1,32 @@
 raftkv_test(tools_ctl_test SEPARATE
-  SOURCES ctl_admin_test.cc ctl_auth_test.cc ctl_certs_test.cc ctl_client_test.cc ctl_coordination_test.cc ctl_printer_test.cc
-          ctl_monitor_test.cc ctl_program_test.cc ctl_requests_test.cc ctl_snapshot_test.cc ctl_tls_test.cc
+  SOURCES ctl/ctl_admin_test.cc ctl/ctl_auth_test.cc ctl/ctl_certs_test.cc ctl/ctl_client_test.cc ctl/ctl_coordination_test.cc ctl/ctl_printer_test.cc
+          ctl/ctl_monitor_test.cc ctl/ctl_program_test.cc ctl/ctl_requests_test.cc ctl/ctl_snapshot_test.cc ctl/ctl_tls_test.cc
   DEPENDS raftkv_ctl raftkv_store)
 target_compile_definitions(tools_ctl_test PRIVATE RAFTKVCTL="$<TARGET_FILE:raftkvctl>")
 add_dependencies(tools_ctl_test raftkvctl)
 
 raftkv_test(tools_dump_test
   SOURCES
-    dump_child_test.cc
-    dump_cluster_test.cc
-    dump_damage_test.cc
-    dump_diff_test.cc
-    dump_files_test.cc
-    dump_fixture.cc
-    dump_keys_test.cc
-    dump_leases_test.cc
-    dump_live_test.cc
-    dump_log_test.cc
-    dump_meta_test.cc
-    dump_out_directory_test.cc
-    dump_program_test.cc
-    dump_steps_test.cc
-    dump_summary_test.cc
-    dump_users.cc
-    dump_users_test.cc
-    dump_verify_details_test.cc
-    dump_verify_test.cc
-    dump_wal_test.cc
+    dump/dump_child_test.cc
+    dump/dump_cluster_test.cc
+    dump/dump_damage_test.cc
+    dump/dump_diff_test.cc
+    dump/dump_files_test.cc
+    dump/dump_fixture.cc
+    dump/dump_keys_test.cc
+    dump/dump_leases_test.cc
+    dump/dump_live_test.cc
+    dump/dump_log_test.cc
+    dump/dump_meta_test.cc
+    dump/dump_out_directory_test.cc
+    dump/dump_program_test.cc
+    dump/dump_steps_test.cc
+    dump/dump_summary_test.cc
+    dump/dump_users.cc
+    dump/dump_users_test.cc
+    dump/dump_verify_details_test.cc
+    dump/dump_verify_test.cc
+    dump/dump_wal_test.cc
   DEPENDS raftkv_dump)
 target_compile_definitions(tools_dump_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
 add_dependencies(tools_dump_test raftkv-dump)
@@ -34,16 +34,16 @@ add_dependencies(tools_dump_test raftkv-dump)
 # The commands that make something: replay, salvage, export, import; and history, which replays.
 raftkv_test(tools_dump_build_test
   SOURCES
-    dump_export_test.cc
-    dump_fixture.cc
-    dump_golden_test.cc
-    dump_history_test.cc
-    dump_large_values_test.cc
-    dump_replay_test.cc
-    dump_salvage_test.cc
-    dump_users.cc
-    golden_directory.cc
-    new_node.cc
+    dump/dump_export_test.cc
+    dump/dump_fixture.cc
+    dump/dump_golden_test.cc
+    dump/dump_history_test.cc
+    dump/dump_large_values_test.cc
+    dump/dump_replay_test.cc
+    dump/dump_salvage_test.cc
+    dump/dump_users.cc
+    dump/golden_directory.cc
+    dump/new_node.cc
   DEPENDS raftkv_dump
   TIMEOUT 240)
 target_compile_definitions(tools_dump_build_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
@@ -52,10 +52,10 @@ add_dependencies(tools_dump_build_test raftkv-dump)
 # Each test breaks some eighty directories.
 raftkv_test(tools_dump_sweep_test SLOW
   SOURCES
-    damage_bases.cc
-    damage_oracle.cc
-    dump_fixture.cc
-    dump_sweep_test.cc
+    dump/damage_bases.cc
+    dump/damage_oracle.cc
+    dump/dump_fixture.cc
+    dump/dump_sweep_test.cc
   DEPENDS raftkv_dump)
 target_compile_definitions(tools_dump_sweep_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
 add_dependencies(tools_dump_sweep_test raftkv-dump)

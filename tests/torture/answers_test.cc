@@ -1,6 +1,6 @@
 // Answers that no checker of keys and values would mind.
 
-#include "torture/answers.h"
+#include "torture/judges/answers.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "rpc.grpc.pb.h"
-#include "tools/fake_service.h"
-#include "torture/workload.h"
+#include "tools/ctl/fake_service.h"
+#include "torture/clients/workload.h"
 
 namespace raftkv::torture {
 namespace {

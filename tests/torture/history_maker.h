@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "torture/store_history.h"
+#include "torture/judges/store_history.h"
 
 namespace raftkv::torture {
 

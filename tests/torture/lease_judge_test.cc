@@ -1,6 +1,6 @@
 // Leases that ended too early, or left keys behind.
 
-#include "torture/lease_judge.h"
+#include "torture/judges/lease_judge.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

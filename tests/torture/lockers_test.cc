@@ -1,6 +1,6 @@
 // The clients of a lock must notice if it does not keep them apart.
 
-#include "torture/lockers.h"
+#include "torture/clients/lockers.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 
 #include "lock.grpc.pb.h"
 #include "rpc.grpc.pb.h"
-#include "tools/fake_service.h"
-#include "torture/observer.h"
+#include "tools/ctl/fake_service.h"
+#include "torture/clients/observer.h"
 
 namespace raftkv::torture {
 namespace {

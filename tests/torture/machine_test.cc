@@ -1,10 +1,10 @@
 // Whether a machine was up to a run: what is measured, and what is made of it.
 
-#include "torture/machine.h"
+#include "torture/reports/machine.h"
 
 #include <gtest/gtest.h>
 
-#include "torture/punctuality.h"
+#include "torture/reports/punctuality.h"
 
 namespace raftkv::torture {
 namespace {

@@ -1,6 +1,6 @@
 // The proxy between nodes, with sockets of this process at both ends.
 
-#include "torture/network.h"
+#include "torture/faults/network.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // What the recorder knows of each client.
 
-#include "torture/recorder.h"
+#include "torture/clients/recorder.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // The reports, and above all what counts as a pass.
 
-#include "torture/report.h"
+#include "torture/reports/report.h"
 
 #include <gtest/gtest.h>
 

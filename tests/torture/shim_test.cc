@@ -20,10 +20,10 @@
 #include <set>
 #include <vector>
 
-#include "torture/network.h"
-#include "torture/observer.h"
+#include "torture/clients/observer.h"
+#include "torture/faults/network.h"
+#include "torture/faults/undo_log.h"
 #include "torture/process.h"
-#include "torture/undo_log.h"
 
 namespace raftkv::torture {
 namespace {

@@ -1,6 +1,6 @@
 // Histories that no store can have, and writes that they lack.
 
-#include "torture/store_history.h"
+#include "torture/judges/store_history.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Each way in which a watch can be served wrongly, and that it is found.
 
-#include "torture/watch_judge.h"
+#include "torture/judges/watch_judge.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

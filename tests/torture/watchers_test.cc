@@ -1,6 +1,6 @@
 // What watching clients notice at once.
 
-#include "torture/watchers.h"
+#include "torture/clients/watchers.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "rpc.grpc.pb.h"
-#include "tools/fake_service.h"
+#include "tools/ctl/fake_service.h"
 
 namespace raftkv::torture {
 namespace {

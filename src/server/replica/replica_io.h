@@ -1,5 +1,5 @@
 // Lets a replica act on its surroundings. In raftkvd these are the network and other threads
-// (server/loop/raft_loop.cc); in the simulator they are simulated (sim/node.cc).
+// (server/loop/raft_loop.cc); in the simulator they are simulated (sim/node/node.cc).
 #pragma once
 
 #include <cstdint>

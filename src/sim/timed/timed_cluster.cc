@@ -8,7 +8,7 @@
 #include <map>
 #include <utility>
 
-#include "sim/node.h"
+#include "sim/node/node.h"
 #include "sim/units.h"
 #include "store/records/command.h"
 

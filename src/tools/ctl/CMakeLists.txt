@@ -1,9 +1,13 @@
-# Everything but main, so that tests can reach it.
+# Everything but main, so that tests can reach it. The gRPC client is compiled in the same unit, which
+# saves reading gRPC's headers once more.
 raftkv_library(raftkv_ctl
-  SOURCES admin_cli.cc advice.cc auth_cli.cc auth_commands.cc call.cc certificate_directory.cc certs_cli.cc child_process.cc client.cc commands.cc
-          connection_problem.cc contender.cc coordination_cli.cc lease_commands.cc lock_commands.cc login.cc
-          maintenance_commands.cc member_commands.cc password.cc printer_json.cc printer_text.cc raise_revision.cc requests.cc
-          retry_policy.cc session.cc snapshot_commands.cc subcommands.cc tls_flags.cc txn_parser.cc watch_client.cc watch_command.cc
+  SOURCES admin_cli.cc auth_cli.cc auth_commands.cc call.cc certificate_directory.cc certs_cli.cc child_process.cc
+          commands.cc coordination_cli.cc lease_commands.cc maintenance_commands.cc member_commands.cc
+          printer_json.cc printer_text.cc raise_revision.cc requests.cc snapshot_commands.cc subcommands.cc
+          txn_parser.cc watch_command.cc
+          locks/contender.cc locks/lock_commands.cc locks/session.cc
+          ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
+          ../client/password.cc ../client/retry_policy.cc ../client/tls_flags.cc ../client/watch_client.cc
           migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
           migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc

@@ -4,8 +4,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/client/password.h"
 #include "tools/ctl/auth_commands.h"
-#include "tools/ctl/password.h"
 #include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {

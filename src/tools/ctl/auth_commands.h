@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/status.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "rpc.grpc.pb.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {

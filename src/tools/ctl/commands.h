@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "rpc.pb.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/printer.h"
 
 namespace raftkv::tools::ctl {

@@ -9,7 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "tools/ctl/lease_commands.h"
-#include "tools/ctl/lock_commands.h"
+#include "tools/ctl/locks/lock_commands.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/ctl/watch_command.h"
 #include "tools/support/stop_on_signal.h"

@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "tools/ctl/call.h"
-#include "tools/ctl/session.h"
+#include "tools/ctl/locks/session.h"
 
 namespace raftkv::tools::ctl {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {

@@ -12,15 +12,15 @@
 #include <CLI/CLI.hpp>
 
 #include "common/standard_streams.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
+#include "tools/client/password.h"
+#include "tools/client/tls_flags.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/migrate/migrate_cli.h"
 #include "tools/ctl/monitor/monitor_cli.h"
-#include "tools/ctl/password.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
 #include "tools/ctl/subcommands.h"
-#include "tools/ctl/tls_flags.h"
 #include "tools/ctl/txn_parser.h"
 #include "tools/support/text.h"
 

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {

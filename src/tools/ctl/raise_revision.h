@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "common/status.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 
 namespace raftkv::tools::ctl {
 

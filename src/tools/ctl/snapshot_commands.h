@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 #include "tools/ctl/commands.h"
 #include "tools/support/new_cluster.h"
 

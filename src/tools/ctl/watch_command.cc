@@ -1,8 +1,8 @@
 #include "tools/ctl/watch_command.h"
 
 #include "common/utf8.h"
+#include "tools/client/watch_client.h"
 #include "tools/ctl/child_process.h"
-#include "tools/ctl/watch_client.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {

@@ -1,65 +1,65 @@
 # Everything but main, so that tests can reach it.
 raftkv_library(raftkv_dump
   SOURCES
-    auth_check.cc
-    blob_references.cc
+    verify/auth_check.cc
+    salvage/blob_references.cc
     child.cc
-    command.cc
-    commands.cc
-    configurations.cc
+    commands/command.cc
+    commands/commands.cc
+    read/configurations.cc
     describe.cc
-    diff_command.cc
-    directory.cc
-    directory_command.cc
-    export_command.cc
-    export_format.cc
+    commands/diff_command.cc
+    read/directory.cc
+    commands/directory_command.cc
+    commands/export_command.cc
+    commands/export_format.cc
     facts.cc
-    files_command.cc
-    findings.cc
-    history_command.cc
-    import_command.cc
-    importer.cc
-    key_changes.cc
-    keys_command.cc
-    lease_check.cc
-    leases_command.cc
-    left_out.cc
-    log_command.cc
-    log_reader.cc
-    manifest.cc
-    members_command.cc
-    meta_command.cc
-    out_directory.cc
+    commands/files_command.cc
+    verify/findings.cc
+    commands/history_command.cc
+    commands/import_command.cc
+    commands/importer.cc
+    commands/key_changes.cc
+    commands/keys_command.cc
+    verify/lease_check.cc
+    commands/leases_command.cc
+    commands/left_out.cc
+    commands/log_command.cc
+    read/log_reader.cc
+    read/manifest.cc
+    commands/members_command.cc
+    commands/meta_command.cc
+    rebuild/out_directory.cc
     progress.cc
-    rebuild.cc
-    rebuild_flags.cc
-    replay_command.cc
+    rebuild/rebuild.cc
+    rebuild/rebuild_flags.cc
+    commands/replay_command.cc
     report.cc
-    salvage_command.cc
-    salvage_database.cc
-    salvage_log.cc
-    salvage_rights.cc
-    salvage_state.cc
-    salvage_tables.cc
+    commands/salvage_command.cc
+    salvage/salvage_database.cc
+    salvage/salvage_log.cc
+    salvage/salvage_rights.cc
+    salvage/salvage_state.cc
+    salvage/salvage_tables.cc
     scratch.cc
-    sessions_command.cc
-    sst_files.cc
-    start_outlook.cc
-    state_compare.cc
-    state_reader.cc
-    steps.cc
-    summary_command.cc
-    users_command.cc
-    verify_command.cc
-    verify_files.cc
-    verify_kv.cc
-    verify_log.cc
-    verify_replay.cc
-    verify_tables.cc
-    verify_window.cc
-    version_check.cc
-    wal_command.cc
-    wal_records.cc
+    commands/sessions_command.cc
+    read/sst_files.cc
+    read/start_outlook.cc
+    read/state_compare.cc
+    read/state_reader.cc
+    verify/steps.cc
+    commands/summary_command.cc
+    commands/users_command.cc
+    commands/verify_command.cc
+    verify/verify_files.cc
+    verify/verify_kv.cc
+    verify/verify_log.cc
+    verify/verify_replay.cc
+    verify/verify_tables.cc
+    verify/verify_window.cc
+    verify/version_check.cc
+    commands/wal_command.cc
+    read/wal_records.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_store raftkv_wal nlohmann_json::nlohmann_json
           CLI11::CLI11)
 
@@ -69,4 +69,4 @@ raftkv_binary(raftkv-dump
 target_compile_definitions(raftkv-dump PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 # A class of its own has members of types that are private to the file; g++ warns about that in any
 # other file than the one it compiles.
-set_source_files_properties(salvage_state.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(salvage/salvage_state.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

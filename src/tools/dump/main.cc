@@ -7,9 +7,9 @@
 #include <CLI/CLI.hpp>
 
 #include "common/standard_streams.h"
-#include "tools/ctl/password.h"
-#include "tools/dump/command.h"
-#include "tools/dump/commands.h"
+#include "tools/client/password.h"
+#include "tools/dump/commands/command.h"
+#include "tools/dump/commands/commands.h"
 
 namespace raftkv::tools::dump {
 namespace {

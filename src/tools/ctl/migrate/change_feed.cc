@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/ctl/watch_client.h"
+#include "tools/client/watch_client.h"
 
 namespace raftkv::tools::ctl {
 

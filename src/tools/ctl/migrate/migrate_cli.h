@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
-#include "tools/ctl/password.h"
+#include "tools/client/password.h"
+#include "tools/client/tls_flags.h"
 #include "tools/ctl/subcommands.h"
-#include "tools/ctl/tls_flags.h"
 
 namespace raftkv::tools::ctl {
 

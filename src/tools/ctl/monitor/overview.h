@@ -5,7 +5,7 @@
 #include <string>
 
 #include "monitor.pb.h"
-#include "tools/ctl/client.h"
+#include "tools/client/client.h"
 
 namespace raftkv::tools::ctl {
 

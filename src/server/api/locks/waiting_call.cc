@@ -1,0 +1,76 @@
+#include "server/api/locks/waiting_call.h"
+
+#include <utility>
+
+namespace raftkv::server {
+
+void WaitingCall::Start() {
+  if (const Status status = parts_->path->CheckLeader(call_->context); !status.ok()) {
+    call_->Finish(status);
+    return;
+  }
+  self_ = shared_from_this();
+  call_->Serve(this);
+  call_->StartRead();
+}
+
+void WaitingCall::OnRead(bool ok) {
+  if (ok) {
+    OnRequest();
+  } else {
+    call_->Finish({Code::kInternal, "raftkv: there was no request"});
+  }
+}
+
+void WaitingCall::OnCancelled() {
+  std::shared_ptr<ChangeWaiter> waiter;
+  {
+    std::lock_guard lock(mutex_);
+    left_ = true;
+    waiter = waiter_;
+  }
+  if (waiter != nullptr) waiter->Cancel();
+}
+
+bool WaitingCall::HasLeft() {
+  std::lock_guard lock(mutex_);
+  return left_;
+}
+
+RequestContext WaitingCall::Context() const {
+  // The client may wait for longer than its token is valid.
+  parts_->gate->Recognize(&call_->context);
+  RequestContext context;
+  context.requires_leader = call_->context.requires_leader;
+  context.credentials = call_->context.credentials;
+  context.caller = call_->context.caller;
+  return context;
+}
+
+void WaitingCall::OnWaited(const Status& status) {
+  if (HasLeft()) {
+    OnLeft();
+  } else if (status.ok()) {
+    OnChanged();
+  } else {
+    // The client may ask another member: its place in the queue, if it has one, stays.
+    call_->Finish(status);
+  }
+}
+
+void WaitingCall::WaitFor(std::vector<etcdserverpb::WatchCreateRequest> watches) {
+  auto waiter = std::make_shared<ChangeWaiter>(
+      std::move(watches),
+      [self = shared_from_this()](const Status& status) { self->OnWaited(status); });
+  bool left = false;
+  {
+    std::lock_guard lock(mutex_);
+    waiter_ = waiter;
+    left = left_;
+  }
+  if (left) waiter->Cancel();
+  ChangeWaiter::Start(waiter, parts_->events,
+                      *FindMethod(*parts_->methods, "/etcdserverpb.Watch/Watch"), Context());
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,73 @@
+#include "sim/node/lease_service.h"
+
+namespace raftkv::sim {
+
+LeaseService::LeaseService(const server::LeaseMemberOptions& options, store::KvStore* store,
+                           server::Replica* replica, uint64_t seed)
+    : options_(options),
+      store_(store),
+      replica_(replica),
+      rng_(seed),
+      member_(options, rng_.Next() >> 1, store, this) {
+  store->SetLeaseObserver([this](std::vector<store::LeaseEvent> events) {
+    inbox_.push_back([this, events = std::move(events)] { member_.OnEvents(events); });
+  });
+}
+
+void LeaseService::Ask(int64_t id, bool renew, Time now,
+                       std::function<void(StatusOr<server::LeaseStanding>)> done) {
+  inbox_.push_back([this, question = server::LeaseQuestion{id, renew, std::move(done),
+                                                           now + options_.request_timeout}] {
+    member_.Ask(question);
+  });
+}
+
+void LeaseService::OnRole(Term leads_in, NodeId leader) {
+  inbox_.push_back([this, leads_in, leader] { member_.OnRole(leads_in, leader); });
+}
+
+void LeaseService::OnFrame(NodeId from, LeaseFrame frame) {
+  inbox_.push_back([this, from, frame = std::move(frame)] {
+    for (const server::LeaseRelay::Sent& question : frame.questions) {
+      member_.OnQuestion(from, question);
+    }
+    for (const server::LeaseAnswer& answer : frame.answers) member_.OnAnswer(answer);
+  });
+}
+
+void LeaseService::Work(Time now) {
+  now_ = now;
+  member_.SetTime(now);
+  for (size_t n = rng_.Below(inbox_.size() + 1); n > 0; --n) {
+    const std::function<void()> run = std::move(inbox_.front());
+    inbox_.pop_front();
+    run();
+  }
+  next_ = member_.Work();
+}
+
+void LeaseService::AskQuorum(std::function<void(const Status&)> done) {
+  server::ReplicaRead read;
+  read.ready = [this, done = std::move(done)](const Status& status) {
+    inbox_.push_back([done, status] { done(status); });
+  };
+  read.deadline = now_ + 2 * options_.election_timeout;
+  replica_->Read(std::move(read));
+}
+
+void LeaseService::Propose(Term term, store::CommandType type, const std::string& body,
+                           std::function<void(const Status&)> done) {
+  server::ReplicaWrite write;
+  write.id = rng_.Next();
+  write.command = store::EncodeCommand(type, write.id, {}, body);
+  write.done = [this, done = std::move(done)](const store::ApplyResult& result) {
+    inbox_.push_back([done, status = result.status] { done(status); });
+  };
+  write.deadline = now_ + options_.request_timeout;
+  write.only_in = term;
+  replica_->Write(std::move(write));
+}
+
+std::chrono::microseconds LeaseService::LastExpiryCost() { return std::chrono::microseconds(100); }
+
+}  // namespace raftkv::sim

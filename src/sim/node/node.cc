@@ -1,0 +1,571 @@
+#include "sim/node/node.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "common/coding.h"
+#include "common/crc32c.h"
+#include "common/mutation.h"
+#include "sim/machine/seams.h"
+#include "store/engine/iterator.h"
+#include "store/engine/kv_kinds.h"
+#include "store/files/engine_files.h"
+#include "store/files/manifest_check.h"
+#include "store/files/wal_scanner.h"
+#include "store/records/command.h"
+#include "store/records/session_limits.h"
+#include "store/snapshot/snapshot_sink.h"
+#include "store/snapshot/snapshot_source.h"
+#include "wal/log_write.h"
+
+namespace raftkv::sim {
+namespace {
+
+constexpr char kDirectory[] = "/node";
+constexpr char kSnapshotIn[] = "/node/snapshot.in";
+constexpr char kSnapshotOut[] = "/node/snapshot.out";
+
+constexpr ClusterId kCluster(1);
+
+// Batches end at multiples of this, so that nodes can be compared at the same positions.
+constexpr uint64_t kCompareEvery = 64;
+
+int64_t RevisionOf(const store::ApplyResult& result) {
+  return std::visit(
+      [](const auto& response) -> int64_t {
+        if constexpr (requires { response.header(); }) {
+          return response.header().revision();
+        } else {
+          return 0;
+        }
+      },
+      result.response);
+}
+
+// For Mutation::kSyncRetried. RocksDB does not write to a file any more whose sync failed once, so
+// that whoever wants to try again must open it anew. The second sync is fine: its pages count as
+// clean.
+rocksdb::Status SyncWalAgain(rocksdb::Env* env) {
+  const auto files = store::WalFiles(SimNode::kDatabase, env);
+  if (!files.ok()) return rocksdb::Status::IOError(files.status().message());
+  for (const store::WalFile& wal : *files) {
+    std::unique_ptr<rocksdb::WritableFile> file;
+    rocksdb::Status status = env->ReopenWritableFile(wal.path, &file, rocksdb::EnvOptions());
+    if (status.ok()) status = file->Sync();
+    if (!status.ok()) return status;
+  }
+  return rocksdb::Status::OK();
+}
+
+}  // namespace
+
+SimNode::SimNode(NodeId id, const NodeOptions& options, uint64_t seed, NodeObserver* observer)
+    : id_(id),
+      options_(options),
+      observer_(observer),
+      rng_(seed),
+      disk_(rng_.Next(), options.page_bytes),
+      env_(&disk_, &clock_, rng_.Next(), options.wal_fill_bytes) {
+  RAFTKV_CHECK(disk_.MakeDir(kDirectory) == DiskResult::kOk, "an empty disk has room");
+  RAFTKV_CHECK(disk_.SyncDir("/") == DiskResult::kOk, "an empty disk works");
+}
+
+SimNode::~SimNode() {
+  const SimEnv::Scope scope(&env_);
+  disk_.Kill();
+  process_.reset();
+}
+
+Status SimNode::CheckLogIsDurable(store::Engine* engine) const {
+  // The power may have gone just after the sync. Then there is nothing to look at.
+  if (disk_.dead()) return Status::Ok();
+  const uint64_t from =
+      engine->IntProperty(engine->raft_log(), rocksdb::DB::Properties::kMinLogNumberToKeep);
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<store::WalFile> files,
+                          store::WalFiles(kDatabase, engine->db()->GetEnv()));
+  for (const store::WalFile& file : files) {
+    if (file.number < from || disk_.IsDurable(file.path)) continue;
+    return {Code::kInternal, "what was synced is not on the platter: " + file.path};
+  }
+  return Status::Ok();
+}
+
+void SimNode::OrFail(const Status& status) {
+  if (!status.ok()) throw DiskFailed(status.message());
+}
+
+// --- Start and crash --------------------------------------------------------------------------
+
+// App::OpenDirectory, but for locks and marker files.
+Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
+  store::EngineOptions engine = options_.engine;
+  engine.path = kDatabase;
+  engine.env = &env_;
+  if (Mutated(Mutation::kBootstrapAgain) && disk_.Find(kDatabase) != nullptr &&
+      disk_.Find(std::string(kDatabase) + "/CURRENT") == nullptr) {
+    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kDatabase, &env_));
+    had_database_ = false;
+  }
+  if (!disk_.dead() && disk_.Find(kDatabase) == nullptr) {
+    if (had_database_) return {Code::kCorruption, "the database is gone"};
+    store::NodeIdentity identity;
+    identity.cluster = kCluster;
+    identity.node = id_;
+    identity.node_name = "n" + std::to_string(id_.value());
+    RAFTKV_RETURN_IF_ERROR(
+        store::Engine::Bootstrap(engine, identity, wal::LogStore::BootstrapRecords(bootstrap)));
+    had_database_ = true;
+  }
+  for (const char* leftover : {kSnapshotIn, kSnapshotOut}) {
+    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(leftover, &env_));
+  }
+  RAFTKV_RETURN_IF_ERROR(store::CheckManifest(kDatabase, &env_));
+  RAFTKV_ASSIGN_OR_RETURN(const store::WalScan scan, store::ScanWalFiles(kDatabase, &env_));
+  engine.wal_recovery = scan.recovery;
+  RAFTKV_ASSIGN_OR_RETURN(process->engine, store::Engine::Open(engine));
+  return Status::Ok();
+}
+
+Status SimNode::Recover(Process* process) {
+  server::RecoveryOptions options;
+  options.data_dir = kDirectory;
+  options.fence_path = kFence;
+  options.cluster = kCluster;
+  options.node = id_;
+  options.env = &env_;
+  RAFTKV_ASSIGN_OR_RETURN(process->recovered, server::Recover(process->engine.get(), options));
+  server::Recovered& recovered = process->recovered;
+  observer_->OnRecovered(*this, recovered.log, recovered.kv_store->applied());
+  const bool writes = recovered.verdict.forgot_vote;
+  if (writes) {
+    raft::AppendTask task;
+    task.hard_state = recovered.verdict.hard_state;
+    observer_->OnWriting(*this, {task});
+  }
+  RAFTKV_RETURN_IF_ERROR(
+      server::BeginRun(process->engine.get(), options, clock_.micros, &recovered));
+  if (writes) observer_->OnSynced(*this, CheckLogIsDurable(process->engine.get()));
+  process->watches =
+      std::make_unique<WatchService>(options_.watch, recovered.kv_store.get(), rng_.Next());
+  raft::Options raft = options_.raft;
+  raft.id = id_;
+  raft.run = recovered.fence->run();
+  process->replica = std::make_unique<server::Replica>(
+      options_.replica,
+      std::make_unique<raft::Core>(raft, recovered.StartingState(), *recovered.log_store,
+                                   Rng(rng_.Next())),
+      static_cast<server::ReplicaIo*>(this));
+  process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
+                                                   process->replica.get(), rng_.Next());
+  return Status::Ok();
+}
+
+Status SimNode::BeginFirstStart(const std::set<NodeId>& others) {
+  const SimEnv::Scope scope(&env_);
+  RAFTKV_ASSIGN_OR_RETURN(first_start_,
+                          wal::FirstStart::Open(kFirstStart, others, rng_.Next() | 1, &env_));
+  return Status::Ok();
+}
+
+Status SimNode::TakeFirstStartAnswer(NodeId from, const wal::FirstStartAnswer& answer) {
+  const SimEnv::Scope scope(&env_);
+  return first_start_->Take(from, answer);
+}
+
+void SimNode::Wipe() {
+  disk_.PutBack(kDirectory, {});
+  had_database_ = false;
+}
+
+Status SimNode::Start(const Membership& bootstrap) {
+  const SimEnv::Scope scope(&env_);
+  auto process = std::make_unique<Process>();
+  Status status = OpenDirectory(process.get(), bootstrap);
+  if (status.ok()) status = Recover(process.get());
+  if (status.ok()) {
+    auto first_start = wal::FirstStart::OfStarted(kFirstStart, &env_);
+    status = first_start.status();
+    if (status.ok()) first_start_ = *std::move(first_start);
+  }
+  if (!status.ok()) {
+    // As when the process ends: nothing is written any more.
+    disk_.Kill();
+    process.reset();
+    return status;
+  }
+  process_ = std::move(process);
+  process_->replica->Start(SteadyNow());
+  return Status::Ok();
+}
+
+void SimNode::Crash(CrashKind kind) {
+  const SimEnv::Scope scope(&env_);
+  disk_.Kill();
+  process_.reset();
+  first_start_.reset();
+  disk_.Restart(kind);
+}
+
+// --- The raft thread --------------------------------------------------------------------------
+
+server::Replica::Time SimNode::SteadyNow() const {
+  return server::Replica::Time(std::chrono::microseconds(clock_.steady));
+}
+
+server::Replica::Time SimNode::Deadline() const {
+  return SteadyNow() + std::chrono::microseconds(options_.request_timeout_us);
+}
+
+uint64_t SimNode::wake_at() const {
+  const auto at = std::min({process_->replica->NextDeadline(), process_->watches->NextDeadline(),
+                            process_->leases->NextDeadline()})
+                      .time_since_epoch();
+  return static_cast<uint64_t>(std::chrono::ceil<std::chrono::microseconds>(at).count());
+}
+
+void SimNode::Work() {
+  process_->replica->Work(SteadyNow(), clock_.micros / 1000);
+  if (options_.is_timed) return;
+  core().CheckInvariants();
+  observer_->AfterInput(*this);
+}
+
+void SimNode::AfterInput() {
+  if (options_.is_timed) return;
+  core().CheckInvariants();
+  observer_->AfterInput(*this);
+  if (options_.lazy_output && rng_.Percent(30)) return;
+  Work();
+}
+
+void SimNode::Wake() {
+  const SimEnv::Scope scope(&env_);
+  Work();
+  if (SteadyNow() >= process_->watches->NextDeadline()) process_->watches->Work(SteadyNow());
+  if (SteadyNow() >= process_->leases->NextDeadline()) WorkOnLeases();
+}
+
+void SimNode::Receive(Packet packet) {
+  const SimEnv::Scope scope(&env_);
+  server::Replica& replica = *process_->replica;
+  if (auto* message = std::get_if<raft::Message>(&packet.body)) {
+    replica.Step(std::move(*message));
+  } else if (auto* writes = std::get_if<ForwardedWrites>(&packet.body)) {
+    replica.OnForward(packet.from, std::move(writes->commands), SteadyNow(), clock_.micros / 1000);
+  } else if (auto* refused = std::get_if<RefusedWrites>(&packet.body)) {
+    replica.OnForwardRefused(refused->request_ids, refused->reason);
+  } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
+    process_->leases->OnFrame(packet.from, std::move(*leases));
+    return;
+  }
+  AfterInput();
+}
+
+void SimNode::Send(const std::vector<raft::Message>& messages) {
+  for (const raft::Message& message : messages) {
+    observer_->OnSend(*this, message);
+    process_->outbox.push_back({message.from, message.to, message});
+  }
+}
+
+// Now and then the stream to the leader is down, and the sender knows.
+bool SimNode::Forward(NodeId leader, std::vector<std::string> commands) {
+  if (!options_.is_timed && rng_.Percent(10)) return false;
+  process_->outbox.push_back({id_, leader, ForwardedWrites{std::move(commands)}});
+  return true;
+}
+
+void SimNode::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+                            server::ForwardRefusal reason) {
+  process_->outbox.push_back({id_, to, RefusedWrites{request_ids, reason}});
+}
+
+void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {
+  Answer answer;
+  answer.request = request;
+  answer.status = result.status;
+  answer.revision = RevisionOf(result);
+  if (const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response);
+      txn != nullptr && txn->responses_size() > 0) {
+    answer.succeeded = txn->succeeded();
+    const auto& read = txn->responses(0).response_range();
+    if (read.kvs_size() > 0) answer.value = read.kvs(0).value();
+  }
+  process_->answers.push_back(std::move(answer));
+}
+
+void SimNode::Write(uint64_t request, std::string command) {
+  const SimEnv::Scope scope(&env_);
+  server::ReplicaWrite write;
+  write.id = store::CommandRequestId(command);
+  write.command = std::move(command);
+  write.done = [this, request](store::ApplyResult&& result) { GiveResult(request, result); };
+  write.deadline = Deadline();
+  process_->replica->Write(std::move(write));
+  AfterInput();
+}
+
+void SimNode::ReadKey(uint64_t request, std::string key) {
+  const SimEnv::Scope scope(&env_);
+  server::ReplicaRead read;
+  read.ready = [this, request, key = std::move(key)](const Status& status) {
+    if (status.ok()) {
+      GiveValue(request, key);
+    } else {
+      process_->answers.push_back({.request = request, .status = status});
+    }
+  };
+  read.deadline = Deadline();
+  process_->replica->Read(std::move(read));
+  AfterInput();
+}
+
+void SimNode::GiveValue(uint64_t request, const std::string& key) {
+  etcdserverpb::RangeRequest range;
+  range.set_key(key);
+  // As a node does.
+  auto in_memory = store().GetInMemory(range);
+  const StatusOr<etcdserverpb::RangeResponse> response =
+      in_memory ? *std::move(in_memory) : store().Range(range);
+  OrFail(response.status());
+  Answer answer;
+  answer.request = request;
+  answer.revision = response->header().revision();
+  if (response->kvs_size() > 0) answer.value = response->kvs(0).value();
+  process_->answers.push_back(std::move(answer));
+}
+
+void SimNode::ChangeMembers(server::ConfigChange change, server::ConfigDone done) {
+  const SimEnv::Scope scope(&env_);
+  process_->replica->ChangeMembers(std::move(change), std::move(done), Deadline());
+  AfterInput();
+}
+
+void SimNode::TransferLeadership(NodeId to) {
+  const SimEnv::Scope scope(&env_);
+  process_->replica->TransferLeadership({to, [](const Status&) {}, Deadline()});
+  AfterInput();
+}
+
+// --- The log writer ---------------------------------------------------------------------------
+
+bool SimNode::HasRemovalWork() const {
+  return std::any_of(process_->log_queue.begin(), process_->log_queue.end(),
+                     [](const raft::AppendTask& task) {
+                       return task.install.has_value() || !task.truncate_from.none();
+                     });
+}
+
+void SimNode::WriteLog() {
+  const SimEnv::Scope scope(&env_);
+  std::vector<raft::AppendTask> tasks(std::make_move_iterator(process_->log_queue.begin()),
+                                      std::make_move_iterator(process_->log_queue.end()));
+  process_->log_queue.clear();
+  observer_->OnWriting(*this, tasks);
+  store::Engine* const engine = process_->engine.get();
+  server::Recovered& recovered = process_->recovered;
+  bool has_synced = false;
+  rocksdb::WriteBatch batch;
+  const auto sync = [&] {
+    has_synced = true;
+    rocksdb::Status synced = engine->db()->SyncWAL();
+    if (Mutated(Mutation::kSyncRetried) && !synced.ok() && !disk_.dead()) {
+      synced = SyncWalAgain(&env_);
+    }
+    return synced;
+  };
+  OrFail(wal::WriteToLog(engine, recovered.log_store.get(), recovered.fence.get(), tasks, &batch,
+                         sync));
+  if (has_synced) observer_->OnSynced(*this, CheckLogIsDurable(engine));
+  for (const raft::AppendTask& task : tasks) Send(task.after_sync);
+  process_->appended = tasks.back().seq;
+}
+
+void SimNode::DeleteLeftovers() {
+  const SimEnv::Scope scope(&env_);
+  wal::LogStore& log = *process_->recovered.log_store;
+  if (log.HasLeftovers()) OrFail(log.DeleteLeftovers());
+}
+
+void SimNode::Report() {
+  const SimEnv::Scope scope(&env_);
+  if (const auto seq = std::exchange(process_->appended, std::nullopt)) {
+    process_->replica->OnAppended(*seq);
+    AfterInput();
+  }
+  ReportApplied();
+}
+
+void SimNode::ReportApplied() {
+  const SimEnv::Scope scope(&env_);
+  if (const auto applied = std::exchange(process_->applied_report, std::nullopt)) {
+    process_->replica->OnApplied(*applied, SteadyNow());
+    AfterInput();
+  }
+}
+
+// --- The apply thread -------------------------------------------------------------------------
+
+void SimNode::ApplySome() {
+  const SimEnv::Scope scope(&env_);
+  auto item = std::move(process_->apply_queue.front());
+  process_->apply_queue.pop_front();
+  store::KvStore& store = *process_->recovered.kv_store;
+  if (const Switch* change = std::get_if<Switch>(&item)) {
+    store.SwitchTo(change->staged);
+    RAFTKV_CHECK(store.applied().position.index == change->index,
+                 "the snapshot turned out to be of another index");
+    observer_->OnInstalled(*this, store.applied());
+    process_->applied_report = change->index;
+    return;
+  }
+  auto& batch = std::get<store::ApplyBatch>(item);
+  if (options_.is_timed) return ApplyEntries(std::move(batch));
+  std::vector<Entry>& entries = batch.entries;
+  size_t n = 1 + rng_.Below(entries.size());
+  for (size_t i = 0; i < n; ++i) {
+    if (entries[i].index.value() % kCompareEvery == 0) n = i + 1;
+  }
+  const auto end = entries.begin() + static_cast<ptrdiff_t>(n);
+  store::ApplyBatch now;
+  now.entries.assign(std::make_move_iterator(entries.begin()), std::make_move_iterator(end));
+  entries.erase(entries.begin(), end);
+  store::ApplyBatch later;
+  later.entries = std::move(entries);
+  for (auto& [at, done] : batch.waiters) {
+    if (at < n) {
+      now.waiters.emplace_back(at, std::move(done));
+    } else {
+      later.waiters.emplace_back(at - n, std::move(done));
+    }
+  }
+  if (!later.entries.empty()) process_->apply_queue.push_front(std::move(later));
+  ApplyEntries(std::move(now));
+}
+
+// ApplyLoop::ApplyPending.
+void SimNode::ApplyEntries(store::ApplyBatch batch) {
+  store::KvStore& store = *process_->recovered.kv_store;
+  std::vector<store::ApplyResult> results;
+  std::vector<bool> awaited(batch.entries.size());
+  for (const auto& waiter : batch.waiters) awaited[waiter.first] = true;
+  store.Apply(batch.entries, awaited, &results);
+  for (size_t i = 0; i < batch.entries.size(); ++i) {
+    observer_->OnApplied(*this, batch.entries[i], results[i]);
+  }
+  for (auto& [at, done] : batch.waiters) done(std::move(results[at]));
+  process_->applied_report = batch.entries.back().index;
+  const store::AppliedRecord applied = store.applied();
+  if (applied.compacted_to < applied.compact_revision) store.CompactStep(10);
+}
+
+// --- Maintenance and snapshots ----------------------------------------------------------------
+
+void SimNode::RunBackgroundWork() { env_.RunOne(); }
+
+Status SimNode::ReadLog(Index from, Index to, std::vector<Entry>* out) const {
+  const SimEnv::Scope scope(const_cast<SimEnv*>(&env_));
+  return process_->recovered.log_store->Read(from, to, UINT64_MAX, out);
+}
+
+StatusOr<uint32_t> SimNode::HashRecords() const {
+  const SimEnv::Scope scope(const_cast<SimEnv*>(&env_));
+  rocksdb::ReadOptions read;
+  read.total_order_seek = true;
+  const auto it = store::OpenIterator(process_->engine->db(), process_->engine->kv().get(), read);
+  uint32_t crc = Crc32c(store::EncodeSessionLimits(store().applied().session_limits));
+  for (const char kind : store::kReplicatedKinds) {
+    for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
+      for (const rocksdb::Slice& slice : {it->key(), it->value()}) {
+        std::string size;
+        AppendVarint(&size, slice.size());
+        crc = ExtendCrc32c(ExtendCrc32c(crc, size), {slice.data(), slice.size()});
+      }
+    }
+    // Of each: the next search forgets it.
+    RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(it->status(), "reading the applied state"));
+  }
+  return crc;
+}
+
+void SimNode::FlushKv() {
+  const SimEnv::Scope scope(&env_);
+  store::Engine* const engine = process_->engine.get();
+  OrFail(engine->FlushKv());
+  // As Defragmenter::Step, for the little that a run writes.
+  constexpr uint64_t kGrowthMin = 100'000;
+  if (!process_->collector) {
+    process_->collector = std::make_unique<store::BlobCollector>(
+        engine, store::BlobCollectorOptions{.growth_min = kGrowthMin});
+  }
+  std::atomic<bool> canceled{false};
+  if (!process_->collector->IsDue()) return;
+  OrFail(store::FromRocksDb(engine->db()->CompactRange({}, engine->kv().get(), nullptr, nullptr),
+                            "merging all tables"));
+  OrFail(process_->collector->Collect(/*garbage_share=*/1.0 / 3, &canceled));
+}
+
+void SimNode::CutLog() {
+  const SimEnv::Scope scope(&env_);
+  const StatusOr<store::AppliedRecord> durable = store().DurableApplied();
+  OrFail(durable.status());
+  const uint64_t index = durable->position.index.value();
+  if (index <= options_.log_tail_entries) return;
+  process_->replica->CutLog(Index(index - options_.log_tail_entries));
+  AfterInput();
+}
+
+// server/snapshot/snapshot_store.cc, and the sender.
+StatusOr<SnapshotData> SimNode::MakeSnapshot(uint64_t id) {
+  const SimEnv::Scope scope(&env_);
+  if (core().role() != raft::Role::kLeader) return Status(Code::kFailedPrecondition, "not leader");
+  SnapshotData data;
+  data.term = core().term();
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotOut, &env_));
+  RAFTKV_RETURN_IF_ERROR(process_->engine->MakeCheckpoint(kSnapshotOut));
+  store::EngineOptions options = options_.engine;
+  options.path = kSnapshotOut;
+  options.env = &env_;
+  options.wal_recovery = store::WalRecovery::kTornTail;
+  {
+    RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
+    RAFTKV_ASSIGN_OR_RETURN(const Membership base,
+                            wal::LogStore(checkpoint.get()).BaseMembership());
+    RAFTKV_ASSIGN_OR_RETURN(const auto source,
+                            store::SnapshotSource::Open(std::move(checkpoint), base, id));
+    data.last = source->header().applied.position.index;
+    for (;;) {
+      std::string chunk;
+      RAFTKV_ASSIGN_OR_RETURN(const bool more, source->Next(&chunk));
+      if (!more) break;
+      data.chunks.push_back(std::move(chunk));
+    }
+  }
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotOut, &env_));
+  return data;
+}
+
+Status SimNode::TakeSnapshot(NodeId from, const SnapshotData& snapshot) {
+  const SimEnv::Scope scope(&env_);
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotIn, &env_));
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(env_.CreateDir(kSnapshotIn), "making a directory"));
+  store::SnapshotSink sink(kSnapshotIn, std::nullopt, nullptr, &env_);
+  for (const std::string& chunk : snapshot.chunks) RAFTKV_RETURN_IF_ERROR(sink.Add(chunk));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink.Finish());
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t id, process_->engine->StageKv(tables));
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotIn, &env_));
+  const bool taken = process_->replica->OnSnapshotReady(
+      from, snapshot.term, {sink.header().applied.position, sink.header().membership, id});
+  AfterInput();
+  if (!taken) RAFTKV_RETURN_IF_ERROR(process_->engine->DropStagedKv(id));
+  return Status::Ok();
+}
+
+void SimNode::OnSnapshotSent(NodeId to, Index last) {
+  const SimEnv::Scope scope(&env_);
+  process_->replica->OnSnapshotSent(to, last);
+  AfterInput();
+}
+
+}  // namespace raftkv::sim

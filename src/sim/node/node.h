@@ -1,0 +1,284 @@
+// Runs a node of the simulated cluster. The node consists of the real replica, log, store and
+// engine, and of simple code in place of the threads that normally connect them.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "common/rng.h"
+#include "raft/core.h"
+#include "server/replica/recovery.h"
+#include "server/replica/replica.h"
+#include "sim/machine/disk.h"
+#include "sim/machine/env.h"
+#include "sim/node/lease_service.h"
+#include "sim/node/watch_service.h"
+#include "store/engine/blob_collector.h"
+#include "store/kv_store.h"
+#include "wal/first_start.h"
+
+namespace raftkv::sim {
+
+// Holds the settings that all nodes of a run share.
+struct NodeOptions {
+  store::EngineOptions engine;  // except path and env
+  raft::Options raft;           // except the id
+  server::ReplicaOptions replica;
+  server::WatchHubOptions watch;
+  server::LeaseMemberOptions lease;
+  uint64_t request_timeout_us = 2'500'000;
+  uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
+  uint32_t page_bytes = 4096;
+  uint64_t wal_fill_bytes = 0;  // zeros written ahead in the WAL
+  bool lazy_output = false;     // gives the core several inputs before carrying out its output
+  // For sim/timed: leaves nothing to chance, and carries out the core's output only in Wake.
+  bool is_timed = false;
+};
+
+// Holds a node's answer to a client.
+struct Answer {
+  uint64_t request = 0;
+  Status status;
+  int64_t revision = 0;              // from the header
+  std::optional<std::string> value;  // the value read; none: no such key
+  bool succeeded = true;             // for a transaction
+  int64_t lease_ttl_s = 0;           // the TTL of a renewed lease; 0: no such lease
+};
+
+// Holds a snapshot that is being sent.
+struct SnapshotData {
+  Term term;
+  Index last;
+  std::vector<std::string> chunks;
+};
+
+// These structs hold the messages between nodes.
+struct ForwardedWrites {
+  std::vector<std::string> commands;
+};
+struct RefusedWrites {
+  std::vector<uint64_t> request_ids;
+  server::ForwardRefusal reason = server::ForwardRefusal::kNotLeader;
+};
+struct Packet {
+  NodeId from;
+  NodeId to;
+  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame> body;
+};
+
+class SimNode;
+
+// Observes what a node does, and may throw (sim/judges/checker.h).
+class NodeObserver {
+ public:
+  virtual ~NodeObserver() = default;
+  // Reports the state that the node has read from its disk at its start.
+  virtual void OnRecovered(const SimNode&, const wal::RecoveredLog&, const store::AppliedRecord&) {}
+  // OnWriting reports that the log writer, or a starting node, is about to write these tasks.
+  // OnSynced reports that they have been synced.
+  virtual void OnWriting(const SimNode&, const std::vector<raft::AppendTask>&) {}
+  virtual void OnSynced(const SimNode&, const Status& /*durable*/) {}
+  virtual void OnOutput(const SimNode&, const raft::Output&) {}
+  virtual void OnSend(const SimNode&, const raft::Message&) {}
+  virtual void OnApplied(const SimNode&, const Entry&, const store::ApplyResult&) {}
+  virtual void OnInstalled(const SimNode&, const store::AppliedRecord&) {}
+  virtual void AfterInput(const SimNode&) {}
+};
+
+// Signals that the process ended because its disk failed, which is the correct reaction.
+class DiskFailed : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+// Every method that runs the node may throw DiskFailed or ProcessEnd. The caller must then call
+// Crash.
+//
+// This class replaces the threads of a real node: the mailbox of RaftLoop, LogWriter, ApplyLoop,
+// Upkeep, the snapshot sender and receiver, and the part of App that opens the directory. So the
+// simulator does not test these.
+class SimNode : private server::ReplicaIo {
+ public:
+  static constexpr char kDatabase[] = "/node/db";
+  static constexpr char kFence[] = "/node/fence";
+  static constexpr char kFirstStart[] = "/node/first-start";
+
+  SimNode(NodeId id, const NodeOptions& options, uint64_t seed, NodeObserver* observer);
+  ~SimNode() override;
+
+  NodeId id() const { return id_; }
+  // Returns "node 3", for messages.
+  std::string name() const { return "node " + std::to_string(id_.value()); }
+  bool up() const { return process_ != nullptr; }
+  // Returns the members whose removal this node has seen committed, also before a crash.
+  const std::set<NodeId>& removed_members() const { return removed_members_; }
+  SimDisk& disk() { return disk_; }
+  const SimDisk& disk() const { return disk_; }
+  SimClock& clock() { return clock_; }
+  const SimClock& clock() const { return clock_; }
+  const raft::Core& core() const { return process_->replica->core(); }
+  const store::KvStore& store() const { return *process_->recovered.kv_store; }
+  // Reads entries of the log as it is on disk.
+  Status ReadLog(Index from, Index to, std::vector<Entry>* out) const;
+  // Returns a hash of the session limits and of every record of the applied state, except versions
+  // of keys, because nodes delete old versions at different times.
+  StatusOr<uint32_t> HashRecords() const;
+
+  // Opens the directory as App does, and creates the database if there never was one. If the result
+  // is not OK, the node refuses to start.
+  Status Start(const Membership& bootstrap);
+  // These run the first start of a member of a new cluster (wal/first_start.h). The node is not up
+  // during that time.
+  bool has_database() const { return had_database_; }
+  Status BeginFirstStart(const std::set<NodeId>& others);
+  Status TakeFirstStartAnswer(NodeId from, const wal::FirstStartAnswer& answer);
+  // Returns null while the node does not run at all.
+  const wal::FirstStart* first_start() const { return first_start_.get(); }
+  // Deletes everything in the node's directory, without the node's knowledge. The node must be
+  // down.
+  void Wipe();
+
+  // Crashes the node by a power loss or by killing the process. The node is down afterwards.
+  void Crash(CrashKind kind);
+
+  // Runs the raft thread's work when only time has passed, without any input.
+  void Wake();
+  // Returns when Wake must be called at the latest, in microseconds on the node's steady clock.
+  uint64_t wake_at() const;
+  void Receive(Packet packet);
+  // Sends a client's write, an encoded command. It always gets an answer.
+  void Write(uint64_t request, std::string command);
+  void ReadKey(uint64_t request, std::string key);
+  void RenewLease(uint64_t request, int64_t id);
+  void ChangeMembers(server::ConfigChange change, server::ConfigDone done);
+  void TransferLeadership(NodeId to);
+  // Returns whether the removal of this member is committed. Its process must then end for good.
+  bool is_removed() const { return process_->is_removed; }
+
+  // Does the log writer's work: writes everything that waits as one batch, with one sync.
+  bool HasLogWork() const { return !process_->log_queue.empty(); }
+  // Returns whether WriteLog would remove entries from the log's end, because of a snapshot or
+  // because another leader overwrites them.
+  bool HasRemovalWork() const;
+  void WriteLog();
+  // Does a part of the apply thread's work.
+  bool HasApplyWork() const { return !process_->apply_queue.empty(); }
+  void ApplySome();
+  // Report tells the core, at a later time, what WriteLog and ApplySome have done.
+  bool HasReports() const { return process_->appended || process_->applied_report; }
+  void Report();
+  void ReportApplied();
+  bool HasBackgroundWork() const { return env_.HasWork(); }
+  void RunBackgroundWork();
+  // Returns the hub of watches, which has a thread of its own on a real node.
+  WatchService& watches() { return *process_->watches; }
+  void WorkOnWatches();
+  void ReadForWatches();
+  // These do the work on leases, which has a thread of its own on a real node.
+  bool HasLeaseWork() const { return process_->leases->HasWork(); }
+  void WorkOnLeases();
+  // These do the work of Upkeep.
+  void FlushKv();
+  void CutLog();
+  void DeleteLeftovers();
+
+  // Reads all keys while a table can't be read (bad_table.h). Returns false if there is no such
+  // table yet.
+  bool ReadBesideBadTable(uint64_t pick);
+
+  // These make snapshots on the leader and receive them on a follower.
+  StatusOr<SnapshotData> MakeSnapshot(uint64_t id);
+  Status TakeSnapshot(NodeId from, const SnapshotData& snapshot);
+  void OnSnapshotSent(NodeId to, Index last);
+
+  std::vector<Packet> TakeOutbox() { return std::exchange(process_->outbox, {}); }
+  std::vector<Answer> TakeAnswers() { return std::exchange(process_->answers, {}); }
+  std::vector<NodeId> TakeSnapshotsWanted() {
+    return std::exchange(process_->snapshots_wanted, {});
+  }
+
+ private:
+  struct Switch {
+    uint64_t staged = 0;
+    Index index;
+  };
+  struct Process {
+    std::unique_ptr<store::Engine> engine;
+    std::unique_ptr<store::BlobCollector> collector;
+    server::Recovered recovered;
+    std::unique_ptr<server::Replica> replica;
+    std::unique_ptr<WatchService> watches;
+    std::unique_ptr<LeaseService> leases;
+    std::deque<raft::AppendTask> log_queue;
+    std::deque<std::variant<store::ApplyBatch, Switch>> apply_queue;
+    std::optional<raft::AppendSeq> appended;
+    std::optional<Index> applied_report;
+    std::vector<Packet> outbox;
+    std::vector<Answer> answers;
+    std::vector<NodeId> snapshots_wanted;
+    bool is_removed = false;
+  };
+
+  Status OpenDirectory(Process* process, const Membership& bootstrap);
+  Status Recover(Process* process);
+  // Checks that every WAL file that a start would need is durable, and its name too.
+  Status CheckLogIsDurable(store::Engine* engine) const;
+  // Runs after each input to the replica.
+  void AfterInput();
+  void Work();
+  server::Replica::Time SteadyNow() const;
+  server::Replica::Time Deadline() const;
+  void GiveResult(uint64_t request, const store::ApplyResult& result);
+  void GiveValue(uint64_t request, const std::string& key);
+  void ApplyEntries(store::ApplyBatch batch);
+
+  // ReplicaIo
+  void Send(const std::vector<raft::Message>& messages) override;
+  bool Forward(NodeId leader, std::vector<std::string> commands) override;
+  void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+                     server::ForwardRefusal reason) override;
+  void SendSnapshot(NodeId to, Term, Index) override { process_->snapshots_wanted.push_back(to); }
+  void Append(raft::AppendTask task) override { process_->log_queue.push_back(std::move(task)); }
+  void Apply(store::ApplyBatch batch) override {
+    process_->apply_queue.push_back(std::move(batch));
+  }
+  void Install(const raft::SnapshotMeta& snapshot) override {
+    process_->apply_queue.push_back(Switch{snapshot.id, snapshot.last.index});
+  }
+  Index applied() const override { return store().applied().position.index; }
+  uint32_t feature_level() const override { return store::kFeatureLevel; }
+  uint64_t applied_time_ms() const override { return store().applied().time_ms; }
+  void OnRoleChange(const raft::RoleChange& change) override {
+    process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
+                             change.leader);
+  }
+  void OnMembershipChange(const Membership&) override {}
+  void OnMembershipCommitted(const Membership& membership) override {
+    removed_members_.insert(membership.removed.begin(), membership.removed.end());
+  }
+  void OnRemoved() override { process_->is_removed = true; }
+  void OnOutput(const raft::Output& output) override { observer_->OnOutput(*this, output); }
+
+  static void OrFail(const Status& status);
+
+  const NodeId id_;
+  const NodeOptions options_;
+  NodeObserver* const observer_;
+  Rng rng_;
+  SimClock clock_;
+  SimDisk disk_;
+  SimEnv env_;
+  bool had_database_ = false;
+  std::set<NodeId> removed_members_;
+  std::unique_ptr<wal::FirstStart> first_start_;
+  std::unique_ptr<Process> process_;
+};
+
+}  // namespace raftkv::sim

@@ -1,0 +1,47 @@
+// The work of a node's threads for watches and leases.
+#include <utility>
+
+#include "sim/judges/bad_table.h"
+#include "sim/node/node.h"
+
+namespace raftkv::sim {
+
+void SimNode::WorkOnWatches() {
+  const SimEnv::Scope scope(&env_);
+  process_->watches->Work(SteadyNow());
+}
+
+void SimNode::ReadForWatches() {
+  const SimEnv::Scope scope(&env_);
+  process_->watches->Read();
+}
+
+void SimNode::WorkOnLeases() {
+  const SimEnv::Scope scope(&env_);
+  process_->leases->Work(SteadyNow());
+  for (auto& [to, frame] : process_->leases->TakeOutput()) {
+    process_->outbox.push_back({id_, to, std::move(frame)});
+  }
+  AfterInput();
+}
+
+void SimNode::RenewLease(uint64_t request, int64_t id) {
+  const auto answer = [this, request](const StatusOr<server::LeaseStanding>& standing) {
+    Answer given;
+    given.request = request;
+    given.status = standing.status();
+    if (standing.ok()) given.lease_ttl_s = standing->ttl_s;
+    process_->answers.push_back(std::move(given));
+  };
+  process_->leases->Ask(id, /*renew=*/true, SteadyNow(), answer);
+}
+
+bool SimNode::ReadBesideBadTable(uint64_t pick) {
+  const SimEnv::Scope scope(&env_);
+  const StatusOr<bool> done =
+      sim::ReadBesideBadTable(process_->engine.get(), store(), &disk_, pick);
+  OrFail(done.status());
+  return *done;
+}
+
+}  // namespace raftkv::sim

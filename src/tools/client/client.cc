@@ -1,0 +1,261 @@
+#include "tools/client/client.h"
+
+#include <algorithm>
+#include <charconv>
+#include <random>
+#include <string_view>
+#include <thread>
+
+#include <grpcpp/create_channel.h>
+#include <grpcpp/security/credentials.h>
+#include <grpcpp/support/channel_arguments.h>
+
+#include "tls/credentials.h"
+#include "tools/client/advice.h"
+#include "tools/client/connection_problem.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+using std::chrono::duration_cast;
+using std::chrono::milliseconds;
+using std::chrono::system_clock;
+
+class RealClock : public Clock {
+ public:
+  system_clock::time_point Now() override { return system_clock::now(); }
+  void SleepFor(milliseconds duration) override { std::this_thread::sleep_for(duration); }
+};
+
+constexpr std::string_view kHttps = "https://";
+
+// Returns the default for clients without certificates. It exists until the process ends, because
+// gRPC may use it a moment longer than the last client lives.
+const std::shared_ptr<const tls::CertificateFiles>& NoCertificates() {
+  static const auto* const none = new std::shared_ptr<const tls::CertificateFiles>(
+      tls::CertificateFiles::Open({}, tls::CertificateFiles::Side::kClient).value());
+  return *none;
+}
+
+std::string Describe(const grpc::Status& status) {
+  if (status.error_message().empty()) return "gRPC status " + std::to_string(status.error_code());
+  const std::string_view advice = AdviceFor(status.error_message());
+  return status.error_message() + (advice.empty() ? "" : ": ") + std::string(advice);
+}
+
+Status CheckEndpoint(const std::string& endpoint, const std::string& as_given) {
+  const size_t colon = endpoint.rfind(':');
+  int port = 0;
+  if (colon != std::string::npos && colon > 0) {
+    const char* first = endpoint.data() + colon + 1;
+    const char* last = endpoint.data() + endpoint.size();
+    const auto [end, error] = std::from_chars(first, last, port);
+    if (error != std::errc() || end != last) port = 0;
+  }
+  if (port < 1 || port > 65535 || endpoint.find('/') != std::string::npos) {
+    return InvalidArgument("endpoint '" + as_given + "' is not host:port");
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+Clock* Clock::Real() {
+  static RealClock clock;
+  return &clock;
+}
+
+StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list, bool tls_by_default) {
+  std::vector<std::string> out;
+  for (size_t start = 0; start <= list.size();) {
+    const size_t end = std::min(list.find(',', start), list.size());
+    const std::string as_given = list.substr(start, end - start);
+    start = end + 1;
+    std::string endpoint = as_given;
+    const bool is_https = endpoint.starts_with(kHttps);
+    const bool is_http = endpoint.starts_with("http://");
+    if (is_https || is_http) endpoint.erase(0, endpoint.find("//") + 2);
+    if (endpoint.ends_with('/')) endpoint.pop_back();
+    RAFTKV_RETURN_IF_ERROR(CheckEndpoint(endpoint, as_given));
+    const bool is_tls = is_https || (tls_by_default && !is_http);
+    out.push_back(is_tls ? std::string(kHttps) + endpoint : endpoint);
+  }
+  return out;
+}
+
+std::string NewClientId() {
+  std::random_device device;
+  std::string bytes;
+  while (bytes.size() < 16) bytes.push_back(static_cast<char>(device()));
+  return Hex(bytes);
+}
+
+Client::Client(ClientOptions options, Clock* clock)
+    : options_([&] {
+        if (options.certificates == nullptr) options.certificates = NoCertificates();
+        return std::move(options);
+      }()),
+      clock_(clock) {}
+
+CallResult Client::Write(const Rpc& rpc) {
+  ++sequence_;
+  return Call(CallKind::kWrite, options_.endpoints, rpc);
+}
+
+CallResult Client::Call(CallKind kind, const std::vector<std::string>& endpoints, const Rpc& rpc) {
+  RetryPolicy policy(kind);
+  CallResult result;
+  if (!PrepareLogin(&result)) return result;
+  bool has_new_login = false;
+  std::string unreachable;  // the endpoint that the error is about, if there was no connection
+  const auto deadline = clock_->Now() + options_.command_timeout;
+  for (size_t attempt = 0;; ++attempt) {
+    result.endpoint = endpoints[attempt % endpoints.size()];
+    const auto dial_deadline = std::min(deadline, clock_->Now() + options_.dial_timeout);
+    std::string dial_error;
+    const auto channel = Dial(result.endpoint, dial_deadline, &dial_error);
+    Verdict verdict;
+    if (channel == nullptr) {
+      verdict = policy.OnNotSent();
+      // An answer from another endpoint says more than a connection that was refused.
+      if (result.error.empty()) {
+        result.error = dial_error;
+        unreachable = result.endpoint;
+      }
+    } else {
+      const auto remaining = duration_cast<milliseconds>(deadline - clock_->Now());
+      grpc::ClientContext context;
+      context.set_deadline(clock_->Now() + policy.AttemptTimeout(options_.command_timeout,
+                                                                 remaining, endpoints.size()));
+      if (kind == CallKind::kWrite && !policy.without_session()) {
+        context.AddMetadata("raftkv-client", id_);
+        context.AddMetadata("raftkv-sequence", std::to_string(sequence_));
+      }
+      grpc::Status status = Identify(channel, context.deadline(), &context);
+      if (!status.ok()) {
+        verdict = policy.OnLoginFailed(status.error_code());
+      } else {
+        status = rpc(channel, &context);
+        if (!has_new_login && NeedsNewLogin(status)) {
+          has_new_login = true;
+          continue;
+        }
+        verdict = policy.OnStatus(status.error_code(), status.error_message());
+      }
+      result.code = status.error_code();
+      result.error = Describe(status);
+      unreachable.clear();
+    }
+    const auto backoff = policy.Backoff(endpoints.size());
+    if (verdict == Verdict::kRetry && clock_->Now() + backoff >= deadline) {
+      verdict = policy.OnDeadline();
+    }
+    if (verdict != Verdict::kRetry) {
+      result.verdict = verdict;
+      if (verdict == Verdict::kDone) {
+        result.error.clear();
+      } else if (!unreachable.empty()) {
+        result.error += Explain(unreachable);
+      }
+      return result;
+    }
+    if (backoff > milliseconds(0)) clock_->SleepFor(backoff);
+  }
+}
+
+CallResult Client::Stream(const std::string& endpoint, const Rpc& rpc) {
+  CallResult result;
+  result.endpoint = endpoint;
+  if (!PrepareLogin(&result)) return result;
+  const auto channel = Dial(endpoint, clock_->Now() + options_.dial_timeout, &result.error);
+  if (channel == nullptr) {
+    result.error += Explain(endpoint);
+    return result;
+  }
+  grpc::Status status;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    grpc::ClientContext context;
+    status = Identify(channel, clock_->Now() + options_.command_timeout, &context);
+    if (!status.ok()) break;
+    status = rpc(channel, &context);
+    if (!NeedsNewLogin(status)) break;
+  }
+  result.code = status.error_code();
+  if (status.ok()) {
+    result.verdict = Verdict::kDone;
+  } else {
+    result.error = Describe(status);
+  }
+  return result;
+}
+
+bool Client::PrepareLogin(CallResult* result) const {
+  if (options_.login == nullptr) return true;
+  const Status status = options_.login->Prepare();
+  if (status.ok()) return true;
+  result->error = status.message();
+  result->code = grpc::StatusCode::UNAUTHENTICATED;
+  return false;
+}
+
+grpc::Status Client::Identify(const std::shared_ptr<grpc::Channel>& channel,
+                              system_clock::time_point deadline, grpc::ClientContext* context) {
+  if (options_.login == nullptr) return grpc::Status::OK;
+  return options_.login->Identify(channel, deadline, context);
+}
+
+bool Client::NeedsNewLogin(const grpc::Status& status) const {
+  return !status.ok() && options_.login != nullptr &&
+         options_.login->Expire(status.error_message());
+}
+
+std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
+  const bool is_tls = endpoint.starts_with(kHttps);
+  if (is_tls && tls_ == nullptr) tls_ = tls::MakeChannelCredentials(options_.certificates.get());
+  grpc::ChannelArguments arguments;
+  // Every retry is this client's decision (RetryPolicy).
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+  // An http_proxy variable is for web pages, not for the nodes of a cluster.
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // A call without a deadline must not wait for ever on a machine that went away.
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 10'000);
+  // A channel made anew must not inherit the backoff of the one before.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetMaxReceiveMessageSize(-1);
+  arguments.SetMaxSendMessageSize(-1);
+  return grpc::CreateCustomChannel("dns:///" + endpoint.substr(is_tls ? kHttps.size() : 0),
+                                   is_tls ? tls_ : grpc::InsecureChannelCredentials(), arguments);
+}
+
+std::string Client::Explain(const std::string& endpoint) const {
+  if (!options_.explain_problems) return "";
+  const std::string problem =
+      FindConnectionProblem(endpoint, *options_.certificates, options_.dial_timeout);
+  return problem.empty() ? "" : ": " + problem;
+}
+
+std::shared_ptr<grpc::Channel> Client::Dial(const std::string& endpoint,
+                                            system_clock::time_point deadline, std::string* error) {
+  auto& channel = channels_[endpoint];
+  if (channel == nullptr) channel = NewChannel(endpoint);
+  // The channel itself would wait out its reconnect backoff; a refused connection is an answer.
+  for (;;) {
+    const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
+    if (state == GRPC_CHANNEL_READY) return channel;
+    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN) {
+      *error = "can't connect to " + endpoint;
+      break;
+    }
+    if (!channel->WaitForStateChange(state, deadline)) {
+      *error = "no connection to " + endpoint + " within the dial timeout";
+      break;
+    }
+  }
+  // A fresh channel next time: this one is in its backoff.
+  channels_.erase(endpoint);
+  return nullptr;
+}
+
+}  // namespace raftkv::tools::ctl

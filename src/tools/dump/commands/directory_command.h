@@ -1,0 +1,42 @@
+// Provides the base class of the subcommands that open one node's directory as a whole.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "tools/dump/commands/command.h"
+#include "tools/dump/read/directory.h"
+#include "tools/dump/scratch.h"
+
+namespace raftkv::tools::dump {
+
+class DirectoryCommand : public Command {
+ protected:
+  // Says whether the command accepts --live, which lets it read a running node's directory.
+  enum class Live { kRefused, kAllowed };
+  DirectoryCommand(CLI::App* parent, const About& about, Live live = Live::kRefused);
+
+  const std::string& path() const { return path_; }
+  bool live() const { return live_; }
+
+ private:
+  // Checks the command's own options, like Command::Prepare.
+  virtual Status PrepareOptions() { return Status::Ok(); }
+
+  // Does the work, like Command::Run. Without --live the command fails if a node has started in the
+  // meantime, since that may have changed what was read.
+  virtual Status RunOn(const NodeDirectory& directory, Report* report) = 0;
+
+  // Runs instead of RunOn if the directory can't be opened. `why` is the error from opening it, and
+  // is returned by default.
+  virtual Status RunWithout(const Status& why, Report*) { return why; }
+
+  Status Prepare() final;
+  Status Run(Report* report) final;
+
+  std::string path_;
+  bool live_ = false;
+  std::unique_ptr<ScratchDirectory> live_scratch_;
+};
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,213 @@
+// raftkv-dump export: the keys and values, for import or for other programs.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <vector>
+
+#include "store/files/engine_files.h"
+#include "tools/dump/commands/commands.h"
+#include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/export_format.h"
+#include "tools/dump/commands/left_out.h"
+#include "tools/dump/progress.h"
+#include "tools/dump/read/log_reader.h"
+#include "tools/dump/read/state_reader.h"
+#include "tools/dump/rebuild/rebuild_flags.h"
+#include "tools/support/output_file.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::dump {
+namespace {
+
+// Where the export goes, with the digest of all that went.
+class Sink {
+ public:
+  explicit Sink(int fd) : fd_(fd) {}
+
+  void Write(std::string_view bytes) {
+    digest_.Update(bytes);
+    buffer_.append(bytes);
+    if (buffer_.size() >= kBufferBytes) Flush();
+  }
+
+  bool Flush() {
+    ok_ = ok_ && WriteAll(fd_, buffer_);
+    buffer_.clear();
+    return ok_;
+  }
+
+  std::string Digest() const { return digest_.Digest(); }
+
+ private:
+  static constexpr size_t kBufferBytes = 256 << 10;
+
+  const int fd_;
+  std::string buffer_;
+  store::Sha256 digest_;
+  bool ok_ = true;
+};
+
+// --format etcdctl writes what `etcdctl get "" --from-key -w json` prints: one object, with keys
+// and values in base64.
+std::string EtcdctlHeader(const ExportHeader& header) {
+  return "{\"header\":{\"revision\":" + std::to_string(header.revision) + "},\"kvs\":[";
+}
+
+std::string EtcdctlKey(const ExportedKey& key) {
+  std::string out = "{\"key\":\"" + Base64(key.key) +
+                    "\",\"create_revision\":" + std::to_string(key.create_revision) +
+                    ",\"mod_revision\":" + std::to_string(key.mod_revision) +
+                    ",\"version\":" + std::to_string(key.version) + ",\"value\":\"" +
+                    Base64(key.value) + "\"";
+  if (key.lease != 0) out += ",\"lease\":" + std::to_string(key.lease);
+  return out + "}";
+}
+
+std::string EtcdctlEnd(const ExportEnd& end) {
+  return "],\"count\":" + std::to_string(end.keys) + "}\n";
+}
+
+class ExportCommand : public DirectoryCommand {
+ public:
+  explicit ExportCommand(CLI::App* app)
+      : DirectoryCommand(
+            app, {.name = "export",
+                  .description = "Write all keys and values, with what only the log holds: as JSON "
+                                 "lines, which import takes, or as etcdctl prints them",
+                  .example = "raftkv-dump export data/n1 --out keys.jsonl",
+                  .shape = Shape::kDocument}) {
+    CLI::App* const options = this->app();
+    options->add_option("--out", out_, "The file to make; replaced in one step if it is there")
+        ->required();
+    options->add_option("--format", form_, "jsonl, or etcdctl: as 'etcdctl get -w json'")
+        ->check(CLI::IsMember({"jsonl", "etcdctl"}))
+        ->capture_default_str();
+    options->add_option("--prefix", prefix_, "Only keys that start so");
+    options->add_flag("--hex-input", hex_input_, "The prefix is hexadecimal");
+    flags_.AddTo(options, /*to_is_required=*/false);
+  }
+
+ private:
+  Status PrepareOptions() override;
+  Status RunOn(const NodeDirectory& directory, Report* report) override;
+  Status Write(store::Engine* engine, const store::AppliedRecord& applied, int64_t revision,
+               Report* report);
+  Status WriteFile(store::Engine* engine, const ExportHeader& header, Report* report);
+  Status WriteTo(int fd, store::Engine* engine, const ExportHeader& header, Report* report);
+
+  std::string out_;
+  std::string form_ = "jsonl";
+  std::string prefix_;
+  bool hex_input_ = false;
+  RebuildFlags flags_;
+  ExportEnd end_;
+  std::vector<std::string> damage_;
+};
+
+Status ExportCommand::PrepareOptions() {
+  if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
+  return flags_.Prepare();
+}
+
+Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord stored,
+                          ReadAppliedOrInitial(directory.engine()));
+  // An older revision may still be there as such, without any replay.
+  const Target& target = flags_.options().target;
+  const auto revision = static_cast<int64_t>(target.value);
+  if (target.kind == Target::Kind::kRevision && revision <= stored.revision &&
+      revision >= stored.compact_revision && flags_.options().snapshot_file.empty()) {
+    return Write(directory.engine(), stored, revision, report);
+  }
+  flags_.options().report = report;
+  RAFTKV_ASSIGN_OR_RETURN(const auto state,
+                          RebuiltState::Make(directory, flags_.scratch(), flags_.options()));
+  const store::AppliedRecord applied = state->kv().applied();
+  RAFTKV_RETURN_IF_ERROR(Write(state->engine(), applied, applied.revision, report));
+  if (target.IsNewest()) {
+    ReportLeftOut(directory, applied.position.index, "--to last includes them", report);
+  }
+  return Status::Ok();
+}
+
+Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& applied,
+                            int64_t revision, Report* report) {
+  const ExportHeader header{IdText(engine->identity().cluster.value()), revision,
+                            applied.compact_revision, applied.position.index.value()};
+  RAFTKV_RETURN_IF_ERROR(WriteFile(engine, header, report));
+  const std::string what = std::to_string(end_.keys) + " keys as of revision " +
+                           std::to_string(revision) + ", index " + std::to_string(header.index);
+  report->Print(out_ + ": " + what, Json{{"type", "exported"},
+                                         {"out", out_},
+                                         {"keys", end_.keys},
+                                         {"complete", end_.complete},
+                                         {"revision", revision},
+                                         {"index", header.index}});
+  for (const std::string& damage : damage_) report->Problem("a key is left out: " + damage);
+  return Status::Ok();
+}
+
+// Under its own name only once it is whole and on disk.
+Status ExportCommand::WriteFile(store::Engine* engine, const ExportHeader& header, Report* report) {
+  RAFTKV_ASSIGN_OR_RETURN(const OutputPlace file, PlaceOutput(out_));
+  const std::string& part = file.part;
+  const RemovedOnSignal removed_on_signal(part);
+  const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  if (fd < 0) return SystemError("make " + part);
+  Status status = WriteTo(fd, engine, header, report);
+  if (status.ok() && fsync(fd) != 0) status = SystemError("sync " + part);
+  close(fd);
+  if (status.ok() && std::rename(part.c_str(), file.path.c_str()) != 0) {
+    status = SystemError("rename to " + out_);
+  }
+  if (!status.ok()) {
+    unlink(part.c_str());
+    return status;
+  }
+  const size_t slash = file.path.rfind('/');
+  return store::SyncDirectory(slash == std::string::npos ? "." : file.path.substr(0, slash + 1));
+}
+
+Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader& header,
+                              Report* report) {
+  Sink sink(fd);
+  const bool as_etcdctl = form_ == "etcdctl";
+  sink.Write(as_etcdctl ? EtcdctlHeader(header) : EncodeExportHeader(header));
+  Progress progress(report, "writing", "keys");
+  ExportedKey key;
+  RAFTKV_RETURN_IF_ERROR(ForEachKey(
+      engine, prefix_, header.revision,
+      [&](const KeyState& state) {
+        key.key = state.key;
+        key.value = state.record.value;
+        key.create_revision = state.record.create_revision;
+        key.mod_revision = state.mod.main;
+        key.version = state.record.version;
+        key.lease = state.record.lease;
+        if (as_etcdctl && end_.keys > 0) sink.Write(",");
+        sink.Write(as_etcdctl ? EtcdctlKey(key) : EncodeExportedKey(key));
+        ++end_.keys;
+        progress.Add();
+      },
+      [&](const Status& damage) {
+        end_.complete = false;
+        damage_.push_back(damage.message());
+      }));
+  sink.Write(as_etcdctl ? EtcdctlEnd(end_) : EncodeExportEnd(end_, sink.Digest()));
+  if (!sink.Flush()) {
+    return Status(Code::kIoError,
+                  std::string("the keys could not be written: ") + std::strerror(errno));
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+std::unique_ptr<Command> MakeExportCommand(CLI::App* app) {
+  return std::make_unique<ExportCommand>(app);
+}
+
+}  // namespace raftkv::tools::dump

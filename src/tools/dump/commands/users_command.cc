@@ -1,0 +1,142 @@
+// raftkv-dump users: who may log in, and what each role allows. Never shows hashes or keys.
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "rights.pb.h"
+#include "store/engine/kv_kinds.h"
+#include "store/records/applied_record.h"
+#include "store/records/auth.h"
+#include "tools/dump/commands/commands.h"
+#include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/left_out.h"
+#include "tools/dump/read/state_reader.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::dump {
+namespace {
+
+std::string PermissionType(const authpb::Permission& permission) {
+  switch (permission.permtype()) {
+    case authpb::Permission::READ:
+      return "read";
+    case authpb::Permission::WRITE:
+      return "write";
+    case authpb::Permission::READWRITE:
+      return "readwrite";
+    default:
+      return "unknown";
+  }
+}
+
+std::string KeysText(const authpb::Permission& permission) {
+  std::string text = QuoteText(permission.key());
+  if (permission.range_end().empty()) return text;
+  const bool is_open = permission.range_end() == std::string(1, '\0');
+  return text + (is_open ? " and all keys after it" : " to " + QuoteText(permission.range_end()));
+}
+
+class UsersCommand : public DirectoryCommand {
+ public:
+  explicit UsersCommand(CLI::App* app)
+      : DirectoryCommand(app,
+                         {.name = "users",
+                          .description = "Whether authentication is on, what each role allows, and "
+                                         "the users with their roles",
+                          .example = "raftkv-dump users data/n1"},
+                         Live::kAllowed) {}
+
+ private:
+  Status RunOn(const NodeDirectory& directory, Report* report) override;
+};
+
+void ShowHead(const rights::Head& head, Report* report) {
+  report->Print(std::string("authentication is ") + (head.enabled() ? "on" : "off") +
+                    ", auth revision " + std::to_string(head.revision()),
+                Json{{"type", "authentication"},
+                     {"enabled", head.enabled()},
+                     {"auth_revision", head.revision()}});
+}
+
+void ShowRole(std::string_view name, const rights::Role& role, Report* report) {
+  report->Record(
+      [&] {
+        std::string text = "role " + QuoteText(name);
+        if (role.permissions().empty()) text += ": no permissions";
+        for (const authpb::Permission& permission : role.permissions()) {
+          text += "\n  " + PermissionType(permission) + " " + KeysText(permission);
+        }
+        return text;
+      },
+      [&] {
+        Json json{{"type", "role"}, {"name", name}, {"permissions", Json::array()}};
+        for (const authpb::Permission& permission : role.permissions()) {
+          Json one{{"permission", PermissionType(permission)}, {"key", Base64(permission.key())}};
+          if (!permission.range_end().empty()) one["range_end"] = Base64(permission.range_end());
+          json["permissions"].push_back(std::move(one));
+        }
+        return json;
+      });
+}
+
+void ShowUser(std::string_view name, const rights::User& user, Report* report) {
+  report->Record(
+      [&] {
+        std::string text = "user " + QuoteText(name) + ": ";
+        if (user.roles().empty()) text += "no roles";
+        for (const std::string& role : user.roles()) {
+          text += (role == user.roles(0) ? "" : ", ") + QuoteText(role);
+        }
+        return text + (user.password_hash().empty() ? "; has no password" : "");
+      },
+      [&] {
+        Json json{{"type", "user"}, {"name", name}, {"roles", Json::array()}};
+        for (const std::string& role : user.roles()) json["roles"].push_back(role);
+        json["has_password"] = !user.password_hash().empty();
+        json["password_set_at"] = user.credential();
+        return json;
+      });
+}
+
+Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  uint64_t shown = 0;
+  // Calls `show` with the name and the message of each record of a kind.
+  const auto for_each = [&]<typename Message>(char kind, Message message, const auto& show) {
+    return ForEachKvRecord(directory.engine(), kind,
+                           [&](std::string_view key, std::string_view record) {
+                             const Status status = store::DecodeAuthRecord(key, record, &message);
+                             if (status.ok()) {
+                               ++shown;
+                               show(key.substr(1), message, report);
+                             } else {
+                               report->Problem(status.message());
+                             }
+                             return true;
+                           });
+  };
+  RAFTKV_RETURN_IF_ERROR(
+      for_each(store::kAuthKind, rights::Head(),
+               [](std::string_view, const rights::Head& head, Report* to) { ShowHead(head, to); }));
+  if (shown == 0 && report->problems() == 0) {
+    rights::Head none;
+    none.set_revision(store::AppliedRecord().auth_revision);
+    ShowHead(none, report);
+  }
+  shown = 0;
+  RAFTKV_RETURN_IF_ERROR(for_each(store::kRoleKind, rights::Role(), ShowRole));
+  const uint64_t roles = std::exchange(shown, 0);
+  RAFTKV_RETURN_IF_ERROR(for_each(store::kUserKind, rights::User(), ShowUser));
+  ReportNotStored(directory, kShowTheLog, report);
+  report->Print(
+      std::to_string(shown) + " users, " + std::to_string(roles) + " roles",
+      Json{{"type", "end"}, {"users", shown}, {"roles", roles}, {"problems", report->problems()}});
+  return Status::Ok();
+}
+
+}  // namespace
+
+std::unique_ptr<Command> MakeUsersCommand(CLI::App* app) {
+  return std::make_unique<UsersCommand>(app);
+}
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,257 @@
+#include "torture/reports/report.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+
+#include <nlohmann/json.hpp>
+
+#include "common/text.h"
+
+namespace raftkv::torture {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr size_t kErrorsMax = 6;
+constexpr size_t kErrorBytesMax = 120;
+// Of the operations that --rate asks for, so many must come while nothing is broken.
+constexpr double kCalmRateMin = 0.25;
+
+std::string VerdictName(const Report& report) {
+  if (!report.checked) return "NOT CHECKED";
+  switch (report.check.verdict) {
+    case check::Verdict::kOk:
+      return "OK";
+    case check::Verdict::kIllegal:
+      return "ILLEGAL";
+    case check::Verdict::kUnknown:
+      break;
+  }
+  return "UNKNOWN";
+}
+
+struct FaultCount {
+  uint64_t times = 0;
+  uint64_t slowest_ms = 0;  // from the end of the fault to the first success
+  uint64_t unserved = 0;
+};
+
+std::map<std::string, FaultCount> CountFaults(const Report& report) {
+  std::map<std::string, FaultCount> counts;
+  for (const FaultSpan& fault : report.faults) {
+    FaultCount& count = counts[fault.name];
+    ++count.times;
+    if (fault.served_ns == 0) {
+      ++count.unserved;
+    } else {
+      const auto ms = static_cast<uint64_t>((fault.served_ns - fault.end_ns) / 1'000'000);
+      count.slowest_ms = std::max(count.slowest_ms, ms);
+    }
+  }
+  return counts;
+}
+
+// Operations a second that succeeded while nothing was broken; 0: that was not measured.
+double CalmRate(const Report& report) {
+  return report.calm.seconds > 0 ? static_cast<double>(report.calm.ok) / report.calm.seconds : 0;
+}
+
+// The commonest reasons, without the ports and addresses that make one into many.
+std::vector<std::pair<std::string, uint64_t>> CommonErrors(const Report& report) {
+  std::map<std::string, uint64_t> merged;
+  for (const auto& [error, count] : report.errors) {
+    merged[error.substr(0, std::min(error.find("127.0.0.1"), kErrorBytesMax))] += count;
+  }
+  std::vector<std::pair<std::string, uint64_t>> list(merged.begin(), merged.end());
+  std::stable_sort(list.begin(), list.end(),
+                   [](const auto& a, const auto& b) { return a.second > b.second; });
+  if (list.size() > kErrorsMax) list.resize(kErrorsMax);
+  return list;
+}
+
+}  // namespace
+
+std::vector<std::string> NotProven(const Report& report) {
+  std::vector<std::string> why;
+  if (!report.checked || report.check.verdict == check::Verdict::kUnknown) {
+    why.emplace_back("the checker could not decide");
+  }
+  if (!report.streams.is_complete) {
+    why.emplace_back("watches and leases were not judged to the end");
+  }
+  if (report.options.lockers > 0 && report.streams.locks == 0) {
+    why.emplace_back("nobody got the lock: if the system has no locks, use --lockers 0");
+  }
+  if (report.interrupted) why.emplace_back("the run was interrupted");
+  why.insert(why.end(), report.hindrances.begin(), report.hindrances.end());
+  if (const std::string less = WhyLess(report.machine); !less.empty()) why.push_back(less);
+  if (const double rate = CalmRate(report); rate > 0 && rate < kCalmRateMin * report.options.rate) {
+    why.push_back(
+        fmt::format("the nodes were asked {:.0f} times a second, and not {} times: take fewer "
+                    "--nodes or --clients, or a lower --rate",
+                    rate, report.options.rate));
+  }
+  const std::map<std::string, FaultCount> counts = CountFaults(report);
+  for (const std::string& name : FaultNames(report.options.faults)) {
+    if (!counts.contains(name)) why.push_back("no " + name + " fault came up: raise --seconds");
+  }
+  // All was synced each time: a node that syncs nothing would have come out of it as well.
+  if (counts.contains(FaultName(Fault::kPower)) && report.power.changes == 0) {
+    why.emplace_back("no power cut took anything back: raise --seconds or --rate");
+  }
+  return why;
+}
+
+int ExitCode(const Report& report) {
+  if (!report.problems.empty()) return 1;
+  if (report.checked && report.check.verdict == check::Verdict::kIllegal) return 1;
+  return NotProven(report).empty() ? 0 : 3;
+}
+
+std::string OutcomeName(const Report& report) {
+  const int code = ExitCode(report);
+  return code == 0 ? "PASS" : code == 1 ? "FAIL" : "NOT PROVEN";
+}
+
+uint32_t Percentile(std::vector<uint32_t> latencies_us, double p) {
+  if (latencies_us.empty()) return 0;
+  const size_t at = std::min(latencies_us.size() - 1,
+                             static_cast<size_t>(p * static_cast<double>(latencies_us.size())));
+  std::nth_element(latencies_us.begin(), latencies_us.begin() + static_cast<long>(at),
+                   latencies_us.end());
+  return latencies_us[at];
+}
+
+Totals TotalsOf(const std::vector<Second>& timeline) {
+  Totals totals;
+  std::vector<uint32_t> all;
+  for (const Second& second : timeline) {
+    totals.ok += second.ok;
+    totals.failed += second.failed;
+    totals.unknown += second.unknown;
+    all.insert(all.end(), second.latencies_us.begin(), second.latencies_us.end());
+  }
+  totals.p50_us = Percentile(all, 0.5);
+  totals.p99_us = Percentile(all, 0.99);
+  totals.max_us = Percentile(all, 1);
+  return totals;
+}
+
+std::string TextReport(const Report& report) {
+  const Totals totals = TotalsOf(report.timeline);
+  std::string out =
+      fmt::format("raftkv-torture: {}, seed {}, {:.0f} s, {} nodes, {} clients, {} keys\n",
+                  report.options.system, report.options.seed, report.seconds, report.options.nodes,
+                  report.options.clients, report.options.keys);
+  out += fmt::format("operations: {} succeeded, {} refused, {} without an answer\n", totals.ok,
+                     totals.failed, totals.unknown);
+  out += fmt::format(
+      "latency of those that succeeded: half within {:.1f} ms, 99% within {:.1f} ms, "
+      "slowest {:.1f} ms\n",
+      totals.p50_us / 1000.0, totals.p99_us / 1000.0, totals.max_us / 1000.0);
+  for (const auto& [error, count] : CommonErrors(report)) {
+    out += fmt::format("{:8} times: ", count) + error + "\n";
+  }
+  for (const auto& [name, count] : CountFaults(report)) {
+    out += fmt::format("fault {:<6} {:4} times; served again within {} ms", name, count.times,
+                       count.slowest_ms);
+    if (count.unserved > 0) {
+      out += fmt::format(", {} not before the run ended", count.unserved);
+    }
+    out += "\n";
+  }
+  if (report.options.faults.contains(Fault::kPower)) {
+    out += fmt::format("power cuts took back {} unsynced changes of {} files, and left {}\n",
+                       report.power.changes, report.power.files, report.power.kept);
+  }
+  if (report.options.faults.contains(Fault::kDisk)) {
+    out += fmt::format("full disks ended a node {} times\n", report.ended_by_full_disk);
+  }
+  for (const std::string& left_out : report.left_out) out += "left out: " + left_out + "\n";
+  out += fmt::format("leaders: {}\n", report.leaders.size());
+  if (report.calm.seconds > 0) {
+    out += fmt::format(
+        "machine: links late for {:.1f}% of the time, processors busy for {:.0f}%; {:.0f} "
+        "operations a second while nothing was broken\n",
+        report.machine.links_late * 100, report.machine.processors_busy * 100, CalmRate(report));
+  }
+  out +=
+      fmt::format("checker: {}, {} operations in {} groups of keys, {:.1f} s", VerdictName(report),
+                  report.operations, report.check.groups, report.check_seconds);
+  if (!report.check.why.empty()) out += " (" + report.check.why + ")";
+  out += "\n";
+  const StreamReport& streams = report.streams;
+  out += fmt::format("watches: {}, which got {} events\n", streams.watches, streams.events);
+  out += fmt::format(
+      "leases: {}, promised {} times; the latest was seen to end {:.1f} s after its last promise\n",
+      streams.leases, streams.promises, static_cast<double>(streams.latest_end_ns) / 1e9);
+  out += "locks: held and checked " + std::to_string(streams.locks) + " times\n";
+  out += "history: " + report.history + "\n";
+  for (const std::string& problem : report.problems) out += "PROBLEM: " + problem + "\n";
+  const int code = ExitCode(report);
+  out += code == 0   ? "PASS\n"
+         : code == 1 ? "FAIL; again: " + ReplayCommand(report.options) + "\n"
+                     : "NOT PROVEN: " + Join(NotProven(report), "; ") + "\n";
+  return out;
+}
+
+std::string JsonReport(const Report& report) {
+  const Totals totals = TotalsOf(report.timeline);
+  Json out;
+  out["system"] = report.options.system;
+  out["outcome"] = OutcomeName(report);
+  out["seed"] = report.options.seed;
+  out["seconds"] = report.seconds;
+  out["replay"] = ReplayCommand(report.options);
+  out["exit_code"] = ExitCode(report);
+  out["verdict"] = VerdictName(report);
+  out["why"] = report.check.why;
+  out["problems"] = report.problems;
+  out["not_proven"] = NotProven(report);
+  out["enabled"] = FaultNames(report.options.faults);
+  out["left_out"] = report.left_out;
+  out["operations"] = {{"ok", totals.ok}, {"failed", totals.failed}, {"unknown", totals.unknown}};
+  out["latency_us"] = {{"p50", totals.p50_us}, {"p99", totals.p99_us}, {"max", totals.max_us}};
+  out["watches"] = {{"watches", report.streams.watches}, {"events", report.streams.events}};
+  out["leases"] = {{"leases", report.streams.leases},
+                   {"promises", report.streams.promises},
+                   {"latest_end_ns", report.streams.latest_end_ns}};
+  out["locks"] = report.streams.locks;
+  out["errors"] = report.errors;
+  out["machine"] = {{"links_late", report.machine.links_late},
+                    {"processors_busy", report.machine.processors_busy},
+                    {"calm_operations_per_second", CalmRate(report)}};
+  out["power"] = {{"taken_back", report.power.changes},
+                  {"files", report.power.files},
+                  {"kept", report.power.kept}};
+  out["ended_by_full_disk"] = report.ended_by_full_disk;
+  out["history"] = report.history;
+  out["faults"] = Json::array();
+  for (const FaultSpan& fault : report.faults) {
+    out["faults"].push_back({{"name", fault.name},
+                             {"what", fault.what},
+                             {"begin_ns", fault.begin_ns},
+                             {"end_ns", fault.end_ns},
+                             {"served_ns", fault.served_ns}});
+  }
+  out["leaders"] = Json::array();
+  for (const LeaderChange& change : report.leaders) {
+    out["leaders"].push_back(
+        {{"at_ns", change.at_ns}, {"leader", change.leader}, {"term", change.term}});
+  }
+  out["timeline"] = Json::array();
+  for (const Second& second : report.timeline) {
+    out["timeline"].push_back({{"ok", second.ok},
+                               {"failed", second.failed},
+                               {"unknown", second.unknown},
+                               {"p50_us", Percentile(second.latencies_us, 0.5)},
+                               {"p99_us", Percentile(second.latencies_us, 0.99)},
+                               {"max_us", Percentile(second.latencies_us, 1)}});
+  }
+  // The end of a node's log is cut at any byte, and errors are whatever a node answered.
+  return out.dump(1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace raftkv::torture
