@@ -1,11 +1,15 @@
 #include "common/worker_pool.h"
 
+#include <pthread.h>
+
 #include <utility>
 
 namespace raftkv {
 
-WorkerPool::WorkerPool(size_t threads) {
-  for (size_t i = 0; i < threads; ++i) threads_.emplace_back([this] { Run(); });
+WorkerPool::WorkerPool(size_t threads, const char* name) {
+  for (size_t i = 0; i < threads; ++i) {
+    pthread_setname_np(threads_.emplace_back([this] { Run(); }).native_handle(), name);
+  }
 }
 
 WorkerPool::~WorkerPool() { Stop(); }

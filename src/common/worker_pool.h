@@ -13,7 +13,8 @@ namespace raftkv {
 
 class WorkerPool {
  public:
-  explicit WorkerPool(size_t threads);
+  // `name` names the threads for top and debuggers; it is a literal of at most 15 characters.
+  WorkerPool(size_t threads, const char* name);
   ~WorkerPool();
 
   // Runs `work` on one of the threads. If the pool has stopped, runs it at once on the caller's

@@ -16,16 +16,17 @@ raftkv_library(raftkv_server_decoders
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
-  SOURCES replica/member_changes.cc replica/member_rules.cc replica/recovery.cc replica/replica.cc
+  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc
           watch/event_encoder.cc watch/watch_hub.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
-  DEPENDS raftkv_wal raftkv_store)
+  DEPENDS raftkv_datadir)
 
 # Everything of a node but main, so that tests can use it.
 raftkv_library(raftkv_server
   SOURCES
-    app.cc app_threads.cc run_node.cc
+    app.cc run_node.cc
+    node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
     auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
@@ -36,7 +37,7 @@ raftkv_library(raftkv_server
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/parse_request.cc
     loop/lease_loop.cc loop/raft_loop.cc
-    metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc
+    metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
     net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc
     peer/caller_check.cc peer/first_start_wait.cc peer/join.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc

@@ -1,5 +1,7 @@
 #include "server/run_node.h"
 
+#include <memory>
+
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/app.h"
@@ -12,31 +14,32 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
   LogInfo("starting raftkvd version={} name={} node={:x} cluster={:x} dir={}", Version(),
           options.name, options.id.value(), options.cluster_id.value(), options.data_dir);
   // A node that can't go on ends as if it had been asked to, but with another exit code.
-  App app(
-      options, [signals] { signals->StopItself(); }, stop);
-  if (const Status status = app.Start(); !status.ok()) {
+  auto app = std::make_unique<App>(options, [signals] { signals->StopItself(); }, stop);
+  if (const Status status = app->Start(); !status.ok()) {
     const bool asked = status.code() == Code::kCancelled && stop.stop_requested();
     if (asked) {
       LogInfo("stopping before the start was finished");
     } else {
       LogError("can't start: {}", status.message());
     }
-    (void)app.Stop();
+    (void)app->Stop();
     return asked ? 0 : 1;
   }
   NotifySystemd("READY=1");
   const std::optional<std::chrono::microseconds> watchdog = WatchdogInterval();
   while (!WaitForStop(stop, watchdog.value_or(std::chrono::hours(24)))) {
     // The event loop sends it, so that systemd restarts a node whose loop hangs.
-    if (watchdog) app.PostToEventLoop([] { NotifySystemd("WATCHDOG=1"); });
+    if (watchdog) app->PostToEventLoop([] { NotifySystemd("WATCHDOG=1"); });
   }
   LogInfo("stopping");
-  if (const Status status = app.Stop(); !status.ok()) {
+  if (const Status status = app->Stop(); !status.ok()) {
     LogError("stopped, but not all state was flushed: {}", status.message());
     return 1;
   }
+  const int exit_code = app->end_reason().empty() ? 0 : 1;
+  app.reset();  // "stopped" promises that the directory is closed
   LogInfo("stopped");
-  return app.end_reason().empty() ? 0 : 1;
+  return exit_code;
 }
 
 }  // namespace raftkv::server

@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <pthread.h>
 #include <sys/stat.h>
 
 #include <sstream>
@@ -101,7 +102,7 @@ std::shared_ptr<const Certificates> CertificateFiles::current() const {
 std::string CertificateFiles::Stamp() const {
   std::ostringstream stamp;
   for (const std::string& path : {cert_file_, key_file_, config_.ca_file, config_.crl_file}) {
-    struct stat file {};
+    struct stat file{};
     if (path.empty() || stat(path.c_str(), &file) != 0) file = {};
     stamp << file.st_dev << ' ' << file.st_ino << ' ' << file.st_size << ' ' << file.st_mtim.tv_sec
           << '.' << file.st_mtim.tv_nsec << ' ' << file.st_ctim.tv_sec << '.'
@@ -191,6 +192,7 @@ StatusOr<bool> CertificateFiles::Refresh() {
 
 void CertificateFiles::KeepFresh() {
   thread_ = std::thread([this] {
+    pthread_setname_np(pthread_self(), "certificates");
     std::string last_problem;
     std::unique_lock lock(mutex_);
     while (!stop_.wait_for(lock, kRefreshInterval, [this] { return stopping_; })) {

@@ -39,7 +39,7 @@ class NodeApiTest : public RaftLoopTest {
  protected:
   explicit NodeApiTest(int voters = 1, milliseconds timeout = seconds(30))
       : node_(dir_, voters, WithTimeout(timeout)),
-        readers_(1),
+        readers_(1, "reader"),
         api_(Options(), PartsOf(&node_, &readers_, /*event_loop=*/nullptr),
              {.room_bytes = [] { return 0; }}, {}) {}
   ~NodeApiTest() override { readers_.Stop(); }
@@ -255,7 +255,7 @@ class ReadThreadTest : public RaftLoopTest {
  protected:
   ReadThreadTest()
       : node_(dir_, /*voters=*/1, options_),
-        readers_(1),
+        readers_(1, "reader"),
         api_({}, PartsOf(&node_, &readers_, node_.event_loop()), {}, {}) {
     EXPECT_TRUE(Await(node_.Put("k", "1")).status.ok());
     node_.loop().ReadBarrier(

@@ -98,7 +98,7 @@ Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
 
 NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
                  Membership base)
-    : admin_(kAdminThreads),
+    : admin_(kAdminThreads, "admin"),
       alarms_(parts.store),
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
             parts.raft_loop, parts.event_loop, parts.readers),

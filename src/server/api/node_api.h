@@ -84,7 +84,7 @@ class NodeApi {
   void Snapshot(ServerCall* call);
 
   CallMetrics calls_;
-  WorkerPool local_events_{1};
+  WorkerPool local_events_{1, "local-events"};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
   Alarms alarms_;
   RequestPath path_;

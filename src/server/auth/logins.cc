@@ -42,7 +42,7 @@ Logins::Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt)
       // Tokens does not see the uses that RecentLogins answers, so the last one may be that late.
       tokens_(options_.token_ttl + RecentLogins::Period(1)),
       own_key_(RandomKey()),
-      workers_(kWorkers) {}
+      workers_(kWorkers, "logins") {}
 
 Logins::~Logins() { Stop(); }
 

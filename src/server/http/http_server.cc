@@ -120,7 +120,7 @@ HttpServer::HttpServer(std::vector<Socket> listeners, size_t body_max, const Htt
       answers_(0),
       taken_(0),
       streams_(streams),
-      threads_(kThreads),
+      threads_(kThreads, "http"),
       thread_([this] { Run(); }) {}
 
 HttpServer::~HttpServer() { Stop(std::chrono::system_clock::now()); }

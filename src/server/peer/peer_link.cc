@@ -1,5 +1,6 @@
 #include "server/peer/peer_link.h"
 
+#include <pthread.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -94,6 +95,7 @@ void PeerLink::OpenIfDue() {
   // A name server may take very long to answer, and nothing can interrupt the wait for it. So the
   // thread is not waited for either: it finds the link, or nothing if that is gone.
   std::thread([weak = weak_from_this(), url] {
+    pthread_setname_np(pthread_self(), "name-lookup");
     const std::vector<rpc::Address> found = rpc::LookUpName(url.host, url.port);
     const std::shared_ptr<PeerLink> link = weak.lock();
     if (link == nullptr) return;

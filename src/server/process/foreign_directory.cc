@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <set>
 
-#include "server/process/marker_file.h"
+#include "datadir/markers.h"
 
 namespace raftkv::server {
 namespace {
@@ -21,7 +21,7 @@ Status CheckNotForeign(const std::string& data_dir) {
   // A file or a pipe "db" is no node's; nor is a directory "member", which etcd has.
   std::error_code error;
   if (fs::is_directory(data_dir + "/db", error)) return Status::Ok();
-  for (const char* marker : {kMemberMarker, kRemovedMarker}) {
+  for (const char* marker : {datadir::kMemberMarker, datadir::kRemovedMarker}) {
     if (fs::is_regular_file(data_dir + "/" + marker, error)) return Status::Ok();
   }
   fs::directory_iterator it(data_dir, error);

@@ -1,5 +1,7 @@
 #include "server/snapshot/snapshot_receiver.h"
 
+#include <pthread.h>
+
 #include <deque>
 #include <filesystem>
 #include <utility>
@@ -161,6 +163,7 @@ void SnapshotReceiver::Expect(SnapshotReceiver* receiver, OpenCalls* open, Admit
 }
 
 void SnapshotReceiver::Run() {
+  pthread_setname_np(pthread_self(), "snapshot-in");
   std::vector<Mail> mail;
   while (mail_.Drain(&mail)) {
     for (Mail& item : mail) {

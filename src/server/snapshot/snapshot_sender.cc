@@ -1,5 +1,7 @@
 #include "server/snapshot/snapshot_sender.h"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -149,6 +151,7 @@ bool SnapshotSender::Abandoned() const {
 }
 
 void SnapshotSender::Run() {
+  pthread_setname_np(pthread_self(), "snapshot-out");
   while (true) {
     Request request;
     {

@@ -7,11 +7,11 @@
 #include "common/coding.h"
 #include "common/crc32c.h"
 #include "common/mutation.h"
+#include "datadir/open.h"
 #include "sim/machine/seams.h"
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/files/engine_files.h"
-#include "store/files/manifest_check.h"
 #include "store/files/wal_scanner.h"
 #include "store/records/command.h"
 #include "store/records/session_limits.h"
@@ -97,7 +97,7 @@ void SimNode::OrFail(const Status& status) {
 
 // --- Start and crash --------------------------------------------------------------------------
 
-// App::OpenDirectory, but for locks and marker files.
+// As server::OpenNodeDirectory, but without locks and marker files.
 Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
   store::EngineOptions engine = options_.engine;
   engine.path = kDatabase;
@@ -120,22 +120,15 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
   for (const char* leftover : {kSnapshotIn, kSnapshotOut}) {
     RAFTKV_RETURN_IF_ERROR(store::RemoveTree(leftover, &env_));
   }
-  RAFTKV_RETURN_IF_ERROR(store::CheckManifest(kDatabase, &env_));
-  RAFTKV_ASSIGN_OR_RETURN(const store::WalScan scan, store::ScanWalFiles(kDatabase, &env_));
-  engine.wal_recovery = scan.recovery;
-  RAFTKV_ASSIGN_OR_RETURN(process->engine, store::Engine::Open(engine));
+  RAFTKV_ASSIGN_OR_RETURN(datadir::Directory opened,
+                          datadir::Open({kDirectory, datadir::Purpose::kStart, engine}));
+  process->engine = std::move(opened.engine);
+  process->recovered = std::move(opened.recovered);
   return Status::Ok();
 }
 
 Status SimNode::Recover(Process* process) {
-  server::RecoveryOptions options;
-  options.data_dir = kDirectory;
-  options.fence_path = kFence;
-  options.cluster = kCluster;
-  options.node = id_;
-  options.env = &env_;
-  RAFTKV_ASSIGN_OR_RETURN(process->recovered, server::Recover(process->engine.get(), options));
-  server::Recovered& recovered = process->recovered;
+  datadir::Recovered& recovered = process->recovered;
   observer_->OnRecovered(*this, recovered.log, recovered.kv_store->applied());
   const bool writes = recovered.verdict.forgot_vote;
   if (writes) {
@@ -144,7 +137,7 @@ Status SimNode::Recover(Process* process) {
     observer_->OnWriting(*this, {task});
   }
   RAFTKV_RETURN_IF_ERROR(
-      server::BeginRun(process->engine.get(), options, clock_.micros, &recovered));
+      datadir::BeginRun(process->engine.get(), {kDirectory, &env_}, clock_.micros, &recovered));
   if (writes) observer_->OnSynced(*this, CheckLogIsDurable(process->engine.get()));
   process->watches =
       std::make_unique<WatchService>(options_.watch, recovered.kv_store.get(), rng_.Next());
@@ -364,7 +357,7 @@ void SimNode::WriteLog() {
   process_->log_queue.clear();
   observer_->OnWriting(*this, tasks);
   store::Engine* const engine = process_->engine.get();
-  server::Recovered& recovered = process_->recovered;
+  datadir::Recovered& recovered = process_->recovered;
   bool has_synced = false;
   rocksdb::WriteBatch batch;
   const auto sync = [&] {

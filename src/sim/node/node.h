@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "common/rng.h"
+#include "datadir/recovery.h"
 #include "raft/core.h"
-#include "server/replica/recovery.h"
 #include "server/replica/replica.h"
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
@@ -212,7 +212,7 @@ class SimNode : private server::ReplicaIo {
   struct Process {
     std::unique_ptr<store::Engine> engine;
     std::unique_ptr<store::BlobCollector> collector;
-    server::Recovered recovered;
+    datadir::Recovered recovered;
     std::unique_ptr<server::Replica> replica;
     std::unique_ptr<WatchService> watches;
     std::unique_ptr<LeaseService> leases;

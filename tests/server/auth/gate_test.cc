@@ -69,7 +69,7 @@ class WholeApiTest : public RaftLoopTest {
  protected:
   WholeApiTest()
       : node_(dir_, /*voters=*/1, options_),
-        readers_(1),
+        readers_(1, "reader"),
         logins_(std::in_place, CheapLogins()),
         api_(std::in_place, Options(), PartsOf(), Work(), Membership()) {
     node_.loop().SetFeatureLevel(store::kFeatureLevel);

@@ -20,8 +20,8 @@
 #include <gtest/gtest.h>
 
 #include "common/rng.h"
+#include "datadir/open.h"
 #include "store/engine/engine.h"
-#include "store/files/manifest_check.h"
 #include "store/files/wal_scanner.h"
 #include "store/kv_store.h"
 #include "tools/dump/child.h"
@@ -122,18 +122,8 @@ void CopyBase(const std::string& from, const std::string& to) {
   }
 }
 
-// As App does it.
 StatusOr<std::string> Start(const std::string& directory) {
-  store::EngineOptions options;
-  options.path = directory + "/db";
-  RAFTKV_RETURN_IF_ERROR(store::CheckManifest(options.path));
-  RAFTKV_ASSIGN_OR_RETURN(const store::WalScan scan, store::ScanWalFiles(options.path));
-  options.wal_recovery = scan.recovery;
-  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::Open(options));
-  wal::LogStore log(engine.get());
-  RAFTKV_ASSIGN_OR_RETURN(const wal::RecoveredLog recovered, log.Recover());
-  RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(engine.get()));
-  RAFTKV_RETURN_IF_ERROR(log.CheckApplied(state->applied().position, recovered));
+  RAFTKV_RETURN_IF_ERROR(datadir::Open({directory}).status());
   return std::string();
 }
 

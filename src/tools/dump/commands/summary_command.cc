@@ -9,6 +9,7 @@
 
 #include <rocksdb/metadata.h>
 
+#include "datadir/markers.h"
 #include "store/tables/auth_reader.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
@@ -172,7 +173,7 @@ std::string SummaryText(const Json& json) {
 // Without the database: what the files say from outside.
 Json ReadOutside(const std::string& path, const std::string& why) {
   std::string name;
-  std::getline(std::ifstream(path + "/" + kMemberMarker), name);
+  std::getline(std::ifstream(path + "/" + datadir::kMemberMarker), name);
   uint64_t tables = 0;
   uint64_t bytes = 0;
   std::error_code error;

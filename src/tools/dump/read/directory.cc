@@ -6,8 +6,8 @@
 #include <cstring>
 #include <optional>
 
+#include "datadir/open.h"
 #include "store/engine/directory_lock.h"
-#include "store/files/manifest_check.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools::dump {
@@ -54,13 +54,11 @@ StatusOr<std::unique_ptr<NodeDirectory>> NodeDirectory::Open(const std::string& 
   RAFTKV_RETURN_IF_ERROR(CheckStopped(path));
   std::unique_ptr<NodeDirectory> directory(new NodeDirectory());
   directory->path_ = path;
-  RAFTKV_RETURN_IF_ERROR(store::CheckManifest(directory->db_path()));
-  RAFTKV_ASSIGN_OR_RETURN(directory->scan_, store::ScanWalFiles(directory->db_path()));
-  store::EngineOptions options;
-  options.path = directory->db_path();
-  options.block_cache_bytes = kCacheBytes;
-  options.wal_recovery = directory->scan_.recovery;
-  RAFTKV_ASSIGN_OR_RETURN(directory->engine_, store::Engine::OpenReadOnly(options));
+  datadir::OpenOptions options{path, datadir::Purpose::kInspect};
+  options.engine.block_cache_bytes = kCacheBytes;
+  RAFTKV_ASSIGN_OR_RETURN(datadir::Directory opened, datadir::Open(options));
+  directory->scan_ = std::move(opened.scan);
+  directory->engine_ = std::move(opened.engine);
   return directory;
 }
 

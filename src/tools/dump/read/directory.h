@@ -10,11 +10,6 @@
 
 namespace raftkv::tools::dump {
 
-// The names of the marker files, which are next to the database in a data directory
-// (src/server/process/marker_file.h).
-inline constexpr char kMemberMarker[] = "member";
-inline constexpr char kRemovedMarker[] = "removed";
-
 // Gives read-only access to an opened data directory. Not thread-safe.
 class NodeDirectory {
  public:

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "datadir/markers.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 #include "store/files/wal_file_scan.h"
@@ -56,14 +57,14 @@ class FilesVerifier {
 
  private:
   void CheckMarkers() {
-    if (Exists(path_ + "/" + kRemovedMarker)) {
+    if (Exists(path_ + "/" + datadir::kRemovedMarker)) {
       Note("removed", "this member was removed from its cluster",
            "a start refuses, for good; the data is as whole as the rest of this report says");
     }
-    if (!Exists(path_ + "/" + kMemberMarker)) {
+    if (!Exists(path_ + "/" + datadir::kMemberMarker)) {
       Note("member", "the marker that says that the directory has belonged to a node is not there",
            "a start writes it again; it guards against a deleted database only");
-    } else if (!IsFile(path_ + "/" + kMemberMarker)) {
+    } else if (!IsFile(path_ + "/" + datadir::kMemberMarker)) {
       findings_->Damage(kFiles, {.file = "member"}, "it is not a file",
                         "a start fails, unable to write it");
     }

@@ -1,5 +1,4 @@
 // Recovers a node's state from its open database, and checks it against what the node has promised.
-// raftkvd and the simulator both start their nodes this way.
 #pragma once
 
 #include <memory>
@@ -14,13 +13,10 @@
 #include "wal/log_store.h"
 #include "wal/start_check.h"
 
-namespace raftkv::server {
+namespace raftkv::datadir {
 
 struct RecoveryOptions {
-  std::string data_dir;  // for messages
-  std::string fence_path;
-  ClusterId cluster;
-  NodeId node;
+  std::string data_dir;
   rocksdb::Env* env = nullptr;  // for the fence; as in store::EngineOptions
   std::stop_token stop;         // interrupts reading the log; the result is then kCancelled
 };
@@ -31,9 +27,12 @@ struct Recovered {
   std::unique_ptr<store::KvStore> kv_store;
   wal::RecoveredLog log;
   wal::StartVerdict verdict;
+  bool found_fence = false;
   // The index of the last log entry that changes users or roles, if the log has one.
   Index last_rights_change;
 
+  // Returns the last entry that is known to be committed. A start applies the log up to there.
+  Index ReplayTo() const;
   // Returns the state from which the core starts. Call it after BeginRun.
   raft::PersistentState StartingState() const;
 };
@@ -48,4 +47,4 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
 Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t now_us,
                 Recovered* recovered);
 
-}  // namespace raftkv::server
+}  // namespace raftkv::datadir

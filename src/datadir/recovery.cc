@@ -1,12 +1,17 @@
-#include "server/replica/recovery.h"
+#include "datadir/recovery.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "common/log.h"
 #include "store/records/command.h"
 
-namespace raftkv::server {
+namespace raftkv::datadir {
+
+Index Recovered::ReplayTo() const {
+  return std::max(kv_store->applied().position.index, std::min(log.hard_state.commit, log.last));
+}
 
 raft::PersistentState Recovered::StartingState() const {
   raft::PersistentState state = wal::StartingState(log, kv_store->applied().position);
@@ -23,11 +28,17 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
     }
   };
   RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_rights));
-  RAFTKV_ASSIGN_OR_RETURN(
-      const std::optional<wal::FenceRecord> fence,
-      wal::Fence::Read(options.fence_path, options.cluster, options.node, options.env));
+  const store::NodeIdentity& identity = engine->identity();
+  const StatusOr<std::optional<wal::FenceRecord>> fence = wal::Fence::Read(
+      options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node, options.env);
+  if (!fence.ok()) {
+    // Another node's fence, or one that is newer than the database, does not belong here.
+    const bool is_foreign = fence.status().code() == Code::kFailedPrecondition;
+    return is_foreign ? Status(Code::kCorruption, fence.status().message()) : fence.status();
+  }
+  recovered.found_fence = fence->has_value();
   RAFTKV_ASSIGN_OR_RETURN(recovered.verdict,
-                          wal::CheckStart(recovered.log, fence, options.node, options.data_dir));
+                          wal::CheckStart(recovered.log, *fence, identity.node, options.data_dir));
   RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store, store::KvStore::Open(engine));
   RAFTKV_RETURN_IF_ERROR(
       recovered.log_store->CheckApplied(recovered.kv_store->applied().position, recovered.log));
@@ -37,9 +48,11 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
 Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t now_us,
                 Recovered* recovered) {
   const wal::StartVerdict& verdict = recovered->verdict;
+  const store::NodeIdentity& identity = engine->identity();
   RAFTKV_ASSIGN_OR_RETURN(
-      recovered->fence, wal::Fence::Open(options.fence_path, options.cluster, options.node, now_us,
-                                         wal::EndOf(recovered->log), options.env));
+      recovered->fence,
+      wal::Fence::Open(options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node,
+                       now_us, wal::EndOf(recovered->log), options.env));
   if (verdict.forgot_vote) {
     LogWarning("the database forgot a vote: it is in term {}, this node was in term {}",
                recovered->log.hard_state.term.value(), verdict.hard_state.term.value());
@@ -56,4 +69,4 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
   return engine->MergeSmallLogTables();
 }
 
-}  // namespace raftkv::server
+}  // namespace raftkv::datadir

@@ -1,0 +1,333 @@
+#include "server/metrics/part_metrics.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "store/engine/state_size.h"
+
+namespace raftkv::server {
+namespace {
+
+const char* TaskName(UpkeepTask task) {
+  switch (task) {
+    case UpkeepTask::kFlush:
+      return "flush";
+    case UpkeepTask::kFlushLog:
+      return "flush_log";
+    case UpkeepTask::kCut:
+      return "cut";
+    case UpkeepTask::kSpace:
+      return "space";
+  }
+  return "";
+}
+
+// Returns the bytes written by flushes, and by compactions. RocksDB counts by level, in GiB. Level 0
+// has what flushes write, and what is merged within that level.
+std::pair<double, double> TableBytesWritten(store::Engine* engine,
+                                            rocksdb::ColumnFamilyHandle* family) {
+  std::map<std::string, std::string> stats;
+  if (!engine->db()->GetMapProperty(family, rocksdb::DB::Properties::kCFStats, &stats)) return {};
+  const auto bytes = [&stats](const std::string& name) {
+    const auto found = stats.find(name);
+    constexpr double kGiB = 1024.0 * 1024 * 1024;
+    return found == stats.end() ? 0 : std::strtod(found->second.c_str(), nullptr) * kGiB;
+  };
+  // Tables and blob files are counted apart.
+  const auto written = [&bytes](const std::string& level) {
+    return bytes("compaction." + level + ".WriteGB") + bytes("compaction." + level + ".WblobGB");
+  };
+  const double flushed = written("L0");
+  return {flushed, std::max(written("Sum") - flushed, 0.0)};
+}
+
+void SetQueueDepth(Metrics* out, const std::string& queue, size_t depth) {
+  out->SetGauge("raftkv_queue_depth", "Items that wait in a queue", depth, {{"queue", queue}});
+}
+
+void CollectRaft(Metrics* out, const RaftStatus& status) {
+  out->SetGauge("raftkv_raft_is_leader", "1 while this node leads",
+                status.role == raft::Role::kLeader ? 1 : 0);
+  for (const auto role : {raft::Role::kFollower, raft::Role::kPreCandidate, raft::Role::kCandidate,
+                          raft::Role::kLeader}) {
+    out->SetGauge("raftkv_raft_role", "1 for the role this node has, 0 for the others",
+                  status.role == role ? 1 : 0, {{"role", std::string(raft::RoleName(role))}});
+  }
+  out->SetGauge("raftkv_raft_has_leader", "1 while a leader is known",
+                status.leader.none() ? 0 : 1);
+  out->SetGauge(
+      "raftkv_raft_lost_acknowledged",
+      "1 while the log lacks entries that this node acknowledged: it does not stand for election",
+      status.lost_acknowledged ? 1 : 0);
+  out->SetGauge("raftkv_raft_term", "Current term", status.term.value());
+  out->SetGauge("raftkv_raft_commit_index", "Highest index known to be committed",
+                status.commit.value());
+  out->SetGauge("raftkv_raft_first_index", "First index in the log", status.first.value());
+  out->SetGauge("raftkv_raft_last_index", "Last index in the log", status.last.value());
+  out->SetGauge("raftkv_raft_durable_index", "Highest index known to be on this node's disk",
+                status.durable.value());
+  out->SetCounter("raftkv_raft_leader_changes_total", "Times a leader became known",
+                  status.leader_changes);
+  out->SetCounter("raftkv_raft_proposals_total", "Entries proposed by this node as leader",
+                  status.proposals);
+  out->SetCounter("raftkv_raft_proposals_failed_total",
+                  "Client writes that ended without a result from apply", status.proposals_failed);
+  out->SetGauge("raftkv_raft_proposals_pending", "Client writes that wait for their outcome",
+                status.proposals_pending);
+  out->SetCounter("raftkv_raft_forwarded_total", "Client writes sent on to the leader",
+                  status.forwarded);
+  out->SetCounter("raftkv_raft_reads_total", "Linearizable reads confirmed", status.reads);
+  out->SetCounter("raftkv_peer_batches_dropped_total",
+                  "Peer batches dropped because too many waited", status.peer_batches_dropped);
+  out->SetGauge("raftkv_log_entries", "Entries in the Raft log",
+                status.last.value() + 1 - status.first.value());
+  out->SetCounter("raftkv_log_cuts_total", "Times the beginning of the log was cut off",
+                  status.log_cuts);
+  out->SetCounter("raftkv_snapshots_installed_total", "Snapshots that took the place of this state",
+                  status.snapshots_installed);
+}
+
+Metrics::Source FollowerMetrics(const RaftLoop* loop) {
+  return [loop, gauges = std::vector<prometheus::Gauge*>()](Metrics* out) mutable {
+    auto& matches =
+        out->Gauges("raftkv_raft_peer_match_index", "Highest index a follower is known to hold");
+    // A former leader must not go on to report its followers.
+    for (prometheus::Gauge* gauge : std::exchange(gauges, {})) matches.Remove(gauge);
+    const RaftStatus status = loop->status();
+    for (const raft::PeerStatus& peer : status.peers) {
+      gauges.push_back(&matches.Add({{"peer", std::to_string(peer.id.value())}}));
+      gauges.back()->Set(peer.match.value());
+    }
+  };
+}
+
+}  // namespace
+
+void AddMetrics(Metrics* metrics, const RaftLoop* loop) {
+  metrics->Add([loop](Metrics* out) {
+    const RaftStatus status = loop->status();
+    CollectRaft(out, status);
+    out->SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
+                  loop->feature_level());
+    out->SetGauge("raftkv_raft_is_learner", "1 while this node has no vote", loop->votes() ? 0 : 1);
+    SetQueueDepth(out, "raft", loop->queue_depth());
+  });
+  metrics->Add(FollowerMetrics(loop));
+}
+
+void AddMetrics(Metrics* metrics, const LeaseLoop* loop) {
+  metrics->Add([loop](Metrics* out) {
+    const LeaseStats stats = loop->stats();
+    out->SetGauge("raftkv_leases", "Leases whose deadlines this node keeps; 0 unless it leads",
+                  stats.leases);
+    out->SetGauge("raftkv_leases_overdue", "Leases past their deadline that have yet to be deleted",
+                  stats.overdue);
+    out->SetCounter("raftkv_lease_renewals_total", "Renewals that this node granted as the leader",
+                    stats.renewals);
+    out->SetCounter("raftkv_leases_expired_total", "Leases that this node ended as the leader",
+                    stats.expired);
+  });
+}
+
+void AddMetrics(Metrics* metrics, const store::ApplyLoop* loop) {
+  metrics->Add([loop](Metrics* out) { SetQueueDepth(out, "apply", loop->queue_depth()); });
+}
+
+void AddMetrics(Metrics* metrics, const wal::LogWriter* writer) {
+  metrics->Add([writer](Metrics* out) {
+    const wal::LogWriterStats log = writer->stats();
+    out->SetCounter("raftkv_log_syncs_total", "Syncs of the Raft log", log.syncs);
+    out->SetCounter("raftkv_log_entries_total", "Entries written", log.entries);
+    out->SetCounter("raftkv_log_bytes_total", "Bytes of entries written", log.bytes);
+    SetQueueDepth(out, "log_writer", writer->queue_depth());
+  });
+}
+
+void AddMetrics(Metrics* metrics, const std::string& queue, const WorkerPool* pool) {
+  metrics->Add([queue, pool](Metrics* out) { SetQueueDepth(out, queue, pool->queue_depth()); });
+}
+
+void AddMetrics(Metrics* metrics, const SnapshotSender* sender) {
+  metrics->Add([sender](Metrics* out) {
+    const TransferStats sent = sender->stats();
+    out->SetCounter("raftkv_snapshots_sent_total", "Snapshots delivered to other members",
+                    sent.completed);
+    out->SetCounter("raftkv_snapshots_send_failed_total", "Snapshots that were not delivered",
+                    sent.failed);
+    out->SetCounter("raftkv_snapshot_sent_bytes_total", "Bytes of snapshots sent", sent.bytes);
+    out->SetCounter("raftkv_snapshot_send_seconds_total", "Time it took to deliver snapshots",
+                    sent.seconds);
+  });
+}
+
+void AddMetrics(Metrics* metrics, const SnapshotReceiver* receiver) {
+  metrics->Add([receiver](Metrics* out) {
+    const TransferStats received = receiver->stats();
+    out->SetCounter("raftkv_snapshots_received_total", "Snapshots received whole and verified",
+                    received.completed);
+    out->SetCounter("raftkv_snapshots_receive_failed_total", "Snapshots refused on the way",
+                    received.failed);
+    out->SetCounter("raftkv_snapshot_received_bytes_total", "Bytes of snapshots received",
+                    received.bytes);
+    out->SetCounter("raftkv_snapshot_receive_seconds_total", "Time it took to receive snapshots",
+                    received.seconds);
+  });
+}
+
+void AddMetrics(Metrics* metrics, store::KvStore* state) {
+  metrics->Add([state](Metrics* out) {
+    const store::AppliedRecord applied = state->applied();
+    out->SetGauge("raftkv_applied_index", "Index of the last entry applied",
+                  applied.position.index.value());
+    out->SetGauge("raftkv_revision", "Current revision of the store", applied.revision);
+    out->SetGauge("raftkv_compact_revision", "Reads below this revision are refused",
+                  applied.compact_revision);
+    out->SetGauge("raftkv_sessions", "Client sessions remembered", applied.sessions);
+    out->SetGauge("raftkv_sessions_max", "Client sessions remembered at most",
+                  applied.session_limits.sessions_max);
+    out->SetGauge("raftkv_session_ttl_seconds", "How long an idle client session is remembered",
+                  static_cast<double>(applied.session_limits.ttl_ms) / 1000);
+    const auto durable = state->DurableApplied();
+    out->SetGauge("raftkv_durable_applied_index",
+                  "Index up to which a crash now would need no replay",
+                  durable.ok() ? durable->position.index.value() : 0);
+    out->SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
+                  state->auth_stamp() == 0 ? 0 : 1);
+    out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
+                  state->auth()->revision());
+    out->SetCounter("raftkv_damaged_reads_total",
+                    "Reads that failed because stored data is damaged", state->damaged_reads());
+    double alarms[3] = {0, 0, 0};
+    for (const etcdserverpb::AlarmMember& alarm : state->Alarms()) {
+      if (alarm.alarm() >= 0 && alarm.alarm() < 3) ++alarms[alarm.alarm()];
+    }
+    for (const auto type : {etcdserverpb::NOSPACE, etcdserverpb::CORRUPT}) {
+      out->SetGauge("raftkv_alarms", "Alarms that are raised", alarms[type],
+                    {{"alarm", etcdserverpb::AlarmType_Name(type)}});
+    }
+  });
+}
+
+void AddMetrics(Metrics* metrics, store::Engine* engine) {
+  metrics->Add([engine](Metrics* out) {
+    for (auto* family : {engine->raft_meta(), engine->raft_log(), engine->kv().get()}) {
+      const auto size = [&](const std::string& what, const std::string& property) {
+        out->SetGauge("raftkv_rocksdb_bytes", "RocksDB sizes by column family",
+                      engine->IntProperty(family, property),
+                      {{"family", family->GetName()}, {"what", what}});
+      };
+      size("memtables", "rocksdb.cur-size-all-mem-tables");
+      size("sst", "rocksdb.total-sst-files-size");
+      size("blob", "rocksdb.total-blob-file-size");
+      size("live", "rocksdb.estimate-live-data-size");
+      size("pending_compaction", "rocksdb.estimate-pending-compaction-bytes");
+      size("table_readers", "rocksdb.estimate-table-readers-mem");
+      const auto [flushed, compacted] = TableBytesWritten(engine, family);
+      const std::string written = "raftkv_rocksdb_written_bytes_total";
+      const std::string help =
+          "Bytes of tables and blob files written to disk since the start, by cause";
+      out->SetCounter(written, help, flushed, {{"family", family->GetName()}, {"cause", "flush"}});
+      out->SetCounter(written, help, compacted,
+                      {{"family", family->GetName()}, {"cause", "compaction"}});
+    }
+    out->SetGauge("raftkv_rocksdb_block_cache_bytes", "Block cache in use",
+                  engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage"));
+    out->SetGauge("raftkv_disk_bytes", "SST, blob and WAL files on disk", engine->DiskBytes());
+  });
+}
+
+void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space) {
+  metrics->Add([engine, space](Metrics* out) {
+    out->SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
+                  space->free_bytes());
+    const store::StateSize size = store::MeasureState(engine);
+    out->SetGauge("raftkv_db_size_bytes", "Size of the applied state, without the Raft log",
+                  size.Bytes());
+    out->SetGauge("raftkv_db_size_in_use_bytes",
+                  "What a defragmentation would leave of it, estimated", size.BytesInUse());
+    out->SetGauge("raftkv_db_quota_bytes", "The size at which this member would raise NOSPACE",
+                  size.Bytes() + space->room_bytes());
+  });
+}
+
+void AddMetrics(Metrics* metrics, const Upkeep* upkeep) {
+  metrics->Add([upkeep](Metrics* out) {
+    const UpkeepStats stats = upkeep->stats();
+    out->SetCounter("raftkv_kv_flushes_total", "Planned flushes of the applied state",
+                    stats.flushes);
+    out->SetCounter("raftkv_log_flushes_total", "Planned flushes of the log, which free the WAL",
+                    stats.log_flushes);
+    out->SetCounter("raftkv_kv_flush_seconds_total", "Time maintenance spent in planned flushes",
+                    stats.flush_seconds);
+  });
+}
+
+void AddMetrics(Metrics* metrics, const ReplicaCheck* check) {
+  metrics->Add([check](Metrics* out) {
+    out->SetCounter("raftkv_replica_checks_total",
+                    "Comparisons of the members' data that were started", check->started());
+  });
+}
+
+void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats) {
+  metrics->Add([read_stats](Metrics* out) {
+    const WatchStats stats = read_stats();
+    out->SetGauge("raftkv_watch_streams", "Streams on which clients watch", stats.streams);
+    out->SetGauge("raftkv_watches", "Watches on these streams", stats.watches);
+    out->SetGauge("raftkv_watches_behind", "Watches that still have to get past events",
+                  stats.behind);
+    out->SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
+                  stats.event_bytes);
+    out->SetCounter("raftkv_watch_events_total", "Events sent to watches", stats.events);
+  });
+}
+
+void AddMetrics(Metrics* metrics, const Logins* logins) {
+  metrics->Add([logins](Metrics* out) {
+    out->SetCounter("raftkv_password_checks_total",
+                    "Passwords checked with bcrypt, which costs CPU time", logins->comparisons());
+  });
+}
+
+void AddMetrics(Metrics* metrics, const AuditLog* audit) {
+  metrics->Add([audit](Metrics* out) {
+    out->SetCounter("raftkv_audit_lines_dropped_total",
+                    "Lines of the audit log that were dropped because the disk was too slow",
+                    audit->dropped());
+  });
+}
+
+void AddMetrics(Metrics* metrics, const std::string& from, const ConnectionLimit* limit) {
+  metrics->Add([from, limit](Metrics* out) {
+    out->SetCounter("raftkv_connections_refused_total",
+                    "Connections closed at once, because too many files and connections were open",
+                    limit->refused(), {{"from", from}});
+  });
+}
+
+void AddMetrics(Metrics* metrics, const std::string& port, const tls::CertificateFiles* files) {
+  metrics->Add([port, files](Metrics* out) {
+    if (files == nullptr || files->current()->identity_pem.empty()) return;
+    out->SetGauge("raftkv_" + port + "_certificate_expiry_seconds",
+                  "When the certificate of this port expires, since 1970",
+                  UnixSeconds(files->current()->expiry));
+  });
+}
+
+prometheus::Histogram* UpkeepDurations(Metrics* metrics, UpkeepTask task) {
+  return metrics->Durations(
+      "raftkv_maintenance_duration_seconds",
+      "Time of one piece of upkeep; of a cut, how long the log writer was held up",
+      {{"task", TaskName(task)}});
+}
+
+void SetReplayMetrics(Metrics* out, uint64_t entries, double seconds) {
+  out->SetGauge("raftkv_replayed_entries", "Log entries applied again at this start", entries);
+  out->SetGauge("raftkv_replay_seconds", "Time from opening the store to having applied them",
+                seconds);
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,151 @@
+#include "server/node/front_ends.h"
+
+#include <algorithm>
+#include <functional>
+#include <future>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "common/log.h"
+#include "server/metrics/part_metrics.h"
+#include "server/peer/peer_hash.h"
+
+namespace raftkv::server {
+namespace {
+
+// The time for calls that came in while others used up the whole time of a stop.
+constexpr auto kLateCallsBound = std::chrono::milliseconds(100);
+
+// The time to answer a node that joins, which gives up after two seconds.
+constexpr auto kMembersTimeout = std::chrono::milliseconds(1500);
+
+}  // namespace
+
+FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descriptors,
+                     Member* member, NodeApi* api, Tokens* tokens, Metrics* metrics)
+    : options_(options),
+      member_(member),
+      api_(api),
+      tokens_(tokens),
+      metrics_(metrics),
+      peer_connections_("peer", descriptors.peers_end),
+      client_connections_("client", descriptors.clients_end) {
+  AddMetrics(metrics, "client", &client_connections_);
+  AddMetrics(metrics, "peer", &peer_connections_);
+}
+
+Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop) {
+  peer_service_ =
+      std::make_unique<PeerService>(options_.cluster_id, options_.id, HandlersForPeers());
+  RAFTKV_RETURN_IF_ERROR(peer_service_->Listen(options_.listen_peer_urls, event_loop,
+                                               &peer_connections_, certificates.peer_tls));
+  const tls::CertificateFiles* for_clients = certificates.client.own.get();
+  RAFTKV_ASSIGN_OR_RETURN(
+      http_api_, HttpApi::Start(options_, for_clients, api_, [this] { return metrics_->Text(); }));
+  RAFTKV_ASSIGN_OR_RETURN(
+      client_api_,
+      ClientApi::Start(options_, for_clients, api_->methods(), event_loop, &client_connections_,
+                       std::bind_front(&HttpApi::Take, http_api_.get())));
+  peer_service_->Start();
+  return Status::Ok();
+}
+
+PeerHandlers FrontEnds::HandlersForPeers() {
+  PeerHandlers handlers;
+  handlers.snapshots = member_->snapshot_receiver();
+  handlers.on_batch = [raft = &member_->raft_loop()](NodeId from, peer::v1::FrameBatch&& batch) {
+    raft->OnPeerBatch(from, std::move(batch));
+  };
+  handlers.members = std::bind_front(&FrontEnds::AnswerMembers, this);
+  handlers.token_uses = [this] { return tokens_->EncodeUses(Tokens::Clock::now()); };
+  handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
+    api_->maintenance().HashAt(
+        static_cast<int64_t>(revision), [this, done](Status status, store::KvStore::Hash&& hash) {
+          done(std::move(status), AnswerOf(hash, member_->state()->applied()));
+        });
+  };
+  // Reads the record now, because the event loop, which answers, must not wait for the disk.
+  StatusOr<std::unique_ptr<wal::FirstStart>> first =
+      wal::FirstStart::OfStarted(options_.data_dir + "/" + wal::kFirstStartFile);
+  if (first.ok()) {
+    first_start_ = *std::move(first);
+    handlers.first_start = [this](NodeId asker) { return first_start_->Answer(asker); };
+  } else {
+    // Without this handler, a member that starts for the first time is told that it has run before.
+    LogWarning("{}", first.status().message());
+  }
+  handlers.peer_urls = [this](NodeId member) -> std::vector<std::string> {
+    // Before the raft loop runs, its status has no membership.
+    const std::shared_ptr<const Membership> now = member_->raft_loop().status().membership;
+    const Membership& members = now != nullptr ? *now : member_->recovered().log.membership;
+    const auto info = members.info.find(member);
+    return info == members.info.end() ? std::vector<std::string>() : info->second.peer_urls;
+  };
+  handlers.on_contact = [this](NodeId from, const std::string& url) {
+    member_->transport().AddContact(from, url);
+  };
+  return handlers;
+}
+
+// Uses a linearizable read. A member with an empty directory may join only while it is a learner, and
+// a node that lags behind may not know yet that it was promoted.
+void FrontEnds::AnswerMembers(const PeerHandlers::MembersDone& done) {
+  const auto answer = [this, done](const Status& confirmed) {
+    if (!confirmed.ok()) {
+      done(confirmed);
+      return;
+    }
+    // The members' names are in the store, and the raft thread must not wait for the disk.
+    member_->readers().Post([this, done] { done(KnownCluster()); });
+  };
+  member_->raft_loop().ReadBarrier(answer, kMembersTimeout);
+}
+
+JoinedCluster FrontEnds::KnownCluster() const {
+  const RaftStatus status = member_->raft_loop().status();
+  JoinedCluster cluster;
+  cluster.cluster = options_.cluster_id;
+  cluster.self = options_.id;
+  cluster.leader = status.leader;
+  if (status.membership == nullptr) return cluster;
+  for (const etcdserverpb::Member& member : api_->cluster().Describe(*status.membership)) {
+    ClusterMember& out = cluster.members.emplace_back();
+    out.id = NodeId(member.id());
+    out.name = member.name();
+    out.peer_urls.assign(member.peerurls().begin(), member.peerurls().end());
+    out.learner = member.islearner();
+  }
+  // List removed members too, so that one that comes back with an empty directory finds out.
+  for (const NodeId id : status.membership->removed) {
+    const auto info = status.membership->info.find(id);
+    if (info == status.membership->info.end()) continue;
+    cluster.members.push_back(
+        {id, "", info->second.peer_urls, /*learner=*/false, /*removed=*/true});
+  }
+  return cluster;
+}
+
+void FrontEnds::StopServingClients(std::chrono::system_clock::time_point deadline) {
+  // A call may wait for something that will never come, such as a majority when all members stop at
+  // once. Stopping Raft answers it.
+  std::promise<void> finished;
+  std::thread answerer([this, deadline, done = finished.get_future()] {
+    if (done.wait_until(deadline + kLateCallsBound) == std::future_status::timeout) {
+      member_->FailRequests();
+    }
+  });
+  if (http_api_) http_api_->Stop(deadline);
+  if (client_api_) {
+    client_api_->Shutdown(std::max(deadline, std::chrono::system_clock::now() + kLateCallsBound));
+  }
+  finished.set_value();
+  answerer.join();
+}
+
+void FrontEnds::StopServingMembers() {
+  if (peer_service_) peer_service_->Shutdown();
+}
+
+}  // namespace raftkv::server

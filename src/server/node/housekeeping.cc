@@ -1,0 +1,225 @@
+#include "server/node/housekeeping.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "common/log.h"
+#include "server/metrics/part_metrics.h"
+#include "server/peer/peer_hash.h"
+#include "store/engine/merge_limiter.h"
+#include "wal/cut_entries.h"
+
+namespace raftkv::server {
+namespace {
+
+// How much of the log a member keeps while all others are up to date. It notices that one has stopped
+// or fallen behind before so much is written.
+constexpr uint64_t kIdleLogTailBytes = 16 << 20;
+// How much a start may have to read of the WAL, beside what it replays.
+constexpr uint64_t kLogFlushEntries = 10'000;
+constexpr uint64_t kLogFlushBytes = 64 << 20;
+
+UpkeepOptions OptionsForUpkeep(const ServerOptions& options) {
+  UpkeepOptions upkeep;
+  upkeep.flush = {options.replay_entries_max, options.replay_bytes_max,
+                  options.replay_ms_max * 1000};
+  upkeep.log_tail_entries = options.snapshot_catchup_entries;
+  upkeep.log_tail_bytes = options.snapshot_catchup_bytes;
+  upkeep.log_tail_bytes_idle = kIdleLogTailBytes;
+  upkeep.log_flush_entries = kLogFlushEntries;
+  upkeep.log_flush_bytes = kLogFlushBytes;
+  return upkeep;
+}
+
+}  // namespace
+
+Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi* api,
+                           Tokens* tokens, const Dialer& peers, Metrics* metrics)
+    : options_(options),
+      member_(member),
+      api_(api),
+      peers_(peers),
+      metrics_(metrics),
+      space_(options.free_space_reserve_bytes, HooksForSpace()),
+      upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
+      defragmenter_(member->engine(), member->state(),
+                    {options.defrag_rate_bytes, options.free_space_reserve_bytes},
+                    HooksForDefragmenter()),
+      replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
+                     HooksForReplicaCheck()),
+      auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
+      token_use_sync_(OptionsForTokenUses(), tokens) {
+  if (options.max_sessions || options.session_ttl_ms) {
+    session_limits_.emplace(options.max_sessions, options.session_ttl_ms, HooksForSessionLimits());
+  }
+  AddPeriodicJobs();
+  AddMetrics(metrics, &upkeep_);
+  AddMetrics(metrics, &replica_check_);
+  AddMetrics(metrics, member->engine(), &space_);
+}
+
+void Housekeeping::Start() {
+  upkeep_.Start();
+  if (!options_.auth.jwt) token_use_sync_.Start();
+  periodic_.Start();
+}
+
+void Housekeeping::Stop() {
+  stopping_ = true;
+  periodic_.Stop();
+  defragmenter_.Stop();
+  upkeep_.Stop();
+}
+
+void Housekeeping::OnApplied() {
+  if (session_limits_) session_limits_->OnApplied(member_->state()->applied());
+}
+
+void Housekeeping::AddPeriodicJobs() {
+  using Time = PeriodicJobs::Clock::time_point;
+  periodic_.Add([this, seconds = UpkeepDurations(metrics_, UpkeepTask::kSpace)](Time now) {
+    space_.Step(now);
+    seconds->Observe(std::chrono::duration<double>(PeriodicJobs::Clock::now() - now).count());
+  });
+  // The level also depends on configurations that are in the log and not applied yet.
+  periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
+  periodic_.Add([this](Time now) { replica_check_.Step(now); });
+  periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
+  periodic_.Add([this](Time now) { defragmenter_.Step(now); });
+  if (session_limits_) {
+    periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
+  }
+}
+
+SpaceWatchHooks Housekeeping::HooksForSpace() {
+  SpaceWatchHooks hooks;
+  hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
+  hooks.alarm_is_raised = [this] { return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE); };
+  hooks.change_alarm = [this](bool raise) {
+    api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
+  };
+  return hooks;
+}
+
+DefragmenterHooks Housekeeping::HooksForDefragmenter() {
+  DefragmenterHooks hooks;
+  hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
+  hooks.disk_is_full = [this] { return space_.level() == DiskSpace::kFull; };
+  hooks.on_rewritten = [this] { upkeep_.Tidy(); };
+  return hooks;
+}
+
+ReplicaCheckHooks Housekeeping::HooksForReplicaCheck() {
+  ReplicaCheckHooks hooks;
+  hooks.leads = [this] { return member_->raft_loop().status().role == raft::Role::kLeader; };
+  hooks.others = [this] {
+    std::set<NodeId> members = member_->raft_loop().status().membership->All();
+    members.erase(options_.id);
+    return members;
+  };
+  hooks.hash_own = [this]() -> StatusOr<HashKvAnswer> {
+    RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash hash,
+                            member_->state()->HashAt(0, [this] { return stopping_.load(); }));
+    return AnswerOf(hash, member_->state()->applied());
+  };
+  hooks.ask = [this](NodeId id, uint64_t revision) -> StatusOr<HashKvAnswer> {
+    const std::optional<Url> url = member_->transport().AddressOf(id);
+    if (!url) return Status(Code::kUnavailable, "its address is not known");
+    HashKvQuestion question{options_.cluster_id, options_.id, id, *url, revision};
+    question.dialer = peers_;
+    return AskHashKv(question, [this] { return stopping_.load(); });
+  };
+  hooks.raise_alarm = [this](NodeId id) {
+    api_->maintenance().ProposeAlarm(id, etcdserverpb::CORRUPT, /*raise=*/true);
+  };
+  hooks.post = [this](std::function<void()> work) { member_->background().Post(std::move(work)); };
+  return hooks;
+}
+
+SessionLimitsHooks Housekeeping::HooksForSessionLimits() {
+  SessionLimitsHooks hooks;
+  hooks.leads = [this] { return member_->leads_in(); };
+  hooks.propose = [this](const store::SessionLimits& limits, std::function<void(Status)> done) {
+    api_->maintenance().ProposeSessionLimits(limits, std::move(done));
+  };
+  hooks.warn = [](const std::string& warning) { LogWarning("{}", warning); };
+  return hooks;
+}
+
+AutoCompactorHooks Housekeeping::HooksForAutoCompactor() {
+  AutoCompactorHooks hooks;
+  hooks.leads = [this] { return member_->raft_loop().status().role == raft::Role::kLeader; };
+  hooks.revision = [this] { return static_cast<uint64_t>(member_->state()->revision()); };
+  hooks.compact = [this](uint64_t revision, const std::function<void(Status)>& done) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(static_cast<int64_t>(revision));
+    api_->kv().Compact(std::move(request), OwnContext(),
+                       [done](Status status, etcdserverpb::CompactionResponse&&) { done(status); });
+  };
+  return hooks;
+}
+
+UpkeepHooks Housekeeping::HooksForUpkeep() {
+  UpkeepHooks hooks;
+  hooks.applied = [this] { return member_->state()->applied().position.index; };
+  hooks.durable_applied = [this]() -> StatusOr<Index> {
+    RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord durable, member_->state()->DurableApplied());
+    return durable.position.index;
+  };
+  hooks.bytes_applied = [this] { return member_->raft_loop().bytes_applied(); };
+  hooks.apply_us = [this] { return member_->apply_loop().apply_cpu_us(); };
+  hooks.log_first = [this] { return member_->raft_loop().status().first; };
+  hooks.first_needed = [this] {
+    const RaftStatus status = member_->raft_loop().status();
+    // A follower may become the leader of a member that is behind.
+    if (status.role != raft::Role::kLeader) return std::max(status.first, status.held_by_all + 1);
+    return FirstNeeded(status.peers, status.first);
+  };
+  hooks.flush = [this] { return member_->engine()->FlushKv(); };
+  hooks.flush_log = [this] { return member_->engine()->FlushLog(); };
+  hooks.cut = [this](Index index) { member_->raft_loop().CutLog(index); };
+  hooks.deleted_to = [this] { return member_->log_writer().deleted_to(); };
+  // A member that is getting a snapshot will need the entries that follow it.
+  hooks.hold_cut = [this] { return member_->snapshot_sender().sending(); };
+  hooks.space = [this] { return space_.level(); };
+  hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
+    return limiter.FitTo(space_.free_bytes());
+  };
+  hooks.merge_away_cut = [this](Index first) {
+    // The merge may have to wait for others, and flushes must not wait with it.
+    member_->background().Post([this, first] {
+      if (stopping_) return;
+      const Status merged = wal::MergeAwayCutEntries(member_->engine(), first, space_.free_bytes());
+      if (!merged.ok()) LogError("{}", merged.message());
+    });
+  };
+  std::map<UpkeepTask, prometheus::Histogram*> durations;
+  for (const UpkeepTask task : {UpkeepTask::kFlush, UpkeepTask::kFlushLog}) {
+    durations[task] = UpkeepDurations(metrics_, task);
+  }
+  hooks.took = [durations](UpkeepTask task, double seconds) {
+    durations.at(task)->Observe(seconds);
+  };
+  return hooks;
+}
+
+TokenUseSync::Options Housekeeping::OptionsForTokenUses() {
+  TokenUseSync::Options options{options_.data_dir, options_.auth.token_ttl, options_.cluster_id,
+                                options_.id, peers_};
+  options.auth_is_on = [this] { return member_->state()->auth()->enabled(); };
+  options.other_members = [this] {
+    std::map<NodeId, Url> others;
+    for (const NodeId id : api_->cluster().AppliedConfiguration().All()) {
+      const std::optional<Url> url = member_->transport().AddressOf(id);
+      if (id != options_.id && url) others.emplace(id, *url);
+    }
+    return others;
+  };
+  return options;
+}
+
+}  // namespace raftkv::server

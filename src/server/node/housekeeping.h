@@ -1,0 +1,72 @@
+// Sets up the work that a node does by itself (server/upkeep), and connects it to the member and to
+// the API.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <optional>
+
+#include "common/status.h"
+#include "server/api/node_api.h"
+#include "server/config/options.h"
+#include "server/metrics/metrics.h"
+#include "server/net/dialer.h"
+#include "server/node/member.h"
+#include "server/upkeep/auto_compactor.h"
+#include "server/upkeep/defragmenter.h"
+#include "server/upkeep/periodic_jobs.h"
+#include "server/upkeep/replica_check.h"
+#include "server/upkeep/session_limits_request.h"
+#include "server/upkeep/space_watch.h"
+#include "server/upkeep/token_use_sync.h"
+#include "server/upkeep/upkeep.h"
+
+namespace raftkv::server {
+
+// One thread starts and stops it.
+class Housekeeping {
+ public:
+  // All arguments must outlive this object. `peers` connects to other members.
+  Housekeeping(const ServerOptions& options, Member* member, NodeApi* api, Tokens* tokens,
+               const Dialer& peers, Metrics* metrics);
+
+  void Start();
+  // Stops all work but the saving of token uses. May wait for a flush. Idempotent.
+  void Stop();
+  // Saves the uses of tokens a last time. Call it when no client is served any more. Idempotent.
+  void StopSavingTokenUses() { token_use_sync_.Stop(); }
+
+  // Runs on the apply thread after each batch.
+  void OnApplied();
+
+  Defragmenter& defragmenter() { return defragmenter_; }
+  const SpaceWatch& space() const { return space_; }
+
+ private:
+  SpaceWatchHooks HooksForSpace();
+  DefragmenterHooks HooksForDefragmenter();
+  ReplicaCheckHooks HooksForReplicaCheck();
+  AutoCompactorHooks HooksForAutoCompactor();
+  SessionLimitsHooks HooksForSessionLimits();
+  UpkeepHooks HooksForUpkeep();
+  TokenUseSync::Options OptionsForTokenUses();
+  void AddPeriodicJobs();
+
+  const ServerOptions& options_;
+  Member* const member_;
+  NodeApi* const api_;
+  const Dialer& peers_;
+  Metrics* const metrics_;
+  std::atomic<bool> stopping_{false};
+
+  SpaceWatch space_;
+  Upkeep upkeep_;
+  Defragmenter defragmenter_;
+  ReplicaCheck replica_check_;
+  AutoCompactor auto_compactor_;
+  std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing
+  TokenUseSync token_use_sync_;
+  PeriodicJobs periodic_;  // last, because its jobs use the others
+};
+
+}  // namespace raftkv::server

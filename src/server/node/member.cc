@@ -1,0 +1,224 @@
+#include "server/node/member.h"
+
+#include <functional>
+#include <future>
+#include <utility>
+
+#include "common/log.h"
+#include "common/random_id.h"
+#include "server/metrics/part_metrics.h"
+#include "server/node/node_directory.h"
+#include "server/snapshot/snapshot_store.h"
+
+namespace raftkv::server {
+namespace {
+
+constexpr size_t kReaderThreads = 2;
+
+std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
+                                     const datadir::Recovered& recovered) {
+  raft::Options raft_options;
+  raft_options.id = options.id;
+  raft_options.run = recovered.fence->run();
+  raft_options.heartbeat_ticks = 1;
+  raft_options.defer_commit = true;
+  raft_options.store_idle_commit = true;
+  raft_options.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
+  return std::make_unique<raft::Core>(raft_options, recovered.StartingState(), *recovered.log_store,
+                                      Rng(RandomId()));
+}
+
+RaftLoopOptions OptionsForRaft(const ServerOptions& options) {
+  RaftLoopOptions loop;
+  loop.tick = std::chrono::milliseconds(options.heartbeat_interval_ms);
+  loop.request_timeout = std::chrono::milliseconds(options.RequestTimeoutMs());
+  loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
+  loop.inflight_max = options.max_inflight_requests;
+  return loop;
+}
+
+LeaseMemberOptions OptionsForLeases(const ServerOptions& options) {
+  LeaseMemberOptions leases;
+  leases.election_timeout = std::chrono::milliseconds(options.election_timeout_ms);
+  leases.request_timeout = std::chrono::milliseconds(options.RequestTimeoutMs());
+  return leases;
+}
+
+SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options, const Dialer& dialer) {
+  SnapshotSenderOptions sender;
+  sender.cluster = options.cluster_id;
+  sender.self = options.id;
+  sender.advertise_url = options.initial_advertise_peer_urls[0].ToString();
+  sender.dialer = dialer;
+  sender.rate_bytes = options.snapshot_rate_bytes;
+  return sender;
+}
+
+std::function<void(uint64_t)> ObserveMicroseconds(prometheus::Histogram* seconds) {
+  return [seconds](uint64_t microseconds) {
+    seconds->Observe(static_cast<double>(microseconds) * 1e-6);
+  };
+}
+
+}  // namespace
+
+Member::Member(const ServerOptions& options, const datadir::Directory& data,
+               const PortCertificates& peer_certificates, rpc::EventLoop* event_loop,
+               Metrics* metrics, MemberListener* listener)
+    : options_(options),
+      data_(data),
+      event_loop_(event_loop),
+      metrics_(metrics),
+      listener_(listener),
+      apply_seconds_(metrics->Durations("raftkv_apply_duration_seconds",
+                                        "Time to apply one batch of committed entries")),
+      replay_from_(state()->applied().position.index),
+      replay_to_(recovered().ReplayTo()),
+      apply_loop_(state(), store::ApplyLoopOptions{}, std::bind_front(&Member::OnApplied, this)),
+      transport_(options.cluster_id, options.id, options.initial_cluster, event_loop,
+                 options.initial_advertise_peer_urls[0].ToString(),
+                 std::bind_front(&MemberListener::OnRemoved, listener),
+                 peer_certificates.to_show.get()),
+      readers_(kReaderThreads, "reader"),
+      background_(1, "background"),
+      raft_loop_(OptionsForRaft(options), MakeCore(options, recovered()), &transport_, &apply_loop_,
+                 HooksForRaft()),
+      log_writer_(engine(), recovered().log_store.get(), recovered().fence.get(),
+                  std::bind_front(&Member::OnSynced, this),
+                  ObserveMicroseconds(
+                      metrics->Durations("raftkv_log_sync_duration_seconds",
+                                         "Time of one batch write and fsync of the Raft log")),
+                  ObserveMicroseconds(UpkeepDurations(metrics, UpkeepTask::kCut))),
+      lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
+                  HooksForLeases()),
+      snapshot_sender_(OptionsForSnapshots(options, peer_certificates.dialer),
+                       StoreChunkSource(engine(), options.data_dir + "/" + kOutgoingSnapshotFolder),
+                       std::bind_front(&Transport::AddressOf, &transport_),
+                       std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
+  raft_loop_.SetLogWriter(&log_writer_);
+  SetReplayMetrics(metrics, replay_to_ - replay_from_, 0);
+  AddMetrics(metrics, &raft_loop_);
+  AddMetrics(metrics, &lease_loop_);
+  AddMetrics(metrics, state());
+  AddMetrics(metrics, engine());
+  AddMetrics(metrics, &log_writer_);
+  AddMetrics(metrics, &apply_loop_);
+  AddMetrics(metrics, "readers", &readers_);
+  AddMetrics(metrics, &snapshot_sender_);
+}
+
+RaftLoopHooks Member::HooksForRaft() {
+  RaftLoopHooks hooks;
+  hooks.role_changed = std::bind_front(&Member::OnRoleChange, this);
+  hooks.membership_changed = std::bind_front(&Transport::SetMembers, &transport_);
+  hooks.membership_committed = std::bind_front(&Member::OnMembershipCommitted, this);
+  hooks.installing = std::bind_front(&MemberListener::OnInstalling, listener_);
+  hooks.snapshot_wanted = [this](NodeId to, Term term, Index first_index) {
+    snapshot_sender_.Send(to, term, first_index);
+  };
+  hooks.removed = [this] { listener_->OnRemoved("its removal is committed"); };
+  hooks.lease_frame = [this](NodeId from, peer::v1::Frame&& frame) {
+    lease_loop_.OnFrame(from, std::move(frame));
+  };
+  return hooks;
+}
+
+LeaseLoopHooks Member::HooksForLeases() {
+  LeaseLoopHooks hooks;
+  hooks.read_only = std::bind_front(&MemberListener::IsReadOnly, listener_);
+  hooks.look_for_leader = std::bind_front(&MemberListener::LookForLeader, listener_);
+  return hooks;
+}
+
+Status Member::Start() {
+  lease_loop_.Start();
+  RAFTKV_ASSIGN_OR_RETURN(
+      snapshot_receiver_,
+      SnapshotReceiver::Start(options_.data_dir + "/" + kIncomingSnapshotFolder,
+                              StoreChunkSink(engine()),
+                              std::bind_front(&Member::OnSnapshotReceived, this)));
+  AddMetrics(metrics_, snapshot_receiver_.get());
+  return Status::Ok();
+}
+
+void Member::OnRoleChange(const raft::RoleChange& change) {
+  const bool leads = change.role == raft::Role::kLeader;
+  leads_in_term_ = leads ? change.term.value() : 0;
+  lease_loop_.OnRoleChange(change);
+  listener_->OnRoleChange(change);
+  if (!leads) snapshot_sender_.CancelAll();
+}
+
+// A removal counts only once it is committed. A member that is told of its removal stops for good,
+// and an uncommitted one may yet be undone.
+void Member::OnMembershipCommitted(const Membership& membership) {
+  listener_->OnMembershipCommitted(membership);
+  for (const NodeId id : membership.removed) snapshot_sender_.Cancel(id);
+}
+
+void Member::OnSynced(std::span<raft::AppendTask> tasks) {
+  // Send votes and acknowledgements from this thread. The raft thread would only delay them.
+  for (const raft::AppendTask& task : tasks) transport_.Send(task.after_sync);
+  raft_loop_.OnAppended(tasks.back().seq);
+}
+
+void Member::OnApplied(Index applied, uint64_t microseconds) {
+  apply_seconds_->Observe(static_cast<double>(microseconds) * 1e-6);
+  raft_loop_.OnApplied(applied);
+  listener_->OnApplied();
+  if (replay_to_ > replay_from_ && applied >= replay_to_) {
+    const double seconds =
+        std::chrono::duration<double>(RaftLoop::Clock::now() - replay_start_).count();
+    LogInfo("replayed entries={} seconds={:.3f}", replay_to_ - replay_from_, seconds);
+    SetReplayMetrics(metrics_, replay_to_ - replay_from_, seconds);
+    replay_from_ = replay_to_;
+  }
+}
+
+void Member::OnSnapshotReceived(NodeId from, Term term, raft::SnapshotMeta snapshot) {
+  const auto drop = [this, id = snapshot.id] {
+    const Status dropped = engine()->DropStagedKv(id);
+    if (!dropped.ok()) LogError("{}", dropped.message());
+  };
+  raft_loop_.OnSnapshotReady(from, term, std::move(snapshot), [this, drop](bool taken) {
+    // Dropping a column family writes the MANIFEST, and the raft thread must not wait for that.
+    if (!taken) background_.Post(drop);
+  });
+}
+
+void Member::HandLeadershipOn(std::chrono::milliseconds timeout) {
+  const RaftStatus raft = raft_loop_.status();
+  if (raft.role != raft::Role::kLeader || raft.membership->voters.size() < 2) return;
+  auto moved = std::make_shared<std::promise<Status>>();
+  raft_loop_.TransferLeadership(NodeId(),
+                                [moved](const Status& status) { moved->set_value(status); });
+  std::future<Status> future = moved->get_future();
+  if (future.wait_for(timeout) != std::future_status::ready) {
+    LogWarning("nobody has taken over leadership yet: the others will elect a leader");
+    return;
+  }
+  LogInfo("handed leadership on: {}", future.get().ToString());
+}
+
+void Member::StopReceivingSnapshots() {
+  if (snapshot_receiver_) snapshot_receiver_->Stop();
+}
+
+void Member::FailRequests() {
+  lease_loop_.Stop();
+  raft_loop_.Stop();
+}
+
+// Each part stops before those that it passes work to.
+void Member::Stop() {
+  StopReceivingSnapshots();
+  snapshot_sender_.Stop();
+  FailRequests();
+  log_writer_.Stop();
+  apply_loop_.Stop();
+  readers_.Stop();
+  background_.Stop();
+  transport_.Stop();
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,121 @@
+// Runs one member of a cluster: Raft, the log writer, the loops that apply entries and keep leases,
+// the links to other members, and snapshots. It serves no client by itself.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "common/status.h"
+#include "common/worker_pool.h"
+#include "datadir/open.h"
+#include "rpc/event_loop.h"
+#include "server/config/options.h"
+#include "server/loop/lease_loop.h"
+#include "server/loop/raft_loop.h"
+#include "server/metrics/metrics.h"
+#include "server/net/port_certificates.h"
+#include "server/peer/transport.h"
+#include "server/snapshot/snapshot_receiver.h"
+#include "server/snapshot/snapshot_sender.h"
+#include "store/apply_loop.h"
+#include "wal/log_writer.h"
+
+namespace raftkv::server {
+
+// Connects a Member to the parts that are built on it. No function may block.
+class MemberListener {
+ public:
+  virtual ~MemberListener() = default;
+
+  // These three run on the raft thread, after Member::StartRaft.
+  virtual void OnRoleChange(const raft::RoleChange& change) = 0;
+  virtual void OnMembershipCommitted(const Membership& membership) = 0;
+  // Reports that a snapshot is about to replace the applied state.
+  virtual void OnInstalling(const raft::SnapshotMeta& snapshot) = 0;
+
+  // Runs on the apply thread after each batch.
+  virtual void OnApplied() = 0;
+  // Reports that the cluster has removed this member. May run more than once, on any thread.
+  virtual void OnRemoved(const std::string& reason) = 0;
+
+  // These two are the LeaseLoopHooks. They run on the lease thread, after Member::Start.
+  virtual bool IsReadOnly() = 0;
+  virtual void LookForLeader() = 0;
+};
+
+// One thread starts and stops it. The parts that it hands out are thread-safe.
+class Member {
+ public:
+  // Creates the member on a directory whose start is recorded. All arguments must outlive it.
+  Member(const ServerOptions& options, const datadir::Directory& data,
+         const PortCertificates& peer_certificates, rpc::EventLoop* event_loop, Metrics* metrics,
+         MemberListener* listener);
+
+  // Starts everything but Raft. The event loop must run from here until Stop has returned.
+  Status Start();
+  // Takes part in the cluster. Call it once the servers listen.
+  void StartRaft() { raft_loop_.Start(event_loop_); }
+
+  // If this member leads, asks another one to take over, and waits for that until `timeout`.
+  void HandLeadershipOn(std::chrono::milliseconds timeout);
+  // Stops the snapshot that is being received, and takes no other.
+  void StopReceivingSnapshots();
+  // Stops Raft and leases, and fails every request that waits for them.
+  void FailRequests();
+  // Stops all threads. Idempotent.
+  void Stop();
+
+  const datadir::Recovered& recovered() const { return data_.recovered; }
+  store::Engine* engine() const { return data_.engine.get(); }
+  store::KvStore* state() const { return data_.recovered.kv_store.get(); }
+  store::ApplyLoop& apply_loop() { return apply_loop_; }
+  Transport& transport() { return transport_; }
+  WorkerPool& readers() { return readers_; }
+  // Returns the one thread for slow work that can wait, such as hashes and comparisons.
+  WorkerPool& background() { return background_; }
+  RaftLoop& raft_loop() { return raft_loop_; }
+  LeaseLoop& lease_loop() { return lease_loop_; }
+  SnapshotSender& snapshot_sender() { return snapshot_sender_; }
+  SnapshotReceiver* snapshot_receiver() { return snapshot_receiver_.get(); }  // null before Start
+  wal::LogWriter& log_writer() { return log_writer_; }
+  // Returns the term in which this member leads, or none. Takes no lock.
+  Term leads_in() const { return Term(leads_in_term_); }
+
+ private:
+  RaftLoopHooks HooksForRaft();
+  LeaseLoopHooks HooksForLeases();
+
+  void OnRoleChange(const raft::RoleChange& change);
+  void OnMembershipCommitted(const Membership& membership);
+  void OnSynced(std::span<raft::AppendTask> tasks);
+  void OnApplied(Index applied, uint64_t microseconds);
+  void OnSnapshotReceived(NodeId from, Term term, raft::SnapshotMeta snapshot);
+
+  const ServerOptions& options_;
+  const datadir::Directory& data_;
+  rpc::EventLoop* const event_loop_;
+  Metrics* const metrics_;
+  MemberListener* const listener_;
+  prometheus::Histogram* const apply_seconds_;
+  std::atomic<uint64_t> leads_in_term_{0};
+
+  // The entries that this start replays, and when it began; for the log and the metrics.
+  Index replay_from_;
+  const Index replay_to_;
+  const RaftLoop::Clock::time_point replay_start_ = RaftLoop::Clock::now();
+
+  store::ApplyLoop apply_loop_;
+  Transport transport_;
+  WorkerPool readers_;
+  WorkerPool background_;
+  RaftLoop raft_loop_;
+  wal::LogWriter log_writer_;
+  LeaseLoop lease_loop_;
+  SnapshotSender snapshot_sender_;
+  std::unique_ptr<SnapshotReceiver> snapshot_receiver_;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,33 @@
+// Opens what secures a node: the certificates of its ports, and what it needs for logins.
+#pragma once
+
+#include <memory>
+
+#include "common/status.h"
+#include "server/auth/audit_log.h"
+#include "server/auth/logins.h"
+#include "server/config/options.h"
+#include "server/metrics/metrics.h"
+#include "server/net/connection_acceptor.h"
+#include "server/net/port_certificates.h"
+
+namespace raftkv::server {
+
+struct NodeCertificates {
+  PortCertificates client;  // for clients, HTTP and metrics
+  PortCertificates peer;
+  AcceptorTls peer_tls;  // for whoever listens at the peer URLs
+};
+
+struct Authentication {
+  std::unique_ptr<AuditLog> audit;  // null: there is none
+  std::unique_ptr<Logins> logins;
+};
+
+// Reads the certificates, and warns of URLs that don't use them. Errors name the file.
+StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metrics* metrics);
+
+// Opens the audit log, and reads the keys for tokens. `options` must hold the node's real id.
+StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, Metrics* metrics);
+
+}  // namespace raftkv::server
