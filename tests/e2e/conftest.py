@@ -1,5 +1,6 @@
 """Fixtures: clusters that are always cleaned up, deadlines, and logs of what failed."""
 
+import contextlib
 import faulthandler
 import itertools
 import os
@@ -13,10 +14,12 @@ import sys
 import pytest
 from harness import cluster as cluster_module
 from harness.auth import secrets
-from harness.cluster import ETCD, REPO, Cluster
+from harness.cluster import ETCD, REPO, STEADY, Cluster
+from harness.sanitizers import patient
 
 _KEEP_DIR = pathlib.Path(os.environ.get("RAFTKV_E2E_LOGS", REPO / "build/e2e-logs"))
 _DEADLINE_S = 60
+_BUSY_FACTOR = 3  # deadlines are given for an idle machine, and suites run side by side
 _test_numbers = itertools.count(1)
 
 
@@ -47,7 +50,7 @@ def pytest_runtest_protocol(item):
     """A test that hangs fails in time to clean up: ctest's own timeout would not let it."""
     marker = item.get_closest_marker("deadline")
     previous = signal.signal(signal.SIGALRM, _deadline_passed)
-    signal.setitimer(signal.ITIMER_REAL, marker.args[0] if marker else _DEADLINE_S)
+    signal.setitimer(signal.ITIMER_REAL, patient(_BUSY_FACTOR * (marker.args[0] if marker else _DEADLINE_S)))
     yield
     signal.setitimer(signal.ITIMER_REAL, 0)
     signal.signal(signal.SIGALRM, previous)
@@ -97,8 +100,9 @@ def make_cluster(request):
         return made[-1]
 
     yield make
-    for cluster in made:
-        _close(request, cluster)
+    with contextlib.ExitStack() as closing:  # closes all, also if closing one fails
+        for cluster in made:
+            closing.callback(_close, request, cluster)
 
 
 @pytest.fixture
@@ -110,7 +114,7 @@ def three(make_cluster):
 @pytest.fixture(scope="module")
 def cluster(request):
     """Three ready nodes for all tests of a module that do them no harm."""
-    cluster = Cluster(3, heartbeat_ms=50, election_ms=500)
+    cluster = Cluster(3, **STEADY)
     try:
         yield cluster.start()
     finally:

@@ -11,6 +11,7 @@ import etcd3
 import grpc
 import pytest
 from harness.client import error_of, op_put
+from harness.cluster import Cluster
 from harness.lease import Leases, Renewals
 from harness.wait import wait_until
 
@@ -23,13 +24,19 @@ def fails(expected, call, *args, **kwargs):
     assert error_of(call, *args, **kwargs) == expected
 
 
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(3, heartbeat_ms=50, election_ms=500) as cluster:
+        yield cluster.start()
+
+
 @pytest.fixture
 def leases(client):
     return Leases(client)
 
 
-def gone_after(client, key, since, timeout_s=10):
-    wait_until(lambda: client.get(key) is None, f"{key} is gone", timeout_s)
+def gone_after(client, key, since, timeout_s=15):
+    wait_until(lambda: client.get(key) is None, f"{key} is gone", timeout_s, poll_s=0.01)
     return time.monotonic() - since
 
 
@@ -195,12 +202,12 @@ def test_a_new_leader_gives_the_full_ttl(make_cluster, prefix):
     cluster = make_cluster(3).start()
     leader = cluster.leader()
     leases = Leases(cluster.others(leader)[0].client)
-    lease = leases.grant(4).ID
+    lease = leases.grant(5).ID
     leases.client.put(prefix, b"", lease=lease)
-    wait_until(lambda: leases.time_to_live(lease).TTL < 1, "3 s are over")
+    wait_until(lambda: leases.time_to_live(lease).TTL < 2, "3 s are over")
     leader.kill()
     killed = time.monotonic()
-    assert 4 <= gone_after(leases.client, prefix, killed) < 8
+    assert 5 <= gone_after(leases.client, prefix, killed) < 9
 
 
 @raftkv_only
@@ -273,14 +280,14 @@ def test_streams_end_without_a_leader_and_at_a_stop(make_cluster):
     with (Renewals(Leases(others[0].client), metadata=(("hasleader", "true"),)) as strict,
           Renewals(Leases(others[0].client)) as patient):
         assert strict.renew(lease).TTL == patient.renew(lease).TTL == 60
+        killed = time.monotonic()
         leader.kill()
         others[1].kill()
-        killed = time.monotonic()
         with pytest.raises(grpc.RpcError) as error:
             next(strict.answers)
         assert (error.value.code(), error.value.details()) == (Code.UNAVAILABLE,
                                                                "etcdserver: no leader")
-        assert 0.4 < time.monotonic() - killed < 3
+        assert 2 < (time.monotonic() - killed) / (cluster.election_ms / 1000) < 15
         others[1].start().wait_ready()
         assert patient.renew(lease).TTL == 60
         others[0].stop()

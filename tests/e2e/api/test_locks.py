@@ -7,7 +7,9 @@ import threading
 import grpc
 import pytest
 from harness.client import RpcFailed, error_of
+from harness.cluster import STEADY
 from harness.lease import Leases
+from harness.sanitizers import patient
 from harness.services import Service
 from harness.wait import wait_until
 
@@ -88,7 +90,7 @@ def test_waiters_own_the_lock_in_turn(cluster, client, locks, name):
     for number in range(5):
         assert owners.empty()
         locks.Unlock(key=key)
-        owner, key = owners.get(timeout=10)
+        owner, key = owners.get(timeout=patient(10))
         assert owner == number
     locks.Unlock(key=key)
     for thread in threads:
@@ -200,15 +202,15 @@ def test_observing_an_election(cluster, client, elections, name):
     thread = threading.Thread(target=observe)
     thread.start()
     a = elections.Campaign(name=name, lease=grant(client), value=b"a").leader
-    assert seen.get(timeout=10) == b"a"
+    assert seen.get(timeout=patient(10)) == b"a"
     for value in (b"a1", b"a2", b"a3"):
         elections.Proclaim(leader=a, value=value)
-        assert seen.get(timeout=10) == value
+        assert seen.get(timeout=patient(10)) == value
     b = elections.start("Campaign", name=name, lease=grant(client), value=b"b")
     queued(client, name, 2)
     assert seen.empty()
     elections.Resign(leader=a)
-    assert seen.get(timeout=10) == b"b"
+    assert seen.get(timeout=patient(10)) == b"b"
     elections.Resign(leader=b.result().leader)
     answers.cancel()
     thread.join()
@@ -217,7 +219,7 @@ def test_observing_an_election(cluster, client, elections, name):
 
 @raftkv_only
 def test_a_waiter_keeps_its_place_when_its_node_stops(make_cluster, name):
-    cluster = make_cluster(3).start()
+    cluster = make_cluster(3, **STEADY).start()
     leader = cluster.leader()
     node, other = cluster.others(leader)
     client = leader.client

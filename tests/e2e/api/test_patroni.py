@@ -17,7 +17,7 @@ if patroni.missing():
 import psycopg2  # noqa: E402 (comes with Patroni)
 
 # The leader's lease ends ttl seconds after its last renewal.
-TAKE_OVER_S = patroni.TIMES["ttl"] + 5
+TAKE_OVER_S = patroni.TIMES["ttl"] + 15
 
 
 class Writer(threading.Thread):
@@ -85,13 +85,13 @@ def test_no_confirmed_row_is_lost(pair):
     writer = Writer(pair.dsn)
     writer.start()
     try:
-        writer.wait_for(first, 5)
+        writer.wait_for(first, 15)
         first.kill()
         writer.wait_for(second, TAKE_OVER_S)
 
         first.start()
         assert pair.wait_paired() == (second, first)
-        writer.wait_for(second, 5)
+        writer.wait_for(second, 15)
         pair.cluster.leader().kill()
         second.kill()
         writer.wait_for(first, TAKE_OVER_S)

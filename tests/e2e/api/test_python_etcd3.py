@@ -69,7 +69,7 @@ def test_suite(make_cluster, suite, tmp_path):
     report = tmp_path / "report.xml"
     done = run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p",
-         "harness.etcd3_suite", f"--junitxml={report}", "tests"], cwd=suite, timeout=280,
+         "harness.etcd3_suite", f"--junitxml={report}", "tests"], cwd=suite, timeout=800,
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "PYTHONPATH": str(_E2E_DIR),
              "PYTHON_ETCD_HTTP_URL": f"http://{cluster.nodes[0].address}",
              "TEST_ETCD_VERSION": "v3.5.0"})

@@ -336,7 +336,7 @@ def test_time_to_live(cluster, node, prefix):
     lease = created.headers["x-raftkv-lease"]
     assert curl(cluster.leader(), "GET", path).headers["x-raftkv-lease"] == lease
     assert listing(node, prefix=prefix)["kvs"][0]["lease"] == lease
-    wait_until(lambda: curl(node, "GET", path).status == 404, "the key has gone", 10)
+    wait_until(lambda: curl(node, "GET", path).status == 404, "the key has gone", 10, poll_s=0.02)
     assert time.monotonic() - begin >= 2
 
 

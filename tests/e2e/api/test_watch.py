@@ -12,11 +12,12 @@ import pytest
 from harness.background import Background
 from harness.client import Client, RpcFailed, op_delete, op_put, prefix_end
 from harness.cluster import Cluster
+from harness.sanitizers import SANITIZED
 from harness.watch import (NODELETE, NOPUT, PUT, WatchStream, end_of, shape)
 
 raftkv_only = pytest.mark.raftkv_only
 _MIB = 1 << 20
-_PROGRESS_S = 0.5
+_PROGRESS_S = 4 if SANITIZED else 1.5  # a test must make several calls between two ticks
 
 
 @pytest.fixture(scope="module")
@@ -461,7 +462,7 @@ def test_periodic_progress(client, stream, prefix):
     # One that starts in the past, and finds nothing there.
     old = stream.create(prefix + b"quiet", progress_notify=True, start_revision=first).watch_id
     revision = put(client, b"elsewhere")
-    responses = [stream.next(1.1 * _PROGRESS_S + 0.5) for _ in range(2)]
+    responses = [stream.next(2 * _PROGRESS_S) for _ in range(2)]
     assert {response.watch_id for response in responses} == {0, old}
     for response in responses:
         assert response.header.revision == revision and not response.events

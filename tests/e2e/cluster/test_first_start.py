@@ -5,6 +5,7 @@ import shutil
 import time
 
 import pytest
+from harness.cluster import RESTLESS
 from harness.tools import id_text, member_id, raftkvctl
 from harness.wait import wait_until
 
@@ -102,7 +103,7 @@ def test_a_new_cluster_waits_for_all_of_its_members(make_cluster):
 @pytest.mark.deadline(100)
 def test_members_killed_during_the_first_start_come_back(make_cluster):
     for round_number in range(10):
-        cluster = make_cluster(3)
+        cluster = make_cluster(3, **RESTLESS)  # so that the first election is among the moments
         for node in cluster.nodes:
             node.start()
         victim = cluster.nodes[round_number % 3]

@@ -19,8 +19,8 @@ from harness.workload import Workload
 
 pytestmark = pytest.mark.raftkv_only
 
-# A node ends within 2 s of a signal. The rest is for a busy machine.
-_STOP_BOUND_S = 2.5
+# A node ends within 2 s of a signal, which test_process.py checks. The rest is for a busy machine.
+_STOP_BOUND_S = 4
 
 
 def run_raftkvd(*command, timeout_s=20, user=None):
@@ -87,7 +87,7 @@ def test_a_stopping_leader_hands_leadership_on(make_cluster):
     cluster.leader(rest, timeout_s=10)
     took = time.monotonic() - begin
     assert old.process.wait(_STOP_BOUND_S) == 0
-    assert took < 1.5, f"a new leader took {took:.2f} s"
+    assert took < 2.5, f"a new leader took {took:.2f} s"
     assert rest[0].client.get(b"k") == b"v"
     old.drop_client()
     old.start().wait_ready()

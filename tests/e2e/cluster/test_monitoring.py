@@ -11,7 +11,7 @@ import pytest
 from harness.auth import PASSWORD, outcome, secure
 from harness.certificates import Authority
 from harness.clock import SHIM, set_clock
-from harness.cluster import REPO, spawn
+from harness.cluster import REPO, STEADY, spawn
 from harness.ports import free_port
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
@@ -110,7 +110,7 @@ def test_doctor_and_top_follow_failures(three):
 
 @pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim")
 def test_doctor_examines_other_machines_with_tls_and_a_login(make_cluster, tmp_path):
-    cluster, ca = make_cluster(3, heartbeat_ms=100, election_ms=1000), Authority(tmp_path / "ca")
+    cluster, ca = make_cluster(3, **STEADY, bcrypt_cost=4), Authority(tmp_path / "ca")
     n1, n2, n3 = cluster.nodes
     own = ca.issue("client")
     cluster.credentials = ca.credentials(own)
@@ -126,7 +126,7 @@ def test_doctor_examines_other_machines_with_tls_and_a_login(make_cluster, tmp_p
 
 
 def test_a_login_is_not_passed_on_without_tls(make_cluster, tmp_path):
-    cluster, ca = make_cluster(2, heartbeat_ms=100, election_ms=1000), Authority(tmp_path / "ca")
+    cluster, ca = make_cluster(2, **STEADY, bcrypt_cost=4), Authority(tmp_path / "ca")
     secure(cluster.start())
     node = cluster.nodes[0]
     node.stop()

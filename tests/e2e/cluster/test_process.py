@@ -20,7 +20,8 @@ from harness.wait import wait_until
 pytestmark = pytest.mark.raftkv_only
 
 # A node ends within 2 s of a signal. The rest is for a busy machine.
-_STOP_BOUND_S = 2.5
+_STOP_BOUND_S = 4
+_QUIET_STOP_BOUND_S = 2.5
 
 
 def stops_in_time(node, number=signal.SIGTERM):
@@ -143,6 +144,7 @@ def test_a_backup_by_a_program_without_streams_is_whole(make_cluster):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=lambda n: n.name)
+@pytest.mark.quiet  # the stop may take 1 s
 def test_a_stop_while_it_joins(make_cluster, number):
     """Members that take the connection and never answer."""
     node = make_cluster(1).nodes[0]
@@ -155,6 +157,7 @@ def test_a_stop_while_it_joins(make_cluster, number):
         assert stops_in_time(node, number) < 1
 
 
+@pytest.mark.quiet  # it checks the promised 2 s
 def test_a_stop_before_the_start_is_finished(make_cluster):
     """The disk does not answer while the directory is made."""
     library = BIN_DIR.parent / "tests/e2e/libhang_sync.so"
@@ -167,7 +170,7 @@ def test_a_stop_before_the_start_is_finished(make_cluster):
         node.own_environment = {"LD_PRELOAD": str(library), "HANG_SYNC": str(hangs)}
         node.start()
         wait_until(lambda: "starting" in node.log_text(), "it starts", 10)
-        stops_in_time(node)
+        assert stops_in_time(node) < _QUIET_STOP_BOUND_S
     assert "ending now" in node.log_text()
     # Nothing is half done for good.
     node.start().wait_ready()
@@ -208,6 +211,7 @@ def test_a_stop_of_a_leader_whose_peers_do_not_answer(make_cluster):
     assert others[0].client.get(b"k") in (b"v", b"perhaps")
 
 
+@pytest.mark.quiet  # each stop may take 1.5 s, with its flush
 def test_a_healthy_cluster_stops_cleanly_and_soon(three):
     for i in range(200):
         three.nodes[i % 3].client.put(b"k/%d" % i, b"x" * 1000)

@@ -6,12 +6,13 @@ import time
 
 import pytest
 from harness.client import Client, RpcFailed, grpc
-from harness.cluster import BIN_DIR
+from harness.cluster import BIN_DIR, STEADY
 from harness.http import call, key_path
 from harness.wait import wait_until
 
 # What a request that finds no quorum may be told: it waited in vain.
 _NO_QUORUM = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+_ELECTION_S = STEADY["election_ms"] / 1000
 
 
 def put_anywhere(nodes, key, value, timeout_s=15.0):
@@ -37,9 +38,9 @@ def leadership(cluster):
 
 def test_no_election_while_the_leader_lives(make_cluster):
     """A quiet cluster keeps its leader and term for many election timeouts."""
-    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500).start()
+    cluster = make_cluster(3, **STEADY).start()
     before = leadership(cluster)
-    deadline = time.monotonic() + 3.0
+    deadline = time.monotonic() + 6 * _ELECTION_S
     while time.monotonic() < deadline:
         for node in cluster.nodes:
             status = node.status()
@@ -207,14 +208,14 @@ def test_a_leader_cut_off_acknowledges_and_serves_nothing(make_cluster, mode):
 @pytest.mark.raftkv_only
 def test_a_follower_cut_off_disturbs_nobody(make_cluster):
     """Pre-vote (thesis 9.6): coming back with a restless election timer changes no term."""
-    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500, proxied=True).start()
+    cluster = make_cluster(3, **STEADY, proxied=True).start()
     before = leadership(cluster)
     leader = cluster[before[0]]
     follower = cluster.others(leader)[0]
     cluster.network.isolate([follower.name])
     wait_until(lambda: follower.status().leader == 0,
                lambda: f"{follower} misses its leader; {cluster.describe()}")
-    deadline = time.monotonic() + 2.0  # several of its election timeouts
+    deadline = time.monotonic() + 4 * _ELECTION_S
     while time.monotonic() < deadline:
         leader.client.put(b"k", b"v")
         assert follower.status().raftTerm == before[1], "it raised its term while cut off"
@@ -231,13 +232,13 @@ def test_a_follower_cut_off_disturbs_nobody(make_cluster):
 @pytest.mark.raftkv_only
 def test_a_follower_that_hears_nothing_but_speaks(make_cluster):
     """A link cut one way: its pre-votes arrive, and nobody who hears the leader grants them."""
-    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500, proxied=True).start()
+    cluster = make_cluster(3, **STEADY, proxied=True).start()
     before = leadership(cluster)
     leader = cluster[before[0]]
     follower = cluster.others(leader)[0]
     cluster.network.links[leader.name, follower.name].cut()
     wait_until(lambda: follower.status().leader == 0, f"{follower} misses its leader")
-    deadline = time.monotonic() + 2.0
+    deadline = time.monotonic() + 4 * _ELECTION_S
     while time.monotonic() < deadline:
         leader.client.put(b"k", b"v")
         assert leader.status().raftTerm == before[1], cluster.describe()
@@ -271,13 +272,13 @@ def test_a_leader_that_speaks_but_hears_nothing(make_cluster):
 @pytest.mark.raftkv_only
 def test_no_link_between_two_followers(make_cluster):
     """Both reach the leader, not each other: nothing is wrong, and nobody may think so."""
-    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500, proxied=True).start()
+    cluster = make_cluster(3, **STEADY, proxied=True).start()
     before = leadership(cluster)
     leader = cluster[before[0]]
     a, b = cluster.others(leader)
     cluster.network.links[a.name, b.name].cut()
     cluster.network.links[b.name, a.name].cut()
-    deadline = time.monotonic() + 2.0
+    deadline = time.monotonic() + 4 * _ELECTION_S
     while time.monotonic() < deadline:
         for node in cluster.nodes:
             node.client.put(b"k", node.name.encode())

@@ -4,6 +4,7 @@ import random
 import time
 
 import pytest
+from harness.cluster import RESTLESS
 from harness.filler import Filler, first_index
 from harness.wait import wait_until
 from harness.workload import Workload
@@ -51,7 +52,7 @@ def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
 @pytest.mark.deadline(110)
 def test_kills_in_the_middle_of_a_snapshot(make_cluster):
     # A slow transfer, so that there is a middle.
-    cluster = make_cluster(3, **_SMALL_LOG, snapshot_rate_bytes=3 << 20).start()
+    cluster = make_cluster(3, **RESTLESS, **_SMALL_LOG, snapshot_rate_bytes=3 << 20).start()
     follower = cluster.follower()
     rest = cluster.others(follower)
     with Filler(rest, keys=1500) as filler:
@@ -113,7 +114,7 @@ def test_disk_size_levels_off_under_overwrite(make_cluster):
 
 @pytest.mark.deadline(90)
 def test_history_stays_linearizable_across_snapshots(make_cluster):
-    cluster = make_cluster(3, snapshot_catchup_entries=10, replay_entries_max=50,
+    cluster = make_cluster(3, **RESTLESS, snapshot_catchup_entries=10, replay_entries_max=50,
                            memtable_bytes=1 << 16).start()
     rng = random.Random(3)
     with Workload(cluster, 3) as workload:

@@ -2,6 +2,8 @@
 
 import threading
 
+from harness.sanitizers import patient
+
 
 class Background:
     """Runs calls, each (function, arguments...), in threads of their own until the end of the with.
@@ -21,5 +23,5 @@ class Background:
     def __exit__(self, *_):
         self._stop.set()
         for thread in self._threads:
-            thread.join(30)
+            thread.join(patient(30))
             assert not thread.is_alive(), "a thread is stuck"

@@ -14,13 +14,14 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import grpc  # noqa: E402
 from etcd3 import etcdrpc as rpc  # noqa: E402
 from harness.messages import messages_of  # noqa: E402
+from harness.sanitizers import patient  # noqa: E402
 
 _OPTIONS = {
     "grpc.max_receive_message_length": -1,
     "grpc.max_send_message_length": -1,
     # A restarted node must be found again at once.
     "grpc.initial_reconnect_backoff_ms": 20,
-    "grpc.min_reconnect_backoff_ms": 2000,  # in fact: how long one attempt may take
+    "grpc.min_reconnect_backoff_ms": patient(2000),  # in fact: how long one attempt may take
     "grpc.max_reconnect_backoff_ms": 100,
     # A call is sent once: what a retry does is for the tests to decide.
     "grpc.enable_retries": 0,
@@ -75,7 +76,7 @@ def prefix_end(prefix):
 class Client:
     """Calls one node. Every call raises RpcFailed on an error."""
 
-    def __init__(self, address, timeout_s=5.0, options=(), credentials=None):
+    def __init__(self, address, timeout_s=patient(5.0), options=(), credentials=None):
         self.address = address
         self.timeout_s = timeout_s
         self.metadata = ()  # goes with every call
@@ -151,7 +152,7 @@ class Client:
         request = rpc.CompactionRequest(revision=revision, physical=physical)
         return self.call(self._kv.Compact, request, timeout_s)
 
-    def status(self, timeout_s=2.0):
+    def status(self, timeout_s=patient(2.0)):
         return self.call(self._maintenance.Status, rpc.StatusRequest(), timeout_s)
 
     def members(self):

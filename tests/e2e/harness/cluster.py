@@ -11,12 +11,14 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 
 from harness.client import Client, RpcFailed, prefix_end
 from harness.links import Network
 from harness.ports import free_port
+from harness.sanitizers import SANITIZED, patient, reports_in, with_report_files
 from harness.wait import wait_until
 
 REPO = pathlib.Path(__file__).resolve().parents[3]
@@ -26,7 +28,13 @@ ETCD = os.environ.get("RAFTKV_E2E_ETCD")
 # Clusters that exist now, so that a failure can be reported with their logs.
 live_clusters = []
 
-_STOP_TIMEOUT_S = 20.0
+# Timeouts for Cluster. With its default ones a leader outlasts the usual delays of a busy machine.
+# For tests that assert that the leader stays, and clusters that many tests share:
+STEADY = {"heartbeat_ms": 100, "election_ms": 1000}
+# For tests that take an election at any time, and want many:
+RESTLESS = {"heartbeat_ms": 20, "election_ms": 200}
+
+_STOP_TIMEOUT_S = patient(20.0)
 _LOG_TAIL_BYTES = 6000
 
 
@@ -151,8 +159,8 @@ class Node:
         command = self.command(**override)
         if self.open_files:
             command = ["prlimit", "--nofile=%d:%d" % self.open_files, "--", *command]
-        self.process = spawn(command, self.log_path,
-                             env={**os.environ, **self.own_environment})
+        environment = with_report_files({**os.environ, **self.own_environment}, self.cluster.dir, self.name)
+        self.process = spawn(command, self.log_path, env=environment)
         self.paused = False
         return self
 
@@ -187,7 +195,7 @@ class Node:
         self.signal(signal.SIGCONT)
         self.paused = False
 
-    def http_get(self, path, timeout_s=2.0):
+    def http_get(self, path, timeout_s=patient(5.0)):
         """(status, body) of a plain GET; (None, reason) when nobody answers."""
         connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=timeout_s)
         try:
@@ -210,7 +218,7 @@ class Node:
                    f"{self.http_get('/readyz')}", timeout_s)
         return self
 
-    def status(self, timeout_s=2.0):
+    def status(self, timeout_s=patient(5.0)):
         return self.cluster.note_leader(self.client.status(timeout_s))
 
     def metric(self, name):
@@ -235,7 +243,7 @@ class Node:
 class Cluster:
     """Nodes n1..nN that know each other. Use as a context manager, or call close()."""
 
-    def __init__(self, size=3, heartbeat_ms=20, election_ms=200, proxied=False, etcd=ETCD,
+    def __init__(self, size=3, heartbeat_ms=50, election_ms=500, proxied=False, etcd=ETCD,
                  **extra_flags):
         self.etcd = etcd  # the program to run in place of raftkvd, or None
         self.binary = etcd or BIN_DIR / "raftkvd"
@@ -270,8 +278,15 @@ class Cluster:
         return next(node for node in self.nodes if node.name == name)
 
     def close(self, keep_data=False):
-        """Ends every process and removes the data. Safe to call twice."""
-        self.kill()
+        """Ends every process and removes the data. Safe to call twice.
+
+        Fails if a sanitizer has reported anything."""
+        try:
+            problems = self._stop_for_sanitizers() if SANITIZED and not self.etcd else []
+        finally:
+            self.kill()
+        if self in live_clusters and not self.etcd:
+            problems += reports_in(self.dir)
         if self.network:
             self.network.close()
             self.network = None
@@ -279,6 +294,27 @@ class Cluster:
             live_clusters.remove(self)
         if not keep_data:
             shutil.rmtree(self.dir, ignore_errors=True)
+        if problems:
+            # pytest shows only the first error of a teardown, but all of its output.
+            print(*problems, sep="\n", file=sys.stderr)
+            raise AssertionError("\n".join(problems))
+
+    def _stop_for_sanitizers(self):
+        """Stops the nodes that run, so that stopping and leaks are checked. Returns what went wrong."""
+        running = [node for node in self.nodes if node.running]
+        for node in running:
+            node.resume()
+            node.signal(signal.SIGTERM)
+        problems = []
+        for node in running:
+            try:
+                code = node.process.wait(_STOP_TIMEOUT_S)
+            except subprocess.TimeoutExpired:
+                problems.append(f"{node} did not end on SIGTERM:\n{node.log_tail()}")
+                continue
+            if code not in (0, -signal.SIGTERM):  # one that has only just started has no handler yet
+                problems.append(f"{node} ended with code {code} on SIGTERM:\n{node.log_tail()}")
+        return problems
 
     # Growing and shrinking (not through proxies).
 

@@ -14,7 +14,7 @@ etcd3.client = functools.partial(etcd3.client, host=_url.hostname, port=_url.por
 
 # Newer versions of hypothesis refuse the fixtures that the suite has, and each example starts
 # etcdctl twice. The suite's own settings are added to these.
-settings.register_profile("raftkv", max_examples=10, suppress_health_check=list(HealthCheck))
+settings.register_profile("raftkv", max_examples=10, deadline=None, suppress_health_check=list(HealthCheck))
 settings.load_profile("raftkv")
 
 

@@ -6,6 +6,7 @@ import http.client
 import json
 
 from harness.http import reply_of
+from harness.sanitizers import patient
 
 
 def b64(data):
@@ -20,7 +21,7 @@ def _request(node, path, body, headers, method, timeout_s):
     return connection
 
 
-def ask(node, path, body=None, headers=None, method="POST", timeout_s=10):
+def ask(node, path, body=None, headers=None, method="POST", timeout_s=patient(10)):
     """Sends a request (`body`: an object, or text as it is) and returns the whole answer."""
     with contextlib.closing(_request(node, path, body, headers, method, timeout_s)) as connection:
         return reply_of(connection.getresponse())
@@ -38,7 +39,7 @@ class Stream:
     """An answer of any number of messages. Use as a context manager."""
 
     def __init__(self, node, path, body, headers=None):
-        self._connection = _request(node, path, body, headers, "POST", timeout_s=10)
+        self._connection = _request(node, path, body, headers, "POST", timeout_s=patient(10))
         self._response = self._connection.getresponse()
         assert self._response.status == 200, reply_of(self._response)
 

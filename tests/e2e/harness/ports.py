@@ -13,6 +13,7 @@ import tempfile
 
 _EPHEMERAL_RANGE = "/proc/sys/net/ipv4/ip_local_port_range"
 _LOWEST = 12000
+_HIGHEST = 19999  # raftkv-torture draws from the ports above, and does not see our claims
 _taken = set()
 _random = random.Random()  # not seeded by tests: two runs at a time must not draw the same ports
 # Byte N of this file is locked by the process that was given port N, until that process ends.
@@ -23,9 +24,9 @@ _claims = os.open(f"{tempfile.gettempdir()}/raftkv-e2e-ports-{os.getuid()}.lock"
 def _highest():
     try:
         with open(_EPHEMERAL_RANGE, encoding="ascii") as file:
-            return min(32767, int(file.read().split()[0]) - 1)
+            return min(_HIGHEST, int(file.read().split()[0]) - 1)
     except OSError:
-        return 32767
+        return _HIGHEST
 
 
 def is_free(port):

@@ -4,6 +4,8 @@ import contextlib
 import socket
 import threading
 
+from harness.sanitizers import patient
+
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 3, 4, 6, 8
 END_STREAM, END_HEADERS = 1, 4
 
@@ -66,7 +68,7 @@ class RawGrpc:
     def ping(self):
         """Waits until the node has read all that was sent."""
         self.send(frame(PING, bytes(8), 0))
-        assert self._pongs.acquire(timeout=20), "the node does not answer a ping"
+        assert self._pongs.acquire(timeout=patient(20)), "the node does not answer a ping"
 
     def _read(self):
         with contextlib.suppress(OSError), self._socket.makefile("rb") as file:

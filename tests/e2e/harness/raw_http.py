@@ -3,15 +3,18 @@
 import socket
 import struct
 
+from harness.sanitizers import patient
+from harness.sockets import unread_bytes
 from harness.wait import wait_until
 
 
 class RawConnection:
     """A connection to a node's HTTP port."""
 
-    def __init__(self, node, timeout_s=10.0):
+    def __init__(self, node, timeout_s=patient(10.0)):
         self.socket = socket.create_connection(("127.0.0.1", node.http_port), timeout=timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._ports = node.http_port, self.socket.getsockname()[1]
         self._input = b""
 
     def __enter__(self):
@@ -21,7 +24,7 @@ class RawConnection:
         self.close()
 
     def close(self):
-        """Leaves nothing behind: thousands of connections that linger would slow _all_read down."""
+        """Leaves nothing behind: thousands of connections that linger would use up the ports."""
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.socket.close()
 
@@ -41,14 +44,7 @@ class RawConnection:
             wait_until(self._all_read, "the node has read what was sent", 5, poll_s=0.0005)
 
     def _all_read(self):
-        own, node = (port[1] for port in (self.socket.getsockname(), self.socket.getpeername()))
-        ends = f":{node:04X}", f":{own:04X}"
-        with open("/proc/net/tcp", encoding="ascii") as table:
-            for line in table:
-                fields = line.split()
-                if fields[1].endswith(ends[0]) and fields[2].endswith(ends[1]):
-                    return fields[4].endswith(":00000000")  # bytes that nobody has read yet
-        return True
+        return unread_bytes(*self._ports) == 0
 
     def _more(self):
         try:

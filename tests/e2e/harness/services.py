@@ -2,6 +2,7 @@
 
 from harness.client import RpcFailed, grpc
 from harness.messages import messages_of
+from harness.sanitizers import patient
 
 
 class Service:
@@ -14,7 +15,7 @@ class Service:
         self.client = client
         self.name = name
 
-    def start(self, method, timeout_s=20, **fields):
+    def start(self, method, timeout_s=patient(20), **fields):
         call, request = self._prepare(self.client.channel.unary_unary, method, fields)
         return call.future(request, timeout=timeout_s, metadata=self.client.metadata)
 
@@ -28,7 +29,7 @@ class Service:
         return make_call(path, request.SerializeToString, response.FromString), request(**fields)
 
     def __getattr__(self, method):
-        def call(timeout_s=20, **fields):
+        def call(timeout_s=patient(20), **fields):
             try:
                 return self.start(method, timeout_s, **fields).result()
             except grpc.RpcError as error:

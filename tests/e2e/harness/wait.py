@@ -2,23 +2,28 @@
 
 import time
 
+from harness.sanitizers import patient
+
 
 class WaitTimeout(AssertionError):
     """The condition did not become true in time."""
 
 
-def wait_until(condition, what, timeout_s=15.0, poll_s=0.01):
+def wait_until(condition, what, timeout_s=15.0, poll_s=None):
     """Calls `condition` until it returns something true, and returns that.
 
     `what` completes the sentence "timed out waiting until ...". It may be a function, called only
-    on failure, to say what was last seen.
+    on failure, to say what was last seen. Without `poll_s`, the pauses between calls grow from 10
+    to 100 ms, so that a long wait leaves the processor to others.
     """
-    deadline = time.monotonic() + timeout_s
+    timeout_s = patient(timeout_s)
+    begin = time.monotonic()
     while True:
         result = condition()
         if result:
             return result
-        if time.monotonic() >= deadline:
+        waited_s = time.monotonic() - begin
+        if waited_s >= timeout_s:
             text = what() if callable(what) else what
             raise WaitTimeout(f"timed out after {timeout_s:g} s waiting until {text}")
-        time.sleep(poll_s)
+        time.sleep(min(max(waited_s / 10, 0.01), 0.1) if poll_s is None else poll_s)

@@ -12,7 +12,7 @@ from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD
                           enable, log_in, log_in_root, outcome, remove_users, token_of)
 from harness.background import Background
 from harness.client import op_delete, op_put, op_range, op_txn
-from harness.cluster import Cluster
+from harness.cluster import STEADY, Cluster
 from harness.lease import Leases, Renewals
 from harness.services import Service
 from harness.wait import wait_until
@@ -26,7 +26,7 @@ NOT_ALLOWED = "3 invalid auth management"
 
 @pytest.fixture(scope="module")
 def cluster():
-    with Cluster(3, heartbeat_ms=50, election_ms=500, bcrypt_cost=4) as cluster:
+    with Cluster(3, **STEADY, bcrypt_cost=4) as cluster:
         yield cluster.start()
 
 

@@ -111,7 +111,8 @@ def test_no_secret_is_written_down(make_cluster):
     secure(cluster)
     passwords, tokens = use_secrets(cluster)
     tokens.append(cluster.metadata[0][1])
-    shown = {"ps": subprocess.run(["ps", "axww"], capture_output=True, check=True).stdout}
+    pids = ",".join(str(node.process.pid) for node in cluster.nodes)
+    shown = {"ps": subprocess.run(["ps", "ww", "-p", pids], capture_output=True, check=True).stdout}
     for node in cluster.nodes:
         shown[f"metrics of {node}"] = node.http_get("/metrics")[1]
     # What a killed node leaves is not compressed yet.

@@ -1,5 +1,6 @@
 """TLS on the client port, as the clients that people have use it, and as strangers try to."""
 
+import concurrent.futures
 import json
 import os
 import select
@@ -52,7 +53,7 @@ def etcdctl(node, ca, certificate, *words):
     own = [f"--cert={certificate.cert}", f"--key={certificate.key}"] if certificate else []
     return subprocess.run(
         ["etcdctl", f"--endpoints=https://{node.address}", f"--cacert={ca.cert}", *own,
-         "--command-timeout=3s", *words],
+         "--command-timeout=5s", *words],
         capture_output=True, text=True, timeout=20, check=False)
 
 
@@ -172,8 +173,11 @@ def test_who_must_not_come_in(start, ca, tmp_path):
                               maximum_version=ssl.TLSVersion.TLSv1_2), (protocol, certificate)
     assert etcdctl(node, ca, friend, "put", "a", "1").returncode == 0
     assert curl(node, ca, friend).returncode == 0
-    for certificate in (None, stranger, revoked, elsewhere):
-        assert etcdctl(node, ca, certificate, "put", "a", "2").returncode != 0
+    unwelcome = (None, stranger, revoked, elsewhere)
+    with concurrent.futures.ThreadPoolExecutor(len(unwelcome)) as pool:  # each tries until its timeout
+        tries = list(pool.map(lambda certificate: etcdctl(node, ca, certificate, "put", "a", "2"), unwelcome))
+    assert all(done.returncode != 0 for done in tries), tries
+    for certificate in unwelcome:
         assert curl(node, ca, certificate).returncode != 0
     with grpc_client(node, ca, friend) as client:
         assert client.get(b"a") == b"1"
@@ -314,9 +318,11 @@ def test_silent_connections_hold_up_nobody(start, ca):
             start_of_round = time.monotonic()
             greet(node, ca, me, GRPC)
             greet(node, ca, me, HTTPS)
-            client.put(b"a", b"1")
+            client.put(b"a", b"1", timeout_s=10)
             took.append(time.monotonic() - start_of_round)
-        assert max(took) < 2, took
+            time.sleep(0.05)
+        # A client that had to wait for the silent ones would wait for their 10 s to end.
+        assert max(took) < 6, took
     assert len(closed.poll(0)) < len(silent), "slow clients get their time"
     wait_until(lambda: len(closed.poll(0)) == len(silent),
                lambda: f"all are closed; {len(closed.poll(0))} are", 15)

@@ -125,8 +125,8 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
         restart_each(use_https)
     workload.check_cluster(cluster, rng)
     assert not any(takes_plain(node) for node in cluster.nodes)
-    # An election takes 0.2 to 0.4 s here, and this machine has other things to do as well.
-    assert pause.seconds < 3
+    # An election takes 0.5 to 1 s here, and this machine has other things to do as well.
+    assert pause.seconds < 5
 
 
 def test_a_member_with_anothers_certificate_is_refused(make_cluster, ca):

@@ -146,6 +146,7 @@ def kv_bytes(node):
 
 
 @pytest.mark.deadline(90)
+@pytest.mark.quiet  # no write may take 1 s, and the whole defragmentation takes little more
 def test_defrag_gives_space_back_while_writes_go_on(make_cluster):
     election_ms = 1000
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=election_ms,
@@ -187,7 +188,7 @@ def test_defrag_outlives_a_client_that_gives_up(make_cluster):
         node.client.put(b"k/%04d" % i, random.Random(i).randbytes(4000))
     raftkvctl([node], "defrag")  # what is in memory goes to the lowest level, for the next to pace
     with pytest.raises(RpcFailed) as caught:
-        node.client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout_s=0.5)
+        node.client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout_s=1.5)
     assert caught.value.code == grpc.StatusCode.DEADLINE_EXCEEDED
     assert node.log_text().count("defragmented pieces=") == 1
     wait_until(lambda: node.log_text().count("defragmented pieces=") == 2, "it goes on", 30)

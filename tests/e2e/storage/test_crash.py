@@ -10,6 +10,7 @@ import random
 import time
 
 import pytest
+from harness.cluster import RESTLESS
 from harness.workload import Workload
 
 _SEEDS = [int(os.environ["RAFTKV_SEED"])] if "RAFTKV_SEED" in os.environ else [1, 2, 3, 4, 5, 6]
@@ -70,7 +71,7 @@ def test_nothing_acknowledged_is_lost(seed, make_cluster):
           "/usr/bin/python3 -m pytest tests/e2e/storage/test_crash.py")
     rng = random.Random(seed)
     # A small memtable makes flushes happen, so that restarts replay from all kinds of positions.
-    cluster = make_cluster(3, memtable_bytes=rng.choice((64 << 10, 256 << 10, 64 << 20))).start()
+    cluster = make_cluster(3, **RESTLESS, memtable_bytes=rng.choice((64 << 10, 256 << 10, 64 << 20))).start()
     faults = list(_FAULTS)
     rng.shuffle(faults)
     for number in range(_ROUNDS):

@@ -58,10 +58,10 @@ def test_a_majority_that_lost_writes_elects_nobody(make_cluster):
     forgetful.start()
     behind.start()
     wait_until(lambda: forgetful.metric(_LOST) == 1, what="the loss is noticed")
-    end = time.monotonic() + 3  # fifteen election timeouts
+    end = time.monotonic() + 15 * cluster.election_ms / 1000
     while time.monotonic() < end:
         assert not forgetful.ready() and not behind.ready()
-        time.sleep(0.05)
+        time.sleep(0.1)
 
     leader.start()
     assert_all_there(cluster, 120)

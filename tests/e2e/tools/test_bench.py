@@ -138,10 +138,15 @@ def test_an_open_loop_keeps_its_rate(node):
     assert poisson["ops"] != 600 or poisson["seconds"] > 1
 
 
+def wait_for_load(node, before):
+    wait_until(lambda: revision(node) >= before + 20, "the load has begun", poll_s=0.01)
+
+
 def stall(node, seconds):
-    """Soon, for so long."""
+    """Pauses the node for so long, once the load has begun."""
+    before = revision(node)
     def work():
-        time.sleep(0.7)
+        wait_for_load(node, before)
         node.pause()
         time.sleep(seconds)
         node.resume()
@@ -162,10 +167,11 @@ def test_a_stall_shows_in_an_open_loop(node):
 
 
 def test_a_generator_that_stood_still_counts_from_when_requests_were_due(node):
+    before = revision(node)
     process = subprocess.Popen(
         [BIN_DIR / "raftkv-bench", "put", f"--endpoints={node.address}", "--rate=200",
          "--seconds=2", "--warmup=0", "--format=json"], stdout=subprocess.PIPE, text=True)
-    time.sleep(0.7)
+    wait_for_load(node, before)
     process.send_signal(signal.SIGSTOP)
     time.sleep(0.7)
     process.send_signal(signal.SIGCONT)
@@ -228,8 +234,8 @@ def compare(*arguments, timeout_s=100):
 def test_compare_measures_and_reports(tmp_path):
     raw, dir_ = tmp_path / "raw.json", tmp_path / "docs"
     dir_.mkdir()
-    out = compare("--quick", "--rounds=1", "--seconds=0.3", "--keys=1000", "--stages", "one node",
-                  "same load", "--only", "put-1", "put-64", "cost-64", "--json", raw, timeout_s=140)
+    out = compare("--quick", "--rounds=1", "--seconds=1", "--keys=1000", "--stages", "one node",
+                  "same load", "--only", "put-1", "put-64", "cost-64", "--json", raw, timeout_s=400)
     runs = json.loads(raw.read_text())["runs"]
     assert [(run["system"], run["work"]) for run in runs] == [
         # Of three nodes: what the same load is half of.
@@ -254,8 +260,8 @@ def test_compare_measures_and_reports(tmp_path):
 @pytest.mark.deadline(150)
 def test_growth_measures_and_reports(tmp_path):
     raw = tmp_path / "raw.json"
-    script("growth", "--keys", 1000, "--etcd-keys", 1000, "--seconds=0.5", "--tries=1",
-           "--json", raw, timeout_s=140)
+    script("growth", "--keys", 1000, "--etcd-keys", 1000, "--seconds=1", "--tries=1",
+           "--json", raw, timeout_s=400)
     for run_ in json.loads(raw.read_text())["runs"]:
         written = run_["put"]["written_per_byte"]
         # The disk has at least what was put, where it is known which disk that is.

@@ -48,15 +48,15 @@ def test_a_cluster_with_certificates_made_by_one_command(make_cluster, tmp_path)
     tls = words[2:-2]
     assert raftkvctl("status", "--cluster", *words[:2], *tls).returncode == 0
 
-    def answer(name):
+    def answer(name, timeout="5s"):
         """What the client called `name` is told by each member."""
         own = [word.replace("client-root", f"client-{name}") for word in tls]
-        return [raftkvctl("get", "k", "--command-timeout=1s", "--endpoints", node.address, *own)
+        return [raftkvctl("get", "k", f"--command-timeout={timeout}", "--endpoints", node.address, *own)
                 for node in cluster.nodes]
 
     assert all(done.returncode == 0 for done in answer("guest"))
     revoked = raftkvctl("certs", "revoke", "guest", "--dir", directory)
     assert revoked.returncode == 0, revoked.stderr
     wait_until(lambda: all(done.returncode == 1 and "it refuses this client's certificate" in
-                           done.stderr for done in answer("guest")), "all members refuse it")
+                           done.stderr for done in answer("guest", "1s")), "all members refuse it")
     assert all(done.returncode == 0 for done in answer("root"))

@@ -9,7 +9,6 @@ import signal
 import subprocess
 import threading
 
-import pytest
 from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 
@@ -146,8 +145,8 @@ def test_a_lock_is_lost_without_the_cluster(make_cluster, tmp_path):
         node.kill()
         assert lock.end() == 1
         assert "lost: the lease ran out" in "".join(lock.err)
-        with pytest.raises(ProcessLookupError):
-            os.kill(int(pid_file.read_text()), 0)
+        child = f"/proc/{int(pid_file.read_text())}"
+        wait_until(lambda: not os.path.exists(child), "the child has ended before its time", 10)
 
 
 def test_a_lost_lock_is_noticed_while_a_renewal_hangs(make_cluster):

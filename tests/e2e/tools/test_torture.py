@@ -113,7 +113,7 @@ def test_a_run_with_every_fault_passes(tmp_path):
 
 @pytest.mark.deadline(180)
 def test_a_run_with_tls_and_users_passes(tmp_path):
-    done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 20, "--secure", "--faults", "kill,pause,cut,wipe",
+    done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 30, "--secure", "--faults", "kill,pause,cut,wipe",
                    timeout_s=170)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr
     changes = re.search(r"users, roles and passwords changed (\d+) times", done.stdout)
@@ -121,6 +121,7 @@ def test_a_run_with_tls_and_users_passes(tmp_path):
 
 
 @pytest.mark.deadline(150)
+@pytest.mark.quiet  # it needs that processor for itself
 def test_the_links_of_five_nodes_fit_on_one_processor(tmp_path):
     # A power cut or a kill of all has every node call every other at once, again and again.
     cpu = min(os.sched_getaffinity(0))
@@ -176,6 +177,7 @@ def test_a_comparison_is_not_proven_if_the_machine_kills_a_node(tmp_path):
 
 @pytest.mark.skipif(not has_shim(), reason="built with sanitizers, so without the shim")
 @pytest.mark.deadline(200)
+@pytest.mark.quiet  # on busy processors, nodes that stand still give NOT PROVEN in place of FAIL
 def test_a_disk_that_lies_is_found_out(tmp_path):
     done = torture(tmp_path / "run", "--seed", 1, "--seconds", 30, "--faults", "power",
                    "--lying-disk", "--check-time-s", 30, timeout_s=190)
