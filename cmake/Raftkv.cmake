@@ -3,7 +3,9 @@
 # Options for our own code only; generated code is compiled without them.
 add_library(raftkv_options INTERFACE)
 target_compile_options(raftkv_options INTERFACE
-  -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wimplicit-fallthrough -Werror
+  -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wimplicit-fallthrough
+  # g++ decides what is a warning. clang builds only for sanitizers, and objects to libstdc++ itself.
+  $<IF:$<CXX_COMPILER_ID:GNU>,-Werror,-w>
   # Members left out of a designated initializer have their defaults, which is the point of them.
   -Wno-missing-field-initializers
   # g++ 12 gives this for members of a std::variant that is moved, wrongly, as soon as it optimizes.
@@ -26,6 +28,10 @@ endif()
 set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
 # Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
 set(RAFTKV_TEST_CODE -O0)
+
+# scripts/test gives ctest three slots for each processor. A test that mostly waits takes one of them,
+# and a test that computes takes this many.
+set(RAFTKV_BUSY_TEST 2)
 
 # Known bugs that can be switched on, for scripts/sim-mutations alone (src/common/mutation.h).
 option(RAFTKV_MUTATIONS "Build with known bugs to put back" OFF)
@@ -58,39 +64,35 @@ function(raftkv_binary name)
 endfunction()
 
 # raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program whose
-# tests ctest runs and counts one by one, with the program's name as their label. SEPARATE compiles
-# each file by itself, for files that use the same names for different things.
-# A SLOW program starts first, is left out of `make check`, and is optimized. A TIMEOUT implies SLOW.
+# tests ctest runs and counts one by one, with the program's name as their label. Its files are
+# compiled as one, so their private names must differ. Each program costs 6 s to compile in each
+# build, so add a file to an existing one where you can.
+# A TIMEOUT marks a slow program: it starts first, and is left out of `make check`.
 function(raftkv_test name)
-  cmake_parse_arguments(ARG "SEPARATE;SLOW" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
   if(ARG_TIMEOUT)
-    set(ARG_SLOW TRUE)
-  else()
-    set(ARG_TIMEOUT 120)
-  endif()
-  add_executable(${name} ${ARG_SOURCES})
-  if(ARG_SLOW)
     set(schedule LABELS slow COST ${ARG_TIMEOUT})
   else()
-    target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
+    set(ARG_TIMEOUT 240)
   endif()
-  if(ARG_SEPARATE)
-    set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
-  endif()
+  add_executable(${name} ${ARG_SOURCES})
+  target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
   gtest_discover_tests(${name}
-    PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${name} ${schedule} DISCOVERY_TIMEOUT 60)
+    PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} ${schedule}
+    DISCOVERY_TIMEOUT 60)
 endfunction()
 include(GoogleTest)
 
-# raftkv_pytest(name file timeout): one ctest test that runs a file of tests with Debian's Python. The
-# results of the single tests go to <build>/pytest-results, so that they can be counted.
+# raftkv_pytest(name file timeout [argument...]): one ctest test that runs a file with Debian's pytest.
+# The results of the single tests go to <build>/pytest-results, so that they can be counted.
 function(raftkv_pytest name file timeout)
   add_test(NAME ${name}
     COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
-            --junitxml=${CMAKE_BINARY_DIR}/pytest-results/${name}.xml ${file}
+            --junitxml=${CMAKE_BINARY_DIR}/pytest-results/${name}.xml ${file} ${ARGN}
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout})
 endfunction()

@@ -7,6 +7,9 @@ foreach(name auth kv rpc rights lock election monitor revisions raft health refl
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
+    # protoc gives two static variables the same names in every file, so they could not share a unit.
+    COMMAND sed -i -E "/^static |^    schemas, /s/\\b(schemas|file_default_instances)\\b/\\1_${name}/g"
+            ${generated}/${name}.pb.cc
     DEPENDS ${name}.proto VERBATIM)
   list(APPEND messages ${generated}/${name}.pb.cc)
   list(APPEND headers ${generated}/${name}.pb.h)
@@ -24,11 +27,12 @@ add_custom_target(generated_headers DEPENDS ${headers})
 
 # Messages only: what the store's vocabulary needs, without gRPC.
 add_library(raftkv_proto STATIC ${messages})
-# protoc gives the same names to static variables of every file.
-set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD OFF)
-# These messages are rare, so the time to optimize them fully is not worth it.
+set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD_MODE GROUP)
+foreach(name kv rpc raft)
+  set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP frequent)
+endforeach()
 foreach(name auth rights lock election monitor revisions health reflection)
-  set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_COLD_CODE}")
+  set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP rare)
 endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(raftkv_proto PUBLIC protobuf::libprotobuf)

@@ -4,7 +4,7 @@
 
 #include "common/log.h"
 #include "common/stop.h"
-#include "server/app->h"
+#include "server/app.h"
 #include "server/process/systemd.h"
 
 namespace raftkv::server {

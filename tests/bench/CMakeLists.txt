@@ -10,9 +10,10 @@ target_include_directories(micro_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 if(NOT RAFTKV_SANITIZE)
   add_test(NAME bench_counts
     COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR})
-  set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS slow COST 300)
+  set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS slow COST 300
+    PROCESSORS ${RAFTKV_BUSY_TEST})
 endif()
 
-raftkv_test(bench_test SEPARATE
+raftkv_test(bench_test
   SOURCES channel_test.cc generators_test.cc histogram_test.cc options_test.cc output_test.cc schedule_test.cc
   DEPENDS raftkv_bench_parts)

@@ -1,22 +1,35 @@
-# End-to-end tests: real processes on loopback, in Python (Debian's: it has etcd3 and grpc). Each
-# file is one ctest test. It runs alone, unless it is in one of the two lists below. A suite belongs
-# there only if it mostly waits, has no tight time limit, does not depend on the machine's load or
-# free space, and gives clusters of several nodes an election timeout of at least 500 ms.
-set(quick_side_by_side auth_clients clients gateway history ports replay)  # also in `make check`
-set(slow_side_by_side auth auth_cluster browser hostile_requests migrate python_etcd3 rest_watch web_page)
+# End-to-end tests: real processes on loopback, in Python (Debian's: it has etcd3 and grpc). Each file
+# is one ctest test, and they run side by side. Tests with the marker `quiet` are left out of that, and
+# make up a second ctest test that runs alone.
+set(quick auth_clients clients gateway history ports replay)  # also in `make check`
+# These keep a processor busy. The others mostly wait, so more of them can run at once.
+set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
+    python_etcd3 rest_watch snapshot torture torture_etcd watch_cluster web_page)
 
-function(raftkv_e2e_test name timeout)
+# raftkv_e2e_test(name seconds): `seconds` is the most that the suite takes on an idle machine.
+function(raftkv_e2e_test name seconds)
+  file(GLOB file */test_${name}.py)
   set(environment
     RAFTKV_BIN_DIR=${CMAKE_BINARY_DIR}/bin
     RAFTKV_E2E_LOGS=${CMAKE_BINARY_DIR}/e2e-logs
+    RAFTKV_SANITIZE=${RAFTKV_SANITIZE}
     PYTHONDONTWRITEBYTECODE=1)
-  file(GLOB file RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */test_${name}.py)
-  raftkv_pytest(e2e_${name} ${file} ${timeout})
-  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "${environment}")
-  if(name IN_LIST slow_side_by_side)
-    set_tests_properties(e2e_${name} PROPERTIES LABELS slow COST ${timeout})
-  elseif(NOT name IN_LIST quick_side_by_side)
-    set_tests_properties(e2e_${name} PROPERTIES LABELS alone RUN_SERIAL TRUE)
+  math(EXPR timeout "${seconds} * 3")
+  set(labels e2e_${name})
+  if(NOT name IN_LIST quick)
+    list(APPEND labels slow)
+  endif()
+  raftkv_pytest(e2e_${name} ${file} ${timeout} -m "not quiet")
+  set_tests_properties(e2e_${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "${labels}" COST ${seconds})
+  if(name IN_LIST busy OR RAFTKV_SANITIZE)
+    set_tests_properties(e2e_${name} PROPERTIES PROCESSORS ${RAFTKV_BUSY_TEST})
+  endif()
+
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(STRINGS ${file} quiet REGEX "mark\\.quiet")
+  if(quiet)
+    raftkv_pytest(e2e_${name}_quiet ${file} ${timeout} -m quiet)
+    set_tests_properties(e2e_${name}_quiet PROPERTIES ENVIRONMENT "${environment}" LABELS alone RUN_SERIAL TRUE)
   endif()
 endfunction()
 
@@ -27,6 +40,9 @@ target_link_libraries(change_value PRIVATE raftkv_store raftkv_options)
 add_executable(split_tables split_tables.cc)
 target_link_libraries(split_tables PRIVATE raftkv_store raftkv_options)
 target_include_directories(split_tables PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+
+target_compile_options(change_value PRIVATE ${RAFTKV_TEST_CODE})
+target_compile_options(split_tables PRIVATE ${RAFTKV_TEST_CODE})
 
 # A disk that hangs. Sanitizers want to be loaded first.
 if(NOT RAFTKV_SANITIZE)
@@ -96,3 +112,7 @@ raftkv_e2e_test(bench 300)
 raftkv_e2e_test(disk_doctor 400)
 raftkv_e2e_test(torture 700)
 raftkv_e2e_test(torture_etcd 500)
+
+# Each of these measures the machine or its disk, and would disturb the others.
+set_tests_properties(e2e_torture e2e_torture_etcd PROPERTIES RESOURCE_LOCK torture)
+set_tests_properties(e2e_disk_doctor e2e_snapshot PROPERTIES RESOURCE_LOCK syncs)

@@ -12,7 +12,7 @@ endforeach()
 
 # An object library: a static one would leave out the targets, which nothing refers to.
 add_library(fuzz_targets OBJECT ${sources})
-set_target_properties(fuzz_targets PROPERTIES UNITY_BUILD OFF)
+set_target_properties(fuzz_targets PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
 target_link_libraries(fuzz_targets
   PUBLIC raftkv_check raftkv_rpc raftkv_server_decoders raftkv_store raftkv_tools_support raftkv_wal
   PRIVATE raftkv_options)

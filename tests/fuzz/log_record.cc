@@ -9,7 +9,7 @@
 namespace raftkv::fuzz {
 namespace {
 
-constexpr uint8_t kSealed = 0x80;
+constexpr uint8_t kSealEntry = 0x80;
 
 // What decodes must encode to the same bytes: there is one way to write each record.
 template <typename Decoder, typename Encoder>
@@ -25,7 +25,7 @@ FUZZ_TARGET(log_record) {
   const Index index(7);
   std::string record(input);
   const auto seal = [&](std::string_view key) {
-    if ((choice & kSealed) != 0) Seal(key, &record);
+    if ((choice & kSealEntry) != 0) Seal(key, &record);
   };
   switch (choice & 7) {
     case 0:

@@ -2,10 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "raft/entries.h"
+
 namespace raftkv::raft {
 namespace {
-
-LogPosition Pos(uint64_t index, uint64_t term) { return {Index(index), Term(term)}; }
 
 // 100 entries are known to have been acknowledged; there may have been 200.
 constexpr uint64_t kAtLeast = 100;

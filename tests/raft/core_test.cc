@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "common/rng.h"
+#include "raft/entries.h"
 #include "raft/sim_node.h"
 
 namespace raftkv::raft {
@@ -18,8 +19,6 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-LogPosition Pos(uint64_t index, uint64_t term) { return {Index(index), Term(term)}; }
-Entry At(uint64_t index, uint64_t term) { return {Index(index), Term(term), {}, nullptr}; }
 Payload Bytes(size_t size) { return std::make_shared<const std::string>(size, 'x'); }
 
 // Node 1 of three; the others are played by the test.

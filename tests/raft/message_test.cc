@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "common/membership.h"
+#include "raft/entries.h"
 
 namespace raftkv::raft {
 namespace {
@@ -10,8 +11,6 @@ namespace {
 std::string Show(MessageBody body) {
   return ToString(Message{NodeId(1), NodeId(2), Term(3), std::move(body)});
 }
-
-Entry At(uint64_t index, uint64_t term) { return {Index(index), Term(term), {}, nullptr}; }
 
 TEST(MessageTest, PrintsOnOneLine) {
   const LogPosition four{Index(4), Term(2)};

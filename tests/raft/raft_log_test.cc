@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/rng.h"
+#include "raft/entries.h"
 #include "raft/sim_disk.h"
 
 namespace raftkv::raft {
@@ -18,7 +19,7 @@ using testing::SizeIs;
 
 constexpr uint64_t kNoLimit = UINT64_MAX;
 
-Entry At(uint64_t index, uint64_t term, size_t size = 0) {
+Entry Command(uint64_t index, uint64_t term, size_t size = 0) {
   return {Index(index), Term(term), EntryKind::kCommand,
           std::make_shared<const std::string>(size, 'x')};
 }
@@ -28,8 +29,6 @@ std::vector<LogPosition> Positions(const std::vector<Entry>& entries) {
   for (const Entry& entry : entries) positions.push_back(entry.position());
   return positions;
 }
-
-LogPosition Pos(uint64_t index, uint64_t term) { return {Index(index), Term(term)}; }
 
 // A log over a disk, with the writes carried out by hand.
 class RaftLogTest : public testing::Test {
@@ -124,7 +123,7 @@ TEST_F(RaftLogTest, LastAtOrBelowSkipsLaterTerms) {
 
 TEST_F(RaftLogTest, MergeAppendsWhatIsNew) {
   RaftLog& log = Make({1, 1});
-  EXPECT_THAT(Merge({At(2, 1), At(3, 1), At(4, 2)}), IsEmpty());
+  EXPECT_THAT(Merge({Command(2, 1), Command(3, 1), Command(4, 2)}), IsEmpty());
   EXPECT_EQ(log.last_position(), Pos(4, 2));
   const AppendTask task = Submit();
   EXPECT_TRUE(task.truncate_from.none());
@@ -137,7 +136,7 @@ TEST_F(RaftLogTest, MergeAppendsWhatIsNew) {
 
 TEST_F(RaftLogTest, MergeLeavesAMatchingSuffixAlone) {
   RaftLog& log = Make({1, 1, 1, 2});
-  EXPECT_THAT(Merge({At(2, 1), At(3, 1)}), IsEmpty());
+  EXPECT_THAT(Merge({Command(2, 1), Command(3, 1)}), IsEmpty());
   EXPECT_THAT(Merge({}), IsEmpty());
   EXPECT_EQ(log.last_position(), Pos(4, 2));
   EXPECT_FALSE(log.HasWrite());
@@ -145,9 +144,9 @@ TEST_F(RaftLogTest, MergeLeavesAMatchingSuffixAlone) {
 
 TEST_F(RaftLogTest, MergeReplacesFromTheFirstConflict) {
   RaftLog& log = Make({1, 1});
-  Merge({At(3, 1), At(4, 1), At(5, 1)});
+  Merge({Command(3, 1), Command(4, 1), Command(5, 1)});
   Write();
-  EXPECT_THAT(Positions(Merge({At(3, 1), At(4, 2)})), ElementsAre(Pos(4, 1), Pos(5, 1)));
+  EXPECT_THAT(Positions(Merge({Command(3, 1), Command(4, 2)})), ElementsAre(Pos(4, 1), Pos(5, 1)));
   EXPECT_EQ(log.last_position(), Pos(4, 2));
   EXPECT_EQ(log.durable(), Index(3));
   EXPECT_EQ(log.TermAt(Index(3)), Term(1));
@@ -159,7 +158,7 @@ TEST_F(RaftLogTest, MergeReplacesFromTheFirstConflict) {
 TEST_F(RaftLogTest, TruncationReachesWhatIsOnlyOnDisk) {
   RaftLog& log = Make({1, 1, 1, 1});
   // Not in memory, so not returned: nobody in this process proposed them.
-  EXPECT_THAT(Merge({At(2, 3)}), IsEmpty());
+  EXPECT_THAT(Merge({Command(2, 3)}), IsEmpty());
   EXPECT_EQ(log.last_position(), Pos(2, 3));
   EXPECT_EQ(log.durable(), Index(1));
   Write();
@@ -169,8 +168,8 @@ TEST_F(RaftLogTest, TruncationReachesWhatIsOnlyOnDisk) {
 
 TEST_F(RaftLogTest, TruncationOfWhatWasNeverSubmittedNeedsNoWrite) {
   RaftLog& log = Make({1, 1});
-  Merge({At(3, 1), At(4, 1)});
-  Merge({At(4, 2)});
+  Merge({Command(3, 1), Command(4, 1)});
+  Merge({Command(4, 2)});
   const AppendTask task = Submit();
   EXPECT_TRUE(task.truncate_from.none());
   EXPECT_THAT(Positions(task.entries), ElementsAre(Pos(3, 1), Pos(4, 2)));
@@ -180,8 +179,8 @@ TEST_F(RaftLogTest, TruncationOfWhatWasNeverSubmittedNeedsNoWrite) {
 
 TEST_F(RaftLogTest, TwoTruncationsBeforeAWriteRemoveFromTheLower) {
   Make({1, 1, 1, 1});
-  Merge({At(4, 2)});
-  Merge({At(2, 3), At(3, 3)});
+  Merge({Command(4, 2)});
+  Merge({Command(2, 3), Command(3, 3)});
   const AppendTask task = Submit();
   EXPECT_EQ(task.truncate_from, Index(2));
   EXPECT_THAT(Positions(task.entries), ElementsAre(Pos(2, 3), Pos(3, 3)));
@@ -190,9 +189,9 @@ TEST_F(RaftLogTest, TwoTruncationsBeforeAWriteRemoveFromTheLower) {
 // The write of 10@2 completes after 9@3 and 10@3 took its place.
 TEST_F(RaftLogTest, AnOldWriteDoesNotVouchForItsSuccessors) {
   RaftLog& log = Make({1, 1, 1, 1, 1, 1, 1, 1, 2});
-  Merge({At(10, 2)});
+  Merge({Command(10, 2)});
   Submit();
-  Merge({At(9, 3), At(10, 3)});
+  Merge({Command(9, 3), Command(10, 3)});
   EXPECT_EQ(log.durable(), Index(8));
   Submit();
   SyncAndReport();
@@ -204,9 +203,9 @@ TEST_F(RaftLogTest, AnOldWriteDoesNotVouchForItsSuccessors) {
 
 TEST_F(RaftLogTest, OneReportCoversEarlierWrites) {
   RaftLog& log = Make({});
-  Merge({At(1, 1)});
+  Merge({Command(1, 1)});
   Submit();
-  Merge({At(2, 1)});
+  Merge({Command(2, 1)});
   Submit();
   disk_.SyncNext();
   disk_.SyncNext();
@@ -216,7 +215,7 @@ TEST_F(RaftLogTest, OneReportCoversEarlierWrites) {
 
 TEST_F(RaftLogTest, AppliesWhatIsCommittedAndDurable) {
   RaftLog& log = Make({});
-  Merge({At(1, 1), At(2, 1), At(3, 1)});
+  Merge({Command(1, 1), Command(2, 1), Command(3, 1)});
   log.CommitTo(Index(2));
   EXPECT_FALSE(log.HasApply(kNoLimit));  // committed by others, not on this disk
   Write();
@@ -253,7 +252,8 @@ TEST_F(RaftLogTest, CommitStartsFromWhatIsKnown) {
 
 TEST_F(RaftLogTest, ReadsAreBounded) {
   Make({});
-  Merge({At(1, 1, 10), At(2, 1, 10), At(3, 1, 10), At(4, 1, 10)});  // 42 bytes each
+  Merge({Command(1, 1, 10), Command(2, 1, 10), Command(3, 1, 10),
+         Command(4, 1, 10)});  // 42 bytes each
   EXPECT_THAT(Read(1, 4, 1), SizeIs(1));
   EXPECT_THAT(Read(1, 4, 83), SizeIs(1));
   EXPECT_THAT(Read(1, 4, 84), SizeIs(2));
@@ -263,7 +263,7 @@ TEST_F(RaftLogTest, ReadsAreBounded) {
 
 TEST_F(RaftLogTest, ReadsGoOnFromDiskToMemory) {
   Make({1, 1, 1});
-  Merge({At(4, 1), At(5, 1)});
+  Merge({Command(4, 1), Command(5, 1)});
   EXPECT_FALSE(log_->InMemory(Index(3)));
   EXPECT_TRUE(log_->InMemory(Index(4)));
   EXPECT_THAT(Positions(Read(2, 5)), ElementsAre(Pos(2, 1), Pos(3, 1), Pos(4, 1), Pos(5, 1)));
@@ -274,7 +274,7 @@ TEST_F(RaftLogTest, ReadsGoOnFromDiskToMemory) {
 
 TEST_F(RaftLogTest, EntriesLeaveMemoryWhenDurableAndCommitted) {
   RaftLog& log = Make({}, {}, 0, 0, /*cache_bytes_max=*/0);
-  Merge({At(1, 1), At(2, 1), At(3, 1)});
+  Merge({Command(1, 1), Command(2, 1), Command(3, 1)});
   EXPECT_EQ(log.held_bytes(), 96u);
   log.CommitTo(Index(2));
   EXPECT_TRUE(log.InMemory(Index(1)));  // committed, but not durable
@@ -289,7 +289,7 @@ TEST_F(RaftLogTest, EntriesLeaveMemoryWhenDurableAndCommitted) {
 // However far behind the state machine is, it takes no more memory than the cache.
 TEST_F(RaftLogTest, WhatWaitsToBeAppliedNeedNotBeInMemory) {
   RaftLog& log = Make({}, {}, 0, 0, /*cache_bytes_max=*/64);
-  for (uint64_t i = 1; i <= 100; ++i) log.Append(At(i, 1));
+  for (uint64_t i = 1; i <= 100; ++i) log.Append(Command(i, 1));
   Write();
   log.CommitTo(Index(100));
   EXPECT_FALSE(log.InMemory(Index(98)));
@@ -304,7 +304,7 @@ TEST_F(RaftLogTest, WhatWaitsToBeAppliedNeedNotBeInMemory) {
 
 TEST_F(RaftLogTest, TheCacheKeepsTheNewest) {
   RaftLog& log = Make({}, {}, 0, 0, /*cache_bytes_max=*/64);
-  Merge({At(1, 1), At(2, 1), At(3, 1), At(4, 1)});
+  Merge({Command(1, 1), Command(2, 1), Command(3, 1), Command(4, 1)});
   log.CommitTo(Index(4));
   Write();
   log.TakeApply(kNoLimit);
@@ -337,7 +337,7 @@ TEST_F(RaftLogTest, ALogThatIsCutToItsEndGoesOn) {
   EXPECT_TRUE(log.CutTo(Index(2)));
   EXPECT_EQ(log.last_position(), Pos(2, 2));
   EXPECT_EQ(log.TermAt(Index(3)), std::nullopt);
-  log.Append(At(3, 2));  // the term of the one that was cut off goes on
+  log.Append(Command(3, 2));  // the term of the one that was cut off goes on
   log.CheckInvariants();
   EXPECT_EQ(log.last_position(), Pos(3, 2));
   EXPECT_TRUE(log.Contains(Pos(2, 2)));
@@ -346,7 +346,7 @@ TEST_F(RaftLogTest, ALogThatIsCutToItsEndGoesOn) {
 
 TEST_F(RaftLogTest, ACutFreesTheMemoryOfWhatItForgets) {
   RaftLog& log = Make({});
-  for (uint64_t i = 1; i <= 4; ++i) log.Append(At(i, 1, 100));
+  for (uint64_t i = 1; i <= 4; ++i) log.Append(Command(i, 1, 100));
   Write();
   log.CommitTo(Index(4));
   log.TakeApply(kNoLimit);
@@ -361,9 +361,9 @@ TEST_F(RaftLogTest, ACutFreesTheMemoryOfWhatItForgets) {
 
 TEST_F(RaftLogTest, ASnapshotTakesThePlaceOfTheWholeLog) {
   RaftLog& log = Make({1, 1}, {}, /*applied=*/1, /*commit=*/1);
-  log.Append(At(3, 2));
+  log.Append(Command(3, 2));
   Write();
-  log.Append(At(4, 2));
+  log.Append(Command(4, 2));
   Membership members;
   members.voters = {NodeId(1), NodeId(9)};
   // What it returns is what somebody may wait for: not committed, and still in memory.
@@ -380,7 +380,7 @@ TEST_F(RaftLogTest, ASnapshotTakesThePlaceOfTheWholeLog) {
 
 TEST_F(RaftLogTest, ASnapshotIsHandedOutOnlyOnceItIsOnDiskAndEntriesOnlyAfterIt) {
   RaftLog& log = Make({1, 1}, {}, /*applied=*/1, /*commit=*/1);
-  log.Append(At(3, 2));
+  log.Append(Command(3, 2));
   Index truncate_from;
   std::vector<Entry> entries;
   log.TakeWrite(1, &truncate_from, &entries);  // on its way when the snapshot comes
@@ -388,7 +388,7 @@ TEST_F(RaftLogTest, ASnapshotIsHandedOutOnlyOnceItIsOnDiskAndEntriesOnlyAfterIt)
   log.OnWritten(1);
   EXPECT_EQ(log.durable(), Index(1)) << "that write vouches for nothing beyond what was committed";
   EXPECT_FALSE(log.HasInstall());
-  log.Append(At(11, 5));
+  log.Append(Command(11, 5));
   log.CommitTo(Index(11));
   log.TakeWrite(2, &truncate_from, &entries);
   EXPECT_TRUE(truncate_from.none());
@@ -425,7 +425,7 @@ TEST_F(RaftLogTest, BehavesLikeAMap) {
           term = rng.Percent(30) ? term + 1 : term;
           std::vector<Entry> entries;
           for (uint64_t i = from, n = rng.Between(1, 4); i < from + n; ++i) {
-            entries.push_back(At(i, std::max(previous, term), rng.Below(50)));
+            entries.push_back(Command(i, std::max(previous, term), rng.Below(50)));
           }
           for (const Entry& entry : entries) {
             if (model.contains(entry.index.value()) &&
@@ -470,7 +470,7 @@ using RaftLogDeathTest = RaftLogTest;
 
 TEST_F(RaftLogDeathTest, ACommittedEntryIsNeverRemoved) {
   Make({1, 1, 1}, {}, 0, 2);
-  EXPECT_DEATH(Merge({At(2, 5)}), "entry 2 of another term than the leader's is committed");
+  EXPECT_DEATH(Merge({Command(2, 5)}), "entry 2 of another term than the leader's is committed");
 }
 
 TEST_F(RaftLogDeathTest, CommitBeyondTheLogMeansThatEntriesWereLost) {

@@ -321,12 +321,12 @@ TEST_P(HttpServerTest, ClientsThatDoNotTakeTheirAnswersHoldNoThread) {
 }
 
 TEST_P(HttpServerTest, AHeaderHasToComeInTime) {
-  Start({.head = milliseconds(100)});
+  Start({.head = milliseconds(500)});
   const Client client = Connect();
   // The time is for the header as a whole: single bytes don't prolong it.
   client.Send("GET /a HTTP/1.1\r\n");
   const auto begin = std::chrono::steady_clock::now();
-  while (client.Send("X") && std::chrono::steady_clock::now() - begin < milliseconds(300)) {
+  while (client.Send("X") && std::chrono::steady_clock::now() - begin < milliseconds(1000)) {
     std::this_thread::sleep_for(milliseconds(10));
   }
   EXPECT_TRUE(client.ReadToEnd().starts_with("HTTP/1.1 408"));

@@ -19,7 +19,7 @@
 namespace raftkv::server {
 namespace {
 
-const ClusterId kCluster(77);
+const ClusterId kOurCluster(77);
 const NodeId kLeader(1);
 const NodeId kFollower(2);
 constexpr auto kPatience = std::chrono::seconds(30);
@@ -148,7 +148,7 @@ class Follower {
   void StartServer() {
     PeerHandlers handlers;
     handlers.snapshots = receiver_.get();
-    peer_ = std::make_unique<ListeningPeer>(kCluster, kFollower, handlers, port_);
+    peer_ = std::make_unique<ListeningPeer>(kOurCluster, kFollower, handlers, port_);
     if (port_ == 0) port_ = peer_->port();  // the sender's thread reads it from then on
   }
   void StopServer() { peer_.reset(); }
@@ -168,7 +168,7 @@ class Follower {
 class SnapshotTransfer : public testing::Test {
  protected:
   void Start(uint64_t id, uint64_t chunks, FakeSource::Spoil spoil = nullptr) {
-    options_.cluster = kCluster;
+    options_.cluster = kOurCluster;
     options_.self = kLeader;
     sender_ = std::make_unique<SnapshotSender>(
         options_,
@@ -196,7 +196,7 @@ class SnapshotTransfer : public testing::Test {
 // A hand-made sender's stream.
 struct RawStream {
   explicit RawStream(const Url& url) : stub(peer::v1::Peer::NewStub(Dialer().ConnectToPeer(url))) {
-    AddPeerMetadata(&context, kCluster, kLeader, kFollower, "");
+    AddPeerMetadata(&context, kOurCluster, kLeader, kFollower, "");
     context.set_deadline(std::chrono::system_clock::now() + kPatience);
     stream = stub->Snapshot(&context);
   }

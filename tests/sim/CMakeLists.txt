@@ -1,8 +1,9 @@
-raftkv_test(sim_test SEPARATE
+raftkv_test(sim_test
   SOURCES checker_test.cc cluster_test.cc disk_test.cc env_test.cc timed_test.cc watcher_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
   DEPENDS raftkv_sim
   TIMEOUT 900)
+set_source_files_properties(${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(sim_test PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(sim_test PROPERTIES ENABLE_EXPORTS TRUE)
 

@@ -24,7 +24,7 @@ constexpr size_t kMiB = 1 << 20;
 constexpr int kTooMany = 66;  // values of 1 MiB: more than an answer holds
 
 // "k/00", "k/01"...: `count` keys.
-void Fill(TestNode* node, int count, size_t value_bytes = kMiB) {
+void PutValues(TestNode* node, int count, size_t value_bytes = kMiB) {
   for (int i = 0; i < count; ++i) {
     const std::string number = std::to_string(i);
     node->Put("k/" + std::string(2 - number.size(), '0') + number, std::string(value_bytes, 'v'));
@@ -64,7 +64,7 @@ void ExpectGivenUp(const ApplyResult& result, TestNode* node) {
 
 TEST(Unawaited, AnswersLackWhatWouldHaveToBeRead) {
   TestNode node;
-  Fill(&node, 3, 1);
+  PutValues(&node, 3, 1);
   const auto apply = [&node](CommandType type, const google::protobuf::MessageLite& request) {
     ApplyResult result = node.Apply(type, request, {}, 0, /*awaited=*/false);
     EXPECT_TRUE(result.status.ok()) << result.status;
@@ -97,7 +97,7 @@ TEST(Unawaited, AValueThatIsKeptIsReadAllTheSame) {
 
 TEST(Unawaited, TheStatusIsTheSame) {
   TestNode node;
-  Fill(&node, 3, 1);
+  PutValues(&node, 3, 1);
   node.Compact(3);
   for (const bool awaited : {true, false}) {
     RangeRequest range = AllOfThem();
@@ -113,7 +113,7 @@ TEST(Unawaited, TheStatusIsTheSame) {
 
 TEST(TooLarge, ATransactionIsAppliedAndItsAnswerGivenUp) {
   TestNode node;
-  Fill(&node, kTooMany);
+  PutValues(&node, kTooMany);
   const int64_t revision = node.store().revision() + 1;
   ExpectGivenUp(node.Apply(CommandType::kTxn, ReadAndPut(AllOfThem())), &node);
   EXPECT_EQ(CountOf(&node, "done"), 1);
@@ -128,7 +128,7 @@ TEST(TooLarge, ATransactionIsAppliedAndItsAnswerGivenUp) {
 
 TEST(TooLarge, WhatFitsIsAnswered) {
   TestNode node;
-  Fill(&node, kTooMany - 4);
+  PutValues(&node, kTooMany - 4);
   const ApplyResult result = node.Apply(CommandType::kTxn, ReadAndPut(AllOfThem()));
   EXPECT_TRUE(result.status.ok()) << result.status;
   EXPECT_EQ(RangeIn(result).kvs_size(), kTooMany - 4);
@@ -136,7 +136,7 @@ TEST(TooLarge, WhatFitsIsAnswered) {
 
 TEST(TooLarge, TheBoundIsForTheWholeTransaction) {
   TestNode node;
-  Fill(&node, kTooMany / 2);
+  PutValues(&node, kTooMany / 2);
   TxnRequest inner = ReadAndPut(AllOfThem());
   TxnRequest txn;
   *txn.add_success()->mutable_request_range() = AllOfThem();
@@ -158,7 +158,7 @@ TEST(TooLarge, TheBoundIsForTheWholeTransaction) {
 
 TEST(TooLarge, PreviousValuesCountAsWell) {
   TestNode node;
-  Fill(&node, kTooMany);
+  PutValues(&node, kTooMany);
   TxnRequest txn;
   for (int i = 0; i < kTooMany; ++i) {
     auto* put = txn.add_success()->mutable_request_put();
@@ -169,7 +169,7 @@ TEST(TooLarge, PreviousValuesCountAsWell) {
   EXPECT_EQ(node.Get("k/65")->kvs(0).value(), "2");
 
   TestNode other;
-  Fill(&other, kTooMany);
+  PutValues(&other, kTooMany);
   auto removal = DeleteOf("k/", "k0");
   removal.set_prev_kv(true);
   ExpectGivenUp(other.Apply(CommandType::kDeleteRange, removal), &other);
@@ -178,7 +178,7 @@ TEST(TooLarge, PreviousValuesCountAsWell) {
 
 TEST(TooLarge, SortingDropsWhatIsBehindTheLimit) {
   TestNode node;
-  Fill(&node, kTooMany);
+  PutValues(&node, kTooMany);
   RangeRequest range = AllOfThem();
   range.set_sort_target(RangeRequest::MOD);
   range.set_sort_order(RangeRequest::DESCEND);
@@ -205,7 +205,7 @@ TEST(TooLarge, TheErrorSaysThatTheWriteWasApplied) {
 
 TEST(TooLarge, AReadIsRefused) {
   TestNode node;
-  Fill(&node, 10);
+  PutValues(&node, 10);
   EXPECT_EQ(node.store().Range(AllOfThem(), 9 * kMiB).status(), ErrReadTooLarge(9 * kMiB));
   EXPECT_EQ(node.store().Range(AllOfThem(), 11 * kMiB)->kvs_size(), 10);
   RangeRequest few = AllOfThem();
@@ -218,7 +218,7 @@ TEST(TooLarge, AReadIsRefused) {
 
 TEST(TooLarge, SoIsATransactionThatReads) {
   TestNode node;
-  Fill(&node, 10);
+  PutValues(&node, 10);
   TxnRequest txn;
   for (int i = 0; i < 2; ++i) *txn.add_success()->mutable_request_range() = AllOfThem();
   EXPECT_EQ(node.store().ReadOnlyTxn(txn, 15 * kMiB).status(), ErrReadTooLarge(15 * kMiB));
@@ -235,7 +235,7 @@ TEST(SessionAnswers, AreTheSameWithAndWithoutAWaiter) {
     follower.Apply(CommandType::kTxn, request, session, 0, /*awaited=*/false);
     return result;
   };
-  for (TestNode* node : {&waiting, &follower}) Fill(node, kTooMany);
+  for (TestNode* node : {&waiting, &follower}) PutValues(node, kTooMany);
   RangeRequest range = AllOfThem();
   range.set_keys_only(true);
   EXPECT_EQ(RangeIn(apply("keys", ReadAndPut(range))).kvs_size(), kTooMany);
@@ -291,7 +291,7 @@ TEST(SessionAnswers, OneNestedBeyondProtobufsLimitIsRepeated) {
 
 TEST(Batches, EndWhereAnswersOrChangesTakeMuchMemory) {
   TestNode node;
-  Fill(&node, 40);
+  PutValues(&node, 40);
   std::vector<Entry> entries;
   const auto add = [&](CommandType type, const google::protobuf::MessageLite& request) {
     entries.push_back(MakeEntry(Index(node.last_index() + entries.size() + 1), type, request));

@@ -96,7 +96,7 @@ TEST_F(Cluster, ConfigurationIsKeptAndTheRemovedAreForgotten) {
   EXPECT_EQ(node_.store().Configuration(), membership);
 }
 
-void Change(TestNode* node, const std::string& odd_value) {
+void ChangeState(TestNode* node, const std::string& odd_value) {
   for (int i = 0; i < 300; ++i) {
     const std::string key = "key" + std::to_string(i % 50);
     node->Append(CommandType::kPut, PutOf(key, i == 260 ? odd_value : std::to_string(i)));
@@ -109,9 +109,9 @@ TEST(HashAt, IsOfTheDataAndNotOfItsHistory) {
   TestNode one;
   TestNode other;
   TestNode different;
-  Change(&one, "v");
-  Change(&other, "v");
-  Change(&different, "w");
+  ChangeState(&one, "v");
+  ChangeState(&other, "v");
+  ChangeState(&different, "w");
   one.ApplyPending();
   different.ApplyPending();
   while (other.store().applied().position.index.value() < other.last_index()) {

@@ -1,4 +1,4 @@
-raftkv_test(tools_ctl_test SEPARATE
+raftkv_test(tools_ctl_test
   SOURCES ctl/ctl_admin_test.cc ctl/ctl_auth_test.cc ctl/ctl_certs_test.cc ctl/ctl_client_test.cc ctl/ctl_coordination_test.cc ctl/ctl_printer_test.cc
           ctl/ctl_monitor_test.cc ctl/ctl_program_test.cc ctl/ctl_requests_test.cc ctl/ctl_snapshot_test.cc ctl/ctl_tls_test.cc
   DEPENDS raftkv_ctl raftkv_store)
@@ -50,12 +50,13 @@ target_compile_definitions(tools_dump_build_test PRIVATE RAFTKV_DUMP="$<TARGET_F
 add_dependencies(tools_dump_build_test raftkv-dump)
 
 # Each test breaks some eighty directories.
-raftkv_test(tools_dump_sweep_test SLOW
+raftkv_test(tools_dump_sweep_test
   SOURCES
     dump/damage_bases.cc
     dump/damage_oracle.cc
     dump/dump_fixture.cc
     dump/dump_sweep_test.cc
-  DEPENDS raftkv_dump)
+  DEPENDS raftkv_dump
+  TIMEOUT 400)
 target_compile_definitions(tools_dump_sweep_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
 add_dependencies(tools_dump_sweep_test raftkv-dump)

@@ -20,7 +20,7 @@ std::string Hex(std::string_view bytes) {
   return out;
 }
 
-Entry MakeEntry(uint64_t index, uint64_t term, EntryKind kind, const std::string& payload) {
+Entry EntryOfKind(uint64_t index, uint64_t term, EntryKind kind, const std::string& payload) {
   Entry entry{Index(index), Term(term), kind, nullptr};
   if (!payload.empty()) entry.payload = std::make_shared<const std::string>(payload);
   return entry;
@@ -44,7 +44,7 @@ void ExpectEveryDamageIsSeen(const std::string& record, Decode decode) {
 // The golden bytes were computed from the documented layout by an independent implementation of
 // CRC-32C, not by this code.
 TEST(Codec, GoldenBytes) {
-  EXPECT_EQ(Hex(EncodeEntry(MakeEntry(5, 3, EntryKind::kCommand, "hello"))),
+  EXPECT_EQ(Hex(EncodeEntry(EntryOfKind(5, 3, EntryKind::kCommand, "hello"))),
             "0101030000000000000068656c6c6f6135f7ce");
   EXPECT_EQ(Hex(EncodeHardState({Term(7), NodeId(2), Index(41)})),
             "010700000000000000020000000000000029000000000000001a2e3dda");
@@ -74,7 +74,7 @@ TEST(Codec, LogKeysSortByIndexAndParseBack) {
 TEST(Codec, EntriesRoundTrip) {
   for (const std::string& payload :
        {std::string(), std::string("a\0b", 3), std::string(70000, 'x')}) {
-    const Entry in = MakeEntry(12, 9, EntryKind::kCommand, payload);
+    const Entry in = EntryOfKind(12, 9, EntryKind::kCommand, payload);
     const StatusOr<Entry> out = DecodeEntry(Index(12), EncodeEntry(in));
     ASSERT_TRUE(out.ok()) << out.status();
     EXPECT_EQ(out->index, Index(12));
@@ -85,7 +85,7 @@ TEST(Codec, EntriesRoundTrip) {
 }
 
 TEST(Codec, AnEntryUnderAnotherIndexIsFoundOut) {
-  const std::string record = EncodeEntry(MakeEntry(12, 9, EntryKind::kNoop, ""));
+  const std::string record = EncodeEntry(EntryOfKind(12, 9, EntryKind::kNoop, ""));
   EXPECT_TRUE(DecodeEntry(Index(12), record).ok());
   const StatusOr<Entry> out = DecodeEntry(Index(13), record);
   ASSERT_FALSE(out.ok());
@@ -94,7 +94,7 @@ TEST(Codec, AnEntryUnderAnotherIndexIsFoundOut) {
 }
 
 TEST(Codec, EveryDamagedBitOfAnEntryIsSeen) {
-  const std::string record = EncodeEntry(MakeEntry(5, 3, EntryKind::kCommand, "some payload"));
+  const std::string record = EncodeEntry(EntryOfKind(5, 3, EntryKind::kCommand, "some payload"));
   ExpectEveryDamageIsSeen(record,
                           [](const std::string& r) { return DecodeEntry(Index(5), r).ok(); });
 }
@@ -150,7 +150,7 @@ TEST(Codec, MetaRecordsRoundTrip) {
 
 // A newer version's records must not look like damage: the answer is another binary, not a backup.
 TEST(Codec, NewerVersionsAreToldFromDamage) {
-  std::string entry = EncodeEntry(MakeEntry(5, 3, EntryKind::kCommand, "x"));
+  std::string entry = EncodeEntry(EntryOfKind(5, 3, EntryKind::kCommand, "x"));
   entry.resize(entry.size() - kEntrySealBytes);
   entry[0] = kEntryVersion + 1;
   const std::string key = LogKey(Index(5));

@@ -67,7 +67,7 @@ Status RemoveCheckpoints(const std::string& data_dir) {
 
 // A new member of a new cluster knows who it is from its flags; one that joins asks the others.
 Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& certificates,
-                          const store::EngineOptions& engine, const std::stoptoken& stop) {
+                          const store::EngineOptions& engine, const std::stop_token& stop) {
   store::NodeIdentity identity;
   identity.cluster = options.cluster_id;
   identity.node = options.id;

@@ -75,7 +75,7 @@ class PeerLink final : public rpc::EventLoop::Socket,
   void OpenIfDue();
   void Connect(const std::vector<rpc::Address>& addresses);
   void PingIfDue();
-  void Flush();
+  void Flush() override;
   void GiveUpUrl(const std::string& reason);
   void CloseSoon();
   // Closes the connection, on the loop's thread. Returns why the peer says that this node was

@@ -266,7 +266,7 @@ Status SnapshotReceiver::Begin(const peer::v1::SnapshotStart& start) {
   std::error_code error;
   fs::create_directory(path, error);
   if (error) return {Code::kIoError, "can't make " + path + ": " + error.message()};
-  incoming_.emplace();
+  incoming_ = Incoming{};
   incoming_->directory = path;
   incoming_->begun = Clock::now();
   incoming_->snapshot = start.snapshot();

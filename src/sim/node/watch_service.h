@@ -1,4 +1,4 @@
-// Runs the hub of watches of a simulated node. Replaces the thread and the mailbox of WatchApi, and
+// Runs the hub of watches of a simulated node. Replaces the thread and the mailbox of WatchLoop, and
 // the streams of its clients, which are known by numbers here.
 #pragma once
 
