@@ -1,8 +1,11 @@
 # A cluster in one thread. machine/seams.cc takes the place of library functions, so it is no part of the
 # library: a program has to name it.
 raftkv_library(raftkv_sim
-  SOURCES judges/bad_table.cc judges/checker.cc clients.cc cluster.cc machine/disk.cc machine/env.cc faults.cc machine/file_system.cc first_start.cc judges/key_history.cc
-          node/lease_service.cc leases.cc network.cc node/node.cc node/node_services.cc plan.cc quiet.cc rights.cc judges/rights_model.cc runner.cc node/watch_service.cc judges/watcher.cc watches.cc
+  SOURCES cluster.cc faults.cc first_start.cc network.cc plan.cc quiet.cc runner.cc
+          clients/kv_clients.cc clients/lease_clients.cc clients/rights_client.cc clients/watch_clients.cc
+          judges/bad_table.cc judges/checker.cc judges/key_history.cc judges/rights_model.cc judges/watcher.cc
+          machine/disk.cc machine/env.cc machine/file_system.cc
+          node/lease_service.cc node/node.cc node/node_services.cc node/watch_service.cc
           timed/scenario.cc timed/timed_cluster.cc
   DEPENDS raftkv_replica raftkv_wal raftkv_store nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)
