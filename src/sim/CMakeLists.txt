@@ -1,8 +1,8 @@
 # A cluster in one thread. machine/seams.cc takes the place of library functions, so it is no part of the
 # library: a program has to name it.
 raftkv_library(raftkv_sim
-  SOURCES cluster.cc faults.cc first_start.cc network.cc plan.cc quiet.cc runner.cc
-          clients/kv_clients.cc clients/lease_clients.cc clients/rights_client.cc clients/watch_clients.cc
+  SOURCES cluster.cc faults.cc first_start.cc host.cc network.cc plan.cc quiet.cc runner.cc
+          clients/kv_clients.cc clients/lease_clients.cc clients/requests.cc clients/rights_client.cc clients/watch_clients.cc
           judges/bad_table.cc judges/checker.cc judges/key_history.cc judges/rights_model.cc judges/watcher.cc
           machine/disk.cc machine/env.cc machine/file_system.cc
           node/lease_service.cc node/node.cc node/node_services.cc node/watch_service.cc

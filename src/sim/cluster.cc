@@ -6,16 +6,10 @@
 #include <cstdio>
 #include <utility>
 
-#include "sim/host.h"
 #include "sim/units.h"
 
 namespace raftkv::sim {
 namespace {
-
-// Faults, watches and leases each have random numbers of their own. These two came after the first
-// kinds of faults, and later kinds after these, so that runs stay what they were.
-constexpr size_t kWatchNumbers = 25;
-constexpr size_t kLeaseNumbers = 26;
 
 constexpr uint64_t kEpochUs = 1'700'000'000ull * 1'000'000;  // what the clocks start at
 
@@ -72,22 +66,18 @@ Cluster::Cluster(const Plan& plan, bool trace)
       rng_(plan.seed),
       first_members_(FirstMembers(plan)),
       checker_(first_members_),
-      watch_rng_(plan.seed * 1000003 + kWatchNumbers),
-      lease_rng_(plan.seed * 1000003 + kLeaseNumbers) {
+      dice_(plan),
+      network_(this, &rng_, &dice_),
+      requests_(this, &network_),
+      rights_client_(this, &requests_),
+      faults_(this, &dice_, &network_, &requests_, &rights_client_, &checker_),
+      kv_clients_(this, &rng_, &network_, &requests_, &faults_, &checker_),
+      watch_clients_(this, &network_, &checker_.history()),
+      lease_clients_(this, &network_, &requests_) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
-  for (size_t i = 0; i < kFaultKinds; ++i) {
-    fault_rngs_.emplace_back(plan.seed * 1000003 + (i < kWatchNumbers ? i : i + 2));
-  }
-  for (size_t i = 1; i <= plan.nodes + plan.spares; ++i) {
-    const NodeId id(i);
-    hosts_.push_back(std::make_unique<Host>(id, plan.node, rng_.Next(), &checker_));
-    Host* const host = hosts_.back().get();
-    host->tick_us = plan.tick_us;
-    if (const uint64_t skew = plan.of(Fault::kSkew); skew > 0) {
-      Rng& rng = RngOf(Fault::kSkew);
-      host->tick_us = plan.tick_us * (100 - skew + rng.Below(2 * skew + 1)) / 100;
-      Happened(Fault::kSkew);
-    }
+  for (size_t i = 0; i < plan.nodes + plan.spares; ++i) {
+    Host* const host = hosts_.Add(plan.node, rng_.Next(), &checker_);
+    host->tick_us = faults_.DrawTickUs();
   }
 }
 
@@ -95,10 +85,10 @@ Cluster::~Cluster() = default;
 
 RunSummary Cluster::Run() {
   for (const auto& host : hosts_) Start(host.get());
-  StartClients();
-  StartWatchers();
-  StartLeaseHolders();
-  ScheduleFaults();
+  kv_clients_.Start();
+  watch_clients_.Start();
+  lease_clients_.Start();
+  faults_.Start();
   while (summary_.steps < plan_.steps) StepOnce();
   Heal();
   Converge();
@@ -113,13 +103,20 @@ RunSummary Cluster::summary() const {
   summary.acknowledged = checker_.acknowledged();
   summary.hashes_compared = checker_.hashes_compared();
   summary.leaders = checker_.leaders();
-  summary.watches = watch_counts_;
+  summary.messages = network_.messages_sent();
+  summary.snapshots = network_.snapshots_delivered();
+  summary.configs = faults_.membership_changes();
+  summary.watches = watch_clients_.counts();
+  summary.leases_ended = lease_clients_.leases_ended();
+  summary.faults = dice_.counts();
   for (const auto& host : hosts_) {
     summary.disk_operations += host->node.disk().trace().operations;
     summary.hash = Mix(summary.hash, host->node.disk().trace().hash);
   }
   return summary;
 }
+
+void Cluster::AddToHash(uint64_t value) { summary_.hash = Mix(summary_.hash, value); }
 
 void Cluster::Trace(const std::string& event) const {
   if (trace_) std::printf("%12.6f %s\n", static_cast<double>(now_) / 1e6, event.c_str());
@@ -137,7 +134,7 @@ void Cluster::StepOnce() {
   events_.pop();
   now_ = event.time;
   ++summary_.steps;
-  summary_.hash = Mix(summary_.hash, event.time);
+  AddToHash(event.time);
   event.run();
 }
 
@@ -158,7 +155,6 @@ void Cluster::SetClocks(Host* host) {
   clock.steady = now_ * plan_.tick_us / host->tick_us;
 }
 
-// Runs something on a node that is up, and what follows from it.
 void Cluster::Do(Host* host, const std::function<void()>& run) {
   SetClocks(host);
   try {
@@ -178,41 +174,12 @@ void Cluster::Do(Host* host, const std::function<void()>& run) {
 
 // --- Nodes ------------------------------------------------------------------------------------
 
-Cluster::Host* Cluster::HostOf(NodeId id) {
-  return id.none() || id.value() > hosts_.size() ? nullptr : hosts_[id.value() - 1].get();
-}
-
-Cluster::Host* Cluster::Leader() {
-  Host* leader = nullptr;
-  for (const auto& host : hosts_) {
-    if (!host->node.up() || host->node.core().role() != raft::Role::kLeader) continue;
-    if (leader == nullptr || host->node.core().term() > leader->node.core().term()) {
-      leader = host.get();
-    }
-  }
-  return leader;
-}
-
-Cluster::Host* Cluster::RunningLeader() {
-  Host* const leader = Leader();
-  return leader == nullptr || leader->paused_until > now_ ? nullptr : leader;
-}
-
-bool Cluster::IsMember(const Host& host) {
-  const Host* const leader = Leader();
-  return leader != nullptr && leader->node.core().membership().Contains(host.node.id());
-}
-
 void Cluster::Start(Host* host) {
   if (host->lost || host->node.up() || !MayCreateDatabase(host)) return;
   SetClocks(host);
   const Membership none;
   const bool member = first_members_.Contains(host->node.id());
-  // Starts are seldom, too, and what one leaves half done is the next one's to understand.
-  if (plan_.of(Fault::kMidIo) > 0 && !calm_ && RngOf(Fault::kMidIo).Percent(20)) {
-    Happened(Fault::kMidIo);
-    host->node.disk().KillAfter(RngOf(Fault::kMidIo).Below(100));
-  }
+  faults_.BeforeStart(host);
   Status status;
   try {
     status = host->node.Start(member ? first_members_ : none);
@@ -258,7 +225,6 @@ void Cluster::Start(Host* host) {
   Do(host, [] {});
 }
 
-// Takes a node down, for some time.
 void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
   Trace(host->node.name() + " crashes");
   host->node.Crash(kind);
@@ -269,9 +235,7 @@ void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
   host->log_scheduled = host->apply_scheduled = false;
   host->report_scheduled = host->background_scheduled = false;
   host->watch_scheduled = host->history_scheduled = host->lease_scheduled = false;
-  for (const auto& client : watch_clients_) {
-    if (client->host == host) EndStream(client.get(), client->stream);
-  }
+  watch_clients_.OnCrash(host);
   At(down_us, [this, host, epoch = host->epoch] {
     if (host->epoch == epoch) Start(host);
   });
@@ -342,24 +306,14 @@ void Cluster::Maintain(Host* host) {
   }
 }
 
-void Cluster::GiveAnswer(Answer answer) {
-  At(Latency(), [this, answer = std::move(answer)] {
-    const auto it = requests_.find(answer.request);
-    if (it == requests_.end()) return;
-    const auto take = std::move(it->second);
-    requests_.erase(it);
-    take(answer);
-  });
-}
-
 // What a node has left for others to do.
 void Cluster::Collect(Host* host) {
-  for (Packet& packet : host->node.TakeOutbox()) Send(std::move(packet));
-  for (Answer& answer : host->node.TakeAnswers()) GiveAnswer(std::move(answer));
+  for (Packet& packet : host->node.TakeOutbox()) network_.Send(std::move(packet));
+  for (Answer& answer : host->node.TakeAnswers()) requests_.GiveAnswer(std::move(answer));
   for (WatchOutput& output : host->node.watches().TakeOutput()) {
-    TakeWatchOutput(host, std::move(output));
+    watch_clients_.TakeOutput(host, std::move(output));
   }
-  for (const NodeId to : host->node.TakeSnapshotsWanted()) SendSnapshot(host, to);
+  for (const NodeId to : host->node.TakeSnapshotsWanted()) network_.SendSnapshot(host, to);
   if (host->node.is_removed()) {
     Trace(host->node.name() + " was removed and ends");
     Crash(host, CrashKind::kProcess, 0);
@@ -381,23 +335,18 @@ void Cluster::ScheduleWork(Host* host) {
     });
   };
   SimNode* const node = &host->node;
-  uint64_t disk_us = rng_.Percent(5) ? rng_.Below(50 * kMillisecond) : rng_.Below(2000);
-  if (now_ < host->slow_until) disk_us = RngOf(Fault::kSlowDisk).Below(3000 * kMillisecond);
+  const uint64_t usual_us = rng_.Percent(5) ? rng_.Below(50 * kMillisecond) : rng_.Below(2000);
+  const uint64_t disk_us = faults_.LogWriteUs(*host, usual_us);
   schedule(node->HasLogWork(), &host->log_scheduled, disk_us, [this, host, node] {
     if (!node->HasLogWork()) return;
-    // Such writes are seldom, so that the power must be made to go just then.
-    if (plan_.of(Fault::kMidIo) > 0 && !calm_ && node->HasRemovalWork() &&
-        RngOf(Fault::kMidIo).Percent(50)) {
-      Happened(Fault::kMidIo);
-      host->node.disk().KillAfter(RngOf(Fault::kMidIo).Below(10));
-    }
+    faults_.BeforeLogWrite(host);
     node->WriteLog();
   });
   schedule(node->HasApplyWork(), &host->apply_scheduled, rng_.Below(1000), [this, node] {
     if (!node->HasApplyWork()) return;
     node->ApplySome();
     if (node->disk().dead()) return;
-    CheckEndedLeases();
+    lease_clients_.CheckEnded(checker_.TakeEndedLeases());
     if (node->store().applied().position.index.value() % 64 == 0) checker_.CompareHash(*node);
   });
   schedule(node->HasReports(), &host->report_scheduled, rng_.Below(500), [node] {

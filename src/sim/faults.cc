@@ -1,31 +1,30 @@
 // The faults of a run, each from a generator of its own.
+#include "sim/faults.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "sim/host.h"
 #include "sim/units.h"
 #include "store/records/command.h"
 #include "store/records/session_limits.h"
 
 namespace raftkv::sim {
-void Cluster::Repeat(Fault fault, const std::function<void(Rng*)>& run) {
+void Faults::Repeat(Fault fault, const std::function<void(Rng*)>& run) {
   const uint64_t every = plan_.of(fault);
   if (every == 0) return;
-  At(every / 2 + RngOf(fault).Below(every), [this, fault, run] {
-    if (calm_) return;
-    run(&RngOf(fault));
+  world_->At(every / 2 + dice_->RngOf(fault).Below(every), [this, fault, run] {
+    if (world_->is_calm()) return;
+    run(&dice_->RngOf(fault));
     Repeat(fault, run);
   });
 }
 
-Cluster::Host* Cluster::AnyHost(Rng* rng) { return hosts_[rng->Below(hosts_.size())].get(); }
-
-Cluster::Host* Cluster::AnyUp(Rng* rng) {
-  Host* const host = AnyHost(rng);
+Host* Faults::AnyUp(Rng* rng) {
+  Host* const host = hosts_.Any(rng);
   return host->node.up() ? host : nullptr;
 }
 
-void Cluster::ScheduleFaults() {
+void Faults::Start() {
   const auto crash = [this](Fault fault, CrashKind kind) {
     Repeat(fault, [this, fault, kind](Rng* rng) {
       const bool all = rng->Percent(10);
@@ -33,8 +32,8 @@ void Cluster::ScheduleFaults() {
       Host* const one = AnyUp(rng);
       for (const auto& host : hosts_) {
         if (!host->node.up() || (!all && host.get() != one)) continue;
-        Happened(fault);
-        Crash(host.get(), kind, down);
+        dice_->Happened(fault);
+        world_->Crash(host.get(), kind, down);
       }
     });
   };
@@ -44,7 +43,7 @@ void Cluster::ScheduleFaults() {
     Host* const host = AnyUp(rng);
     const uint64_t changes = rng->Below(rng->Percent(50) ? 10 : 200);
     if (host == nullptr) return;
-    Happened(Fault::kMidIo);
+    dice_->Happened(Fault::kMidIo);
     host->node.disk().KillAfter(changes);
   });
   Repeat(Fault::kHarshLoss, [this](Rng* rng) {
@@ -52,8 +51,8 @@ void Cluster::ScheduleFaults() {
     const uint64_t down = rng->Below(kSecond);
     if (!PutAtRisk(host)) return;
     host->must_start = false;
-    Happened(Fault::kHarshLoss);
-    Crash(host, CrashKind::kHarsh, down);
+    dice_->Happened(Fault::kHarshLoss);
+    world_->Crash(host, CrashKind::kHarsh, down);
   });
   Repeat(Fault::kLostTail, [this](Rng* rng) { LoseTail(rng, rng->Percent(50)); });
   Repeat(Fault::kWiped, [this](Rng* rng) {
@@ -66,10 +65,11 @@ void Cluster::ScheduleFaults() {
   });
   Repeat(Fault::kBitRot, [this](Rng* rng) { Rot(rng); });
   Repeat(Fault::kPause, [this](Rng* rng) {
-    const uint64_t until = now_ + rng->Below(rng->Percent(20) ? 10 * kSecond : 2 * kSecond);
+    const uint64_t until =
+        world_->now() + rng->Below(rng->Percent(20) ? 10 * kSecond : 2 * kSecond);
     Host* const host = LeaderOrAny(rng);
     if (!host->node.up()) return;
-    Happened(Fault::kPause);
+    dice_->Happened(Fault::kPause);
     host->paused_until = until;
   });
   Repeat(Fault::kPartition, [this](Rng* rng) { Partition(rng); });
@@ -78,43 +78,92 @@ void Cluster::ScheduleFaults() {
     Repeat(fault, [this, fault](Rng* rng) { FailDisk(fault, rng); });
   }
   Repeat(Fault::kClockJump, [this](Rng* rng) {
-    Host* const host = AnyHost(rng);
-    Happened(Fault::kClockJump);
+    Host* const host = hosts_.Any(rng);
+    dice_->Happened(Fault::kClockJump);
     // Seconds, or months: far beyond what sessions live.
     const uint64_t most = rng->Percent(50) ? 10 * kSecond : 10'000'000 * kSecond;
     host->clock_offset_us = static_cast<int64_t>(rng->Below(2 * most)) - static_cast<int64_t>(most);
   });
   Repeat(Fault::kTransfer, [this](Rng* rng) {
-    Host* const leader = RunningLeader();
+    Host* const leader = hosts_.RunningLeader(world_->now());
     const NodeId to(rng->Below(hosts_.size() + 1));
     if (leader == nullptr) return;
-    Happened(Fault::kTransfer);
-    Do(leader, [leader, to] { leader->node.TransferLeadership(to); });
+    dice_->Happened(Fault::kTransfer);
+    world_->Do(leader, [leader, to] { leader->node.TransferLeadership(to); });
   });
   Repeat(Fault::kMembership, [this](Rng* rng) { ChangeMembership(rng); });
   Repeat(Fault::kIsolate,
          [this](Rng* rng) { isolate_us_ = rng->Between(500 * kMillisecond, 8 * kSecond); });
   Repeat(Fault::kFlaky, [this](Rng* rng) { BeFlaky(rng); });
   Repeat(Fault::kSlowDisk, [this](Rng* rng) {
-    Host* const host = AnyHost(rng);
-    Happened(Fault::kSlowDisk);
-    host->slow_until = now_ + rng->Between(kSecond, 10 * kSecond);
+    Host* const host = hosts_.Any(rng);
+    dice_->Happened(Fault::kSlowDisk);
+    host->slow_until = world_->now() + rng->Between(kSecond, 10 * kSecond);
   });
   Repeat(Fault::kSessionLimits, [this](Rng* rng) { ChangeSessionLimits(rng); });
-  Repeat(Fault::kRights, [this](Rng* rng) { ChangeRights(rng); });
+  Repeat(Fault::kRights, [this](Rng* rng) {
+    if (rights_->ChangeRights(rng)) dice_->Happened(Fault::kRights);
+  });
   Repeat(Fault::kBadTable, [this](Rng* rng) {
     Host* const host = AnyUp(rng);
     const uint64_t pick = rng->Next();
     if (host == nullptr) return;
-    Do(host, [&] {
-      if (host->node.ReadBesideBadTable(pick)) Happened(Fault::kBadTable);
+    world_->Do(host, [&] {
+      if (host->node.ReadBesideBadTable(pick)) dice_->Happened(Fault::kBadTable);
     });
   });
 }
 
+void Faults::Heal() {
+  network_->RestoreLinks();
+  isolate_us_ = 0;
+  for (const auto& host : hosts_) {
+    host->paused_until = 0;
+    host->slow_until = 0;
+    SimDisk& disk = host->node.disk();
+    disk.SetCapacity(0);
+    disk.SetFaultHook(nullptr);
+    disk.KillAfter(UINT64_MAX);
+  }
+}
+
+uint64_t Faults::DrawTickUs() {
+  const uint64_t skew = plan_.of(Fault::kSkew);
+  if (skew == 0) return plan_.tick_us;
+  dice_->Happened(Fault::kSkew);
+  return plan_.tick_us * (100 - skew + dice_->RngOf(Fault::kSkew).Below(2 * skew + 1)) / 100;
+}
+
+uint64_t Faults::LogWriteUs(const Host& host, uint64_t usual_us) {
+  if (world_->now() >= host.slow_until) return usual_us;
+  return dice_->RngOf(Fault::kSlowDisk).Below(3000 * kMillisecond);
+}
+
+void Faults::BeforeStart(Host* host) {
+  // The next start must cope with whatever this one leaves half done.
+  if (plan_.of(Fault::kMidIo) > 0 && !world_->is_calm() &&
+      dice_->RngOf(Fault::kMidIo).Percent(20)) {
+    dice_->Happened(Fault::kMidIo);
+    host->node.disk().KillAfter(dice_->RngOf(Fault::kMidIo).Below(100));
+  }
+}
+
+void Faults::BeforeLogWrite(Host* host) {
+  // Writes that remove entries are rare, so the power must be made to go just then.
+  if (plan_.of(Fault::kMidIo) > 0 && !world_->is_calm() && host->node.HasRemovalWork() &&
+      dice_->RngOf(Fault::kMidIo).Percent(50)) {
+    dice_->Happened(Fault::kMidIo);
+    host->node.disk().KillAfter(dice_->RngOf(Fault::kMidIo).Below(10));
+  }
+}
+
+void Faults::AfterLeaderTookWrite(Host* leader) {
+  if (isolate_us_ > 0) Isolate(leader, std::exchange(isolate_us_, 0));
+}
+
 // Marks the node as one whose disk may lose synced data. Returns false if that would leave no
 // majority of nodes that were never marked.
-bool Cluster::PutAtRisk(Host* host) {
+bool Faults::PutAtRisk(Host* host) {
   if (host == nullptr) return false;
   const auto at_risk =
       std::count_if(hosts_.begin(), hosts_.end(), [](const auto& other) { return other->at_risk; });
@@ -125,20 +174,20 @@ bool Cluster::PutAtRisk(Host* host) {
 
 // Ends the node's process for `down`, with all that it wrote on its disk, for the caller to damage.
 // False, and nothing happens, where that would be one node too many.
-bool Cluster::StopToDamage(Host* host, uint64_t down, Fault fault) {
+bool Faults::StopToDamage(Host* host, uint64_t down, Fault fault) {
   if (!PutAtRisk(host)) return false;
-  Crash(host, CrashKind::kProcess, down);
-  checker_.OnDamaged(host->node.id());
+  world_->Crash(host, CrashKind::kProcess, down);
+  checker_->OnDamaged(host->node.id());
   host->damaged = true;
   host->must_start = false;
   host->node.disk().SyncEverything();
-  Happened(fault);
+  dice_->Happened(fault);
   return true;
 }
 
 // A node starts with less than it had synced: an older copy of its database, or a WAL without its
 // end.
-void Cluster::LoseTail(Rng* rng, bool when_it_matters) {
+void Faults::LoseTail(Rng* rng, bool when_it_matters) {
   Host* const host = AnyUp(rng);
   const bool put_back = rng->Percent(when_it_matters ? 30 : 50);
   const uint64_t part = rng->Below(1000);
@@ -153,7 +202,7 @@ void Cluster::LoseTail(Rng* rng, bool when_it_matters) {
   }
 }
 
-void Cluster::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down) {
+void Faults::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down) {
   if (!StopToDamage(host, down, Fault::kLostTail)) return;
   SimDisk& disk = host->node.disk();
   if (put_back && !host->copy.empty()) {
@@ -173,25 +222,25 @@ void Cluster::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down
 
 // A node loses its whole directory. Not before all have started: until then nothing was committed,
 // and a member that the others wait for must come back.
-void Cluster::Wipe(Host* host, uint64_t down) {
+void Faults::Wipe(Host* host, uint64_t down) {
   const bool all_started = std::ranges::all_of(
       hosts_, [](const auto& other) { return other->lost || other->node.has_database(); });
   if (!all_started || !StopToDamage(host, down, Fault::kWiped)) return;
-  Trace(host->node.name() + " loses its directory");
+  world_->Trace(host->node.name() + " loses its directory");
   host->node.Wipe();
 }
 
 // While some are cut off, and the disk of every other one is needed for what is committed, one of
 // these loses it, and finds itself on the side of those that never had it.
-void Cluster::LoseWhenItMatters(Rng* rng, const std::function<void(Host*)>& lose) {
-  Host* const leader = Leader();
+void Faults::LoseWhenItMatters(Rng* rng, const std::function<void(Host*)>& lose) {
+  Host* const leader = hosts_.Leader();
   const size_t first = rng->Below(hosts_.size());
   const uint64_t before = rng->Between(kSecond, 5 * kSecond);
   const uint64_t after = rng->Between(2 * kSecond, 10 * kSecond);
   Host* loser = nullptr;
   std::set<NodeId> behind;
   for (size_t i = 0; i < hosts_.size(); ++i) {
-    Host* const host = hosts_[(first + i) % hosts_.size()].get();
+    Host* const host = hosts_[(first + i) % hosts_.size()];
     if (host == leader) continue;
     if (loser == nullptr && host->node.up() && PutAtRisk(host)) {
       loser = host;
@@ -200,17 +249,17 @@ void Cluster::LoseWhenItMatters(Rng* rng, const std::function<void(Host*)>& lose
     }
   }
   if (leader == nullptr || loser == nullptr) return;
-  Split(behind);
-  At(before, [=, this]() mutable {
-    if (calm_) return;
+  network_->Split(behind);
+  world_->At(before, [=, this]() mutable {
+    if (world_->is_calm()) return;
     if (loser->node.up()) lose(loser);
     behind.insert(loser->node.id());
-    Split(behind);
+    network_->Split(behind);
   });
-  At(before + after, [this] { Reconnect(); });
+  world_->At(before + after, [this] { Reconnect(); });
 }
 
-void Cluster::Rot(Rng* rng) {
+void Faults::Rot(Rng* rng) {
   Host* const host = AnyUp(rng);
   const uint64_t what = rng->Below(10);
   const uint64_t pick = rng->Next();
@@ -238,7 +287,7 @@ void Cluster::Rot(Rng* rng) {
 }
 
 // The next matching operation fails, or all writes for a while.
-void Cluster::FailDisk(Fault fault, Rng* rng) {
+void Faults::FailDisk(Fault fault, Rng* rng) {
   Host* const host = AnyUp(rng);
   uint64_t after = rng->Below(50);
   const uint64_t room = rng->Below(50'000);
@@ -246,29 +295,29 @@ void Cluster::FailDisk(Fault fault, Rng* rng) {
   if (host == nullptr || host->disk_failed) return;
   SimDisk& disk = host->node.disk();
   if (fault == Fault::kNoSpace) {
-    Happened(fault);
+    dice_->Happened(fault);
     disk.SetCapacity(disk.bytes() + room);
-    At(full_us, [host] { host->node.disk().SetCapacity(0); });
+    world_->At(full_us, [host] { host->node.disk().SetCapacity(0); });
     return;
   }
   const DiskOp failing = fault == Fault::kSyncError    ? DiskOp::kSync
                          : fault == Fault::kWriteError ? DiskOp::kWrite
                                                        : DiskOp::kRead;
-  disk.SetFaultHook(
-      [this, host, failing, fault, after](DiskOp op, const std::string& path) mutable {
-        if (op != failing || after-- > 0) return DiskResult::kOk;
-        after = UINT64_MAX;
-        host->disk_failed = true;
-        Happened(fault);
-        Trace(host->node.name() + " has a " + std::string(FaultName(fault)) + " at " + path);
-        return fault == Fault::kShortRead ? DiskResult::kShort : DiskResult::kIoError;
-      });
+  disk.SetFaultHook([this, host, failing, fault, after](DiskOp op,
+                                                        const std::string& path) mutable {
+    if (op != failing || after-- > 0) return DiskResult::kOk;
+    after = UINT64_MAX;
+    host->disk_failed = true;
+    dice_->Happened(fault);
+    world_->Trace(host->node.name() + " has a " + std::string(FaultName(fault)) + " at " + path);
+    return fault == Fault::kShortRead ? DiskResult::kShort : DiskResult::kIoError;
+  });
 }
 
 // Cuts links, one way or both; all are whole again after a while.
-void Cluster::Partition(Rng* rng) {
-  Happened(Fault::kPartition);
-  cut_.clear();
+void Faults::Partition(Rng* rng) {
+  dice_->Happened(Fault::kPartition);
+  network_->RestoreLinks();
   const uint64_t kind = rng->Below(4);
   const NodeId victim = LeaderOrAny(rng)->node.id();
   for (const auto& a : hosts_) {
@@ -279,50 +328,39 @@ void Cluster::Partition(Rng* rng) {
       if (kind == 1) cut = a->node.id() == victim;                            // deaf to it
       if (kind == 2) cut = b->node.id() == victim;                            // it is deaf
       if (kind == 3) cut = rng->Percent(30);                                  // here and there
-      if (cut) cut_.insert({a->node.id(), b->node.id()});
+      if (cut) network_->Cut(a->node.id(), b->node.id());
     }
   }
-  At(rng->Between(500 * kMillisecond, 15 * kSecond), [this] { Reconnect(); });
+  world_->At(rng->Between(500 * kMillisecond, 15 * kSecond), [this] { Reconnect(); });
 }
 
-Cluster::Host* Cluster::LeaderOrAny(Rng* rng) {
-  Host* const any = AnyHost(rng);
+Host* Faults::LeaderOrAny(Rng* rng) {
+  Host* const any = hosts_.Any(rng);
   const bool wants_leader = rng->Percent(50);
-  Host* const leader = Leader();
+  Host* const leader = hosts_.Leader();
   return wants_leader && leader != nullptr ? leader : any;
 }
 
-void Cluster::Isolate(Host* host, uint64_t for_us) {
-  Happened(Fault::kIsolate);
-  Split({host->node.id()});
-  At(for_us, [this] { Reconnect(); });
-}
-
-void Cluster::Split(const std::set<NodeId>& side) {
-  cut_.clear();
-  for (const auto& a : hosts_) {
-    for (const auto& b : hosts_) {
-      if (side.contains(a->node.id()) != side.contains(b->node.id())) {
-        cut_.insert({a->node.id(), b->node.id()});
-      }
-    }
-  }
+void Faults::Isolate(Host* host, uint64_t for_us) {
+  dice_->Happened(Fault::kIsolate);
+  network_->Split({host->node.id()});
+  world_->At(for_us, [this] { Reconnect(); });
 }
 
 // A network that heals is seldom well at once.
-void Cluster::Reconnect() {
-  cut_.clear();
-  Rng& rng = RngOf(Fault::kFlaky);
-  if (!calm_ && plan_.of(Fault::kFlaky) > 0 && rng.Percent(70)) BeFlaky(&rng);
+void Faults::Reconnect() {
+  network_->RestoreLinks();
+  Rng& rng = dice_->RngOf(Fault::kFlaky);
+  if (!world_->is_calm() && plan_.of(Fault::kFlaky) > 0 && rng.Percent(70)) BeFlaky(&rng);
 }
 
-void Cluster::BeFlaky(Rng* rng) {
-  Happened(Fault::kFlaky);
-  flaky_until_ = now_ + rng->Between(200 * kMillisecond, 4 * kSecond);
+void Faults::BeFlaky(Rng* rng) {
+  dice_->Happened(Fault::kFlaky);
+  network_->BeFlaky(rng->Between(200 * kMillisecond, 4 * kSecond));
 }
 
-void Cluster::ChangeMembership(Rng* rng) {
-  Host* const leader = RunningLeader();
+void Faults::ChangeMembership(Rng* rng) {
+  Host* const leader = hosts_.RunningLeader(world_->now());
   const NodeId id(1 + rng->Below(hosts_.size()));
   const NodeId other(1 + rng->Below(hosts_.size()));
   const uint64_t what = rng->Below(5);
@@ -355,29 +393,29 @@ void Cluster::ChangeMembership(Rng* rng) {
     return target;
   };
   const Index before = leader->node.core().config_index();
-  Do(leader, [&] {
+  world_->Do(leader, [&] {
     leader->node.ChangeMembers(change, [this](const StatusOr<Membership>& changed) {
-      if (changed.ok()) ++summary_.configs;
+      if (changed.ok()) ++membership_changes_;
     });
   });
   if (!leader->node.up() || leader->node.core().config_index() == before) return;
-  Happened(Fault::kMembership);
+  dice_->Happened(Fault::kMembership);
   if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
 }
 
 // As a leader does whose flags ask for it. Fewer sessions than there are clients, and times shorter
 // than what they wait between two writes.
-void Cluster::ChangeSessionLimits(Rng* rng) {
+void Faults::ChangeSessionLimits(Rng* rng) {
   store::SessionLimits limits;
   const uint64_t sessions_max = rng->Between(1, 5);
   const uint64_t ttl_ms = rng->Below(rng->Percent(50) ? 1'000 : 20'000);
   if (rng->Percent(70)) limits.sessions_max = sessions_max;
   if (rng->Percent(70)) limits.ttl_ms = ttl_ms;
-  Host* const leader = RunningLeader();
+  Host* const leader = hosts_.RunningLeader(world_->now());
   if (leader == nullptr) return;
-  const uint64_t request = ++last_request_;  // nobody waits for it
-  Happened(Fault::kSessionLimits);
-  Do(leader, [&] {
+  const uint64_t request = requests_->NewId();  // nobody waits for it
+  dice_->Happened(Fault::kSessionLimits);
+  world_->Do(leader, [&] {
     leader->node.Write(request, store::EncodeCommand(store::CommandType::kSessionLimits, request,
                                                      {}, store::EncodeSessionLimits(limits)));
   });

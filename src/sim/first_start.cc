@@ -2,7 +2,7 @@
 #include <set>
 #include <string>
 
-#include "sim/host.h"
+#include "sim/cluster.h"
 
 namespace raftkv::sim {
 namespace {
@@ -31,7 +31,7 @@ bool Cluster::MayCreateDatabase(Host* host) {
 }
 
 void Cluster::AskOthers(Host* host) {
-  for (const NodeId id : host->node.first_start()->missing()) AskToStart(host, HostOf(id));
+  for (const NodeId id : host->node.first_start()->missing()) AskToStart(host, hosts_.Find(id));
   At(kAskAgainUs, [this, host, epoch = host->epoch] {
     if (host->epoch == epoch && !host->lost && !host->node.has_database()) AskOthers(host);
   });
@@ -41,10 +41,12 @@ void Cluster::AskOthers(Host* host) {
 void Cluster::AskToStart(Host* host, Host* other) {
   const NodeId asker = host->node.id();
   const NodeId asked = other->node.id();
-  At(Latency(), [this, host, other, asker, asked, epoch = host->epoch] {
+  At(network_.Latency(), [this, host, other, asker, asked, epoch = host->epoch] {
     const wal::FirstStart* const known = other->node.first_start();
-    if (known == nullptr || !Reaches(asker, asked) || !Reaches(asked, asker)) return;
-    At(Latency(), [this, host, asked, epoch, answer = known->Answer(asker)] {
+    if (known == nullptr || !network_.Reaches(asker, asked) || !network_.Reaches(asked, asker)) {
+      return;
+    }
+    At(network_.Latency(), [this, host, asked, epoch, answer = known->Answer(asker)] {
       if (host->epoch == epoch && !host->lost && !host->node.has_database()) {
         TakeFirstStartAnswer(host, asked, answer);
       }

@@ -1,24 +1,19 @@
-// Declares the parts of a Cluster that its source files share.
+// Keeps the nodes of a simulated cluster, each with the state of the machine that it runs on.
 #pragma once
 
 #include <cstdint>
-#include <deque>
-#include <optional>
-#include <string>
+#include <memory>
+#include <vector>
 
-#include "sim/cluster.h"
-#include "sim/judges/watcher.h"
+#include "common/rng.h"
+#include "sim/node/node.h"
 
 namespace raftkv::sim {
 
-// The number of users in whose names clients write. It is small, so that several clients share each
-// user.
-inline constexpr size_t kUsers = 3;
-std::string UserName(size_t number);
-
-struct Cluster::Host {
-  Host(NodeId id, const NodeOptions& options, uint64_t seed, Checker* checker)
-      : node(id, options, seed, checker) {}
+// Holds a node and what surrounds it.
+struct Host {
+  Host(NodeId id, const NodeOptions& options, uint64_t seed, NodeObserver* observer)
+      : node(id, options, seed, observer) {}
 
   SimNode node;
   uint64_t epoch = 0;  // grows with every crash, which cancels what was scheduled before
@@ -45,52 +40,30 @@ struct Cluster::Host {
   bool lease_scheduled = false;
 };
 
-struct Cluster::Client {
-  // Lists a client's operations. kSwap is a transaction that puts the key if it has the expected
-  // value, and reads it otherwise. kPutTwo and kClear change several keys in one revision: kPutTwo
-  // puts the key and another one, and kClear deletes all keys from the key on.
-  enum class Kind { kPut, kPutTwo, kDelete, kClear, kSwap, kGet };
+// Owns the hosts of a run, in the order of their ids, which count from 1.
+class Hosts {
+ public:
+  // Adds a host with the next id.
+  Host* Add(const NodeOptions& options, uint64_t seed, NodeObserver* observer);
 
-  size_t number = 0;
-  bool only_reads = false;
-  bool with_session = false;
-  uint64_t session = 0;  // replaced by a new one when the old one is lost
-  uint64_t sequence = 0;
-  NodeId target;
+  auto begin() const { return hosts_.begin(); }
+  auto end() const { return hosts_.end(); }
+  size_t size() const { return hosts_.size(); }
+  Host* operator[](size_t position) const { return hosts_[position].get(); }
 
-  // The current operation.
-  bool busy = false;
-  bool Deletes() const { return kind == Kind::kDelete || kind == Kind::kClear; }
-  Kind kind = Kind::kPut;
-  std::string key;
-  std::string value;
-  std::string expected;  // for kSwap
-  int64_t floor = 0;
-  uint64_t request = 0;
-  uint64_t tries = 0;
-  uint64_t proposals = 0;  // attempts that may have reached a log
-};
+  // Returns null if no host has this id.
+  Host* Find(NodeId id) const;
+  // Picks a random host, whose node may be down.
+  Host* Any(Rng* rng) const;
+  // Returns the leader with the highest term, or null if no node leads.
+  Host* Leader() const;
+  // Returns the leader, or null if there is none or it is paused at the time `now`.
+  Host* RunningLeader(uint64_t now) const;
+  // Returns whether there is a leader, and its configuration has this node.
+  bool IsMember(const Host& host) const;
 
-// Simulates a client that holds one lease at a time.
-struct Cluster::LeaseHolder {
-  std::string user;
-  int64_t id = 0;  // 0: none
-  bool is_busy = false;
-};
-
-// Simulates a client that watches keys, and its stream to a node. Requests and responses that are
-// under way on the stream wait in order.
-struct Cluster::WatchClient {
-  WatchClient(uint64_t seed, const KeyHistory* history, WatchCounts* counts)
-      : watcher(seed, history, counts) {}
-
-  Watcher watcher;
-  Host* host = nullptr;
-  uint64_t stream = 0;   // replaced by a new one when the client resumes
-  bool is_open = false;  // the node knows the stream
-  std::deque<etcdserverpb::WatchRequest> requests;
-  std::deque<etcdserverpb::WatchResponse> responses;
-  uint64_t slow_until = 0;
+ private:
+  std::vector<std::unique_ptr<Host>> hosts_;
 };
 
 }  // namespace raftkv::sim

@@ -30,6 +30,13 @@ server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
   return options;
 }
 
+// Each generator has a number. The kinds of faults skip these two, because another numbering would
+// change the run of every seed.
+constexpr size_t kWatchNumbers = 25;
+constexpr size_t kLeaseNumbers = 26;
+
+uint64_t GeneratorSeed(const Plan& plan, size_t number) { return plan.seed * 1000003 + number; }
+
 }  // namespace
 
 std::string_view FaultName(Fault fault) { return kNames[static_cast<size_t>(fault)]; }
@@ -129,6 +136,15 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   node.raft.store_idle_commit = node.raft.defer_commit;  // the product sets both
   return plan;
 }
+
+uint64_t FaultSeed(const Plan& plan, Fault fault) {
+  const auto kind = static_cast<size_t>(fault);
+  return GeneratorSeed(plan, kind < kWatchNumbers ? kind : kind + 2);
+}
+
+uint64_t WatchSeed(const Plan& plan) { return GeneratorSeed(plan, kWatchNumbers); }
+
+uint64_t LeaseSeed(const Plan& plan) { return GeneratorSeed(plan, kLeaseNumbers); }
 
 std::string ToString(const Plan& plan) {
   std::string text = fmt::format(

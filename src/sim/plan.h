@@ -81,6 +81,12 @@ struct PlanLimits {
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);
 
+// These return the seeds of the generators that each kind of fault, the watches and the leases have
+// for themselves.
+uint64_t FaultSeed(const Plan& plan, Fault fault);
+uint64_t WatchSeed(const Plan& plan);
+uint64_t LeaseSeed(const Plan& plan);
+
 // Returns the plan as one line of text.
 std::string ToString(const Plan& plan);
 

@@ -1,25 +1,15 @@
 // The end of a run: the faults stop, and everyone must come to agree.
 #include <fmt/core.h>
 
-#include <algorithm>
-
-#include "sim/host.h"
-
+#include "sim/cluster.h"
 #include "sim/units.h"
 
 namespace raftkv::sim {
 void Cluster::Heal() {
   Trace("the faults stop");
   calm_ = true;
-  cut_.clear();
-  isolate_us_ = 0;
+  faults_.Heal();
   for (const auto& host : hosts_) {
-    host->paused_until = 0;
-    host->slow_until = 0;
-    SimDisk& disk = host->node.disk();
-    disk.SetCapacity(0);
-    disk.SetFaultHook(nullptr);
-    disk.KillAfter(UINT64_MAX);
     if (host->node.up() || host->lost) continue;
     ++host->epoch;  // in place of the start that was planned
     At(0, [this, host = host.get()] { Start(host); });
@@ -28,7 +18,7 @@ void Cluster::Heal() {
 
 // Everyone who is a member, and up, has applied all there is, under one leader.
 bool Cluster::HasConverged() {
-  const Host* const leader = Leader();
+  const Host* const leader = hosts_.Leader();
   if (leader == nullptr) return false;
   const raft::Core& core = leader->node.core();
   if (core.commit() != core.last_index() || core.commit() < checker_.committed()) return false;
@@ -55,12 +45,11 @@ void Cluster::Converge() {
     if (now_ > patience) throw Stuck("no client was answered after the faults had stopped");
     StepOnce();
   }
-  clients_stop_ = true;
-  const auto busy = [this] {
-    return std::any_of(clients_.begin(), clients_.end(),
-                       [](const auto& client) { return client->busy; });
-  };
-  while (busy() || !HasConverged() || !AreWatchersServed() || checker_.history().leases() > 0) {
+  kv_clients_.Stop();
+  watch_clients_.Stop();
+  lease_clients_.Stop();
+  while (kv_clients_.AreBusy() || !HasConverged() || !watch_clients_.AreServed() ||
+         checker_.history().leases() > 0) {
     if (now_ > patience + 120 * kSecond) {
       std::string state;
       for (const auto& host : hosts_) {
@@ -77,7 +66,7 @@ void Cluster::Converge() {
         state += core.acknowledged().lost() ? " lacking entries;" : ";";
       }
       state += " " + std::to_string(checker_.history().leases()) + " leases;";
-      for (const auto& client : watch_clients_) state += " " + client->watcher.ToString();
+      state += watch_clients_.ToString();
       throw Stuck("the nodes did not come to agree after the faults had stopped:" + state);
     }
     StepOnce();
@@ -85,7 +74,7 @@ void Cluster::Converge() {
 }
 
 void Cluster::CheckQuiet() {
-  const Membership members = Leader()->node.core().membership();
+  const Membership members = hosts_.Leader()->node.core().membership();
   for (const auto& host : hosts_) {
     if (!host->node.up() || !members.Contains(host->node.id())) continue;
     summary_.healed += host->was_short;

@@ -1,10 +1,12 @@
 // Clients in a closed loop: each does one thing at a time, on any node, and remembers what it was
 // told.
+#include "sim/clients/kv_clients.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "common/etcd_errors.h"
-#include "sim/host.h"
+#include "sim/clients/rights_client.h"
 #include "sim/units.h"
 #include "store/records/command.h"
 
@@ -16,80 +18,85 @@ constexpr uint64_t kTriesMax = 6;
 
 }  // namespace
 
-void Cluster::StartClients() {
+void KvClients::Start() {
   for (size_t i = 0; i < plan_.clients; ++i) {
     clients_.push_back(std::make_unique<Client>());
     Client* const client = clients_.back().get();
     client->number = i;
     client->only_reads = i + plan_.readers >= plan_.clients;
-    client->with_session = rng_.Percent(60);
-    At(rng_.Below(100 * kMillisecond), [this, client] { NextOperation(client); });
+    client->with_session = rng_->Percent(60);
+    world_->At(rng_->Below(100 * kMillisecond), [this, client] { NextOperation(client); });
   }
 }
 
-void Cluster::NextOperation(Client* client) {
-  if (clients_stop_ || client->busy) return;
+bool KvClients::AreBusy() const {
+  return std::ranges::any_of(clients_, [](const auto& client) { return client->busy; });
+}
+
+void KvClients::NextOperation(Client* client) {
+  if (stopped_ || client->busy) return;
   client->busy = true;
   client->tries = 0;
   client->proposals = 0;
   client->floor = answered_revision_;
-  client->key = "k" + std::to_string(rng_.Below(plan_.keys));
-  const uint64_t dice = rng_.Below(100);
+  client->key = "k" + std::to_string(rng_->Below(plan_.keys));
+  const uint64_t dice = rng_->Below(100);
   client->kind = dice >= 60 || client->only_reads ? Client::Kind::kGet
                  : dice < 40                      ? Client::Kind::kPut
                  : dice < 50                      ? Client::Kind::kSwap
                                                   : Client::Kind::kDelete;
-  if (client->kind == Client::Kind::kPut && rng_.Percent(20)) client->kind = Client::Kind::kPutTwo;
-  if (client->kind == Client::Kind::kDelete && rng_.Percent(30)) {
+  if (client->kind == Client::Kind::kPut && rng_->Percent(20)) client->kind = Client::Kind::kPutTwo;
+  if (client->kind == Client::Kind::kDelete && rng_->Percent(30)) {
     client->kind = Client::Kind::kClear;
   }
   client->expected = known_values_[client->key];
-  if (rng_.Percent(2)) Compact();
-  client->value = "v" + std::to_string(++last_value_) + "-";
+  if (rng_->Percent(2)) Compact();
+  client->value = requests_->NewValue();
   client->value.resize(std::max<size_t>(client->value.size(), plan_.value_bytes), 'x');
   if (client->with_session && client->kind != Client::Kind::kGet) ++client->sequence;
   SendOperation(client);
 }
 
 // Old versions, up to a revision that clients have seen, are to go. Nobody waits for it.
-void Cluster::Compact() {
-  Host* const leader = Leader();
+void KvClients::Compact() {
+  Host* const leader = hosts_.Leader();
   if (leader == nullptr || answered_revision_ <= 1) return;
   etcdserverpb::CompactionRequest compact;
-  compact.set_revision(1 +
-                       static_cast<int64_t>(rng_.Below(static_cast<uint64_t>(answered_revision_))));
-  const uint64_t request = ++last_request_;
-  On(leader, Latency(), [this, leader, request, body = compact.SerializeAsString()] {
-    WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
-  });
+  compact.set_revision(
+      1 + static_cast<int64_t>(rng_->Below(static_cast<uint64_t>(answered_revision_))));
+  const uint64_t request = requests_->NewId();
+  world_->On(leader, network_->Latency(),
+             [this, leader, request, body = compact.SerializeAsString()] {
+               requests_->WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
+             });
 }
 
 // One try.
-void Cluster::SendOperation(Client* client) {
+void KvClients::SendOperation(Client* client) {
   if (client->tries++ >= kTriesMax) {
     EndOperation(client);
     return;
   }
-  Host* const leader = Leader();
-  if (client->target.none() || (!client->only_reads && rng_.Percent(20))) {
-    client->target = NodeId(1 + rng_.Below(hosts_.size()));
-    if (leader != nullptr && client->only_reads && rng_.Percent(50)) {
+  Host* const leader = hosts_.Leader();
+  if (client->target.none() || (!client->only_reads && rng_->Percent(20))) {
+    client->target = NodeId(1 + rng_->Below(hosts_.size()));
+    if (leader != nullptr && client->only_reads && rng_->Percent(50)) {
       client->target = leader->node.id();
     }
   }
-  if (leader != nullptr && client->kind != Client::Kind::kGet && rng_.Percent(80)) {
+  if (leader != nullptr && client->kind != Client::Kind::kGet && rng_->Percent(80)) {
     client->target = leader->node.id();
   }
-  const uint64_t request = ++last_request_;
+  const uint64_t request =
+      requests_->Expect([this, client](const Answer& answer) { TakeAnswer(client, answer); });
   client->request = request;
-  requests_[request] = [this, client](const Answer& answer) { TakeAnswer(client, answer); };
-  Host* const host = HostOf(client->target);
-  On(host, Latency(), [this, host, client, request] {
+  Host* const host = hosts_.Find(client->target);
+  world_->On(host, network_->Latency(), [this, host, client, request] {
     if (client->request == request) TakeOperation(host, client, request);
   });
-  At(kTimeoutUs, [this, client, request] {
+  world_->At(kTimeoutUs, [this, client, request] {
     if (!client->busy || client->request != request) return;
-    requests_.erase(request);
+    requests_->Forget(request);
     client->target = NodeId();
     // Else whoever asks must live with not knowing.
     if (MayRetry(*client)) {
@@ -101,7 +108,7 @@ void Cluster::SendOperation(Client* client) {
 }
 
 // At the node.
-void Cluster::TakeOperation(Host* host, Client* client, uint64_t request) {
+void KvClients::TakeOperation(Host* host, Client* client, uint64_t request) {
   if (client->kind == Client::Kind::kGet) {
     host->node.ReadKey(request, client->key);
   } else {
@@ -148,25 +155,22 @@ void Cluster::TakeOperation(Host* host, Client* client, uint64_t request) {
     }
     ++client->proposals;
     const bool leads = host->node.core().role() == raft::Role::kLeader;
-    WriteAs(host, UserName(client->number), request, type, session, body);
-    // Nobody has heard of it yet.
-    if (const uint64_t isolate = leads ? std::exchange(isolate_us_, 0) : 0; isolate > 0) {
-      Isolate(host, isolate);
-    }
+    requests_->WriteAs(host, UserName(client->number), request, type, session, body);
+    if (leads) faults_->AfterLeaderTookWrite(host);
   }
 }
 
-void Cluster::TakeAnswer(Client* client, const Answer& answer) {
+void KvClients::TakeAnswer(Client* client, const Answer& answer) {
   if (!client->busy || client->request != answer.request) return;
   const bool is_read = client->kind == Client::Kind::kGet;
   const std::string who = "client " + std::to_string(client->number);
   if (!answer.status.ok()) {
-    Trace(who + " hears " + answer.status.ToString());
+    world_->Trace(who + " hears " + answer.status.ToString());
     // Anything else means that this try was not applied, and never will be.
     const bool is_unknown = answer.status.code() == Code::kOutcomeUnknown;
     if (!is_read && !is_unknown && --client->proposals == 0 && !client->with_session &&
         !client->Deletes()) {
-      checker_.NeverApplied(client->value);
+      checker_->NeverApplied(client->value);
       client->value += "+";  // another try is another value
     }
     if (client->with_session && answer.status == ErrSessionUnknown()) {
@@ -178,7 +182,7 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
       return;
     }
     client->target = NodeId();
-    At(Latency() + 50 * kMillisecond, [this, client, request = client->request] {
+    world_->At(network_->Latency() + 50 * kMillisecond, [this, client, request = client->request] {
       if (client->busy && client->request == request) SendOperation(client);
     });
     return;
@@ -194,12 +198,12 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
   } else if (!client->Deletes()) {
     operation.value = client->value;
   }
-  if (trace_) {
-    Trace(who + (operation.is_read ? " reads " : " wrote ") + client->key + " at revision " +
-          std::to_string(answer.revision) + ": " +
-          (operation.value ? operation.value->substr(0, 20) : "nothing"));
+  if (world_->is_traced()) {
+    world_->Trace(who + (operation.is_read ? " reads " : " wrote ") + client->key +
+                  " at revision " + std::to_string(answer.revision) + ": " +
+                  (operation.value ? operation.value->substr(0, 20) : "nothing"));
   }
-  checker_.OnFinished(operation);
+  checker_->OnFinished(operation);
   answered_revision_ = std::max(answered_revision_, answer.revision);
   known_values_[client->key] = operation.value.value_or("");
   EndOperation(client);
@@ -207,18 +211,18 @@ void Cluster::TakeAnswer(Client* client, const Answer& answer) {
 
 // A session makes a retry safe, except for its first write if the session may be forgotten:
 // the retry would start the session again. A later write of a forgotten session is refused.
-bool Cluster::MayRetry(const Client& client) const {
+bool KvClients::MayRetry(const Client& client) const {
   if (client.kind == Client::Kind::kGet || client.proposals == 0) return true;
   const bool may_be_forgotten = plan_.of(Fault::kSessionLimits) > 0;
   return client.with_session && (client.sequence > 1 || !may_be_forgotten);
 }
 
-void Cluster::EndOperation(Client* client) {
-  requests_.erase(client->request);
+void KvClients::EndOperation(Client* client) {
+  requests_->Forget(client->request);
   client->busy = false;
   const uint64_t think =
-      rng_.Percent(10) ? rng_.Below(2000 * kMillisecond) : rng_.Below(50 * kMillisecond);
-  At(think, [this, client] { NextOperation(client); });
+      rng_->Percent(10) ? rng_->Below(2000 * kMillisecond) : rng_->Below(50 * kMillisecond);
+  world_->At(think, [this, client] { NextOperation(client); });
 }
 
 }  // namespace raftkv::sim

@@ -1,11 +1,11 @@
 // Changes users, roles and rights while clients write as these users.
+#include "sim/clients/rights_client.h"
+
 #include <string>
 #include <vector>
 
-#include "common/etcd_errors.h"
-#include "sim/host.h"
+#include "rights.pb.h"
 #include "store/records/command.h"
-#include "store/rights/authorize.h"
 
 namespace raftkv::sim {
 namespace {
@@ -86,62 +86,24 @@ Change RandomChange(Rng* rng) {
   return change;
 }
 
-template <typename Request>
-Status AuthorizeBody(const store::Rights& rights, const std::string& body) {
-  Request request;
-  RAFTKV_CHECK(request.ParseFromString(body), "the simulator's own request");
-  return store::Authorize(rights, request);
-}
-
 }  // namespace
 
 std::string UserName(size_t number) { return "u" + std::to_string(number % kUsers); }
 
-// Works like Gate, except that the node does not catch up with the cluster first.
-Status Cluster::Admit(const Host& host, const std::string& user, store::CommandType type,
-                      const std::string& body, std::optional<store::Caller>* caller) const {
-  const std::shared_ptr<const store::AuthState> state = host.node.store().auth();
-  if (!state->enabled()) return Status::Ok();
-  const store::User* const known = state->FindUser(user);
-  if (known == nullptr) return ErrPermissionDenied();
-  *caller = store::Caller{user, known->credential};
-  switch (type) {
-    case store::CommandType::kPut:
-      return AuthorizeBody<etcdserverpb::PutRequest>(*known->rights, body);
-    case store::CommandType::kDeleteRange:
-      return AuthorizeBody<etcdserverpb::DeleteRangeRequest>(*known->rights, body);
-    case store::CommandType::kTxn:
-      return AuthorizeBody<etcdserverpb::TxnRequest>(*known->rights, body);
-    default:
-      return Status::Ok();  // decided when it is applied
-  }
-}
-
-// Runs at the node. A write that the node refuses is answered without the log.
-void Cluster::WriteAs(Host* host, const std::string& user, uint64_t request,
-                      store::CommandType type, const store::SessionRef& session,
-                      const std::string& body) {
-  std::optional<store::Caller> caller;
-  if (Status refusal = Admit(*host, user, type, body, &caller); !refusal.ok()) {
-    GiveAnswer({.request = request, .status = std::move(refusal)});
-    return;
-  }
-  host->node.Write(request, store::EncodeCommand(type, request, session, body, caller));
-}
-
 // Sends changes to the leader, one after the other. Some may be lost if it fails.
-void Cluster::ChangeRights(Rng* rng) {
+bool RightsClient::ChangeRights(Rng* rng) {
   const Change random = RandomChange(rng);
-  Host* const leader = RunningLeader();
-  if (leader == nullptr) return;
+  Host* const leader = world_->hosts().RunningLeader(world_->now());
+  if (leader == nullptr) return false;
   const bool is_first = leader->node.store().auth()->users().empty();
-  Happened(Fault::kRights);
-  Do(leader, [&] {
+  world_->Do(leader, [&] {
     for (const Change& change : is_first ? FirstUsers() : std::vector<Change>{random}) {
-      const uint64_t request = ++last_request_;  // nobody waits for it
-      WriteAs(leader, "root", request, store::CommandType::kAuth, {}, change.SerializeAsString());
+      const uint64_t request = requests_->NewId();  // nobody waits for it
+      requests_->WriteAs(leader, "root", request, store::CommandType::kAuth, {},
+                         change.SerializeAsString());
     }
   });
+  return true;
 }
 
 }  // namespace raftkv::sim

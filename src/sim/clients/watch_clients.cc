@@ -1,50 +1,58 @@
 // Connects the clients that watch keys with the nodes, over streams that keep their order.
+#include "sim/clients/watch_clients.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "sim/host.h"
 #include "sim/units.h"
 
 namespace raftkv::sim {
+namespace {
 
-void Cluster::StartWatchers() {
+int64_t RevisionOf(const Host& host) { return host.node.up() ? host.node.store().revision() : 0; }
+
+}  // namespace
+
+void WatchClients::Start() {
   for (size_t i = 0; i < plan_.watchers; ++i) {
-    watch_clients_.push_back(
-        std::make_unique<WatchClient>(watch_rng_.Next(), &checker_.history(), &watch_counts_));
-    WatchClient* const client = watch_clients_.back().get();
-    At(watch_rng_.Below(kSecond), [this, client] { Connect(client); });
-    At(watch_rng_.Below(kSecond), [this, client] { ActOnWatches(client); });
+    clients_.push_back(std::make_unique<WatchClient>(rng_.Next(), history_, &counts_));
+    WatchClient* const client = clients_.back().get();
+    world_->At(rng_.Below(kSecond), [this, client] { Connect(client); });
+    world_->At(rng_.Below(kSecond), [this, client] { ActOnWatches(client); });
   }
 }
 
-int64_t Cluster::RevisionOf(const Host& host) const {
-  return host.node.up() ? host.node.store().revision() : 0;
-}
-
 // Opens a stream to any node, or to a member at the end of a run, and resumes all watches.
-void Cluster::Connect(WatchClient* client) {
+void WatchClients::Connect(WatchClient* client) {
   client->stream = ++last_stream_;
   client->is_open = false;
   client->requests.clear();
   client->responses.clear();
-  client->host = AnyHost(&watch_rng_);
-  if (!client->host->node.up() || (calm_ && !IsMember(*client->host))) {
+  client->host = hosts_.Any(&rng_);
+  if (!client->host->node.up() || (world_->is_calm() && !hosts_.IsMember(*client->host))) {
     EndStream(client, client->stream);
     return;
   }
   SendRequests(client, client->watcher.OnConnected(RevisionOf(*client->host)));
 }
 
-void Cluster::EndStream(WatchClient* client, uint64_t stream) {
-  At(watch_rng_.Between(kMillisecond, 300 * kMillisecond), [this, client, stream] {
+void WatchClients::EndStream(WatchClient* client, uint64_t stream) {
+  world_->At(rng_.Between(kMillisecond, 300 * kMillisecond), [this, client, stream] {
     if (client->stream == stream) Connect(client);
   });
 }
 
-void Cluster::SendRequests(WatchClient* client, std::vector<etcdserverpb::WatchRequest> requests) {
+void WatchClients::OnCrash(const Host* host) {
+  for (const auto& client : clients_) {
+    if (client->host == host) EndStream(client.get(), client->stream);
+  }
+}
+
+void WatchClients::SendRequests(WatchClient* client,
+                                std::vector<etcdserverpb::WatchRequest> requests) {
   for (etcdserverpb::WatchRequest& request : requests) {
     client->requests.push_back(std::move(request));
-    On(client->host, Latency(), [client, stream = client->stream] {
+    world_->On(client->host, network_->Latency(), [client, stream = client->stream] {
       if (client->stream != stream) return;
       WatchService& watches = client->host->node.watches();
       if (!std::exchange(client->is_open, true)) watches.Open(stream);
@@ -54,39 +62,42 @@ void Cluster::SendRequests(WatchClient* client, std::vector<etcdserverpb::WatchR
   }
 }
 
-void Cluster::TakeWatchOutput(Host* host, WatchOutput output) {
-  const auto found = std::ranges::find(watch_clients_, output.stream,
-                                       [](const auto& client) { return client->stream; });
-  if (found == watch_clients_.end()) return;  // the client has left
+void WatchClients::TakeOutput(Host* host, WatchOutput output) {
+  const auto found =
+      std::ranges::find(clients_, output.stream, [](const auto& client) { return client->stream; });
+  if (found == clients_.end()) return;  // the client has left
   WatchClient* const client = found->get();
   const uint64_t stream = output.stream;
   if (const auto* status = std::get_if<Status>(&output.body)) {
-    Trace(host->node.name() + " ends the stream " + std::to_string(stream) + ": " +
-          status->message());
+    world_->Trace(host->node.name() + " ends the stream " + std::to_string(stream) + ": " +
+                  status->message());
     EndStream(client, stream);
     return;
   }
   // Some clients are slow at times, so that their watches fall behind.
-  if (watch_rng_.Percent(2)) client->slow_until = now_ + watch_rng_.Below(5 * kSecond);
-  const uint64_t delay = Latency() + (now_ < client->slow_until ? watch_rng_.Below(kSecond) : 0);
+  if (rng_.Percent(2)) client->slow_until = world_->now() + rng_.Below(5 * kSecond);
+  const uint64_t delay =
+      network_->Latency() + (world_->now() < client->slow_until ? rng_.Below(kSecond) : 0);
   client->responses.push_back(std::get<etcdserverpb::WatchResponse>(std::move(output.body)));
-  At(delay, [this, client, stream] {
+  world_->At(delay, [this, client, stream] {
     if (client->stream != stream) return;
     const etcdserverpb::WatchResponse response = std::move(client->responses.front());
     client->responses.pop_front();
-    if (trace_) Trace("stream " + std::to_string(stream) + " says " + response.ShortDebugString());
+    if (world_->is_traced()) {
+      world_->Trace("stream " + std::to_string(stream) + " says " + response.ShortDebugString());
+    }
     SendRequests(client, client->watcher.Take(response, RevisionOf(*client->host)));
   });
-  On(host, delay, [host, stream] { host->node.watches().OnWritten(stream); });
+  world_->On(host, delay, [host, stream] { host->node.watches().OnWritten(stream); });
 }
 
-void Cluster::ActOnWatches(WatchClient* client) {
-  At(watch_rng_.Between(20 * kMillisecond, kSecond), [this, client] { ActOnWatches(client); });
+void WatchClients::ActOnWatches(WatchClient* client) {
+  world_->At(rng_.Between(20 * kMillisecond, kSecond), [this, client] { ActOnWatches(client); });
   Host* const host = client->host;
   if (!client->is_open) return;
-  if (clients_stop_) {
+  if (stopped_) {
     // It only wants to hear that nothing is missing.
-    if (!IsMember(*host)) {
+    if (!hosts_.IsMember(*host)) {
       Connect(client);
     } else {
       etcdserverpb::WatchRequest request;
@@ -95,17 +106,24 @@ void Cluster::ActOnWatches(WatchClient* client) {
     }
     return;
   }
-  if (watch_rng_.Percent(5)) {
-    On(host, Latency(), [host, stream = client->stream] { host->node.watches().Close(stream); });
+  if (rng_.Percent(5)) {
+    world_->On(host, network_->Latency(),
+               [host, stream = client->stream] { host->node.watches().Close(stream); });
     Connect(client);
     return;
   }
   SendRequests(client, {client->watcher.Act(RevisionOf(*host))});
 }
 
-bool Cluster::AreWatchersServed() const {
-  return std::ranges::all_of(watch_clients_,
+bool WatchClients::AreServed() const {
+  return std::ranges::all_of(clients_,
                              [](const auto& client) { return client->watcher.IsServed(); });
+}
+
+std::string WatchClients::ToString() const {
+  std::string all;
+  for (const auto& client : clients_) all += " " + client->watcher.ToString();
+  return all;
 }
 
 }  // namespace raftkv::sim
