@@ -36,7 +36,7 @@ raftkv_library(raftkv_server
     api/request_path.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/parse_request.cc
-    loop/lease_loop.cc loop/raft_loop.cc
+    loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
     net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc

@@ -1,7 +1,7 @@
 // Keeps all watches of a node, and decides which watch gets which events, and when.
 //
 // It has no threads, network or clock. The caller hands in what happens and the time; the hub acts
-// through WatchIo and WatchClient. raftkvd runs it on a thread of its own (api/watch_api.h), and
+// through WatchIo and WatchClient. raftkvd runs it on a thread of its own (loop/watch_loop.h), and
 // the simulator runs the same code. The hub's behaviour depends on nothing else, not even on memory
 // addresses, so that a run can be repeated.
 //
