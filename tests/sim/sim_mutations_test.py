@@ -42,13 +42,14 @@ class SimMutationsTest(unittest.TestCase):
             program.write_text(f'#!/bin/sh\ncase "$*" in\n*--mutation*) {mutated} ;;\n'
                                f"*) {unmutated} ;;\nesac\n")
             program.chmod(0o755)
+            source = pathlib.Path(folder) / "src"
             for name, text in sources.items():
-                path = pathlib.Path(folder) / "src" / name
+                path = source / name
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(text)
             options = argparse.Namespace(seeds=100, jobs=1, names=list(names))
             with contextlib.redirect_stdout(io.StringIO()) as out:
-                return sim_mutations.run_all(program, header, path.parents[1], options), out.getvalue()
+                return sim_mutations.run_all(program, header, source, options), out.getvalue()
 
     def assert_wrong(self, expected, *args, **kwargs):
         with self.assertRaises(sim_mutations.Wrong) as raised:
