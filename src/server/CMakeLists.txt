@@ -33,7 +33,7 @@ raftkv_library(raftkv_server
     api/field_checks.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
-    api/request_path.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
+    api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/parse_request.cc
     loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc

@@ -19,7 +19,7 @@
 namespace raftkv::server {
 
 // Identifies a caller who is logged in and does not have the role root.
-struct Asker {
+struct NonRootUser {
   std::string_view name;
   const store::User& user;
 };
@@ -29,7 +29,7 @@ struct Asker {
 // Lets anyone make the call, without logging in.
 struct Anybody {
   static constexpr bool kNeedsUser = false;
-  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+  static Status Check(const NonRootUser& /*caller*/, const google::protobuf::Message& /*request*/) {
     return Status::Ok();
   }
   static Status NoSuchUser() { return Status::Ok(); }
@@ -39,7 +39,7 @@ struct Anybody {
 // are made for the user, when the command is applied, or by LimitAnswer.
 struct AnyUser {
   static constexpr bool kNeedsUser = true;
-  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+  static Status Check(const NonRootUser& /*caller*/, const google::protobuf::Message& /*request*/) {
     return Status::Ok();
   }
   static Status NoSuchUser() { return ErrPermissionDenied(); }
@@ -48,7 +48,7 @@ struct AnyUser {
 // Lets only users with the role root make the call.
 struct RootOnly {
   static constexpr bool kNeedsUser = true;
-  static Status Check(const Asker& /*asker*/, const google::protobuf::Message& /*request*/) {
+  static Status Check(const NonRootUser& /*caller*/, const google::protobuf::Message& /*request*/) {
     return ErrPermissionDenied();
   }
   static Status NoSuchUser() { return ErrUserNotFound(); }
@@ -58,8 +58,8 @@ struct RootOnly {
 struct ByKeys {
   static constexpr bool kNeedsUser = true;
   template <typename Request>
-  static Status Check(const Asker& asker, const Request& request) {
-    return store::Authorize(*asker.user.rights, request);
+  static Status Check(const NonRootUser& caller, const Request& request) {
+    return store::Authorize(*caller.user.rights, request);
   }
   static Status NoSuchUser() { return ErrPermissionDenied(); }
 };
@@ -123,7 +123,7 @@ template <>
 struct Right<etcdserverpb::StatusRequest> : AnyUser {};
 template <>
 struct Right<etcdserverpb::AlarmRequest> : RootOnly {
-  static Status Check(const Asker& /*asker*/, const etcdserverpb::AlarmRequest& request) {
+  static Status Check(const NonRootUser& /*caller*/, const etcdserverpb::AlarmRequest& request) {
     const bool only_asks = request.action() == etcdserverpb::AlarmRequest::GET;
     return only_asks ? Status::Ok() : ErrPermissionDenied();
   }
@@ -151,8 +151,8 @@ template <>
 struct Right<etcdserverpb::AuthUserAddRequest> : RootOnly {};
 template <>
 struct Right<etcdserverpb::AuthUserGetRequest> : RootOnly {
-  static Status Check(const Asker& asker, const etcdserverpb::AuthUserGetRequest& request) {
-    return request.name() == asker.name ? Status::Ok() : ErrPermissionDenied();
+  static Status Check(const NonRootUser& caller, const etcdserverpb::AuthUserGetRequest& request) {
+    return request.name() == caller.name ? Status::Ok() : ErrPermissionDenied();
   }
 };
 template <>
@@ -169,8 +169,8 @@ template <>
 struct Right<etcdserverpb::AuthRoleAddRequest> : RootOnly {};
 template <>
 struct Right<etcdserverpb::AuthRoleGetRequest> : RootOnly {
-  static Status Check(const Asker& asker, const etcdserverpb::AuthRoleGetRequest& request) {
-    return asker.user.roles.contains(request.role()) ? Status::Ok() : ErrPermissionDenied();
+  static Status Check(const NonRootUser& caller, const etcdserverpb::AuthRoleGetRequest& request) {
+    return caller.user.roles.contains(request.role()) ? Status::Ok() : ErrPermissionDenied();
   }
 };
 template <>

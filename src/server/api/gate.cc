@@ -1,21 +1,11 @@
 #include "server/api/gate.h"
 
-#include <set>
+#include "common/etcd_errors.h"
 
 namespace raftkv::server {
 namespace {
 
-void CollectKeys(const etcdserverpb::TxnRequest& request, std::set<std::string>* keys) {
-  for (const auto& compare : request.compare()) keys->insert(KeysOf(compare));
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *branch) {
-      if (op.has_request_range()) keys->insert(KeysOf(op.request_range()));
-      if (op.has_request_put()) keys->insert(KeysOf(op.request_put()));
-      if (op.has_request_delete_range()) keys->insert(KeysOf(op.request_delete_range()));
-      if (op.has_request_txn()) CollectKeys(op.request_txn(), keys);
-    }
-  }
-}
+using FirstCheck = GateNotes::FirstCheck;
 
 // Returns whether a level of the audit log includes a call.
 bool IsWanted(AuditLevel level, const CallKind& kind) {
@@ -23,24 +13,180 @@ bool IsWanted(AuditLevel level, const CallKind& kind) {
   return level == AuditLevel::kWrite && kind.changes;
 }
 
+std::unique_ptr<google::protobuf::Message> CopyOfRequest(const RequestRules& rules,
+                                                         const google::protobuf::Message& request) {
+  std::unique_ptr<google::protobuf::Message> copy(rules.make_request());
+  copy->CopyFrom(request);
+  return copy;
+}
+
+// Marks a write that goes on without a user although its client sent credentials. See Gate::Finish.
+void NoteIgnoredCredentials(ServerCall* call, const google::protobuf::Message& request) {
+  // Adding a user without a name fails with ErrUserEmpty too, and trying again would not help.
+  using UserAdd = etcdserverpb::AuthUserAddRequest;
+  const bool adds_nameless_user = call->gate_notes.rules == &kRulesOf<UserAdd> &&
+                                  static_cast<const UserAdd&>(request).name().empty();
+  if (!adds_nameless_user) call->context.ignored_credentials = true;
+}
+
+// Notes what Gate::Finish needs to know about a call that a full check has admitted.
+void NoteFullCheck(ServerCall* call, const google::protobuf::Message& request) {
+  GateNotes& notes = call->gate_notes;
+  if (notes.is_read) {
+    if (notes.rules->needs_user) notes.request = CopyOfRequest(*notes.rules, request);
+  } else if (!call->context.caller && !call->context.credentials.empty()) {
+    NoteIgnoredCredentials(call, request);
+  }
+}
+
+// Returns the request of a read that has been served. Returns null if authentication was off at the
+// first check: copying every request would cost too much, and the credentials are gone too.
+std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
+  GateNotes& notes = call->gate_notes;
+  if (notes.first_check != FirstCheck::kCachedLogin) return std::move(notes.request);
+  // A front end that caches logins keeps the request's bytes.
+  std::unique_ptr<google::protobuf::Message> request(notes.rules->make_request());
+  if (!call->Read(request.get())) return nullptr;
+  return request;
+}
+
 }  // namespace
 
-std::string KeysOf(const etcdserverpb::TxnRequest& request) {
-  std::set<std::string> keys;
-  CollectKeys(request, &keys);
-  std::string text;
-  for (const std::string& key : keys) text += (text.empty() ? "" : ", ") + key;
-  return text;
+// --- The first check --------------------------------------------------------------------------
+
+bool Gate::AdmitAtOnce(ServerCall* call, const Message& request) const {
+  GateNotes& notes = call->gate_notes;
+  const RequestRules& rules = *notes.rules;
+  if (!rules.needs_latest_rights && is_open()) {
+    notes.first_check = FirstCheck::kAuthIsOff;
+    call->context.auth_stamp = 0;
+    if (!notes.is_read && call->HasCredentials()) NoteIgnoredCredentials(call, request);
+    return true;
+  }
+  // Takes the stamp before the rights, so that the second check notices any change in between.
+  call->context.auth_stamp = parts_.store->auth_stamp();
+  if (AdmitByCachedLogin(call, request)) {
+    notes.first_check = FirstCheck::kCachedLogin;
+    return true;
+  }
+  call->ReadCredentials();
+  if (parts_.audit != nullptr) notes.keys = rules.keys(request);
+  if (rules.needs_latest_rights || !Decide(rules, &call->context, request).ok()) return false;
+  NoteFullCheck(call, request);
+  return true;
 }
 
-Status ExcuseIgnoredCredentials(Status status) {
-  // Only the text is compared, because the services Lock and Election change the code.
-  if (status.ok() || status.message() != ErrUserEmpty().message()) return status;
-  return ErrAskAgain();
+bool Gate::AdmitByCachedLogin(ServerCall* call, const Message& request) const {
+  const auto check_keys = call->gate_notes.rules->check_keys;
+  if (check_keys == nullptr) return false;
+  const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->context.auth_stamp);
+  if (login == nullptr) return false;
+  if (login->rights != nullptr && !check_keys(*login->rights, request).ok()) return false;
+  call->context.caller = login->caller;
+  return true;
 }
 
-StatusOr<const store::User*> Gate::FindAsker(const store::AuthState& state,
-                                             RequestContext* context) const {
+void Gate::AdmitAfterCatchUp(ServerCall* call, const Message& request,
+                             std::function<void(Message&&)> serve) const {
+  const RequestRules& rules = *call->gate_notes.rules;
+  const std::shared_ptr<Message> waiting = CopyOfRequest(rules, request);
+  DecideAfterCatchUp(rules, &call->context, waiting,
+                     [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
+                       if (!admitted.ok()) {
+                         Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
+                         return;
+                       }
+                       NoteFullCheck(call, *waiting);
+                       serve(std::move(*waiting));
+                     });
+}
+
+// --- The second check, and the answer ---------------------------------------------------------
+
+void Gate::Finish(ServerCall* call, Status status, Message* response, AnswerLimiter limit) const {
+  GateNotes& notes = call->gate_notes;
+  if (status.ok()) {
+    if (notes.is_read) status = CheckReadAgain(call, response, limit);
+  } else if (call->context.ignored_credentials && status == ErrUserEmpty()) {
+    // The write failed its second check, when it was applied. It named no user only because this
+    // member did not yet know that authentication is on, which is not the client's fault.
+    status = ErrAskAgain();
+  }
+  if (parts_.audit != nullptr) Audit(notes.kind, call->context, std::move(notes.keys), status);
+  call->Finish(status, response);
+}
+
+Status Gate::CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter limit) const {
+  const GateNotes& notes = call->gate_notes;
+  RequestContext* const context = &call->context;
+  if (parts_.store->auth_stamp() != context->auth_stamp) {
+    if (notes.rules->needs_user) {
+      const std::unique_ptr<Message> request = RecallRequest(call);
+      if (request == nullptr) return ErrAskAgain();
+      RAFTKV_RETURN_IF_ERROR(Decide(*notes.rules, context, *request));
+    } else {
+      Recognize(context);  // anybody may make this call, but the audit log names the user
+    }
+  }
+  // If the credentials were not read, even root would be taken for a client without a login.
+  if (limit == nullptr || notes.first_check == FirstCheck::kAuthIsOff) return Status::Ok();
+  return Limit(context, response, limit);
+}
+
+Status Gate::Limit(RequestContext* context, Message* response, AnswerLimiter limit) const {
+  const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
+  // A member that replays old rights may still find that authentication is on.
+  if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
+  const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
+  if (!user.ok()) return limit(nullptr, *parts_.store, response);
+  if (*user == nullptr) return Status::Ok();
+  const NonRootUser caller{context->caller->user, **user};
+  return limit(&caller, *parts_.store, response);
+}
+
+// --- Deciding by the rights -------------------------------------------------------------------
+
+Status Gate::Decide(const RequestRules& rules, RequestContext* context,
+                    const Message& request) const {
+  if (rules.needs_user && !rules.tells_only_status) {
+    const bool is_own = context->caller && context->caller->is_member();
+    if (!is_own && !KnowsRights()) return TooEarlyFor(rules, request);
+  }
+  if (parts_.store->auth_stamp() == 0) return Status::Ok();
+  const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
+  if (!state->enabled()) return Status::Ok();
+  // Identifies the caller even if anybody may make the call, because the audit log names the user.
+  const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
+  if (!rules.needs_user || (user.ok() && *user == nullptr)) return Status::Ok();
+  Status refusal =
+      user.ok() ? rules.check({context->caller->user, **user}, request) : user.status();
+  if (!user.ok() && user.status() == ErrUserNotFound()) refusal = rules.no_such_user();
+  if (refusal.ok()) return refusal;
+  Status invalid = rules.validate(request, parts_.txn_ops_max);
+  return invalid.ok() ? refusal : invalid;
+}
+
+void Gate::DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
+                              std::shared_ptr<const Message> request,
+                              std::function<void(const Status&)> then) const {
+  CatchUp([this, &rules, context, request = std::move(request),
+           then = std::move(then)](const Status& caught_up) {
+    then(caught_up.ok() ? Decide(rules, context, *request) : caught_up);
+  });
+}
+
+Status Gate::TooEarlyFor(const RequestRules& rules, const Message& request) const {
+  using Range = etcdserverpb::RangeRequest;
+  if (&rules == &kRulesOf<Range> && static_cast<const Range&>(request).serializable()) {
+    return ErrCatchingUp();
+  }
+  // A learner would refuse most other calls later, too.
+  const Status voting = parts_.path->CheckVoting();
+  return voting.ok() ? ErrCatchingUp() : voting;
+}
+
+StatusOr<const store::User*> Gate::FindNonRootUser(const store::AuthState& state,
+                                                   RequestContext* context) const {
   if (!context->caller) {
     RAFTKV_ASSIGN_OR_RETURN(context->caller, parts_.logins->Identify(state, context->credentials));
   }
@@ -71,7 +217,7 @@ const RecentLogins::Login* Gate::FindLogin(const ServerCall::Shortcut& shortcut,
 StatusOr<std::shared_ptr<const store::Rights>> Gate::RightsOf(RequestContext* context) const {
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
   if (!state->enabled()) return std::shared_ptr<const store::Rights>();
-  RAFTKV_ASSIGN_OR_RETURN(const store::User* user, FindAsker(*state, context));
+  RAFTKV_ASSIGN_OR_RETURN(const store::User* user, FindNonRootUser(*state, context));
   return user == nullptr ? nullptr : user->rights;
 }
 

@@ -13,32 +13,22 @@
 #pragma once
 
 #include <atomic>
-#include <concepts>
 #include <functional>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <type_traits>
 #include <utility>
 
-#include "common/etcd_errors.h"
-#include "server/api/call_rights.h"
-#include "server/api/limit_answer.h"
+#include "server/api/gate_notes.h"
 #include "server/api/methods.h"
 #include "server/api/request_path.h"
+#include "server/api/request_rules.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
 #include "server/auth/recent_logins.h"
 #include "store/kv_store.h"
-#include "store/validate.h"
 
 namespace raftkv::server {
-
-// Holds what the gate needs to know about a method.
-struct CallKind {
-  std::string_view path;  // as in the table of methods; a literal
-  bool changes = false;
-};
 
 // All functions are thread-safe and don't block.
 class Gate {
@@ -57,23 +47,26 @@ class Gate {
   explicit Gate(const Parts& parts) : parts_(parts) {}
 
   // Returns whether anybody may do anything, because authentication is known to be off.
-  bool lets_all_in() const { return KnowsRights() && parts_.store->auth_stamp() == 0; }
+  bool auth_is_off() const { return KnowsRights() && parts_.store->auth_stamp() == 0; }
   // Returns whether calls need neither a check nor a line in the audit log.
-  bool is_open() const { return lets_all_in() && parts_.audit == nullptr; }
+  bool is_open() const { return auth_is_off() && parts_.audit == nullptr; }
 
   // Checks and serves a call that has one request. Either finishes it with an error, or gives
-  // `serve` the request, its context and a Done<Response> for the answer.
+  // `serve` the request, its context and a Done<Response> for the answer. Every call takes the same
+  // steps: the first check (AdmitAtOnce, or else AdmitAfterCatchUp), `serve`, and Finish.
   template <typename Response, typename Request, typename Serve>
   void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
 
   // Checks a call, and gives `then` OK or the error, at once or later on another thread. Sets the
-  // caller in `context`. `*context` and `*request` must live until `then` is called.
-  template <typename RequestPointer, typename Then>
-  void Admit(RequestContext* context, RequestPointer request, Then then) const;
+  // caller in `context`. `*context` must live until `then` is called.
+  template <typename Request, typename Then>
+  void Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const;
 
   // Checks a call by the rights that this member knows now, without catching up first.
   template <typename Request>
-  Status Decide(RequestContext* context, const Request& request) const;
+  Status Decide(RequestContext* context, const Request& request) const {
+    return Decide(kRulesOf<Request>, context, request);
+  }
 
   // Returns the caller's present rights; null if it may do everything. Streams need this because
   // they stay open when rights change.
@@ -98,277 +91,70 @@ class Gate {
              const Status& result) const;
 
  private:
-  // Holds what the gate needs until a checked call is answered.
-  template <typename Request>
-  struct CheckedCall {
-    ServerCall* call;
-    CallKind kind;
-    Request request;
-    std::string keys = {};  // for the audit log
-    bool is_read = false;
-    bool ignored_credentials = false;
-  };
+  using Message = google::protobuf::Message;
 
-  // Answers the call and deletes `checked`.
-  template <typename Request, typename Response>
-  void Finish(CheckedCall<Request>* checked, Status status, Response* response) const;
+  // Checks a call by the rights that this member knows now. False does not mean that the call is
+  // refused, but that the member must catch up first.
+  bool AdmitAtOnce(ServerCall* call, const Message& request) const;
+  // Returns whether a call about keys is allowed by a login that the front end has cached, and if
+  // so sets the caller. False means that the call needs the full check.
+  bool AdmitByCachedLogin(ServerCall* call, const Message& request) const;
+  // Catches up and checks the call. Then finishes it with an error, or gives `serve` a copy of the
+  // request.
+  void AdmitAfterCatchUp(ServerCall* call, const Message& request,
+                         std::function<void(Message&&)> serve) const;
+  // Ends every call that was given to Pass: checks a read again, writes the audit log, and answers.
+  void Finish(ServerCall* call, Status status, Message* response, AnswerLimiter limit) const;
+  // Checks a read again if rights have changed since the first check, and limits its answer.
+  Status CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter limit) const;
+  Status Limit(RequestContext* context, Message* response, AnswerLimiter limit) const;
+
+  Status Decide(const RequestRules& rules, RequestContext* context, const Message& request) const;
+  void DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
+                          std::shared_ptr<const Message> request,
+                          std::function<void(const Status&)> then) const;
   bool KnowsRights() const {
     if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
     return knows_rights_;
   }
   // Returns the error for a call that arrives while this member is still replaying the rights.
-  template <typename Request>
-  Status TooEarlyFor(const Request& request) const;
-  template <typename Response, typename Request, typename Serve>
-  void PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
-                    const Serve& serve) const;
-  // Returns whether a call about keys is allowed by a login that the protocol's server has cached,
-  // and if so sets the caller. False means that the call needs the full check, not that it is
-  // refused.
-  template <typename Request>
-  bool AllowsByShortcut(ServerCall* call, const Request& request) const;
-  const RecentLogins::Login* FindLogin(const ServerCall::Shortcut& shortcut, uint64_t stamp) const;
-  // Serves a call that AllowsByShortcut has allowed.
-  template <typename Response, typename Request, typename Serve>
-  void PassAllowed(ServerCall* call, const CallKind& kind, Request request,
-                   const Serve& serve) const;
+  Status TooEarlyFor(const RequestRules& rules, const Message& request) const;
   // Identifies the caller. Returns its user, or null if it may do everything.
-  StatusOr<const store::User*> FindAsker(const store::AuthState& state,
-                                         RequestContext* context) const;
-  template <typename Request>
-  Status DecideBy(const store::AuthState& state, RequestContext* context,
-                  const Request& request) const;
-  template <typename Request>
-  Status Validate(const Request& request) const;
-  template <typename Response>
-  Status Limit(RequestContext* context, Response* response) const;
+  StatusOr<const store::User*> FindNonRootUser(const store::AuthState& state,
+                                               RequestContext* context) const;
+  const RecentLogins::Login* FindLogin(const ServerCall::Shortcut& shortcut, uint64_t stamp) const;
 
   const Parts parts_;
   mutable std::atomic<bool> knows_rights_{false};
 };
 
-// Returns the keys, the user or the role that a request is about, for the audit log.
-template <typename Request>
-std::string KeysOf(const Request& request) {
-  if constexpr (requires { request.range_end(); }) {
-    if (!request.range_end().empty()) return request.key() + " to " + request.range_end();
-  }
-  if constexpr (requires {
-                  { request.key() } -> std::convertible_to<std::string>;
-                }) {
-    return request.key();
-  } else if constexpr (requires {
-                         { request.user() } -> std::convertible_to<std::string>;
-                       }) {
-    return request.user();
-  } else if constexpr (requires {
-                         { request.name() } -> std::convertible_to<std::string>;
-                       }) {
-    return request.name();
-  } else if constexpr (requires {
-                         { request.role() } -> std::convertible_to<std::string>;
-                       }) {
-    return request.role();
-  } else {
-    return "";
-  }
-}
-std::string KeysOf(const etcdserverpb::TxnRequest& request);
-
-// Returns whether the call only reads, so that no command is proposed for it.
-template <typename Request>
-bool IsRead(const Request& /*request*/, const CallKind& kind, const RequestContext& /*context*/) {
-  return !kind.changes;
-}
-inline bool IsRead(const etcdserverpb::TxnRequest& request, const CallKind& /*kind*/,
-                   const RequestContext& context) {
-  return store::IsReadOnly(request) && !context.session.present();
-}
-
-// --- Implementation ---------------------------------------------------------------------------
-
-// Returns the error for an invalid request, which is the same whoever sends it.
-template <typename Request>
-Status Gate::Validate(const Request& request) const {
-  if constexpr (std::same_as<Request, etcdserverpb::TxnRequest>) {
-    return store::Validate(request, parts_.txn_ops_max);
-  } else if constexpr (requires { store::Validate(request); }) {
-    return store::Validate(request);
-  } else {
-    return Status::Ok();
-  }
-}
-
-template <typename Request>
-Status Gate::DecideBy(const store::AuthState& state, RequestContext* context,
-                      const Request& request) const {
-  const StatusOr<const store::User*> user = FindAsker(state, context);
-  if (!Right<Request>::kNeedsUser) return Status::Ok();
-  if (!user.ok()) {
-    return user.status() == ErrUserNotFound() ? Right<Request>::NoSuchUser() : user.status();
-  }
-  if (*user == nullptr) return Status::Ok();
-  return Right<Request>::Check(Asker{context->caller->user, **user}, request);
-}
-
-template <typename Request>
-Status Gate::TooEarlyFor(const Request& request) const {
-  if constexpr (requires { request.serializable(); }) {
-    if (request.serializable()) return ErrCatchingUp();
-  }
-  // A learner would refuse most other calls later, too.
-  const Status voting = parts_.path->CheckVoting();
-  return voting.ok() ? ErrCatchingUp() : voting;
-}
-
-template <typename Request>
-Status Gate::Decide(RequestContext* context, const Request& request) const {
-  if constexpr (Right<Request>::kNeedsUser && !kTellsOnlyStatus<Request>) {
-    const bool is_own = context->caller && context->caller->is_member();
-    if (!is_own && !KnowsRights()) return TooEarlyFor(request);
-  }
-  if (parts_.store->auth_stamp() == 0) return Status::Ok();
-  const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
-  if (!state->enabled()) return Status::Ok();
-  Status refusal = DecideBy(*state, context, request);
-  if (refusal.ok()) return refusal;
-  Status invalid = Validate(request);
-  return invalid.ok() ? refusal : invalid;
-}
-
-template <typename RequestPointer, typename Then>
-void Gate::Admit(RequestContext* context, RequestPointer request, Then then) const {
-  using Request = std::remove_cvref_t<decltype(*request)>;
-  if (!kNeedsLatestRights<Request> && Decide(context, *request).ok()) {
-    then(Status::Ok());
-    return;
-  }
-  CatchUp([this, context, request = std::move(request), then = std::move(then)](
-              const Status& status) { then(status.ok() ? Decide(context, *request) : status); });
-}
-
-template <typename Response>
-Status Gate::Limit(RequestContext* context, Response* response) const {
-  if constexpr (requires(const Asker* asker) { LimitAnswer(asker, *parts_.store, response); }) {
-    const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
-    // A member that replays old rights may still find that authentication is on.
-    if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
-    const StatusOr<const store::User*> user = FindAsker(*state, context);
-    if (!user.ok()) return LimitAnswer(nullptr, *parts_.store, response);
-    if (*user == nullptr) return Status::Ok();
-    const Asker asker{context->caller->user, **user};
-    return LimitAnswer(&asker, *parts_.store, response);
-  } else {
-    return Status::Ok();
-  }
-}
-
-// Returns whether the request adds a user without a name. That fails with ErrUserEmpty too.
-template <typename Request>
-bool AddsNamelessUser(const Request& /*request*/) {
-  return false;
-}
-inline bool AddsNamelessUser(const etcdserverpb::AuthUserAddRequest& request) {
-  return request.name().empty();
-}
-
-// Returns the answer to a write whose credentials were ignored, because the member did not yet know
-// that authentication is on. It is not the client's fault that its command named no user.
-Status ExcuseIgnoredCredentials(Status status);
-
-template <typename Response, typename Request, typename Serve>
-void Gate::PassUnjudged(ServerCall* call, const CallKind& kind, Request request,
-                        const Serve& serve) const {
-  if (!IsRead(request, kind, call->context)) {
-    const bool ignored = call->HasCredentials() && !AddsNamelessUser(request);
-    serve(std::move(request), call->context, [call, ignored](Status status, Response&& response) {
-      if (ignored) status = ExcuseIgnoredCredentials(std::move(status));
-      call->Finish(status, &response);
-    });
-    return;
-  }
-  serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
-    // Authentication was turned on during the read, or this member did not know of it yet.
-    const bool is_late = Right<Request>::kNeedsUser && parts_.store->auth_stamp() != 0;
-    if (status.ok() && is_late) status = ErrAskAgain();
-    call->Finish(status, &response);
-  });
-}
-
-template <typename Request>
-bool Gate::AllowsByShortcut(ServerCall* call, const Request& request) const {
-  const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->context.auth_stamp);
-  if (login == nullptr) return false;
-  if (login->rights != nullptr && !store::Authorize(*login->rights, request).ok()) return false;
-  call->context.caller = login->caller;
-  return true;
-}
-
-template <typename Response, typename Request, typename Serve>
-void Gate::PassAllowed(ServerCall* call, const CallKind& kind, Request request,
-                       const Serve& serve) const {
-  if (!IsRead(request, kind, call->context)) {
-    serve(std::move(request), call->context,
-          [call](Status status, Response&& response) { call->Finish(status, &response); });
-    return;
-  }
-  serve(std::move(request), call->context, [this, call](Status status, Response&& response) {
-    if (status.ok() && parts_.store->auth_stamp() != call->context.auth_stamp) {
-      Request again;
-      status = call->Read(&again) ? Decide(&call->context, again) : ErrAskAgain();
-    }
-    call->Finish(status, &response);
-  });
-}
-
 template <typename Response, typename Request, typename Serve>
 void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const {
-  if (!kNeedsLatestRights<Request> && is_open()) {
-    PassUnjudged<Response>(call, kind, std::move(request), serve);
-    return;
+  call->gate_notes.kind = kind;
+  call->gate_notes.rules = &kRulesOf<Request>;
+  call->gate_notes.is_read = IsRead(request, kind, call->context);
+  const auto serve_and_finish = [this, call, serve](Message&& admitted) {
+    // Captures only two pointers, which std::function holds without an allocation.
+    const auto finish = [this, call](Status status, Response&& response) {
+      Finish(call, std::move(status), &response, AnswerLimiterOf<Response>());
+    };
+    serve(static_cast<Request&&>(admitted), call->context, finish);
+  };
+  if (AdmitAtOnce(call, request)) {
+    serve_and_finish(std::move(request));
+  } else {
+    AdmitAfterCatchUp(call, request, serve_and_finish);
   }
-  call->context.auth_stamp = parts_.store->auth_stamp();
-  if constexpr (std::derived_from<Right<Request>, ByKeys>) {
-    if (AllowsByShortcut(call, request)) {
-      PassAllowed<Response>(call, kind, std::move(request), serve);
-      return;
-    }
-  }
-  call->ReadCredentials();
-  // A plain pointer, so that the callback fits into std::function without an allocation.
-  auto* checked = new CheckedCall<Request>{call, kind, std::move(request)};
-  if (parts_.audit != nullptr) checked->keys = KeysOf(checked->request);
-  Admit(&call->context, &checked->request, [this, checked, serve](const Status& admitted) {
-    if (!admitted.ok()) {
-      Finish<Request, Response>(checked, admitted, nullptr);
-      return;
-    }
-    const RequestContext& context = checked->call->context;
-    checked->is_read = IsRead(checked->request, checked->kind, context);
-    checked->ignored_credentials = !checked->is_read && !context.caller &&
-                                   !context.credentials.empty() &&
-                                   !AddsNamelessUser(checked->request);
-    // A read keeps its request, since it is checked again if rights change meanwhile.
-    const bool keeps_request = checked->is_read && Right<Request>::kNeedsUser;
-    serve(keeps_request ? checked->request : std::move(checked->request), context,
-          [this, checked](Status status, Response&& response) {
-            Finish(checked, std::move(status), &response);
-          });
-  });
 }
 
-template <typename Request, typename Response>
-void Gate::Finish(CheckedCall<Request>* checked, Status status, Response* response) const {
-  const std::unique_ptr<CheckedCall<Request>> owner(checked);
-  RequestContext* const context = &checked->call->context;
-  if (status.ok() && checked->is_read) {
-    const bool has_changed = parts_.store->auth_stamp() != context->auth_stamp;
-    if (has_changed) status = Decide(context, checked->request);
-    if (status.ok()) status = Limit(context, response);
+template <typename Request, typename Then>
+void Gate::Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const {
+  const RequestRules& rules = kRulesOf<std::remove_const_t<Request>>;
+  if (!rules.needs_latest_rights && Decide(rules, context, *request).ok()) {
+    then(Status::Ok());
+  } else {
+    DecideAfterCatchUp(rules, context, std::move(request), std::move(then));
   }
-  if (checked->ignored_credentials) status = ExcuseIgnoredCredentials(std::move(status));
-  Audit(checked->kind, *context, std::move(checked->keys), status);
-  checked->call->Finish(status, response);
 }
 
 }  // namespace raftkv::server

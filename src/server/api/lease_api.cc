@@ -176,7 +176,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
 }
 
 void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
-  if (parts_.gate->lets_all_in()) {
+  if (parts_.gate->auth_is_off()) {
     parts_.leases->Renew(id, std::move(done));
     return;
   }

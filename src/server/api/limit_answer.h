@@ -7,15 +7,15 @@
 
 namespace raftkv::server {
 
-// Only the answer types below are limited. `asker` is null if the caller is not logged in. These
+// Only the answer types below are limited. `caller` is null if the caller is not logged in. These
 // functions are not called for users with the role root. They may read the disk if serving the call
 // did.
 
 // Refuses to show the keys of a lease unless the user may read them.
-inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
+inline Status LimitAnswer(const NonRootUser* caller, const store::KvStore& /*store*/,
                           etcdserverpb::LeaseTimeToLiveResponse* response) {
   for (const std::string& key : response->keys()) {
-    if (asker == nullptr || !asker->user.rights->reads.Covers(key, "")) {
+    if (caller == nullptr || !caller->user.rights->reads.Covers(key, "")) {
       return ErrPermissionDenied();
     }
   }
@@ -23,12 +23,12 @@ inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
 }
 
 // Refuses to list the leases unless the user may read all keys that are attached to them.
-inline Status LimitAnswer(const Asker* asker, const store::KvStore& store,
+inline Status LimitAnswer(const NonRootUser* caller, const store::KvStore& store,
                           etcdserverpb::LeaseLeasesResponse* response) {
-  if (asker == nullptr) return ErrPermissionDenied();
+  if (caller == nullptr) return ErrPermissionDenied();
   for (const etcdserverpb::LeaseStatus& lease : response->leases()) {
     RAFTKV_ASSIGN_OR_RETURN(const bool has_others,
-                            store.LeaseHasKeyOutside(lease.id(), asker->user.rights->reads));
+                            store.LeaseHasKeyOutside(lease.id(), caller->user.rights->reads));
     if (has_others) return ErrPermissionDenied();
   }
   return Status::Ok();
@@ -36,9 +36,9 @@ inline Status LimitAnswer(const Asker* asker, const store::KvStore& store,
 
 // Leaves only the members' ids and client URLs if the client is not logged in. The client needs
 // these to know where to log in.
-inline Status LimitAnswer(const Asker* asker, const store::KvStore& /*store*/,
+inline Status LimitAnswer(const NonRootUser* caller, const store::KvStore& /*store*/,
                           etcdserverpb::MemberListResponse* response) {
-  if (asker != nullptr) return Status::Ok();
+  if (caller != nullptr) return Status::Ok();
   for (etcdserverpb::Member& member : *response->mutable_members()) {
     member.clear_name();
     member.clear_peerurls();

@@ -16,6 +16,7 @@
 
 #include "common/encoded_message.h"
 #include "common/status.h"
+#include "server/api/gate_notes.h"
 #include "server/api/request_context.h"
 #include "server/metrics/call_metrics.h"
 
@@ -59,6 +60,7 @@ class ServerCall {
 
   RequestContext context;
   CallTimer timer;
+  GateNotes gate_notes;
 
  private:
   // Does the front end's part of Finish.

@@ -30,6 +30,9 @@ struct RequestContext {
   std::optional<store::Caller> caller;
   // KvStore::auth_stamp() from before the gate checked the call.
   uint64_t auth_stamp = 0;
+  // Whether the gate has admitted a write without identifying its caller, although the client sent
+  // credentials. The calls that a service makes for this write inherit the flag with the context.
+  bool ignored_credentials = false;
 };
 
 // Returns the context for what a member does by itself. It may do everything.

@@ -6,10 +6,14 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include <deque>
+#include <fstream>
 #include <future>
 #include <map>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/etcd_errors.h"
 #include "server/api/local_stream.h"
@@ -44,6 +48,9 @@ class TextCall final : public ServerCall {
     context.credentials.token = token;
   }
   void ReadCredentials() override { has_full_check = true; }
+  bool HasCredentials() const override {
+    return has_unread_credentials || ServerCall::HasCredentials();
+  }
   Shortcut GetShortcut() const override { return {context.credentials.token, recent_}; }
   bool Read(Message* message) override {
     EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text_, message)) << text_;
@@ -55,6 +62,7 @@ class TextCall final : public ServerCall {
     answer.set_value(status);
   }
 
+  bool has_unread_credentials = false;
   bool has_full_check = false;
   std::string response;
   std::promise<Status> answer;
@@ -373,6 +381,50 @@ TEST_P(KeyRightsTest, AReadIsCheckedAgainIfRightsChangeMeanwhile) {
   EXPECT_EQ(ReadDuring("RoleRevokePermission", kRevoke), kDenied);
 }
 
+TEST_P(KeyRightsTest, AReadFailsIfThePasswordChangesMeanwhile) {
+  EXPECT_EQ(ReadDuring("UserChangePassword", "name: 'u' password: 'q'"), "invalid auth token");
+}
+
+TEST_P(KeyRightsTest, AReadSucceedsIfAuthenticationIsTurnedOffMeanwhile) {
+  EXPECT_EQ(ReadDuring("AuthDisable", ""), "");
+}
+
+TEST_P(KeyRightsTest, AnInvalidRequestGetsTheSameErrorWhoeverSendsIt) {
+  for (const std::string& token : {std::string(), user_, root_}) {
+    EXPECT_EQ(Call(kGet, "", token), "key is not provided");
+  }
+}
+
+TEST_P(KeyRightsTest, AWatchGetsNoEventAfterItsRightIsRevoked) {
+  RequestContext context;
+  context.credentials.token = user_;
+  std::promise<etcdserverpb::WatchResponse> answers[2];
+  std::promise<void> end;
+  size_t count = 0;
+  const auto stream = LocalStream::Start(
+      api_->local_events(), *FindMethod(api_->methods(), "/etcdserverpb.Watch/Watch"), context,
+      [&](const std::string& bytes) {
+        etcdserverpb::WatchResponse answer;
+        EXPECT_TRUE(answer.ParseFromString(bytes));
+        if (count < std::size(answers)) answers[count++].set_value(answer);
+      },
+      [&](const Status&) { end.set_value(); });
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key("a");
+  stream->Send(request);
+  EXPECT_FALSE(Await(answers[0].get_future()).canceled());
+  stream->Next();
+
+  Change("RoleRevokePermission", kRevoke);
+  EXPECT_EQ(Call("/etcdserverpb.KV/Put", "key: 'a'", root_), "");
+  const etcdserverpb::WatchResponse next = Await(answers[1].get_future());
+  EXPECT_TRUE(next.canceled());
+  EXPECT_THAT(next.cancel_reason(), testing::HasSubstr(kDenied));
+  EXPECT_EQ(next.events_size(), 0);
+  stream->Cancel();
+  Await(end.get_future());
+}
+
 // A member that lags takes calls before it knows that authentication is on.
 class OvertakenCallTest : public GateTest {
  protected:
@@ -402,6 +454,7 @@ class OvertakenCallTest : public GateTest {
 
   std::promise<void> held_;
   std::promise<void> go_on_;
+  std::deque<TextCall> calls_;
 };
 
 TEST_F(OvertakenCallTest, AWriteIsToldToTryAgainIfItHadCredentials) {
@@ -429,6 +482,29 @@ TEST_F(OvertakenCallTest, AWriteIsToldToTryAgainIfItHadCredentials) {
   EXPECT_EQ(node_.store().revision(), revision);
 }
 
+// gRPC hands over credentials only if the gate asks for them. So the calls that Lock and Election
+// make for the client have none.
+TEST_F(OvertakenCallTest, AWriteThroughAnotherServiceIsToldToTryAgainIfItHadCredentials) {
+  const std::string leader = "leader { name: 'e' key: 'e/7' rev: 1 }";
+  for (const auto& [path, request] : std::initializer_list<std::pair<const char*, std::string>>{
+           {"/v3lockpb.Lock/Unlock", "key: 'k'"},
+           {"/v3electionpb.Election/Proclaim", leader},
+           {"/v3electionpb.Election/Resign", leader}}) {
+    for (const bool has_credentials : {true, false}) {
+      TextCall& call = calls_.emplace_back(request, "", nullptr);
+      call.has_unread_credentials = has_credentials;
+      FindMethod(api_->methods(), path)->serve(&call);
+    }
+  }
+  go_on_.set_value();
+
+  const Status nobody(Code::kUnknown, ErrUserEmpty().message());
+  for (TextCall& call : calls_) {
+    EXPECT_EQ(Await(call.answer.get_future()),
+              call.has_unread_credentials ? ErrAskAgain() : nobody);
+  }
+}
+
 TEST_F(OvertakenCallTest, NobodyChangesMembersOrTheLeaderWithoutALogin) {
   etcdserverpb::MemberAddRequest add;
   add.add_peerurls("http://127.0.0.1:1");
@@ -447,6 +523,189 @@ TEST_F(OvertakenCallTest, NobodyChangesMembersOrTheLeaderWithoutALogin) {
 TEST_F(GateTest, AddingAUserWithoutANameIsNotToldToTryAgain) {
   ASSERT_EQ(Call("/etcdserverpb.Auth/AuthDisable", "", root_), "");
   EXPECT_EQ(Call("/etcdserverpb.Auth/UserAdd", "", root_), kNobody);
+}
+
+// A second gate on the same node. The test serves the calls that it admits, and so decides what
+// happens between the first check and the answer.
+class BareGateTest : public GateTest {
+ protected:
+  using Range = etcdserverpb::RangeRequest;
+  static constexpr CallKind kRead{"/read", /*changes=*/false};
+  static constexpr CallKind kWrite{"/write", /*changes=*/true};
+
+  BareGateTest() {
+    recent_.emplace();
+    Change("RoleGrantPermission", "name: 'r' perm { permType: READWRITE key: 'a' }");
+    Change("UserGrantRole", "user: 'u' role: 'r'");
+    MakeGate();
+  }
+
+  void MakeGate(bool has_replayed_rights = true) {
+    gate_.emplace(Gate::Parts{&path_, &node_.store(), &*logins_, audit_.get(), &readers_,
+                              store::kTxnOpsMax, [=] { return has_replayed_rights; }});
+  }
+  void MakeGateWithAuditLog(AuditLevel level) {
+    audit_ = AuditLog::Open(dir_ + "/audit", level, NodeId(1)).value();
+    MakeGate();
+  }
+  // Closes the audit log, and returns the call, user, keys and result of each line.
+  std::vector<std::string> AuditLines() {
+    audit_.reset();
+    std::vector<std::string> lines;
+    std::ifstream file(dir_ + "/audit");
+    for (std::string text; std::getline(file, text);) {
+      const auto line = nlohmann::json::parse(text);
+      lines.push_back(line.value("call", "") + "|" + line.value("user", "") + "|" +
+                      line.value("keys", "") + "|" + line.value("result", ""));
+    }
+    return lines;
+  }
+
+  void Change(const std::string& method, const std::string& request) {
+    ASSERT_EQ(Call("/etcdserverpb.Auth/" + method, request, root_), "");
+  }
+  // Makes the change while the next admitted call is being served.
+  void ChangeDuringNextCall(const std::string& method, const std::string& request) {
+    meanwhile_ = [=, this] { Change(method, request); };
+  }
+
+  // Passes a call through the gate. If it is admitted, it is served with `result` and `answer`.
+  template <typename Request, typename Response = etcdserverpb::RangeResponse>
+  Status Pass(const CallKind& kind, const std::string& text, const std::string& token,
+              const std::string& answer = "", const Status& result = Status::Ok()) {
+    TextCall call(text, token, &*recent_);
+    Request request;
+    call.Read(&request);
+    gate_->Pass<Response>(
+        &call, kind, request,
+        [&](const Request& admitted, const RequestContext&, const Done<Response>& done) {
+          EXPECT_EQ(admitted.ShortDebugString(), request.ShortDebugString());
+          ++served_;
+          if (meanwhile_) std::exchange(meanwhile_, nullptr)();
+          Response response;
+          EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(answer, &response));
+          done(result, std::move(response));
+        });
+    Status status = Await(call.answer.get_future());
+    response_ = call.response;
+    return status;
+  }
+  std::string ListMembers(const std::string& token) {
+    EXPECT_EQ((Pass<etcdserverpb::MemberListRequest, etcdserverpb::MemberListResponse>(
+                  kRead, "", token, kWholeList)),
+              Status::Ok());
+    return response_;
+  }
+
+  static constexpr char kWholeList[] =
+      R"(members { ID: 1 name: "n" peerURLs: "p" clientURLs: "c" })";
+  static constexpr char kLimitedList[] = R"(members { ID: 1 clientURLs: "c" })";
+
+  const Alarms alarms_{&node_.store()};
+  RequestPath path_{{}, &alarms_, &node_.store(), &node_.loop(), nullptr, &readers_};
+  std::unique_ptr<AuditLog> audit_;
+  std::optional<Gate> gate_;
+  std::function<void()> meanwhile_;
+  int served_ = 0;
+};
+
+TEST_F(BareGateTest, ARefusedCallIsNotServed) {
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'k'", user_), ErrPermissionDenied());
+  EXPECT_EQ(Pass<etcdserverpb::PutRequest>(kWrite, "key: 'a'", ""), ErrUserEmpty());
+  EXPECT_EQ(served_, 0);
+}
+
+TEST_F(BareGateTest, AReadIsToldToTryAgainIfAuthenticationIsTurnedOnMeanwhile) {
+  Change("AuthDisable", "");
+  ChangeDuringNextCall("AuthEnable", "");
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a'", ""), ErrAskAgain());
+}
+
+TEST_F(BareGateTest, ACallForAnybodyIsAnsweredIfAuthenticationIsTurnedOnMeanwhile) {
+  Change("AuthDisable", "");
+  ChangeDuringNextCall("AuthEnable", "");
+  EXPECT_EQ(ListMembers(root_), kWholeList);
+}
+
+TEST_F(BareGateTest, ATransactionIsCheckedAgainOnlyIfItIsARead) {
+  using Txn = etcdserverpb::TxnRequest;
+  ChangeDuringNextCall("UserRevokeRole", "name: 'u' role: 'r'");
+  EXPECT_EQ(Pass<Txn>(kWrite, "success { request_range { key: 'a' } }", user_),
+            ErrPermissionDenied());
+  Change("UserGrantRole", "user: 'u' role: 'r'");
+  // A write that was applied must not be reported as refused.
+  ChangeDuringNextCall("UserRevokeRole", "name: 'u' role: 'r'");
+  EXPECT_EQ(Pass<Txn>(kWrite, "success { request_put { key: 'a' } }", user_), Status::Ok());
+  EXPECT_EQ(served_, 2);
+}
+
+TEST_F(BareGateTest, OnlyUsersSeeTheWholeListOfMembers) {
+  EXPECT_EQ(ListMembers(""), kLimitedList);
+  EXPECT_EQ(ListMembers(user_ + "x"), kLimitedList);
+  EXPECT_EQ(ListMembers(user_), kWholeList);
+  EXPECT_EQ(ListMembers(root_), kWholeList);
+}
+
+TEST_F(BareGateTest, AnAnswerIsLimitedByTheRightsAtItsEnd) {
+  const auto ask_for_keys = [&] {
+    return Pass<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
+        kRead, "keys: true", user_, "keys: 'a'");
+  };
+  EXPECT_EQ(ask_for_keys(), Status::Ok());
+  ChangeDuringNextCall("UserRevokeRole", "name: 'u' role: 'r'");
+  EXPECT_EQ(ask_for_keys(), ErrPermissionDenied());
+}
+
+TEST_F(BareGateTest, TheAuditLogHasOneLineForEachCallWithItsFinalResult) {
+  MakeGateWithAuditLog(AuditLevel::kAll);
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a'", user_), Status::Ok());
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'k'", user_), ErrPermissionDenied());
+  EXPECT_EQ(Pass<etcdserverpb::AuthStatusRequest>(kRead, "", user_), Status::Ok());
+  ChangeDuringNextCall("UserRevokeRole", "name: 'u' role: 'r'");
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a'", user_), ErrPermissionDenied());
+  EXPECT_THAT(AuditLines(), testing::ElementsAre("/read|u|a|ok", "/read|u|k|permission_denied",
+                                                 "/read|u||ok", "/read|u|a|permission_denied"));
+}
+
+TEST_F(BareGateTest, TheAuditLogHasWritesAndRefusalsFromWhileAuthenticationWasOff) {
+  MakeGateWithAuditLog(AuditLevel::kWrite);
+  Change("AuthDisable", "");
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a'", ""), Status::Ok());
+  EXPECT_EQ(Pass<etcdserverpb::PutRequest>(kWrite, "key: 'b'", ""), Status::Ok());
+  EXPECT_EQ(Pass<etcdserverpb::PutRequest>(kWrite, "key: 'c'", root_, "", ErrUserEmpty()),
+            ErrAskAgain());
+  ChangeDuringNextCall("AuthEnable", "");
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'd'", ""), ErrUserEmpty());
+  EXPECT_THAT(AuditLines(), testing::ElementsAre("/write||b|ok", "/write||c|unavailable",
+                                                 "/read||d|invalid_argument"));
+}
+
+// Authentication may be off only in the old state that the member is replaying.
+TEST_F(BareGateTest, AStartingMemberTellsClientsOnlyItsStatus) {
+  Change("AuthDisable", "");
+  MakeGate(/*has_replayed_rights=*/false);
+  RequestContext client;
+  RequestContext own = OwnContext();
+  EXPECT_FALSE(gate_->auth_is_off());
+  EXPECT_EQ(gate_->Decide(&client, Range()), ErrCatchingUp());
+  EXPECT_EQ(gate_->Decide(&client, etcdserverpb::StatusRequest()), Status::Ok());
+  EXPECT_EQ(gate_->Decide(&own, Range()), Status::Ok());
+  EXPECT_EQ(ListMembers(""), kLimitedList);
+}
+
+TEST_F(BareGateTest, AStartingMemberCatchesUpBeforeItServesACall) {
+  Change("AuthDisable", "");
+  MakeGate(/*has_replayed_rights=*/false);
+  meanwhile_ = [this] { EXPECT_TRUE(gate_->auth_is_off()); };
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a' serializable: true", ""), Status::Ok());
+  EXPECT_EQ(served_, 1);
+}
+
+TEST_F(BareGateTest, AReadThatWaitedForTheMemberToCatchUpIsCheckedAgain) {
+  MakeGate(/*has_replayed_rights=*/false);
+  ChangeDuringNextCall("UserRevokeRole", "name: 'u' role: 'r'");
+  EXPECT_EQ(Pass<Range>(kRead, "key: 'a'", user_), ErrPermissionDenied());
+  EXPECT_EQ(served_, 1);
 }
 
 }  // namespace
