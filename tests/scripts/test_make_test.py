@@ -38,7 +38,8 @@ def project(tmp_path):
     for name in COPIED:
         (tmp_path / name).parent.mkdir(exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
-    for name, command in [("install-deps", ""), ("lint", ""), ("build", 'cmake --preset "${1:-release}"')]:
+    for name, command in [("install-deps", ""), ("lint", ""), ("build-previous", ""),
+                          ("build", 'cmake --preset "${1:-release}"')]:
         (tmp_path / "scripts" / name).write_text(f"#!/bin/sh\n{command}\n")
         (tmp_path / "scripts" / name).chmod(0o755)
     (tmp_path / "CMakeLists.txt").write_text(PROJECT)
