@@ -54,7 +54,7 @@ raftkv_library(raftkv_server
     http/json_gateway.cc http/json_request.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

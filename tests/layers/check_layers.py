@@ -66,7 +66,7 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "server/replica", "server/watch", "server/lease"]
+MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/watch", "server/lease"]
 SERVER = ["tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
@@ -84,6 +84,7 @@ LAYERS = {
     **{folder: Layer(STORE[:STORE.index(folder) + 1], STORE_SYSTEM, MESSAGES)
        for folder in STORE[3:]},
     "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)"),
+    "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
     # Judges from the outside: it must not share a mistake with what it judges.
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
@@ -101,7 +102,7 @@ LAYERS = {
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
-    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", *STORE], ANYTHING, ANYTHING),
+    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", *STORE], ANYTHING, ANYTHING),
 }
 
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")

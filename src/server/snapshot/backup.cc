@@ -1,10 +1,10 @@
 #include "server/snapshot/backup.h"
 
 #include <memory>
-#include <vector>
 
 #include "common/log.h"
 #include "common/random_id.h"
+#include "replay/replay.h"
 #include "server/snapshot/snapshot_store.h"
 #include "store/files/database_copy.h"
 #include "store/files/engine_files.h"
@@ -56,19 +56,12 @@ Status CheckRoomToApply(store::Engine* engine, const std::string& path, uint64_t
 
 // Applies all entries of the log in the database at `path`, and flushes the result.
 Status ApplyWholeLog(const std::string& path) {
-  constexpr uint64_t kBatchBytes = 4 << 20;
   RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::Open(CheckpointOptions(path)));
   RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(engine.get()));
   wal::LogStore log(engine.get());
   RAFTKV_ASSIGN_OR_RETURN(const wal::RecoveredLog found, log.Recover());
   const Index first = state->applied().position.index + 1;
-  std::vector<Entry> entries;
-  std::vector<store::ApplyResult> results;
-  for (Index next = first; next <= found.last; next = entries.back().index + 1) {
-    entries.clear();
-    RAFTKV_RETURN_IF_ERROR(log.Read(next, found.last, kBatchBytes, &entries));
-    state->Apply(entries, /*awaited=*/std::vector<bool>(entries.size(), false), &results);
-  }
+  RAFTKV_RETURN_IF_ERROR(replay::ApplyLog(log, {.last = found.last}, state.get()).status());
   if (first <= found.last) {
     LogWarning("a backup includes entries that no majority has confirmed, index={}..{}",
                first.value(), found.last.value());

@@ -60,8 +60,8 @@ raftkv_library(raftkv_dump
     verify/version_check.cc
     commands/wal_command.cc
     read/wal_records.cc
-  DEPENDS raftkv_ctl raftkv_tools_support raftkv_datadir nlohmann_json::nlohmann_json
-          CLI11::CLI11)
+  DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
+          nlohmann_json::nlohmann_json CLI11::CLI11)
 
 raftkv_binary(raftkv-dump
   SOURCES main.cc

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <optional>
-#include <span>
 #include <vector>
 
-#include <fmt/core.h>
-
 #include "common/random_id.h"
+#include "replay/replay.h"
 #include "store/files/database_copy.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/dump/describe.h"
@@ -17,43 +15,6 @@
 #include "tools/dump/read/state_reader.h"
 
 namespace raftkv::tools::dump {
-namespace {
-
-// Applied at once: bounds memory, and is large enough for RocksDB's batches to be efficient.
-constexpr uint64_t kReplayBytes = 4 << 20;
-
-// Returns whether the entry raises the revision, or ends leases, each with a revision of its own.
-// Other entries make one revision at most.
-bool MakesManyRevisions(const Entry& entry) {
-  if (entry.kind != EntryKind::kCommand) return false;
-  const StatusOr<store::Command> command = store::DecodeCommand(*entry.payload);
-  return command.ok() && (command->type == store::CommandType::kLeaseExpire ||
-                          command->type == store::CommandType::kRaiseRevision);
-}
-
-// Returns the first entries, which together make at most `revisions` revisions, or else just one.
-std::span<const Entry> FirstEntries(std::span<const Entry> entries, uint64_t revisions) {
-  entries = entries.first(std::min<uint64_t>(entries.size(), revisions));
-  const auto count = std::ranges::find_if(entries, MakesManyRevisions) - entries.begin();
-  return entries.first(std::max<size_t>(count, 1));
-}
-
-void ApplyEntries(std::span<const Entry> all, store::Engine* engine, store::KvStore* kv,
-                  const RebuildOptions& options) {
-  std::vector<store::ApplyResult> results;
-  const std::vector<bool> nobody(all.size(), false);  // waits for an answer
-  size_t begin = 0;
-  for (size_t i = 0; options.alone && i < all.size(); ++i) {
-    if (!options.alone(all[i])) continue;
-    kv->Apply(all.subspan(begin, i - begin), nobody, &results);
-    kv->Apply(all.subspan(i, 1), nobody, &results);
-    options.applied(all[i], engine);
-    begin = i + 1;
-  }
-  kv->Apply(all.subspan(begin), nobody, &results);
-}
-
-}  // namespace
 
 StatusOr<Target> ParseTarget(const std::string& text) {
   if (text == "last") return Target{Target::Kind::kLast};
@@ -85,38 +46,16 @@ store::EngineOptions ScratchEngineOptions(const std::string& path) {
 
 StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
                              Index last, int64_t revision, const RebuildOptions& options) {
-  uint64_t count = 0;
   std::optional<Progress> progress;
   if (options.report != nullptr) {
     const Index applied = kv->applied().position.index;
     progress.emplace(options.report, "replaying the log", "entries",
                      last > applied ? last - applied : 0);
   }
-  std::vector<Entry> entries;
-  std::span<const Entry> rest;  // of `entries`, not yet applied
-  while (kv->applied().position.index < last && kv->revision() != revision) {
-    if (rest.empty()) {
-      entries.clear();
-      RAFTKV_RETURN_IF_ERROR(
-          log.Read(kv->applied().position.index + 1, last, kReplayBytes, &entries));
-      rest = entries;
-    }
-    const int64_t before = kv->revision();
-    const std::span<const Entry> next =
-        revision == 0 ? rest : FirstEntries(rest, revision - before);
-    ApplyEntries(next, engine, kv, options);
-    if (revision != 0 && kv->revision() > revision) {
-      return Status(Code::kOutOfRange,
-                    fmt::format("the log cannot be stopped at revision {}: entry {} raises the "
-                                "revision, or ends several leases at once; use revision:{} or "
-                                "revision:{}",
-                                revision, Text(next.back().index), before, kv->revision()));
-    }
-    rest = rest.subspan(next.size());
-    count += next.size();
-    if (progress) progress->Add(next.size());
-  }
-  return count;
+  replay::Options steps{.last = last, .revision = revision, .alone = options.alone};
+  steps.after_alone = [&](const Entry& entry) { options.applied(entry, engine); };
+  if (progress) steps.on_progress = [&](uint64_t entries) { progress->Add(entries); };
+  return replay::ApplyLog(log, steps, kv);
 }
 
 class RebuiltState::Builder {

@@ -98,9 +98,8 @@ class RebuiltState {
 // Returns options for a scratch database, with small caches and memtables.
 store::EngineOptions ScratchEngineOptions(const std::string& path);
 
-// Applies the entries of `log` to `kv`, which is stored in `engine`, up to `last` or up to the
-// entry that made `revision` (0: no such bound). Returns how many it applied. Returns kOutOfRange
-// if that entry makes later revisions too.
+// Calls replay::ApplyLog with the callbacks of `options`, and shows its progress. `kv` is stored in
+// `engine`.
 StatusOr<uint64_t> ReplayLog(const raft::LogReader& log, store::Engine* engine, store::KvStore* kv,
                              Index last, int64_t revision, const RebuildOptions& options);
 
