@@ -17,8 +17,8 @@ raftkv_library(raftkv_store
     mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/history.cc mvcc/live_hash.cc
     mvcc/mvcc_view.cc
     mvcc/newest_versions.cc mvcc/overlay.cc mvcc/range_read.cc mvcc/revision_clock.cc mvcc/txn.cc
-    records/auth.cc records/command.cc records/lease.cc records/mvcc.cc records/put_body.cc
-    records/record_frame.cc
+    records/alarm.cc records/auth.cc records/command.cc records/lease.cc records/member.cc records/mvcc.cc
+    records/put_body.cc records/record_frame.cc records/record_kinds.cc records/session.cc
     records/session_limits.cc
     rights/auth_state.cc rights/authorize.cc rights/key_set.cc
     snapshot/record_tally.cc

@@ -8,8 +8,11 @@
 #include "common/etcd_errors.h"
 #include "common/membership_codec.h"
 #include "common/mutation.h"
+#include "store/records/alarm.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/put_body.h"
+#include "store/records/session.h"
 #include "store/records/session_limits.h"
 #include "store/tables/session_answer.h"
 

@@ -22,6 +22,7 @@
 #include "store/mvcc/range_read.h"
 #include "store/mvcc/take_view.h"
 #include "store/mvcc/txn.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/tables/auth_reader.h"
 #include "store/tables/bounded_iterator.h"

@@ -2,8 +2,11 @@
 // record; the record is sealed, or not.
 #include "fuzz/fuzz.h"
 #include "fuzz/kv_seal.h"
+#include "store/records/alarm.h"
 #include "store/records/lease.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "store/rights/auth_state.h"
 
 namespace raftkv::fuzz {

@@ -6,6 +6,7 @@
 #include "common/etcd_errors.h"
 #include "store/mvcc/answer_room.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "store/store_harness.h"
 #include "store/tables/session_answer.h"
 #include "store/tables/session_table.h"

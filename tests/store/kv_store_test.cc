@@ -14,7 +14,9 @@
 #include "common/etcd_errors.h"
 #include "common/rng.h"
 #include "store/mvcc/take_view.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "store/store_harness.h"
 #include "store/tables/session_table.h"
 

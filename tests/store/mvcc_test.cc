@@ -10,6 +10,8 @@
 
 #include "common/rng.h"
 #include "store/records/lease.h"
+#include "store/records/member.h"
+#include "store/records/session.h"
 
 namespace raftkv::store {
 namespace {

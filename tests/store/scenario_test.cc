@@ -28,6 +28,7 @@
 
 #include "common/coding.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "store/store_harness.h"
 #include "store/validate.h"
 

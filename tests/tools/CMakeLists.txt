@@ -20,6 +20,7 @@ raftkv_test(tools_dump_test
     dump/dump_meta_test.cc
     dump/dump_out_directory_test.cc
     dump/dump_program_test.cc
+    dump/dump_record_kinds_test.cc
     dump/dump_steps_test.cc
     dump/dump_summary_test.cc
     dump/dump_users.cc

@@ -1,5 +1,6 @@
-// Lists the kinds of records in the kv column family. The first byte of every key is its kind. The
-// kinds are defined here and not in mvcc.h, because the engine's options depend on them too.
+// Names the letters of the kinds of records in the kv column family. The first byte of every key is
+// its kind. store/records/record_kinds.h describes the kinds. The letters are defined here, because
+// the engine's options depend on them too.
 #pragma once
 
 namespace raftkv::store {
@@ -18,9 +19,7 @@ inline constexpr char kUserKind = 'u';
 inline constexpr char kAlarmKind = 'w';
 inline constexpr char kSessionTimeKind = 'x';
 
-// The kinds whose records are the same on all nodes that have applied the same entries. The applied
-// record is left out, because a part of it is local. The versions of keys and their index are left
-// out, because each node removes old ones in its own time.
+// What ReplicatedKinds() in store/records/record_kinds.h returns, for the simulator.
 inline constexpr char kReplicatedKinds[] = {kConfigKind, kAuthKind,       kLeaseKeyKind, kLeaseKind,
                                             kMemberKind, kRoleKind,       kSessionKind,  kUserKind,
                                             kAlarmKind,  kSessionTimeKind};

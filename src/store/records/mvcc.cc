@@ -1,10 +1,6 @@
 #include "store/records/mvcc.h"
 
-#include <utility>
-
-#include "common/check.h"
 #include "common/coding.h"
-#include "common/membership_codec.h"
 #include "store/records/record_frame.h"
 
 namespace raftkv::store {
@@ -15,7 +11,6 @@ constexpr char kEscapedZero = '\xff';
 constexpr char kTerminator = '\x01';
 constexpr uint8_t kTombstoneFlag = 1;
 constexpr uint8_t kPreviousFlag = 2;
-constexpr uint64_t kSecondMs = 1000;
 
 bool ConsumeBigEndian32(std::string_view* in, uint32_t* v) {
   if (in->size() < 4) return false;
@@ -48,36 +43,6 @@ bool Unescape(std::string_view escaped, std::string* user_key) {
     if (mark != kEscapedZero) return false;
     user_key->push_back(kEscape);
   }
-}
-
-// Status codes on disk are gRPC's canonical numbers, not those of our enum, which may change.
-constexpr std::pair<Code, uint64_t> kStatusNumbers[] = {
-    {Code::kOk, 0},
-    {Code::kInvalidArgument, 3},
-    {Code::kNotFound, 5},
-    {Code::kAlreadyExists, 6},
-    {Code::kPermissionDenied, 7},
-    {Code::kResourceExhausted, 8},
-    {Code::kFailedPrecondition, 9},
-    {Code::kOutOfRange, 11},
-    {Code::kUnauthenticated, 16},
-};
-
-uint64_t StatusNumber(Code code) {
-  for (const auto& [c, number] : kStatusNumbers) {
-    if (c == code) return number;
-  }
-  RAFTKV_CHECK(false, "no command answers " + std::string(CodeName(code)));
-  return 0;
-}
-
-bool StatusCode(uint64_t number, Code* code) {
-  for (const auto& [c, n] : kStatusNumbers) {
-    if (n != number) continue;
-    *code = c;
-    return true;
-  }
-  return false;
 }
 
 }  // namespace
@@ -172,79 +137,6 @@ Status DecodeRevisionKey(std::string_view revision_key, Revision* revision) {
     return BadKey(revision_key, "revision");
   }
   revision->main = static_cast<int64_t>(main);
-  return Status::Ok();
-}
-
-std::string SessionKey(std::string_view client) {
-  std::string out(1, kSessionKind);
-  out.append(client);
-  return out;
-}
-
-Status DecodeSessionKey(std::string_view session_key, std::string_view* client) {
-  if (session_key.size() < 2 || session_key[0] != kSessionKind) {
-    return BadKey(session_key, "session");
-  }
-  *client = session_key.substr(1);
-  return Status::Ok();
-}
-
-std::string SessionTimeKey(uint64_t last_used_ms, std::string_view client) {
-  std::string out(1, kSessionTimeKind);
-  AppendBigEndian64(&out, last_used_ms / kSecondMs);
-  out.append(client);
-  return out;
-}
-
-Status DecodeSessionTimeKey(std::string_view key, uint64_t* second_ms, std::string_view* client) {
-  std::string_view rest = key;
-  uint8_t kind = 0;
-  uint64_t second = 0;
-  if (!ConsumeByte(&rest, &kind) || kind != kSessionTimeKind ||
-      !ConsumeBigEndian64(&rest, &second) || rest.empty() || second > UINT64_MAX / kSecondMs) {
-    return BadKey(key, "session time");
-  }
-  *second_ms = second * kSecondMs;
-  *client = rest;
-  return Status::Ok();
-}
-
-std::string MemberKey(NodeId node) {
-  std::string out(1, kMemberKind);
-  AppendBigEndian64(&out, node.value());
-  return out;
-}
-
-Status DecodeMemberKey(std::string_view key, NodeId* node) {
-  std::string_view rest = key;
-  uint8_t kind = 0;
-  uint64_t id = 0;
-  if (!ConsumeByte(&rest, &kind) || kind != kMemberKind || !ConsumeBigEndian64(&rest, &id) ||
-      !rest.empty()) {
-    return BadKey(key, "member");
-  }
-  *node = NodeId(id);
-  return Status::Ok();
-}
-
-std::string ConfigKey() { return std::string(1, kConfigKind); }
-
-std::string AlarmKey(NodeId member, uint8_t type) {
-  std::string out(1, kAlarmKind);
-  AppendBigEndian64(&out, member.value());
-  out.push_back(static_cast<char>(type));
-  return out;
-}
-
-Status DecodeAlarmKey(std::string_view key, NodeId* member, uint8_t* type) {
-  std::string_view rest = key;
-  uint8_t kind = 0;
-  uint64_t id = 0;
-  if (!ConsumeByte(&rest, &kind) || kind != kAlarmKind || !ConsumeBigEndian64(&rest, &id) ||
-      !ConsumeByte(&rest, type) || !rest.empty()) {
-    return BadKey(key, "alarm");
-  }
-  *member = NodeId(id);
   return Status::Ok();
 }
 
@@ -409,47 +301,6 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   return record;
 }
 
-std::string EncodeSessionRecord(std::string_view session_key, const SessionRecord& record) {
-  std::string out;
-  BeginRecord(&out);
-  if (!record.user.empty()) {
-    out[0] = static_cast<char>(kSessionVersionWithUser);
-    AppendLengthPrefixed(&out, record.user);
-  }
-  AppendVarint(&out, record.sequence);
-  AppendVarint(&out, record.last_used_ms);
-  out.push_back(static_cast<char>(record.kind));
-  AppendVarint(&out, StatusNumber(record.status.code()));
-  AppendLengthPrefixed(&out, record.status.message());
-  out.append(record.answer);
-  SealRecord(session_key, &out);
-  return out;
-}
-
-StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::string_view bytes) {
-  std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(OpenRecord(session_key, bytes, &body));
-  SessionRecord record;
-  uint8_t kind = 0;
-  uint64_t number = 0;
-  std::string_view user;
-  std::string_view message;
-  Code code = Code::kOk;
-  const bool has_user = bytes[0] == static_cast<char>(kSessionVersionWithUser);
-  if ((has_user && !ConsumeLengthPrefixed(&body, &user)) ||
-      !ConsumeVarint(&body, &record.sequence) || !ConsumeVarint(&body, &record.last_used_ms) ||
-      !ConsumeByte(&body, &kind) || kind > static_cast<uint8_t>(AnswerKind::kAuth) ||
-      !ConsumeVarint(&body, &number) || !ConsumeLengthPrefixed(&body, &message) ||
-      !StatusCode(number, &code)) {
-    return BadRecord(session_key, "is malformed");
-  }
-  record.user = user;
-  record.kind = static_cast<AnswerKind>(kind);
-  if (code != Code::kOk) record.status = Status(code, std::string(message));
-  record.answer = std::string(body);
-  return record;
-}
-
 std::string EncodeEmptyRecord(std::string_view key) {
   std::string out;
   BeginRecord(&out);
@@ -461,38 +312,6 @@ Status DecodeEmptyRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;
   RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
   return body.empty() ? Status::Ok() : BadRecord(key, "is malformed");
-}
-
-std::string EncodeMemberRecord(std::string_view key, std::string_view member) {
-  std::string out;
-  BeginRecord(&out);
-  out.append(member);
-  SealRecord(key, &out);
-  return out;
-}
-
-StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_view bytes) {
-  std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(OpenRecord(key, bytes, &body));
-  return body;
-}
-
-std::string EncodeConfigRecord(const Membership& membership) {
-  std::string out;
-  BeginRecord(&out);
-  out.append(EncodeMembership(membership));
-  SealRecord(ConfigKey(), &out);
-  return out;
-}
-
-StatusOr<Membership> DecodeConfigRecord(std::string_view bytes) {
-  std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(OpenRecord(ConfigKey(), bytes, &body));
-  StatusOr<Membership> membership = DecodeMembership(body);
-  if (!membership.ok()) {
-    return BadRecord(ConfigKey(), "holds no configuration: " + membership.status().message());
-  }
-  return membership;
 }
 
 Status CheckRecord(std::string_view key, std::string_view bytes) {

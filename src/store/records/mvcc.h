@@ -1,21 +1,12 @@
-// Encodes and decodes the keys of the kv column family, and the records under them.
+// Encodes and decodes the versions of keys, the revision index and the applied record.
+// record_kinds.h lists all kinds of record in the kv column family.
 //
-// Keys (docs/reference/on-disk-format.md has the same table). The first byte is the kind of record, so that
-// `ldb` output can be read by eye:
+// Keys (docs/reference/on-disk-format.md has all of them). The first byte is the kind of record,
+// so that `ldb` output can be read by eye:
 //
 //   "a"                                                 the applied record, one
-//   "c"                                                 the configuration, one
 //   "d" escaped-key 00 01  ^revision(8) ^sub(4)         one version of a key, newest first
-//   "h"                                                 authentication, on or off, one (auth.h)
-//   "k" lease id(8) key                                 a key attached to a lease (lease.h)
-//   "l" lease id(8)                                     a lease (lease.h)
-//   "m" node id(8)                                      a member's published attributes
-//   "o" name                                            a role (auth.h)
 //   "r" revision(8) sub(4)                              which key changed in that revision
-//   "s" client id                                       a client session
-//   "u" name                                            a user (auth.h)
-//   "w" member id(8) type(1)                            an alarm that is raised
-//   "x" second(8) client id                             sessions by when they were last used
 //
 // Numbers in keys are big-endian; ^ means every bit inverted, so that a higher number sorts first.
 // A zero byte in a user key is written 00 FF, and the key ends with 00 01. So encoded keys sort
@@ -33,17 +24,10 @@
 //   a   u64 x 8: index, term, revision, compact revision, compacted-to, clock in ms, number of
 //       sessions, bumped-to; little-endian. Version 2 adds the two session limits, 3 the numbers
 //       of leases that exist and that were granted, and 4 the auth revision
-//   c   the membership (common/membership_codec.h)
 //   d   u8 flags (bit 0: tombstone). A tombstone ends here. Else: varint (revision in the key -
 //       create revision), varint version, varint lease, the value's bytes
-//   m   etcdserverpb.Member, as protobuf: ID, name, clientURLs
 //   r   u8 flags (bit 0: tombstone; bit 1: there is a previous version). With bit 1: varint
 //       (revision in the key - its revision), varint its sub. Then the key's bytes, not escaped
-//   s   in version 2 first varint length and bytes of the user's name. Then varint sequence,
-//       varint last used in ms, u8 answer kind (AnswerKind), varint status code (canonical gRPC
-//       number), varint length and bytes of the status message, answer bytes
-//   w   nothing
-//   x   nothing
 //
 // `r` names the version that its change replaced. So compaction can remove old versions by reading
 // only the revision index in order, without a seek into `d` for each of them, and a watch finds the
@@ -55,7 +39,6 @@
 #include <string>
 #include <string_view>
 
-#include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/kv_kinds.h"
@@ -64,8 +47,6 @@
 namespace raftkv::store {
 
 inline constexpr uint8_t kRecordVersion = 1;
-// The version of a session's record that names its user.
-inline constexpr uint8_t kSessionVersionWithUser = 2;
 // The version of the applied record when the session limits are not the defaults. An older program,
 // which would use other limits, then refuses the state instead of diverging.
 inline constexpr uint8_t kAppliedVersionWithLimits = 2;
@@ -119,25 +100,6 @@ Status DecodeDataKey(std::string_view data_key, std::string* user_key, Revision*
 std::string RevisionKey(Revision revision);
 Status DecodeRevisionKey(std::string_view revision_key, Revision* revision);
 
-std::string SessionKey(std::string_view client);
-Status DecodeSessionKey(std::string_view session_key, std::string_view* client);
-
-// Returns a session's key in the index by time. Sessions are ordered by the second in which they
-// were last used, not the millisecond, so that a busy session moves in the index once a second and
-// not with every write.
-std::string SessionTimeKey(uint64_t last_used_ms, std::string_view client);
-// Decodes a SessionTimeKey. `second_ms` is the start of the second of the session's last use.
-Status DecodeSessionTimeKey(std::string_view key, uint64_t* second_ms, std::string_view* client);
-
-std::string MemberKey(NodeId node);
-Status DecodeMemberKey(std::string_view key, NodeId* node);
-
-std::string ConfigKey();
-
-// Returns the key of an alarm. `type` is etcdserverpb.AlarmType.
-std::string AlarmKey(NodeId member, uint8_t type);
-Status DecodeAlarmKey(std::string_view key, NodeId* member, uint8_t* type);
-
 // --- Records ---
 //
 // Encoders replace `out`. Decoders return kCorruption for a wrong checksum, an unknown version or a
@@ -176,43 +138,10 @@ Status DecodeRevisionRecord(std::string_view revision_key, std::string_view byte
 std::string EncodeAppliedRecord(const AppliedRecord& record);
 StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes);
 
-// Gives the type of a session's stored answer. The numbers are on disk, so never change them.
-enum class AnswerKind : uint8_t {
-  kNone = 0,         // the command has no response message
-  kPut = 1,          // etcdserverpb.PutResponse
-  kDeleteRange = 2,  // etcdserverpb.DeleteRangeResponse
-  kTxn = 3,          // etcdserverpb.TxnResponse
-  kCompact = 4,      // etcdserverpb.CompactionResponse
-  kTooLarge = 5,     // not kept; holds only the revision it reported, as a varint
-  kAlarm = 6,        // etcdserverpb.AlarmResponse
-  kLeaseGrant = 7,   // etcdserverpb.LeaseGrantResponse
-  kLeaseRevoke = 8,  // etcdserverpb.LeaseRevokeResponse
-  kAuth = 9,         // etcdserverpb.AuthStatusResponse
-};
-
-struct SessionRecord {
-  std::string user = {};  // whose session it is; empty: authentication was off
-  uint64_t sequence = 0;
-  uint64_t last_used_ms = 0;
-  Status status = {};  // the status of the first answer
-  AnswerKind kind = AnswerKind::kNone;
-  std::string answer = {};
-};
-
-std::string EncodeSessionRecord(std::string_view session_key, const SessionRecord& record);
-StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::string_view bytes);
-
 // Encodes a record without a body, whose key says everything: a key attached to a lease, an alarm,
 // or the time of a session.
 std::string EncodeEmptyRecord(std::string_view key);
 Status DecodeEmptyRecord(std::string_view key, std::string_view bytes);
-
-// Encodes a member's published attributes. `member` is etcdserverpb.Member, serialized.
-std::string EncodeMemberRecord(std::string_view key, std::string_view member);
-StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_view bytes);
-
-std::string EncodeConfigRecord(const Membership& membership);
-StatusOr<Membership> DecodeConfigRecord(std::string_view bytes);
 
 // Checks what every record must satisfy: a known version and a right checksum.
 Status CheckRecord(std::string_view key, std::string_view bytes);

@@ -3,6 +3,7 @@
 #include "common/coding.h"
 #include "common/crc32c.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 
 namespace raftkv::store {
 namespace {

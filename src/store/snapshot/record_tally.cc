@@ -1,6 +1,7 @@
 #include "store/snapshot/record_tally.h"
 
 #include "store/records/mvcc.h"
+#include "store/records/record_kinds.h"
 
 namespace raftkv::store {
 namespace {
@@ -35,9 +36,12 @@ Status RecordTally::Check(const AppliedRecord& applied) const {
   }
   RAFTKV_RETURN_IF_ERROR(
       CheckCount("versions of keys", CountOf(kDataKind), CountOf(kRevisionKind)));
-  RAFTKV_RETURN_IF_ERROR(CheckCount("leases", CountOf(kLeaseKind), applied.leases));
-  RAFTKV_RETURN_IF_ERROR(CheckCount("sessions", CountOf(kSessionKind), applied.sessions));
-  return CheckCount("times of sessions", CountOf(kSessionTimeKind), applied.sessions);
+  for (const RecordKind& kind : RecordKinds()) {
+    if (kind.count == nullptr) continue;
+    RAFTKV_RETURN_IF_ERROR(
+        CheckCount(std::string(kind.name), CountOf(kind.letter), applied.*kind.count));
+  }
+  return Status::Ok();
 }
 
 }  // namespace raftkv::store

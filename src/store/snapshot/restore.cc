@@ -8,6 +8,7 @@
 #include "store/records/auth.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/records/record_kinds.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_sink.h"
 
@@ -16,9 +17,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The kinds of record that are about the cluster and not about its data.
-bool IsOfTheCluster(std::string_view key) {
-  return key.front() == kConfigKind || key.front() == kMemberKind || key.front() == kAlarmKind;
+// A record of a kind that this version does not know is kept.
+bool IsRestored(std::string_view key, const RestoreOptions& options) {
+  const RecordKind* const kind = FindRecordKind(key);
+  if (kind == nullptr || kind->on_restore == OnRestore::kKeep) return true;
+  return kind->on_restore == OnRestore::kKeepWithAuth && !options.drop_auth;
 }
 
 // The grant's index is one of the former log. In the new one it stands for the entry whose place the
@@ -86,8 +89,7 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
                       if (key == AuthKey()) {
                         *replacement = RestoredAuth(key, record, options.identity.cluster);
                       }
-                      return !IsOfTheCluster(key) &&
-                             !(options.drop_auth && IsRightsKind(key.front()));
+                      return IsRestored(key, options);
                     });
   Status status = fill(&sink);
   if (status.ok()) {

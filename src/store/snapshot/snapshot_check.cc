@@ -1,9 +1,9 @@
 #include "store/snapshot/snapshot_check.h"
 
 #include "common/coding.h"
-#include "store/records/lease.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
-#include "store/rights/auth_state.h"
+#include "store/records/record_kinds.h"
 
 namespace raftkv::store {
 namespace {
@@ -71,40 +71,24 @@ Status SnapshotCheck::CheckRecords(std::string_view body) {
 Status SnapshotCheck::CheckOne(std::string_view key, std::string_view record) {
   if (const Status status = CheckRecord(key, record); !status.ok())
     return BadSnapshot(status.message());
-  if (key == AppliedKey()) {
-    const StatusOr<AppliedRecord> applied = DecodeAppliedRecord(record);
-    if (!applied.ok()) return BadSnapshot(applied.status().message());
-    if (*applied != header_.applied)
-      return BadSnapshot("its applied record is not that of its header");
-  } else if (key == ConfigKey()) {
-    const StatusOr<Membership> membership = DecodeConfigRecord(record);
-    if (!membership.ok()) return BadSnapshot(membership.status().message());
-    if (*membership != header_.membership)
-      return BadSnapshot("its membership is not that of its header");
-  } else if (key.front() == kDataKind) {
-    std::string user_key;
-    Revision revision;
-    DataRecord data;
-    Status status = DecodeDataKey(key, &user_key, &revision);
-    if (status.ok()) status = DecodeDataRecord(key, record, &data);
-    if (!status.ok()) return BadSnapshot(status.message());
-    if (revision.main > header_.applied.revision) {
-      return BadSnapshot("key \"" + Printable(key) + "\" is of a revision after the snapshot's");
-    }
-  } else if (key.front() == kLeaseKind) {
-    const StatusOr<Lease> lease = DecodeLeaseRecord(key, record);
-    if (!lease.ok()) return BadSnapshot(lease.status().message());
-  } else if (IsRightsKind(key.front())) {
-    // Whether they fit together is seen when all have come.
-    if (const Status status = AuthState().Load(key, record); !status.ok()) {
+  if (const RecordKind* kind = FindRecordKind(key); kind != nullptr && kind->decoded_in_snapshots) {
+    if (const Status status = kind->check(key, record); !status.ok()) {
       return BadSnapshot(status.message());
     }
-  } else if (key.front() == kLeaseKeyKind) {
-    int64_t lease = 0;
-    std::string_view user_key;
-    Status status = DecodeLeaseAttachmentKey(key, &lease, &user_key);
-    if (status.ok()) status = DecodeEmptyRecord(key, record);
-    if (!status.ok()) return BadSnapshot(status.message());
+  }
+  return CheckAgainstHeader(key, record);
+}
+
+// The record must have passed the check of its kind.
+Status SnapshotCheck::CheckAgainstHeader(std::string_view key, std::string_view record) const {
+  if (key == AppliedKey() && DecodeAppliedRecord(record).value() != header_.applied) {
+    return BadSnapshot("its applied record is not that of its header");
+  }
+  if (key == ConfigKey() && DecodeConfigRecord(record).value() != header_.membership) {
+    return BadSnapshot("its membership is not that of its header");
+  }
+  if (key.front() == kDataKind && DataKeyRevision(key).main > header_.applied.revision) {
+    return BadSnapshot("key \"" + Printable(key) + "\" is of a revision after the snapshot's");
   }
   return Status::Ok();
 }

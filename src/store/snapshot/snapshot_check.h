@@ -37,6 +37,7 @@ class SnapshotCheck {
  private:
   Status CheckRecords(std::string_view body);
   Status CheckOne(std::string_view key, std::string_view record);
+  Status CheckAgainstHeader(std::string_view key, std::string_view record) const;
   Status VisitRecords(std::string_view body, const Visitor& visit);
   void CountKey(std::string_view key, std::string_view record);
 

@@ -6,6 +6,8 @@
 
 #include <rocksdb/options.h>
 
+#include "store/records/alarm.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/tables/bounded_iterator.h"
 

@@ -3,6 +3,7 @@
 
 #include "store/records/apply_result.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 
 namespace raftkv::store {
 

@@ -17,6 +17,7 @@
 #include "store/engine/engine.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "store/records/session_limits.h"
 
 namespace raftkv::store {

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "tools/dump/dump_fixture.h"
 #include "tools/support/text.h"
 #include "wal/keys.h"

@@ -9,6 +9,7 @@
 #include "store/engine/identity_codec.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "tools/dump/dump_fixture.h"
 
 namespace raftkv::tools::dump {

@@ -4,7 +4,10 @@
 #include <fstream>
 
 #include "common/membership_codec.h"
+#include "store/records/alarm.h"
 #include "store/records/command.h"
+#include "store/records/member.h"
+#include "store/records/session.h"
 #include "tools/dump/dump_verify_fixture.h"
 
 namespace raftkv::tools::dump {

@@ -10,7 +10,9 @@
 
 #include "common/membership_codec.h"
 #include "rpc.pb.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "tools/dump/dump_verify_fixture.h"
 #include "wal/keys.h"
 

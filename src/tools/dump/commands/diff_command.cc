@@ -10,6 +10,7 @@
 
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
+#include "store/records/record_kinds.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/progress.h"
@@ -268,9 +269,9 @@ class Differ {
     const bool same_index = a_.applied.position.index == b_.applied.position.index;
     if (same_index) {
       if (a_.applied.session_limits != b_.applied.session_limits) LimitsDiffer();
-      for (const char kind : {store::kConfigKind, store::kAuthKind, store::kLeaseKeyKind,
-                              store::kLeaseKind, store::kMemberKind, store::kRoleKind,
-                              store::kSessionKind, store::kUserKind, store::kAlarmKind}) {
+      for (const char kind : store::ReplicatedKinds()) {
+        // This index follows from the sessions, so it would report their differences a second time.
+        if (kind == store::kSessionTimeKind) continue;
         RAFTKV_RETURN_IF_ERROR(
             CompareRecords(a_.state_engine(), b_.state_engine(), kind, report).status());
       }

@@ -5,6 +5,7 @@
 
 #include "rpc.pb.h"
 #include "store/engine/kv_kinds.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/commands/commands.h"

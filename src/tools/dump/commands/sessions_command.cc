@@ -5,6 +5,7 @@
 
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
+#include "store/records/session.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/commands/left_out.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <set>
 
 #include <rocksdb/iterator.h>
@@ -15,6 +16,7 @@
 #include "store/files/engine_files.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
+#include "store/records/record_kinds.h"
 #include "store/snapshot/record_tally.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/read/state_reader.h"
@@ -248,7 +250,7 @@ class SalvagedState::Builder {
   // Every version that is left, with the revision index and the lists of leases' keys made anew
   // from them: what is left of the old ones may name versions that are lost. Users and roles are
   // taken if all are there. Sessions, members, alarms are not taken: a client that retries an old
-  // write is then told that its session is gone.
+  // write is then told that its session is gone. The table of kinds decides about other records.
   Status TakeParts() {
     KvWriter writer(state_->engine_.get());
     store::AppliedRecord applied;
@@ -271,7 +273,7 @@ class SalvagedState::Builder {
         ++leases;
         return writer.Put(key, record);
       }
-      if (key.front() != store::kDataKind) return Status::Ok();
+      if (key.front() != store::kDataKind) return TakeAlone(key, record, &writer);
       Version version;
       store::DataRecord data;
       Status status = store::DecodeDataKey(key, &version.user_key, &version.revision);
@@ -329,7 +331,20 @@ class SalvagedState::Builder {
                                  " leases are lost, but not their keys: they get a TTL of " +
                                  std::to_string(kLostLeaseTtlS) + " s"});
     }
+    for (const auto& [name, count] : damaged_by_kind_) {
+      state_->losses_.push_back(
+          {std::to_string(count) + " " + std::string(name) + " are damaged, and are left out"});
+    }
     state_->losses_.push_back({"client sessions are left out"});
+    return Status::Ok();
+  }
+
+  // Takes a record if it is intact and its kind needs no other records.
+  Status TakeAlone(std::string_view key, std::string_view record, KvWriter* writer) {
+    const store::RecordKind* const kind = store::FindRecordKind(key);
+    if (kind == nullptr || !kind->salvaged_alone) return Status::Ok();
+    if (kind->check(key, record).ok()) return writer->Put(key, record);
+    ++damaged_by_kind_[kind->name];
     return Status::Ok();
   }
 
@@ -436,6 +451,7 @@ class SalvagedState::Builder {
   SalvagedLog log_;
   const std::string kv_name_;
   std::unique_ptr<SalvagedState> state_;
+  std::map<std::string_view, uint64_t> damaged_by_kind_;  // what TakeAlone has left out
 };
 
 StatusOr<std::unique_ptr<SalvagedState>> SalvagedState::Make(const SalvagedDatabase& database,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <set>
@@ -15,7 +14,11 @@
 #include "rpc.pb.h"
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
+#include "store/records/alarm.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/record_kinds.h"
+#include "store/records/session.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/verify/auth_check.h"
 #include "tools/dump/verify/lease_check.h"
@@ -30,13 +33,6 @@ constexpr char kCheck[] = "kv";
 constexpr char kSessions[] = "sessions";
 constexpr char kCluster[] = "cluster";
 constexpr uint64_t kSecondMs = 1000;
-
-// In the order of their records.
-constexpr char kKinds[] = {store::kAppliedKind,    store::kConfigKind,   store::kDataKind,
-                           store::kAuthKind,       store::kLeaseKeyKind, store::kLeaseKind,
-                           store::kMemberKind,     store::kRoleKind,     store::kRevisionKind,
-                           store::kSessionKind,    store::kUserKind,     store::kAlarmKind,
-                           store::kSessionTimeKind};
 
 // Each session has one entry in the index by time, under the second it was last used in.
 class SessionCheck {
@@ -201,14 +197,16 @@ class KvVerifier {
     std::string from;
     while (!Read(from, '\xff', [this](auto key, auto record) { Take(key, record); })) {
       const std::string& reached = last_.empty() ? from : last_;
-      const auto next = std::find_if(std::begin(kKinds), std::end(kKinds), [&](char kind) {
-        return std::string_view(&kind, 1) > std::string_view(reached).substr(0, 1);
+      const auto kinds = store::RecordKinds();
+      const auto next = std::ranges::find_if(kinds, [&](const store::RecordKind& kind) {
+        return std::string_view(&kind.letter, 1) > std::string_view(reached).substr(0, 1);
       });
-      if (next == std::end(kKinds)) return;
-      from.assign(1, *next);
+      if (next == kinds.end()) return;
+      from.assign(1, next->letter);
     }
   }
 
+  // The kinds that are named here are also checked against other records.
   void Take(std::string_view key, std::string_view record) {
     ++records_;
     switch (key.empty() ? '\0' : key[0]) {
@@ -253,7 +251,16 @@ class KvVerifier {
         sessions_.AddTime(key, record);
         break;
       default:
-        Unknown(key);
+        CheckAlone(key, record);
+    }
+  }
+
+  void CheckAlone(std::string_view key, std::string_view record) {
+    const store::RecordKind* const kind = store::FindRecordKind(key);
+    if (kind == nullptr) return Unknown(key);
+    if (const Status status = kind->check(key, record); !status.ok()) {
+      Problem(kCheck, key, status.message(),
+              "one of the " + std::string(kind->name) + " can't be read");
     }
   }
 

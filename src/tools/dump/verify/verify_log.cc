@@ -15,6 +15,7 @@
 #include "store/engine/iterator.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
+#include "store/records/member.h"
 #include "store/records/session_limits.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/describe.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "store/engine/kv_kinds.h"
 #include "store/kv_store.h"
+#include "store/records/record_kinds.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_compare.h"
 #include "tools/dump/read/state_reader.h"
@@ -51,7 +51,7 @@ class StateComparison {
     const StatusOr<uint64_t> versions = CompareVersions(
         stored_, rebuilt_.engine.get(), applied.compact_revision, applied.revision, report);
     Unreadable(versions.status());
-    for (const char kind : store::kReplicatedKinds) {
+    for (const char kind : store::ReplicatedKinds()) {
       Unreadable(CompareRecords(stored_, rebuilt_.engine.get(), kind, report).status());
     }
     findings_->Done(
