@@ -251,8 +251,11 @@ Status BatchApplier::Compact(int64_t revision, etcdserverpb::CompactionResponse*
 
 void BatchApplier::RaiseRevision(const raftkvpb::RaiseCommand& raise) {
   if (raise.restored_at() != 0) {
-    // This does not ask whether a raise is awaited. A member that an older raftkvctl has restored
-    // awaits none, but must follow the others.
+    // This does not ask whether a raise is awaited, so that a member that an older raftkvctl has
+    // restored, and that awaits none, follows the others if it was restored to the same revision.
+    // If it was not, it takes this raise for a repeated one, skips it, and diverges unnoticed. That
+    // happens with a backup of revision 10^12 or more, to which an older raftkvctl adds
+    // kRevisionBump and this one adds 1. So all members must be restored with one version.
     const bool is_first = applied_.bumped_to == raise.restored_at();
     RAFTKV_CHECK(is_first || !applied_.awaits_raise,
                  "this member was restored to revision " + std::to_string(applied_.bumped_to) +
