@@ -6,7 +6,7 @@ namespace raftkv::datadir {
 
 // Marks the directory of every node. It contains the node's name.
 inline constexpr char kMemberMarker[] = "member";
-// Marks the directory of a member that was removed from its cluster. It says who reported that.
+// Marks the directory of a member that was removed from its cluster. It contains the reason.
 inline constexpr char kRemovedMarker[] = "removed";
 
 }  // namespace raftkv::datadir

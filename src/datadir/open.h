@@ -17,15 +17,15 @@ namespace raftkv::datadir {
 enum class Purpose {
   // Opens the database for writing, and recovers the node's state.
   kStart,
-  // Changes nothing, and recovers nothing, so that a log or state that a start would refuse can be
-  // examined. Recover tells what a start would find.
+  // Opens it read-only and skips recovery, so that a directory that a start would refuse can be
+  // examined. Call Recover to learn whether a start would succeed.
   kInspect,
 };
 
 struct OpenOptions {
   std::string path;
   Purpose purpose = Purpose::kStart;
-  store::EngineOptions engine = {};  // Open sets its path and its way of recovery
+  store::EngineOptions engine = {};  // Open overwrites `path` and `wal_recovery`
   // Refuses a start on another node's directory. If it is empty, any directory is accepted.
   std::function<Status(const store::NodeIdentity&)> check_identity = nullptr;
   std::stop_token stop = {};  // interrupts long reads; the result is then kCancelled

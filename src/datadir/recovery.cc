@@ -32,7 +32,7 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   const StatusOr<std::optional<wal::FenceRecord>> fence = wal::Fence::Read(
       options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node, options.env);
   if (!fence.ok()) {
-    // Another node's fence, or one that is newer than the database, does not belong here.
+    // A fence of another node, or in a newer format than this program knows, counts as damage.
     const bool is_foreign = fence.status().code() == Code::kFailedPrecondition;
     return is_foreign ? Status(Code::kCorruption, fence.status().message()) : fence.status();
   }

@@ -52,7 +52,8 @@ Status App::Open() {
   options_.cluster_id = identity.cluster;
   RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, &metrics_));
   RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.data));
-  // A replay may switch authentication on, and its entries with their secrets are in memory before.
+  // Entries that are not applied yet may turn authentication on, and their secrets are in memory
+  // before they are applied.
   const datadir::Recovered& recovered = directory_.data.recovered;
   if (recovered.kv_store->auth_stamp() != 0 ||
       recovered.last_rights_change > recovered.kv_store->applied().position.index) {
@@ -167,6 +168,7 @@ Status App::Stop() {
   if (stopping_.exchange(true)) return Status::Ok();
   if (member_) {
     const auto deadline = std::chrono::system_clock::now() + kCallsBound;
+    housekeeping_->BeginStop();
     if (has_started_) {
       front_ends_->SetServing(false);
       // Transfer leadership first. The later steps may wait for the disk, and the other members

@@ -80,7 +80,7 @@ class App final : private MemberListener {
   DescriptorShares descriptors_;
   Authentication authentication_;
   NodeDirectory directory_;
-  // These five are either all null, or all there.
+  // Assemble creates these five together; before that all are null.
   std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Member> member_;
   std::unique_ptr<NodeApi> api_;

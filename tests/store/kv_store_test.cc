@@ -359,13 +359,13 @@ TEST(Sessions, ASessionWriteMakesNoRevision) {
 // Reads at the compact revision and above, while versions below disappear.
 TEST(Concurrency, ReadersNeverSeeAHalfAppliedBatchOrAHoleOfCompaction) {
   TestNode node;
-  constexpr int kKeys = 20;
+  constexpr int kKeyCount = 20;
   constexpr int kRounds = 400;
   // Each transaction sets all keys to the same number, so that any consistent read finds one
   // number.
   auto write = [&node](int round) {
     etcdserverpb::TxnRequest txn;
-    for (int k = 0; k < kKeys; ++k) {
+    for (int k = 0; k < kKeyCount; ++k) {
       *txn.add_success()->mutable_request_put() =
           PutOf("k" + std::to_string(k), std::to_string(round));
     }
@@ -400,7 +400,7 @@ TEST(Concurrency, ReadersNeverSeeAHalfAppliedBatchOrAHoleOfCompaction) {
         ++compacted;
         continue;
       }
-      ASSERT_EQ(response->kvs_size(), single ? 1 : kKeys);
+      ASSERT_EQ(response->kvs_size(), single ? 1 : kKeyCount);
       const int64_t at =
           request.revision() > 0 ? request.revision() : response->header().revision();
       ASSERT_GE(response->header().revision(), newest);

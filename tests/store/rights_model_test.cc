@@ -193,7 +193,7 @@ TEST(RightsModel, RandomUsersMayDoWhatTheModelSays) {
   int refused = 0;
   for (uint64_t seed = only ? only : 1; seed <= (only ? only : seeds); ++seed) {
     SCOPED_TRACE("replay: RAFTKV_SEED=" + std::to_string(seed) +
-                 " store_rights_model_test --gtest_filter=RightsModel.*");
+                 " store_model_test --gtest_filter=RightsModel.*");
     RightsRun run(seed);
     run.Run(200);
     if (!HasFailure()) run.CheckSameLogSameState();

@@ -39,8 +39,8 @@ void NoteFullCheck(ServerCall* call, const google::protobuf::Message& request) {
   }
 }
 
-// Returns the request of a read that has been served. Returns null if authentication was off at the
-// first check: copying every request would cost too much, and the credentials are gone too.
+// Returns the request of a read, for the second check. Returns null if authentication was off at the
+// first check: the request and its credentials are not kept then, so the client must try again.
 std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
   GateNotes& notes = call->gate_notes;
   if (notes.first_check != FirstCheck::kCachedLogin) return std::move(notes.request);
@@ -128,14 +128,14 @@ Status Gate::CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter l
       Recognize(context);  // anybody may make this call, but the audit log names the user
     }
   }
-  // If the credentials were not read, even root would be taken for a client without a login.
+  // With authentication off, no credentials were read, so Limit would treat even root as logged out.
   if (limit == nullptr || notes.first_check == FirstCheck::kAuthIsOff) return Status::Ok();
   return Limit(context, response, limit);
 }
 
 Status Gate::Limit(RequestContext* context, Message* response, AnswerLimiter limit) const {
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
-  // A member that replays old rights may still find that authentication is on.
+  // Skip the limit only if authentication is known to be off. A replay may yet turn it on.
   if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
   const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
   if (!user.ok()) return limit(nullptr, *parts_.store, response);

@@ -19,7 +19,7 @@ struct CallKind {
 
 // Each ServerCall contains one, so that the gate need not allocate it. Only the gate uses it.
 struct GateNotes {
-  // Says how much work the first check took.
+  // Says how the first check admitted the call.
   enum class FirstCheck {
     kFull,         // the gate has read the credentials, and compared the request with the rights
     kCachedLogin,  // the front end's cache had the rights of the call's token

@@ -28,7 +28,7 @@ struct RequestRules {
   bool tells_only_status;
   Status (*check)(const NonRootUser& caller, const Message& request);
   Status (*no_such_user)();
-  // Does what `check` does, given only the rights to keys. Null if these don't decide the request.
+  // Like `check`, but needs only the user's rights to keys. Null if the request is not about keys.
   Status (*check_keys)(const store::Rights& rights, const Message& request);
 
   // Returns the error for an invalid request, which is the same whoever sends it.
@@ -39,7 +39,8 @@ struct RequestRules {
   Message* (*make_request)();
 };
 
-// Calls LimitAnswer for the type of answer for which AnswerLimiterOf has returned it.
+// Removes from an answer what the caller may not see, or refuses it. `response` must have the type
+// that was given to AnswerLimiterOf.
 using AnswerLimiter = Status (*)(const NonRootUser* caller, const store::KvStore& store,
                                  google::protobuf::Message* response);
 

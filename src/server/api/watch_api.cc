@@ -107,7 +107,7 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     Forget(client);
     return;
   }
-  // They have yet to be looked at for this watch, also if authentication is off now.
+  // Forget the cached rights, so that the next check covers this new watch too.
   if (request.has_create_request()) client->rights = nullptr;
   Status refused = CheckFields(request.create_request());
   if (refused.ok() && request.has_create_request() && !parts_.gate->is_open()) {
@@ -163,7 +163,7 @@ void WatchApi::CloseUnservableStreams(WatchHub* hub) {
   if (leader_loss_.Tick(parts_.raft_loop->has_leader())) {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
   }
-  // Clients go on with another member after this code only.
+  // Clients switch to another member only on kUnavailable.
   if (Status status = parts_.alarms->CheckRead(); !status.ok()) {
     hub->CloseAll({Code::kUnavailable, status.message()});
   }

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -150,6 +151,7 @@ void HttpServer::Take(Socket socket) {
 }
 
 void HttpServer::Run() {
+  pthread_setname_np(pthread_self(), "http-sockets");
   for (;;) {
     if (stopping_) CloseForStop();
     CloseFinished();

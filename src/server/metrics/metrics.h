@@ -27,7 +27,7 @@ class Metrics {
 
   // Adds a source. What it reads must outlive the last call of Collect or Text.
   void Add(Source source);
-  // Adds the counts of clients' calls, under the same condition.
+  // Adds the counts of clients' calls. They must outlive the last call of Collect or Text too.
   void Add(const CallMetrics* calls);
   // Returns the histogram of durations with this name and labels, and creates it if it is new.
   prometheus::Histogram* Durations(const std::string& name, const std::string& help,

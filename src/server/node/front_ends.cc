@@ -15,7 +15,7 @@
 namespace raftkv::server {
 namespace {
 
-// The time for calls that came in while others used up the whole time of a stop.
+// The least time that gRPC calls get to finish, even if stopping HTTP has used up the deadline.
 constexpr auto kLateCallsBound = std::chrono::milliseconds(100);
 
 // The time to answer a node that joins, which gives up after two seconds.

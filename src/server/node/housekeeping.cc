@@ -69,7 +69,7 @@ void Housekeeping::Start() {
 }
 
 void Housekeeping::Stop() {
-  stopping_ = true;
+  BeginStop();
   periodic_.Stop();
   defragmenter_.Stop();
   upkeep_.Stop();
@@ -85,7 +85,7 @@ void Housekeeping::AddPeriodicJobs() {
     space_.Step(now);
     seconds->Observe(std::chrono::duration<double>(PeriodicJobs::Clock::now() - now).count());
   });
-  // The level also depends on configurations that are in the log and not applied yet.
+  // Poll the feature level, because it also depends on membership changes that are not applied yet.
   periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
   periodic_.Add([this](Time now) { replica_check_.Step(now); });
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });

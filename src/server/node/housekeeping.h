@@ -31,9 +31,12 @@ class Housekeeping {
                const Dialer& peers, Metrics* metrics);
 
   void Start();
-  // Stops all work but the saving of token uses. May wait for a flush. Idempotent.
+  // Starts no more long work, and interrupts comparisons. Does not wait.
+  void BeginStop() { stopping_ = true; }
+  // Stops all work, except recording when login tokens were last used. May wait for a flush.
+  // Idempotent.
   void Stop();
-  // Saves the uses of tokens a last time. Call it when no client is served any more. Idempotent.
+  // Saves that record a last time. Call it when no client is served any more. Idempotent.
   void StopSavingTokenUses() { token_use_sync_.Stop(); }
 
   // Runs on the apply thread after each batch.

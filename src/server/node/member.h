@@ -30,7 +30,7 @@ class MemberListener {
  public:
   virtual ~MemberListener() = default;
 
-  // These three run on the raft thread, after Member::StartRaft.
+  // These three run during Member::StartRaft, and afterwards on the raft thread.
   virtual void OnRoleChange(const raft::RoleChange& change) = 0;
   virtual void OnMembershipCommitted(const Membership& membership) = 0;
   // Reports that a snapshot is about to replace the applied state.
@@ -49,7 +49,7 @@ class MemberListener {
 // One thread starts and stops it. The parts that it hands out are thread-safe.
 class Member {
  public:
-  // Creates the member on a directory whose start is recorded. All arguments must outlive it.
+  // Call RecordStart on `data` first. All arguments must outlive the member.
   Member(const ServerOptions& options, const datadir::Directory& data,
          const PortCertificates& peer_certificates, rpc::EventLoop* event_loop, Metrics* metrics,
          MemberListener* listener);

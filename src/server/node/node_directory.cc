@@ -176,18 +176,21 @@ StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
 }
 
 Status RecordStart(const ServerOptions& options, datadir::Directory* data) {
+  const auto begin = std::chrono::steady_clock::now();
   const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::system_clock::now().time_since_epoch());
   datadir::Recovered& recovered = data->recovered;
   RAFTKV_RETURN_IF_ERROR(
       datadir::BeginRun(data->engine.get(), {options.data_dir}, now.count(), &recovered));
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   const wal::RecoveredLog& log = recovered.log;
   const Index applied = recovered.kv_store->applied().position.index;
   LogInfo(
       "recovered term={} log={}..{} log_bytes={} applied={} revision={} verify_seconds={:.3f} "
       "replay={}",
       log.hard_state.term.value(), log.first.value(), log.last.value(), log.bytes, applied.value(),
-      recovered.kv_store->revision(), data->recovery_seconds, recovered.ReplayTo() - applied);
+      recovered.kv_store->revision(), data->recovery_seconds + took.count(),
+      recovered.ReplayTo() - applied);
   return Status::Ok();
 }
 

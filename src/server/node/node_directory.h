@@ -24,7 +24,7 @@ struct NodeDirectory {
 };
 
 // Opens the directory and recovers the node's state. At a first start, waits for the other members.
-// The ids in the result count, because those of a member that joined don't follow from its flags.
+// Use the ids in the engine's identity afterwards: a member that joined got them from the cluster.
 // `tables_max` limits the open tables. Returns kCancelled if `stop` interrupts it.
 StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
                                           const NodeCertificates& certificates, int tables_max,

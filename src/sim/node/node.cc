@@ -14,6 +14,7 @@
 #include "store/files/engine_files.h"
 #include "store/files/wal_scanner.h"
 #include "store/records/command.h"
+#include "store/records/record_kinds.h"
 #include "store/records/session_limits.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
@@ -468,7 +469,7 @@ StatusOr<uint32_t> SimNode::HashRecords() const {
   read.total_order_seek = true;
   const auto it = store::OpenIterator(process_->engine->db(), process_->engine->kv().get(), read);
   uint32_t crc = Crc32c(store::EncodeSessionLimits(store().applied().session_limits));
-  for (const char kind : store::kReplicatedKinds) {
+  for (const char kind : store::ReplicatedKinds()) {
     for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
       for (const rocksdb::Slice& slice : {it->key(), it->value()}) {
         std::string size;

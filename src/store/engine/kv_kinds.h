@@ -19,11 +19,6 @@ inline constexpr char kUserKind = 'u';
 inline constexpr char kAlarmKind = 'w';
 inline constexpr char kSessionTimeKind = 'x';
 
-// What ReplicatedKinds() in store/records/record_kinds.h returns, for the simulator.
-inline constexpr char kReplicatedKinds[] = {kConfigKind, kAuthKind,       kLeaseKeyKind, kLeaseKind,
-                                            kMemberKind, kRoleKind,       kSessionKind,  kUserKind,
-                                            kAlarmKind,  kSessionTimeKind};
-
 // The kinds of records about users, roles and rights.
 inline constexpr char kRightsKinds[] = {kAuthKind, kRoleKind, kUserKind};
 constexpr bool IsRightsKind(char kind) {

@@ -5,6 +5,7 @@ import contextlib
 import fcntl
 import http.client
 import os
+import pathlib
 import signal
 import socket
 import subprocess
@@ -224,3 +225,18 @@ def test_a_healthy_cluster_stops_cleanly_and_soon(three):
     for node in three.nodes:
         assert node.metric("raftkv_replayed_entries") == 0
     three.assert_same_contents()
+
+
+def test_every_thread_has_a_name(make_cluster):
+    node = make_cluster(1).start().nodes[0]
+
+    def unnamed():
+        names = {}
+        for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # it has just ended
+                names[task.name] = (task / "comm").read_text()
+        process_name = names.pop(str(node.process.pid))
+        assert len(names) > 40
+        return [thread for thread, name in names.items() if name == process_name]
+
+    wait_until(lambda: not unnamed(), "every thread has named itself", 10)

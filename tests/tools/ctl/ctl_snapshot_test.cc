@@ -85,10 +85,10 @@ std::string SnapshotBytes(const std::string& directory) {
 }
 
 // Streams what it was given, in pieces.
-class FakeNode : public etcdserverpb::Maintenance::Service {
+class BackupNode : public etcdserverpb::Maintenance::Service {
  public:
-  explicit FakeNode(std::string bytes) : bytes_(std::move(bytes)) {}
-  ~FakeNode() override { server_.Stop(); }
+  explicit BackupNode(std::string bytes) : bytes_(std::move(bytes)) {}
+  ~BackupNode() override { server_.Stop(); }
 
   grpc::Status Snapshot(grpc::ServerContext* context, const etcdserverpb::SnapshotRequest*,
                         grpc::ServerWriter<etcdserverpb::SnapshotResponse>* writer) override {
@@ -153,7 +153,7 @@ class CtlSnapshotTest : public CtlTest {
 };
 
 TEST_F(CtlSnapshotTest, SaveWritesTheFileAndStatusSaysWhatIsInIt) {
-  FakeNode node(bytes_);
+  BackupNode node(bytes_);
   ASSERT_EQ(Save({node.endpoint()}), kExitOk) << err_.str();
   EXPECT_EQ(fs::file_size(path_), bytes_.size());
   EXPECT_FALSE(HasPartFile());
@@ -164,22 +164,22 @@ TEST_F(CtlSnapshotTest, SaveWritesTheFileAndStatusSaysWhatIsInIt) {
 
 TEST_F(CtlSnapshotTest, ABrokenStreamLeavesTheOldFileAlone) {
   WriteBackup("the old one");
-  FakeNode cut(bytes_.substr(0, bytes_.size() / 2));
+  BackupNode cut(bytes_.substr(0, bytes_.size() / 2));
   EXPECT_EQ(Save({cut.endpoint()}), kExitFailed);
   EXPECT_THAT(err_.str(), HasSubstr("is not a whole snapshot"));
-  FakeNode fails(bytes_);
+  BackupNode fails(bytes_);
   fails.status = {grpc::StatusCode::UNAVAILABLE, "going down"};
   EXPECT_EQ(Save({fails.endpoint()}), kExitFailed);
   EXPECT_EQ(fs::file_size(path_), std::string("the old one").size());
   EXPECT_FALSE(HasPartFile());
-  FakeNode good(bytes_);
+  BackupNode good(bytes_);
   EXPECT_EQ(Save({fails.endpoint(), good.endpoint()}), kExitOk) << err_.str();
   EXPECT_EQ(fs::file_size(path_), bytes_.size());
 }
 
 TEST_F(CtlSnapshotTest, WhenItIsInterruptedNothingStays) {
   WriteBackup("the old one");
-  FakeNode node(bytes_.substr(0, bytes_.size() / 2));
+  BackupNode node(bytes_.substr(0, bytes_.size() / 2));
   node.stalls = true;
   const pid_t child = fork();
   if (child == 0) {
@@ -205,7 +205,7 @@ TEST_F(CtlSnapshotTest, WhenItIsInterruptedNothingStays) {
 TEST_F(CtlSnapshotTest, APartThatWasLeftIsWrittenOver) {
   const std::string part = path_ + "." + std::to_string(getpid()) + ".part";
   std::ofstream(part) << std::string(bytes_.size() + 1000, 'x');
-  FakeNode node(bytes_);
+  BackupNode node(bytes_);
   ASSERT_EQ(Save({node.endpoint()}), kExitOk) << err_.str();
   EXPECT_EQ(fs::file_size(path_), bytes_.size());
   EXPECT_FALSE(fs::exists(part));

@@ -280,9 +280,5 @@ TEST_F(NewRecordKindDeathTest, EveryBuiltInKindChecksItsOwnRecords) {
   EXPECT_EQ(*checked, "acdhklmorsuwx");
 }
 
-TEST(RecordKinds, TheSimulatorHashesEveryReplicatedKind) {
-  EXPECT_THAT(store::ReplicatedKinds(), testing::ElementsAreArray(store::kReplicatedKinds));
-}
-
 }  // namespace
 }  // namespace raftkv::tools::dump
