@@ -192,10 +192,10 @@ std::vector<std::string> Cluster::RaftkvCommand(int i) const {
       "--watch-progress-notify-interval=300ms",
   };
   // Every other life stops taking writes in time; the others meet the full disk in the middle of
-  // one.
+  // one. Their reserve is not 0, because such a node would not lower the alarm of its last life.
   if (node.small_disk) {
     command.push_back(std::string("--free-space-reserve-bytes=") +
-                      (node.lives % 2 == 0 ? "16777216" : "0"));
+                      (node.lives % 2 == 0 ? "16777216" : "1"));
   }
   command.insert(command.end(), tls_flags_.begin(), tls_flags_.end());
   command.insert(command.end(), options_.node_flags.begin(), options_.node_flags.end());
