@@ -20,3 +20,5 @@ target_link_libraries(raftkv-watch-bench PRIVATE
   raftkv_bench_parts raftkv_grpc absl::synchronization raftkv_allocator raftkv_options)
 set_target_properties(raftkv-watch-bench PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+target_compile_options(ceiling PRIVATE ${RAFTKV_TOOL_CODE})
+target_compile_options(raftkv-watch-bench PRIVATE ${RAFTKV_TOOL_CODE})

@@ -26,6 +26,10 @@ endif()
 
 # The options for code that runs seldom and takes long to optimize.
 set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
+# The same for tools, except in the build for packages and benchmarks.
+set(RAFTKV_TOOL_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:${RAFTKV_COLD_CODE}>)
+# For a file that only parses flags: CLI11 takes 10 s to optimize.
+set(RAFTKV_FLAGS_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:-O0>)
 # Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
 set(RAFTKV_TEST_CODE -O0)
 
@@ -44,6 +48,14 @@ set(RAFTKV_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize=")
 if(RAFTKV_SANITIZE)
   add_compile_options(-fsanitize=${RAFTKV_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${RAFTKV_SANITIZE})
+  # g++ defines these by itself, and clang does not.
+  if(RAFTKV_SANITIZE MATCHES thread)
+    add_compile_definitions(__SANITIZE_THREAD__=1)
+  elseif(RAFTKV_SANITIZE MATCHES address)
+    add_compile_definitions(__SANITIZE_ADDRESS__=1)
+    # For the few libraries in which random tests spend their time.
+    set(RAFTKV_HOT_CODE -O1)
+  endif()
 endif()
 
 # raftkv_library(name SOURCES a.cc ... [DEPENDS other ...])

@@ -4,3 +4,4 @@ raftkv_library(raftkv_common
   DEPENDS Threads::Threads OpenSSL::Crypto spdlog::spdlog)
 # The simulator puts its own CheckFailed in place of this one, so it needs an object file of its own.
 set_source_files_properties(check.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+target_compile_options(raftkv_common PRIVATE ${RAFTKV_HOT_CODE})

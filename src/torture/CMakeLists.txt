@@ -9,6 +9,7 @@ raftkv_library(raftkv_torture_lib
           judges/answers.cc judges/lease_judge.cc judges/store_history.cc judges/stream_proof.cc judges/watch_judge.cc
           reports/machine.cc reports/report.cc reports/report_html.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
+target_compile_options(raftkv_torture_lib PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 raftkv_binary(raftkv-torture

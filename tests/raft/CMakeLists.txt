@@ -1,5 +1,6 @@
 add_library(raftkv_raft_sim STATIC random_run.cc safety_checker.cc sim_disk.cc sim_node.cc)
 target_link_libraries(raftkv_raft_sim PUBLIC raftkv_raft PRIVATE raftkv_options)
+target_compile_options(raftkv_raft_sim PRIVATE ${RAFTKV_HOT_CODE})
 target_include_directories(raftkv_raft_sim PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 
 raftkv_test(raft_random_test

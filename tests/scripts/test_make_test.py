@@ -80,7 +80,7 @@ def test_the_last_line_counts_all_runs_and_the_tests_inside_pytest(project):
     ("CMakeLists.txt", "add_test(NAME missing COMMAND ./not-built)", "5 passed, 1 failed, 3 skipped"),
     ("CMakeLists.txt", "if(RAFTKV_SANITIZE STREQUAL thread)\nset_tests_properties(Unit.Passes PROPERTIES WILL_FAIL 1)\n"
                        "endif()", "4 passed, 1 failed, 3 skipped"),
-    ("scripts/build", '[ "$1" != asan ]', "3 passed, 1 failed, 3 skipped"),
+    ("scripts/build", '[ "$1" != asan ]', "4 passed, 1 failed, 3 skipped"),
     ("scripts/build", "false", "0 passed, 1 failed, 0 skipped"),
 ])
 def test_ci_fails_and_ends_with_the_count(project, file, text, count):

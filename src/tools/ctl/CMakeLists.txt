@@ -12,8 +12,10 @@ raftkv_library(raftkv_ctl
           migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
   DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
+target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})
 
 raftkv_binary(raftkvctl
   SOURCES main.cc
   DEPENDS raftkv_ctl)
 target_compile_definitions(raftkvctl PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
+target_compile_options(raftkvctl PRIVATE ${RAFTKV_FLAGS_CODE})
