@@ -1,5 +1,5 @@
 """raftkv-bench as scripts use it: each operation and format, against one real node; the ceiling;
-and bench/compare from the first process to the page it writes."""
+and bench/compare and bench/kubernetes from the first process to the tables they write."""
 
 import csv
 import json
@@ -270,6 +270,21 @@ def test_growth_measures_and_reports(tmp_path):
         assert run_["get"]["ops_per_s"] > 0 and len(run_["starts_s"]) == 1
     script("growth", "--report", raw, "--docs", tmp_path)
     assert "| raftkv, 1,000 |" in (tmp_path / "growth-benchmarks.md").read_text()
+
+
+@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
+def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
+    out = script("kubernetes", "--scale=0.001", "--dir", tmp_path)
+    assert "150 pods, 1,000 events and 5 node keys" in out
+    header, *rows = [line[1:-1].split("|") for line in out.splitlines() if line.startswith("| ")]
+    assert header[1].strip() == "raftkv" and len(rows) == 17
+    for title, *cells in rows:
+        if "RangeStream" in title:  # Only some versions offer it.
+            assert all(re.fullmatch(r" (not offered|[\d,.]+ (ms|MiB)) ", cell) for cell in cells[:2]), out
+            continue
+        raftkv, etcd, ratio = (float(cell.split()[0].replace(",", "")) for cell in cells)
+        assert raftkv > 0 and ratio == pytest.approx(raftkv / etcd, rel=0.02), out
+    assert not list(tmp_path.iterdir())
 
 
 def raw_results(rates, p99_us=(100, 200), cpu_us=(50, 150)):
