@@ -30,7 +30,7 @@ raftkv_library(raftkv_server
     auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
-    api/field_checks.cc
+    api/field_checks.cc api/range_stream.cc api/read_lanes.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc

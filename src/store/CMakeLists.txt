@@ -14,7 +14,7 @@ raftkv_library(raftkv_engine
 raftkv_library(raftkv_store
   SOURCES
     apply_loop.cc batch_applier.cc kv_store.cc lease_applier.cc rights_applier.cc validate.cc
-    mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/history.cc mvcc/live_hash.cc
+    mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/history.cc mvcc/key_counts.cc mvcc/live_hash.cc
     mvcc/mvcc_view.cc
     mvcc/newest_versions.cc mvcc/overlay.cc mvcc/range_read.cc mvcc/revision_clock.cc mvcc/txn.cc
     records/alarm.cc records/auth.cc records/command.cc records/lease.cc records/member.cc records/mvcc.cc

@@ -49,6 +49,8 @@ class BatchApplier {
   void Finish();
 
   const AppliedRecord& applied() const { return applied_; }
+  // Returns the versions that the batch has written.
+  const Overlay& written() { return *writer_.overlay(); }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns what happened to leases, in order.

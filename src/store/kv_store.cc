@@ -114,13 +114,14 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
   return contents;
 }
 
-StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine) {
+StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountLimits& counts) {
   FamilyHandle kv = engine->kv();
   RAFTKV_ASSIGN_OR_RETURN(Contents contents, ReadContents(engine, kv));
-  return std::unique_ptr<KvStore>(new KvStore(engine, std::move(kv), std::move(contents)));
+  return std::unique_ptr<KvStore>(new KvStore(engine, counts, std::move(kv), std::move(contents)));
 }
 
-KvStore::KvStore(Engine* engine, FamilyHandle kv, Contents contents) : engine_(engine) {
+KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, FamilyHandle kv, Contents contents)
+    : engine_(engine), count_limits_(counts) {
   Install(std::move(kv), std::move(contents));
 }
 
@@ -131,7 +132,8 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   leases_.emplace(engine_->db(), kv);
   compactor_.emplace(engine_->db(), kv);
   newest_ = std::make_shared<NewestVersions>(engine_->newest_versions_bytes());
-  auto served = std::make_shared<Served>(std::move(kv), newest_, current_);
+  auto served = std::make_shared<Served>(std::move(kv), newest_, count_limits_, current_);
+  counts_ = &served->counts;
   PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
   PublishAlarms();
   std::lock_guard lock(mutex_);
@@ -224,6 +226,7 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   // Watches must read past a raise in the store, which tells them of the compaction.
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to;
   current_ = applier.applied();
+  counts_->Follow(applier.written(), current_.revision);
   if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
   if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
@@ -324,18 +327,38 @@ std::pair<MvccView, ReadBounds> KvStore::Take(
 }
 
 StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRequest& request,
-                                                     size_t answer_bytes_max) const {
-  const KeyRange range = KeyRange::Of(request.key(), request.range_end());
-  auto [view, bounds] = Take([&](const FamilyHandle& kv) {
-    return range.single ? MvccView::ForKey(engine_->db(), kv)
-                        : MvccView::ForRange(engine_->db(), kv, range);
+                                                     const ReadLimits& limits) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
+    return request.range_end().empty() ? MvccView::ForKey(engine_->db(), served->kv)
+                                       : MvccView::ForAll(engine_->db(), served->kv);
   });
+  view.Supervise(&limits.may_go_on);
+  RangeShortcuts shortcuts{.skip_count = request.skip_count(), .page_bytes = limits.page_bytes};
+  if (!request.range_end().empty()) {
+    shortcuts.count = std::bind_front(&KvStore::Count, this, served.get(), &view);
+  }
   etcdserverpb::RangeResponse response;
-  AnswerRoom room = AnswerRoom::ForRead(answer_bytes_max);
+  AnswerRoom room = AnswerRoom::ForRead(limits.answer_bytes_max);
   RAFTKV_RETURN_IF_ERROR(
-      NoteDamage(ReadRange(&view, bounds, request, &room, &response, request.skip_count())));
-  if (room.given_up()) return ErrReadTooLarge(answer_bytes_max);
+      NoteDamage(ReadRange(&view, bounds, request, &room, &response, shortcuts)));
+  if (room.given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
   return response;
+}
+
+StatusOr<int64_t> KvStore::Count(Served* served, MvccView* view, const KeyRange& range,
+                                 int64_t at) const {
+  const auto read_changes = [&](int64_t after,
+                                int64_t to) -> std::optional<std::vector<CountChange>> {
+    auto changes = ReadCountChanges(engine_->db(), served->kv, after, to, view);
+    // Check for a compaction after the read, for the reason that take_view.h gives.
+    if (!NoteDamage(changes.status()).ok() || after < served->compact_revision.load()) {
+      return std::nullopt;
+    }
+    return *std::move(changes);
+  };
+  return served->counts.Count(view, range, at, read_changes);
 }
 
 // Answers a get of a key's newest version, if the apply thread remembers which version that is.
@@ -381,26 +404,29 @@ std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
 }
 
 StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::TxnRequest& request,
-                                                         size_t answer_bytes_max) const {
+                                                         const ReadLimits& limits) const {
   RAFTKV_CHECK(IsReadOnly(request), "a transaction with writes was not proposed");
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
+  view.Supervise(&limits.may_go_on);
   etcdserverpb::TxnResponse response;
-  Transaction transaction(&view, bounds, AnswerRoom::ForRead(answer_bytes_max));
+  Transaction transaction(&view, bounds, AnswerRoom::ForRead(limits.answer_bytes_max));
   RAFTKV_RETURN_IF_ERROR(NoteDamage(transaction.Run(request, &response)));
-  if (transaction.room().given_up()) return ErrReadTooLarge(answer_bytes_max);
+  if (transaction.room().given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
   return response;
 }
 
 template <typename Request>
-Status KvStore::CheckDeletes(const Request& request) const {
+Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on) const {
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
+  view.Supervise(&may_go_on);
   return NoteDamage(store::CheckDeletes(&view, bounds.revision, request));
 }
 
-template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&) const;
-template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&) const;
+template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&,
+                                      const MayGoOn&) const;
+template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&, const MayGoOn&) const;
 
 StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) const {
   const std::shared_ptr<Served> served = Serve();

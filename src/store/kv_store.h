@@ -25,6 +25,7 @@
 #include "store/mvcc/changes.h"
 #include "store/mvcc/compactor.h"
 #include "store/mvcc/history.h"
+#include "store/mvcc/key_counts.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/newest_versions.h"
 #include "store/mvcc/range_read.h"
@@ -38,13 +39,19 @@
 
 namespace raftkv::store {
 
+struct ReadLimits {
+  size_t answer_bytes_max = kReadAnswerBytesMax;
+  MayGoOn may_go_on = nullptr;
+  size_t page_bytes = 0;  // see RangeShortcuts; only for Range
+};
+
 // Reads are thread-safe and may run during Apply. Only the apply thread may call Apply and
 // CompactStep.
 class KvStore {
  public:
   // Opens the store. Reads the applied record and checks it, also against the newest revision in
   // the revision index. Returns kCorruption when the record is damaged or of a newer format.
-  static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine);
+  static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine, const KeyCountLimits& counts = {});
 
   // Return the state as of the last Apply that returned. Any thread.
   AppliedRecord applied() const;
@@ -155,20 +162,19 @@ class KvStore {
   // the answer would take more memory than `answer_bytes_max`; kCorruption, with the key, for a
   // record that fails its checksum.
   StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request,
-                                              size_t answer_bytes_max = kReadAnswerBytesMax) const;
+                                              const ReadLimits& limits = {}) const;
   // Reads one key (no range_end), on a thread that must not wait. Returns nothing if that would
   // need a disk read, or would take long for another reason.
   std::optional<StatusOr<etcdserverpb::RangeResponse>> GetInMemory(
       const etcdserverpb::RangeRequest& request) const;
-  // Runs a transaction for which IsReadOnly is true. `answer_bytes_max` bounds its whole answer, as
-  // for Range.
-  StatusOr<etcdserverpb::TxnResponse> ReadOnlyTxn(
-      const etcdserverpb::TxnRequest& request, size_t answer_bytes_max = kReadAnswerBytesMax) const;
+  // Runs a transaction for which IsReadOnly is true. The limits are for the whole of it.
+  StatusOr<etcdserverpb::TxnResponse> ReadOnlyTxn(const etcdserverpb::TxnRequest& request,
+                                                  const ReadLimits& limits = {}) const;
 
   // Checks that one write may delete as much as `request`, a DeleteRangeRequest or a TxnRequest,
   // would delete now (delete_count.h). Reads the keys that it would delete, up to the limit.
   template <typename Request>
-  Status CheckDeletes(const Request& request) const;
+  Status CheckDeletes(const Request& request, const MayGoOn& may_go_on = nullptr) const;
 
   // The next four functions read leases as of the last Apply that returned. Any thread may call
   // them, and they may wait for the disk. They fail with kCorruption or with the disk's error.
@@ -196,14 +202,16 @@ class KvStore {
   // They are one object, so that nobody can read one family with the bounds of another.
   struct Served {
     Served(FamilyHandle family, std::shared_ptr<const NewestVersions> written,
-           const AppliedRecord& applied)
+           const KeyCountLimits& limits, const AppliedRecord& applied)
         : kv(std::move(family)),
           newest(std::move(written)),
+          counts(limits, applied.revision),
           revision(applied.revision),
           compact_revision(applied.compact_revision) {}
 
     const FamilyHandle kv;
     const std::shared_ptr<const NewestVersions> newest;  // the newest versions in `kv`
+    KeyCounts counts;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
   };
@@ -215,7 +223,7 @@ class KvStore {
     AuthState auth;
   };
 
-  KvStore(Engine* engine, FamilyHandle kv, Contents contents);
+  KvStore(Engine* engine, const KeyCountLimits& counts, FamilyHandle kv, Contents contents);
 
   static StatusOr<Contents> ReadContents(Engine* engine, const FamilyHandle& kv);
   static StatusOr<std::vector<etcdserverpb::Member>> ReadMembers(Engine* engine,
@@ -223,6 +231,7 @@ class KvStore {
   std::shared_ptr<Served> Serve() const;
   std::pair<MvccView, ReadBounds> Take(
       const std::function<MvccView(const FamilyHandle&)>& make) const;
+  StatusOr<int64_t> Count(Served* served, MvccView* view, const KeyRange& range, int64_t at) const;
   bool GetRemembered(const etcdserverpb::RangeRequest& request,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
@@ -234,11 +243,12 @@ class KvStore {
   void Install(FamilyHandle kv, Contents contents);
 
   Engine* const engine_;
+  const KeyCountLimits count_limits_;
   std::function<void(std::vector<LeaseEvent>)> lease_observer_;
   std::function<void()> auth_observer_;
   std::function<void()> cluster_observer_;
 
-  // Used by the apply thread only. sessions_, leases_, compactor_ and newest_ belong to one column
+  // Used by the apply thread only. sessions_, leases_, compactor_, newest_ and counts_ belong to one column
   // family, and are made anew for another.
   AppliedRecord current_;
   rocksdb::WriteBatch batch_;  // kept, so that the next batch reuses its memory
@@ -247,6 +257,7 @@ class KvStore {
   std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
   std::shared_ptr<NewestVersions> newest_;
+  KeyCounts* counts_ = nullptr;  // in served_
   std::vector<Change> changes_;  // the current batch's changes, for the observer
 
   std::atomic<ChangeObserver*> observer_{nullptr};

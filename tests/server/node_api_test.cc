@@ -30,6 +30,7 @@ NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const rpc::EventLoop
   parts.lease_loop = &node->lease_loop();
   parts.event_loop = event_loop;
   parts.readers = readers;
+  parts.scanners = readers;
   parts.background = readers;
   return parts;
 }

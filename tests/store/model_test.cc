@@ -224,7 +224,7 @@ class ModelRun {
   RandomRequests requests_;
   Rng rng_;
   ReferenceModel model_;
-  TestNode node_;
+  TestNode node_{nullptr, {.span_keys = 1}};  // so that even these few keys are counted by spans
   int answered_in_memory_ = 0;
   // Of each entry of the log: what was asked and what the model answered.
   std::vector<std::string> asked_;

@@ -38,7 +38,8 @@ Entry MakeRawEntry(Index index, CommandType type, std::string_view body, const S
           std::make_shared<const std::string>(std::move(payload))};
 }
 
-TestNode::TestNode(AdjustEngine adjust) : adjust_(adjust) {
+TestNode::TestNode(AdjustEngine adjust, const KeyCountLimits& counts)
+    : adjust_(adjust), counts_(counts) {
   NodeIdentity identity;
   identity.cluster = ClusterId(1);
   identity.node = NodeId(1);
@@ -52,7 +53,7 @@ Status TestNode::TryOpen() {
   auto engine = Engine::Open(OpenOptions());
   if (!engine.ok()) return engine.status();
   engine_ = std::move(engine).value();
-  auto store = KvStore::Open(engine_.get());
+  auto store = KvStore::Open(engine_.get(), counts_);
   if (!store.ok()) {
     engine_.reset();
     return store.status();

@@ -45,7 +45,7 @@ class TestNode {
  public:
   // `adjust` may change how the engine is opened, every time.
   using AdjustEngine = EngineOptions (*)(EngineOptions);
-  explicit TestNode(AdjustEngine adjust = nullptr);
+  explicit TestNode(AdjustEngine adjust = nullptr, const KeyCountLimits& counts = {});
 
   const std::string& directory() const { return dir_.path(); }
   KvStore& store() { return *store_; }
@@ -108,6 +108,7 @@ class TestNode {
 
   TempDir dir_;
   AdjustEngine adjust_;
+  KeyCountLimits counts_;
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<KvStore> store_;
   std::vector<Entry> log_;

@@ -1,6 +1,7 @@
 #include "server/api/kv_api.h"
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -19,6 +20,18 @@ bool Puts(const etcdserverpb::TxnRequest& txn) {
     return false;
   };
   return puts(txn.success()) || puts(txn.failure());
+}
+
+// Returns a Reading::start_scan that runs `read` in the right lane. `job` has the other settings.
+template <typename Response, typename Read>
+auto ScanIn(const ReadLanes* lanes, const ReadLanes::Job& job, Read read) {
+  return [lanes, job, read](std::function<void(StatusOr<Response>)> answer) {
+    const auto result = std::make_shared<std::optional<StatusOr<Response>>>();
+    ReadLanes::Job scan = job;
+    scan.read = [read, result](const store::MayGoOn& may_go_on) { *result = read(may_go_on); };
+    scan.done = [result, answer = std::move(answer)] { answer(std::move(**result)); };
+    lanes->Run(std::move(scan));
+  };
 }
 
 }  // namespace
@@ -40,17 +53,23 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
     Write(type, request, context, std::move(done));
     return;
   }
-  readers_->Post(
-      [this, type, request = std::move(request), context, done = std::move(done)]() mutable {
-        if (Status status = store_->CheckDeletes(request); !status.ok()) {
-          done(std::move(status), {});
-          return;
-        }
-        Write(type, request, context, std::move(done));
-      });
+  const auto shared = std::make_shared<const Request>(std::move(request));
+  const auto checked = std::make_shared<Status>();
+  ReadLanes::Job job;
+  job.read = [this, shared, checked](const store::MayGoOn& may_go_on) {
+    *checked = store_->CheckDeletes(*shared, may_go_on);
+  };
+  job.done = [this, type, shared, checked, context, done = std::move(done)]() mutable {
+    if (checked->ok()) {
+      Write(type, *shared, context, std::move(done));
+    } else {
+      done(*checked, {});
+    }
+  };
+  lanes_.Run(std::move(job));
 }
 
-void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& /*context*/,
+void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& context,
                   Done<etcdserverpb::RangeResponse> done) {
   if (Status status = store::Validate(request); !status.ok()) {
     done(std::move(status), {});
@@ -58,9 +77,17 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& /*co
   }
   const auto shared = std::make_shared<const etcdserverpb::RangeRequest>(std::move(request));
   RequestPath::Reading<etcdserverpb::RangeResponse> reading;
-  reading.read = [this, shared] { return store_->Range(*shared); };
   if (shared->range_end().empty()) {
+    reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
+  } else {
+    const size_t page_bytes = context.page_bytes;
+    reading.start_scan = ScanIn<etcdserverpb::RangeResponse>(
+        &lanes_,
+        {.client_left = context.client_left, .is_large = page_bytes > ReadLanes::kSmallBytesMax},
+        [this, shared, page_bytes](const store::MayGoOn& may_go_on) {
+          return store_->Range(*shared, {.may_go_on = may_go_on, .page_bytes = page_bytes});
+        });
   }
   reading.done = std::move(done);
   path_->Read(shared->serializable(), std::move(reading));
@@ -97,7 +124,12 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
   if (store::IsReadOnly(request) && !context.session.present()) {
     const bool serializable = store::IsSerializable(request);
     RequestPath::Reading<etcdserverpb::TxnResponse> reading;
-    reading.read = [this, request = std::move(request)] { return store_->ReadOnlyTxn(request); };
+    const auto shared = std::make_shared<const etcdserverpb::TxnRequest>(std::move(request));
+    reading.start_scan = ScanIn<etcdserverpb::TxnResponse>(
+        &lanes_, {.client_left = context.client_left},
+        [this, shared](const store::MayGoOn& may_go_on) {
+          return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on});
+        });
     reading.done = std::move(done);
     path_->Read(serializable, std::move(reading));
     return;

@@ -3,6 +3,7 @@
 
 #include "rpc.pb.h"
 #include "server/api/alarms.h"
+#include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "store/apply_loop.h"
@@ -16,12 +17,12 @@ class KvApi {
   // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
   // transaction's branch.
   KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
-        store::ApplyLoop* apply_loop, WorkerPool* readers, int txn_ops_max)
+        store::ApplyLoop* apply_loop, const ReadLanes& lanes, int txn_ops_max)
       : path_(path),
         alarms_(alarms),
         store_(store),
         apply_loop_(apply_loop),
-        readers_(readers),
+        lanes_(lanes),
         txn_ops_max_(txn_ops_max) {}
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
@@ -50,7 +51,7 @@ class KvApi {
   const Alarms* const alarms_;
   store::KvStore* const store_;
   store::ApplyLoop* const apply_loop_;
-  WorkerPool* const readers_;
+  const ReadLanes lanes_;
   const int txn_ops_max_;
 };
 

@@ -111,7 +111,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
-      kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.readers,
+      kv_(&path_, &alarms_, parts.store, parts.apply_loop, {parts.readers, parts.scanners},
           static_cast<int>(options.max_txn_ops)),
       cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,
                parts.dialer, std::move(base)),
@@ -138,6 +138,8 @@ Methods NodeApi::MakeMethods() {
   constexpr bool kStreams = true;
   return {
       Unary("/etcdserverpb.KV/Range", kOftenRead, &kv_, &KvApi::Range),
+      TwoWay<etcdserverpb::RangeRequest>("/etcdserverpb.KV/RangeStream", kStreams, &range_streams_,
+                                         &RangeStreamApi::RangeStream),
       Unary("/etcdserverpb.KV/Put", kOftenChange, &kv_, &KvApi::Put),
       Unary("/etcdserverpb.KV/DeleteRange", kOftenChange, &kv_, &KvApi::DeleteRange),
       Unary("/etcdserverpb.KV/Txn", kOftenChange, &kv_, &KvApi::Txn),

@@ -14,6 +14,7 @@
 #include "server/api/maintenance_api.h"
 #include "server/api/methods.h"
 #include "server/api/monitor_api.h"
+#include "server/api/range_stream.h"
 #include "server/api/request_path.h"
 #include "server/api/revision_api.h"
 #include "server/api/watch_api.h"
@@ -33,6 +34,7 @@ class NodeApi {
     LeaseLoop* lease_loop = nullptr;
     const rpc::EventLoop* event_loop = nullptr;  // null: nothing is read on it
     WorkerPool* readers = nullptr;
+    WorkerPool* scanners = nullptr;    // for large reads
     WorkerPool* background = nullptr;  // one thread, for what takes long and can wait
     Dialer dialer = {};                // connects to the client URLs of other members
     Logins* logins = nullptr;
@@ -90,6 +92,7 @@ class NodeApi {
   RequestPath path_;
   const Gate gate_;
   KvApi kv_;
+  RangeStreamApi range_streams_{&gate_, &methods_};
   ClusterApi cluster_;
   MaintenanceApi maintenance_;
   WatchApi watch_;

@@ -1,6 +1,7 @@
 // Holds what a front end (gRPC, HTTP) knows about a request besides the request itself.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -22,6 +23,11 @@ struct RequestContext {
   bool requires_leader = false;
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
+  // Is set when the client has gone, or has stopped waiting. Valid until the call is finished; null
+  // if the front end can't tell.
+  const std::atomic<bool>* client_left = nullptr;
+  // For the pages of a RangeStream: a Range ends its answer once that has this many bytes; 0: never.
+  size_t page_bytes = 0;
   // What the client has sent to say who it is. For calls with one request,
   // ServerCall::ReadCredentials fills it in.
   Credentials credentials;

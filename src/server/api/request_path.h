@@ -57,6 +57,9 @@ class RequestPath {
     std::function<StatusOr<Response>()> read;
     // Does what `read` does without waiting for anything, or returns nullopt. May be null.
     std::function<std::optional<StatusOr<Response>>()> read_at_once;
+    // Takes the place of `read` if the read may be large. Arranges for it to run, and for its result
+    // to be given to the argument.
+    std::function<void(std::function<void(StatusOr<Response>)>)> start_scan;
     Done<Response> done;
   };
   // Carries out a read: at once if `serializable`, else when this node has applied everything that
@@ -152,6 +155,11 @@ void RequestPath::Answer(const Reading<Response>& reading, StatusOr<Response> re
 // and many reads must not delay heartbeats.
 template <typename Response>
 void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
+  if (reading->start_scan) {
+    reading->start_scan(
+        [this, reading](StatusOr<Response> response) { Answer(*reading, std::move(response)); });
+    return;
+  }
   if (reading->read_at_once && event_loop_ != nullptr && event_loop_->HasTime()) {
     if (std::optional<StatusOr<Response>> response = reading->read_at_once()) {
       Answer(*reading, *std::move(response));

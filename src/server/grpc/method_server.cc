@@ -154,6 +154,7 @@ class MethodServer::Incoming final : public rpc::Stream {
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
   RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {
+    context.client_left = &client_left_;
     if (const auto& timeout = stream->fields().timeout) {
       deadline_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + *timeout, [this] { Expire(); });
     }
@@ -182,6 +183,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   }
   void OnClosed() override {
     loop_->CancelTimer(deadline_);
+    client_left_.store(true, std::memory_order_relaxed);
     stream_ = nullptr;
     if (!method_runs_) delete this;
   }
@@ -215,11 +217,13 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   // Ends the call for the client. The method goes on, so a write may still take effect.
   void Expire() {
+    client_left_.store(true, std::memory_order_relaxed);
     stream_->Finish(ToGrpcCode(Code::kDeadlineExceeded), "context deadline exceeded",
                     {{kOutcomeMeta, OutcomeOf(Status(Code::kOutcomeUnknown, ""))}});
   }
 
   rpc::EventLoop::Timer deadline_;
+  std::atomic<bool> client_left_{false};
   std::optional<std::string> kept_request_;  // for the gate's shortcut
   std::string_view request_;  // unless it is kept, valid only while Method::serve runs
   bool has_request_ = false;

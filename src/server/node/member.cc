@@ -14,6 +14,7 @@ namespace raftkv::server {
 namespace {
 
 constexpr size_t kReaderThreads = 2;
+constexpr size_t kScannerThreads = 2;
 
 std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
                                      const datadir::Recovered& recovered) {
@@ -79,6 +80,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
                  options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRemoved, listener),
                  peer_certificates.to_show.get()),
+      scanners_(kScannerThreads, "scanner"),
       readers_(kReaderThreads, "reader"),
       background_(1, "background"),
       raft_loop_(OptionsForRaft(options), MakeCore(options, recovered()), &transport_, &apply_loop_,
@@ -104,6 +106,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
   AddMetrics(metrics, &log_writer_);
   AddMetrics(metrics, &apply_loop_);
   AddMetrics(metrics, "readers", &readers_);
+  AddMetrics(metrics, "scanners", &scanners_);
   AddMetrics(metrics, &snapshot_sender_);
 }
 
@@ -217,6 +220,7 @@ void Member::Stop() {
   log_writer_.Stop();
   apply_loop_.Stop();
   readers_.Stop();
+  scanners_.Stop();
   background_.Stop();
   transport_.Stop();
 }

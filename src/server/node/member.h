@@ -73,7 +73,9 @@ class Member {
   store::KvStore* state() const { return data_.recovered.kv_store.get(); }
   store::ApplyLoop& apply_loop() { return apply_loop_; }
   Transport& transport() { return transport_; }
+  // Return the threads for small reads, and for large ones (api/read_lanes.h).
   WorkerPool& readers() { return readers_; }
+  WorkerPool& scanners() { return scanners_; }
   // Returns the one thread for slow work that can wait, such as hashes and comparisons.
   WorkerPool& background() { return background_; }
   RaftLoop& raft_loop() { return raft_loop_; }
@@ -109,6 +111,7 @@ class Member {
 
   store::ApplyLoop apply_loop_;
   Transport transport_;
+  WorkerPool scanners_;
   WorkerPool readers_;
   WorkerPool background_;
   RaftLoop raft_loop_;

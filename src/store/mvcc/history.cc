@@ -35,6 +35,28 @@ StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                     .value = record.value});
 }
 
+StatusOr<std::vector<CountChange>> ReadCountChanges(rocksdb::DB* db, const FamilyHandle& kv,
+                                                    int64_t after, int64_t to, MvccView* view) {
+  constexpr size_t kBytesMax = 16 << 20;
+  const BoundedIterator it(db, kv.get(), RevisionKey({to + 1, 0}));
+  std::vector<CountChange> changes;
+  size_t bytes = 0;
+  for (it->Seek(RevisionKey({after + 1, 0})); it->Valid(); it->Next()) {
+    const std::string_view key = it->key().ToStringView();
+    Revision revision;
+    RevisionRecord record;
+    RAFTKV_RETURN_IF_ERROR(view->AddWork(0));
+    RAFTKV_RETURN_IF_ERROR(DecodeRevisionKey(key, &revision));
+    RAFTKV_RETURN_IF_ERROR(DecodeRevisionRecord(key, it->value().ToStringView(), &record));
+    if (!record.tombstone && !record.previous.none()) continue;
+    bytes += sizeof(CountChange) + record.user_key.size();
+    if (bytes > kBytesMax) return Status(Code::kResourceExhausted, "too many changes");
+    changes.push_back({revision.main, std::string(record.user_key), record.tombstone ? -1 : 1});
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the revision index"));
+  return changes;
+}
+
 StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const FamilyHandle& kv,
                                                      const rocksdb::Snapshot* snapshot,
                                                      const HistoryRequest& request, int64_t to) {

@@ -7,12 +7,14 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include <rocksdb/db.h>
 
 #include "common/status.h"
 #include "store/engine/engine.h"
 #include "store/mvcc/changes.h"
+#include "store/mvcc/key_counts.h"
 
 namespace raftkv::store {
 
@@ -33,6 +35,11 @@ struct HistoryRequest {
 StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const FamilyHandle& kv,
                                                      const rocksdb::Snapshot* snapshot,
                                                      const HistoryRequest& request, int64_t to);
+
+// Reads which keys were created and deleted in the revisions (after, to], oldest first. The caller
+// must check afterwards that `after` is not compacted. Counts each change as work of `view`.
+StatusOr<std::vector<CountChange>> ReadCountChanges(rocksdb::DB* db, const FamilyHandle& kv,
+                                                    int64_t after, int64_t to, MvccView* view);
 
 // Reads one version of a key. Returns nothing if it does not exist (any more). The version's views
 // point into `bytes` and `key`. With options that read only memory, a version that is not there

@@ -1,9 +1,11 @@
 #include "store/mvcc/mvcc_view.h"
 
 #include <rocksdb/options.h>
+#include <rocksdb/version.h>
 
 #include "common/check.h"
 #include "store/engine/engine.h"
+#include "store/engine/engine_options.h"
 #include "store/engine/iterator.h"
 
 namespace raftkv::store {
@@ -32,6 +34,10 @@ rocksdb::ReadOptions InMemoryPointOptions() {
 rocksdb::ReadOptions ScanOptions() {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
+#if ROCKSDB_MAJOR >= 9
+  // This would plan reads by the upper bound, which changes between seeks.
+  options.auto_readahead_size = false;
+#endif
   return options;
 }
 
@@ -79,15 +85,6 @@ MvccView MvccView::ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv) {
   return view;
 }
 
-MvccView MvccView::ForRange(rocksdb::DB* db, FamilyHandle kv, const KeyRange& range) {
-  MvccView view(db, std::move(kv));
-  view.bound_ = std::make_unique<Bound>();
-  view.bound_->bytes = DataUpperBound(range);
-  view.bound_->slice = view.bound_->bytes;
-  view.ScanIterator();
-  return view;
-}
-
 MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv) {
   MvccView view(db, std::move(kv));
   view.ScanIterator();
@@ -120,7 +117,9 @@ rocksdb::Iterator* MvccView::ScanIterator() {
   if (!scan_) {
     RAFTKV_CHECK(!point_ || overlay_ != nullptr, "a view for one key was asked for a range");
     rocksdb::ReadOptions options = ScanOptions();
-    if (bound_) options.iterate_upper_bound = &bound_->slice;
+    bound_ = std::make_unique<Bound>();
+    BoundScans(std::string(1, kDataKind + 1));
+    options.iterate_upper_bound = &bound_->slice;
     if (bulk_) {
       options.fill_cache = false;
       options.readahead_size = 2 << 20;
@@ -128,6 +127,20 @@ rocksdb::Iterator* MvccView::ScanIterator() {
     scan_ = OpenIterator(db_, kv_.get(), options);
   }
   return scan_.get();
+}
+
+// Without a bound, a seek or step would go on over all removed records behind the range, until it
+// finds one that exists. RocksDB lets the bound change before each seek.
+void MvccView::BoundScans(std::string end) {
+  bound_->bytes = std::move(end);
+  bound_->slice = bound_->bytes;
+}
+
+Status MvccView::AddWork(size_t bytes) {
+  ++work_.keys;
+  work_.bytes += bytes;
+  if (may_go_on_ == nullptr || !*may_go_on_ || (*may_go_on_)(work_)) return Status::Ok();
+  return {Code::kCancelled, "raftkv: the read was cancelled"};
 }
 
 Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
@@ -143,6 +156,7 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
   AppendDataPrefix(&target_, key);
   AppendInvertedRevision(&target_, LastOf(at));
   rocksdb::Iterator* it = PointIterator();
+  if (it == scan_.get()) BoundScans(DataUpperBound({.key = key, .single = true}));
   it->Seek(target_);
   if (!it->Valid()) {
     const rocksdb::Status status = it->status();
@@ -176,8 +190,9 @@ Status MvccView::GetWithoutValue(std::string_view key, int64_t at,
 // Walks the live keys of a range at a revision, in RocksDB only.
 class MvccView::Cursor {
  public:
-  Cursor(rocksdb::Iterator* it, const KeyRange& range, int64_t at)
-      : it_(it), at_(at), upper_(DataUpperBound(range)) {
+  Cursor(MvccView* view, const KeyRange& range, int64_t at)
+      : view_(view), it_(view->ScanIterator()), at_(at) {
+    view->BoundScans(DataUpperBound(range));
     it_->Seek(DataPrefix(range.key));
   }
 
@@ -186,10 +201,10 @@ class MvccView::Cursor {
     if (!prefix_.empty()) SkipKey();
     for (*found = false; it_->Valid(); SkipKey()) {
       const std::string_view key = it_->key().ToStringView();
-      if (key >= upper_) return Status::Ok();
       Revision revision;
       RAFTKV_RETURN_IF_ERROR(DecodeDataKey(key, &user_key_, &revision));
       prefix_.assign(DataPrefixOf(key));
+      RAFTKV_RETURN_IF_ERROR(view_->AddWork(it_->value().size()));
       if (revision.main > at_ && !SeekVersion(&revision)) continue;
       RAFTKV_RETURN_IF_ERROR(DecodeAt(*it_, revision, &version_));
       if (version_.tombstone) continue;
@@ -226,8 +241,17 @@ class MvccView::Cursor {
     return true;
   }
 
+  // Returns whether a single step over the older versions of this key may cost more than a seek. A
+  // step loads the value that it lands on, and passes all versions that a compaction has removed
+  // but RocksDB has not dropped yet.
+  bool StepsAreCostly() const {
+    constexpr int64_t kManyVersions = 64;
+    return version_.version > kManyVersions ||
+           (version_.version > 1 && version_.value.size() >= kLargeValueBytes);
+  }
+
   void SkipKey() {
-    for (int i = 0; i < kStepsMax; ++i) {
+    for (int steps = StepsAreCostly() ? 0 : kStepsMax; steps > 0; --steps) {
       if (!AtKey()) return;
       it_->Next();
     }
@@ -237,9 +261,9 @@ class MvccView::Cursor {
     it_->Seek(target_);
   }
 
+  MvccView* const view_;
   rocksdb::Iterator* it_;
   const int64_t at_;
-  const std::string upper_;
   std::string prefix_;  // of the key the cursor is at; empty before the first
   std::string user_key_;
   std::string target_;  // scratch
@@ -255,7 +279,7 @@ Status MvccView::Scan(const KeyRange& range, int64_t at, const Visitor& visit) {
   }
   if (!range.unbounded && range.key >= range.end) return Status::Ok();
   if (overlay_ != nullptr && !overlay_->versions().empty()) return ScanMerged(range, at, visit);
-  Cursor cursor(ScanIterator(), range, at);
+  Cursor cursor(this, range, at);
   for (bool found = false;;) {
     RAFTKV_RETURN_IF_ERROR(cursor.Next(&found));
     if (!found || !visit(cursor.version())) return Status::Ok();
@@ -263,7 +287,7 @@ Status MvccView::Scan(const KeyRange& range, int64_t at, const Visitor& visit) {
 }
 
 Status MvccView::ScanMerged(const KeyRange& range, int64_t at, const Visitor& visit) {
-  Cursor cursor(ScanIterator(), range, at);
+  Cursor cursor(this, range, at);
   bool stored = false;  // the cursor is at a key
   RAFTKV_RETURN_IF_ERROR(cursor.Next(&stored));
   auto written = overlay_->versions().lower_bound(range.key);

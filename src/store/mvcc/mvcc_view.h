@@ -30,6 +30,14 @@ struct KeyRange {
   static KeyRange Of(std::string_view key, std::string_view range_end);
 };
 
+// Says how much the scans of one read have done so far.
+struct ScanWork {
+  size_t keys = 0;   // looked at, whether they are live or not
+  size_t bytes = 0;  // of their values
+};
+// Is called after each key of a scan. If it returns false, the read fails with kCancelled.
+using MayGoOn = std::function<bool(const ScanWork&)>;
+
 // Reads from one consistent state. Not thread-safe. What a view sees of RocksDB is fixed when the
 // view is made, except for ForApply. It holds the column family, which stays readable even if it is
 // replaced meanwhile.
@@ -39,8 +47,6 @@ class MvccView {
   static MvccView ForKey(rocksdb::DB* db, FamilyHandle kv);
   // Makes a view like ForKey, which reads only what is in memory (see missed()).
   static MvccView ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv);
-  // Makes a view for reads within `range`.
-  static MvccView ForRange(rocksdb::DB* db, FamilyHandle kv, const KeyRange& range);
   // Makes a view for any reads.
   static MvccView ForAll(rocksdb::DB* db, FamilyHandle kv);
   // Makes a view for one pass over everything. The view reads ahead, and does not fill the block
@@ -72,6 +78,11 @@ class MvccView {
   // valid during the call; `visit` must not read from this view.
   Status Scan(const KeyRange& range, int64_t at, const Visitor& visit);
 
+  // Lets `may_go_on` end the scans of this view. It must outlive them; null or empty: nothing does.
+  void Supervise(const MayGoOn* may_go_on) { may_go_on_ = may_go_on; }
+  // Counts one key with a value of `bytes`. Returns kCancelled if the read is to end.
+  Status AddWork(size_t bytes);
+
  private:
   class Cursor;
 
@@ -81,6 +92,7 @@ class MvccView {
 
   rocksdb::Iterator* PointIterator();
   rocksdb::Iterator* ScanIterator();
+  void BoundScans(std::string end);
   Status ScanMerged(const KeyRange& range, int64_t at, const Visitor& visit);
 
   rocksdb::DB* db_;
@@ -90,6 +102,8 @@ class MvccView {
   bool bulk_ = false;
   bool in_memory_ = false;
   bool missed_ = false;
+  const MayGoOn* may_go_on_ = nullptr;
+  ScanWork work_;
   // Holds the key to which iterate_upper_bound points. It is on the heap, so that moving the view
   // leaves it in place, and is declared before the iterators that use it.
   struct Bound {

@@ -1,6 +1,7 @@
 #include "store/mvcc/range_read.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -102,6 +103,18 @@ class Collector {
 
   // Returns whether further keys would change nothing but the count.
   bool only_counts() const { return matched_ >= fetch_limit_; }
+  // Returns the same, but also knows it for a count, an explicit order by key, and filters.
+  bool is_complete() const {
+    return only_counts() || request_.count_only() || (!sorts_ && matched_ > limit_);
+  }
+  void AddToCount(int64_t keys) { count_ += keys; }
+
+  // Takes the keys so far for the limit, if they are in key order and have at least `bytes`.
+  void EndPageAt(size_t bytes) {
+    if (sorts_ || room_->used() < bytes || Kept() >= limit_) return;
+    limit_ = Kept();
+    fetch_limit_ = limit_ + 1;
+  }
 
   void Finish() {
     if (sorts_) {
@@ -165,15 +178,32 @@ Status CheckReadRevision(int64_t revision, const ReadBounds& bounds) {
 }
 
 Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& request,
-                 AnswerRoom* room, etcdserverpb::RangeResponse* response, bool skip_count) {
+                 AnswerRoom* room, etcdserverpb::RangeResponse* response,
+                 const RangeShortcuts& shortcuts) {
   RAFTKV_RETURN_IF_ERROR(CheckReadRevision(request.revision(), bounds));
   const int64_t at = request.revision() > 0 ? request.revision() : bounds.revision;
+  KeyRange range = KeyRange::Of(request.key(), request.range_end());
   Collector collector(request, room, response);
-  RAFTKV_RETURN_IF_ERROR(view->Scan(KeyRange::Of(request.key(), request.range_end()), at,
-                                    [&collector, skip_count](const KeyVersion& version) {
-                                      return collector.Add(version) &&
-                                             !(skip_count && collector.only_counts());
-                                    }));
+  struct Walk {
+    const RangeShortcuts& shortcuts;
+    const bool counts_apart;
+    std::string rest = {};  // the first key that is left to count; empty: none is
+  } walk{shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
+  // Captures only two references, which std::function holds without an allocation.
+  const auto visit = [&collector, &walk](const KeyVersion& version) {
+    if (!collector.Add(version)) return false;
+    if (walk.shortcuts.page_bytes != 0) collector.EndPageAt(walk.shortcuts.page_bytes);
+    if (walk.shortcuts.skip_count) return !collector.only_counts();
+    if (!walk.counts_apart || !collector.is_complete()) return true;
+    walk.rest.assign(version.key).push_back('\0');
+    return false;
+  };
+  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, visit));
+  if (!walk.rest.empty()) {
+    range.key = walk.rest;
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t rest, shortcuts.count(range, at));
+    collector.AddToCount(rest);
+  }
   if (room->given_up()) {
     *response = {};  // unlike Clear, frees what it held
     return Status::Ok();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "common/status.h"
 #include "rpc.pb.h"
@@ -20,13 +21,22 @@ struct ReadBounds {
 // impossible.
 Status CheckReadRevision(int64_t revision, const ReadBounds& bounds);
 
+// Says how a client's read may save work. Commands must use none of this, because members of all
+// versions have to compute the same answer.
+struct RangeShortcuts {
+  // Stops counting keys when the answer is complete.
+  bool skip_count = false;
+  // Counts the keys behind a complete answer. If it is empty, they are scanned.
+  std::function<StatusOr<int64_t>(const KeyRange& rest, int64_t at)> count = nullptr;
+  // Ends an answer in key order once it has this many bytes, as a limit would; 0: never.
+  size_t page_bytes = 0;
+};
+
 // Carries out `request`. Fills in `response`, which must be empty before, and the revision in its
-// header. If `room` is too small for the answer, `response` stays empty. With `skip_count`, it
-// stops counting keys when the answer is complete. Commands must not use `skip_count`, because
-// members of all versions have to compute the same answer.
+// header. If `room` is too small for the answer, `response` stays empty.
 Status ReadRange(MvccView* view, const ReadBounds& bounds,
                  const etcdserverpb::RangeRequest& request, AnswerRoom* room,
-                 etcdserverpb::RangeResponse* response, bool skip_count = false);
+                 etcdserverpb::RangeResponse* response, const RangeShortcuts& shortcuts = {});
 
 // Answers a request for one key whose newest version is known. `version` is null if there is none
 // or it is a tombstone.

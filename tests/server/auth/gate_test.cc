@@ -107,6 +107,7 @@ class WholeApiTest : public RaftLoopTest {
     parts.raft_loop = &node_.loop();
     parts.lease_loop = &node_.lease_loop();
     parts.readers = &readers_;
+    parts.scanners = &readers_;
     parts.background = &readers_;
     parts.logins = &*logins_;
     return parts;
@@ -227,6 +228,7 @@ class GateTest : public WholeApiTest {
 
 const Expectation kExpectations[] = {
     {"KV/Range", "key: 'k'", kNobody, kDenied, ""},
+    {"KV/RangeStream", "key: 'k'", kNobody, kDenied, "", "etcdserverpb.RangeRequest"},
     {"KV/Put", "key: 'k'", kNobody, kDenied, ""},
     {"KV/DeleteRange", "key: 'x'", kNobody, kDenied, ""},
     {"KV/Txn", "success { request_range { key: 'k' } }", kNobody, kDenied, ""},

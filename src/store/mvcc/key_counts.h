@@ -1,0 +1,110 @@
+// Counts the keys of large ranges without reading them, exactly and at any revision.
+//
+// Every answer to a range has the number of all its keys, whatever the limit. Scanning for that would
+// make a list in pages quadratic. So a count remembers what it has scanned, as spans: ranges of a few
+// hundred keys, each with its number of live keys from some revision on. Only creating and deleting
+// a key changes that number, and the apply thread reports both. A later count adds up the spans, and
+// scans only what they don't cover.
+//
+// The spans are only in memory, and forgetting them costs only time. Commands never use them, so a
+// fault here can't make members differ.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/status.h"
+#include "store/mvcc/mvcc_view.h"
+#include "store/mvcc/overlay.h"
+
+namespace raftkv::store {
+
+struct KeyCountLimits {
+  // A new span ends once it has this many keys, or this many bytes of values.
+  size_t span_keys = 256;
+  size_t span_bytes = 512 << 10;
+  // The most spans that one scan makes. Beyond that, they get larger.
+  size_t spans_per_scan = 16384;
+  size_t memory_bytes = 32 << 20;
+};
+
+// Says that a key was created (+1) or deleted (-1).
+struct CountChange {
+  int64_t revision = 0;
+  std::string key;
+  int difference = 0;
+};
+
+// Belongs to one column family. Thread-safe.
+class KeyCounts {
+ public:
+  // Returns the changes of the revisions in (after, to], oldest first; or nothing, if they are
+  // compacted, unreadable or too many.
+  using ReadChanges =
+      std::function<std::optional<std::vector<CountChange>>(int64_t after, int64_t to)>;
+
+  // `revision` is the store's.
+  KeyCounts(const KeyCountLimits& limits, int64_t revision)
+      : limits_(limits), first_revision_(revision), revision_(revision) {}
+
+  // Takes note of a batch that has brought the store to `revision`. The apply thread calls this after
+  // it has written the batch, and before readers can ask for its revisions.
+  void Follow(const Overlay& batch, int64_t revision);
+
+  // Returns how many keys `range` has at revision `at`, which must be readable from `view`. `range`
+  // must not be a single key.
+  StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
+                          const ReadChanges& read_changes);
+
+  // Returns about how much memory the spans take.
+  size_t bytes() const;
+
+ private:
+  struct Step {
+    int64_t revision;
+    int64_t keys;  // from that revision on
+  };
+  // In spans and gaps, an empty `end` means that there is none.
+  struct Span {
+    std::string end;
+    std::vector<Step> history;  // oldest first; never empty
+  };
+  using Spans = std::map<std::string, Span, std::less<>>;  // by first key; they don't overlap
+  // A part of a range that has to be scanned.
+  struct Gap {
+    std::string begin;
+    std::string end;
+    bool is_between_spans = false;
+  };
+
+  static size_t BytesOf(const Spans::value_type& span);
+  // Returns how many bytes the spans have grown by.
+  static size_t Record(const CountChange& change, Spans* spans);
+  static void JoinPairs(Spans* spans);
+
+  int64_t AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap>* gaps) const;
+  StatusOr<Spans> Scan(MvccView* view, const Gap& gap, int64_t at) const;
+  void Learn(Spans scanned, int64_t at, const ReadChanges& read_changes);
+  // These two need the mutex.
+  void Insert(Spans::node_type span);
+  void KeepWithinMemory();
+
+  const KeyCountLimits limits_;
+  const int64_t first_revision_;
+
+  mutable std::mutex mutex_;
+  int64_t revision_;  // all histories are complete up to here
+  Spans spans_;
+  size_t bytes_ = 0;
+  // For each count that is adding spans right now: the changes since it began to.
+  std::list<std::vector<CountChange>> journals_;
+};
+
+}  // namespace raftkv::store
