@@ -29,7 +29,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A port that was free a moment ago.
+// Returns a port that no other test can get. Its socket stays bound, which a listener that also sets
+// SO_REUSEADDR does not mind.
 uint16_t FreePort() {
   const int fd = socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in address{};
@@ -38,7 +39,8 @@ uint16_t FreePort() {
   socklen_t size = sizeof(address);
   EXPECT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), size), 0);
   EXPECT_EQ(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size), 0);
-  close(fd);
+  const int yes = 1;
+  EXPECT_EQ(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
   return ntohs(address.sin_port);
 }
 
@@ -378,6 +380,8 @@ TEST_F(AppTest, APortInUseIsRefusedAndNamed) {
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   address.sin_port = htons(options.listen_client_urls[0].port);
+  const int yes = 1;
+  ASSERT_EQ(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
   ASSERT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
   ASSERT_EQ(listen(fd, 1), 0);
   App app(options);

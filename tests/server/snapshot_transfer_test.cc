@@ -396,7 +396,7 @@ TEST_F(SnapshotTransfer, AHigherPositionOvertakesALowerOneIsRefused) {
   EXPECT_EQ(first.Chunk(2, ChunkOf(10, 2, 3)).reason(), "the stream ended");
   ASSERT_EQ(second.Chunk(0, ChunkOf(11, 0, 2)).next_chunk(), 1u);
   EXPECT_EQ(second.Chunk(1, ChunkOf(11, 1, 2)).outcome(), Answer::DELIVERED);
-  ASSERT_EQ(events_.ready.size(), 1u);
+  ASSERT_TRUE(events_.Wait([&] { return events_.ready.size() == 1; }));
   EXPECT_EQ(events_.ready[0].id, 11u);
 }
 
@@ -431,7 +431,7 @@ TEST_F(SnapshotTransfer, WhoAsksAgainAboutADeliveredOneIsToldSo) {
   // As when the answer was lost with the connection.
   RawStream again(follower_.url());
   EXPECT_EQ(again.Begin(5, 10, 10).outcome(), Answer::DELIVERED);
-  EXPECT_EQ(events_.ready.size(), 1u);
+  EXPECT_TRUE(events_.Wait([&] { return events_.ready.size() == 1; }));
 }
 
 }  // namespace

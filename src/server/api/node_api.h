@@ -44,6 +44,8 @@ class NodeApi {
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
+  // The thread for local events may still be ending a stream, and so using the API classes.
+  ~NodeApi() { local_events_.Stop(); }
 
   Alarms& alarms() { return alarms_; }
   KvApi& kv() { return kv_; }

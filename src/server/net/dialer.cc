@@ -22,8 +22,9 @@ std::shared_ptr<grpc::Channel> Dialer::ConnectToPeer(const Url& url) const {
   // A peer that comes back should be reached within a heartbeat or two, not after gRPC's default of
   // up to two minutes.
   args.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50);
-  args.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 500);
   args.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 500);
+  // Despite its name, this is how long one attempt may take, with all handshakes.
+  args.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 3000);
   // Finds out that a peer's machine is gone although its connection looks open.
   args.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 5000);
   args.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
