@@ -28,8 +28,6 @@ endif()
 set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
 # The same for tools, except in the build for packages and benchmarks.
 set(RAFTKV_TOOL_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:${RAFTKV_COLD_CODE}>)
-# For a file that only parses flags: CLI11 takes 10 s to optimize.
-set(RAFTKV_FLAGS_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:-O0>)
 # Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
 set(RAFTKV_TEST_CODE -O0)
 

@@ -18,4 +18,4 @@ raftkv_binary(raftkv-sim
   DEPENDS raftkv_sim CLI11::CLI11 ${CMAKE_DL_LIBS})
 target_compile_definitions(raftkv-sim PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 set_target_properties(raftkv-sim PROPERTIES ENABLE_EXPORTS TRUE UNITY_BUILD OFF)
-set_source_files_properties(main.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_FLAGS_CODE}")
+set_source_files_properties(main.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_TOOL_CODE}")

@@ -21,9 +21,10 @@ raftkv_library(raftkv_store
     records/put_body.cc records/record_frame.cc records/record_kinds.cc records/session.cc
     records/session_limits.cc
     rights/auth_state.cc rights/authorize.cc rights/key_set.cc
+    tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
+    tables/session_answer.cc tables/session_table.cc
+    # Last, so that what applies a write fits into one unit and can be inlined.
     snapshot/record_tally.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc
-    tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
-    tables/session_answer.cc tables/session_table.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto)

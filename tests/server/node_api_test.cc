@@ -32,6 +32,8 @@ NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const rpc::EventLoop
   parts.readers = readers;
   parts.scanners = readers;
   parts.background = readers;
+  static Logins logins{AuthOptions()};
+  parts.logins = &logins;
   return parts;
 }
 

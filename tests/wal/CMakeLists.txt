@@ -1,7 +1,6 @@
 # Directories, crashes and a file system to break: for these tests, and any others with a database.
 add_library(wal_testing STATIC hooked_fs.cc wal_testing.cc)
 target_link_libraries(wal_testing PUBLIC raftkv_wal PRIVATE raftkv_options)
-target_compile_options(wal_testing PRIVATE ${RAFTKV_TEST_CODE})
 target_include_directories(wal_testing PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 
 raftkv_test(wal_test

@@ -18,4 +18,4 @@ raftkv_binary(raftkvctl
   SOURCES main.cc
   DEPENDS raftkv_ctl)
 target_compile_definitions(raftkvctl PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
-target_compile_options(raftkvctl PRIVATE ${RAFTKV_FLAGS_CODE})
+target_compile_options(raftkvctl PRIVATE ${RAFTKV_TOOL_CODE})

@@ -67,7 +67,7 @@ target_compile_options(raftkv_dump PRIVATE ${RAFTKV_TOOL_CODE})
 raftkv_binary(raftkv-dump
   SOURCES main.cc
   DEPENDS raftkv_dump)
-target_compile_options(raftkv-dump PRIVATE ${RAFTKV_FLAGS_CODE})
+target_compile_options(raftkv-dump PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_definitions(raftkv-dump PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 # A class of its own has members of types that are private to the file; g++ warns about that in any
 # other file than the one it compiles.
