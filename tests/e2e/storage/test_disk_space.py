@@ -131,7 +131,8 @@ def test_a_new_node_fits_a_volume_of_400_mb_with_default_flags(on_volume):
         for _ in pool.map(lambda i: node.client.put(b"k%d" % i, bytes(10_000)), range(500)):
             pass
     assert raftkvctl([node], "alarm", "list") == ""
-    assert 100 * _MIB < status_of(node)["dbSizeQuota"] < 126 * _MIB
+    # The node looks at its free space only ten times a second.
+    wait_until(lambda: 100 * _MIB < status_of(node)["dbSizeQuota"] < 126 * _MIB, "the quota is what is left", 10)
 
 
 @pytest.mark.deadline(90)
