@@ -438,7 +438,8 @@ class OvertakenCallTest : public GateTest {
       until.wait();
     });
     Await(held_.get_future());
-    const Index before = node_.loop().status().commit;
+    // Not the loop's commit index, which may not show the write above yet.
+    const Index before = node_.store().applied().position.index;
     Begin<etcdserverpb::AuthEnableResponse>("/etcdserverpb.Auth/AuthEnable",
                                             etcdserverpb::AuthEnableRequest(), {});
     EXPECT_TRUE(Eventually([&] { return node_.loop().status().commit > before; }));
