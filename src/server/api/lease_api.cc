@@ -99,8 +99,8 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
     response.set_id(request.id());
     response.set_grantedttl(standing->ttl_s);
     response.set_ttl(standing->ttl_s == 0 ? -1 : standing->rest_s);
-    if (request.keys() && standing->ttl_s != 0) {
-      ReadKeys(request.id(), std::move(response), done);
+    if (standing->ttl_s != 0) {
+      ConfirmLease(request.keys(), std::move(response), done);
       return;
     }
     parts_.path->FillHeader(response.mutable_header());
@@ -109,18 +109,27 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
   });
 }
 
-// The leader may be ahead of this node, so the keys are read after a barrier.
-void LeaseApi::ReadKeys(int64_t id, etcdserverpb::LeaseTimeToLiveResponse response,
-                        Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
+// Reads the lease and its keys after a barrier. The leader may be ahead of this node. It may also be
+// behind, because a follower can apply and acknowledge a revocation first.
+void LeaseApi::ConfirmLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse response,
+                            Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
-  reading.read = [this, id,
+  reading.read = [this, with_keys,
                   response =
                       std::move(response)]() -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
-    etcdserverpb::LeaseTimeToLiveResponse with_keys = response;
-    with_keys.mutable_header()->set_revision(parts_.store->revision());
-    RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys, parts_.store->LeaseKeys(id));
-    for (std::string& key : keys) with_keys.add_keys(std::move(key));
-    return with_keys;
+    etcdserverpb::LeaseTimeToLiveResponse confirmed = response;
+    confirmed.mutable_header()->set_revision(parts_.store->revision());
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<store::Lease> lease,
+                            parts_.store->FindLease(response.id()));
+    if (!lease) {
+      confirmed.set_grantedttl(0);
+      confirmed.set_ttl(-1);
+    } else if (with_keys) {
+      RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys,
+                              parts_.store->LeaseKeys(response.id()));
+      for (std::string& key : keys) confirmed.add_keys(std::move(key));
+    }
+    return confirmed;
   };
   reading.done = std::move(done);
   parts_.path->Read(/*serializable=*/false, std::move(reading));
