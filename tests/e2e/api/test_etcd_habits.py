@@ -35,7 +35,7 @@ def test_the_tutorials_cluster_starts(make_cluster):
     cluster.wait_ready()
     cluster.nodes[0].client.put(b"k", b"v")
     assert cluster.nodes[2].client.get(b"k") == b"v"
-    assert "--enable-pprof has no effect" in cluster.nodes[0].log_text()
+    cluster.nodes[0].wait_for_log("--enable-pprof has no effect")
 
 
 def test_the_environment_sets_flags(make_cluster):
@@ -90,7 +90,7 @@ def test_systemd_hears_when_it_serves(make_cluster, tmp_path):
 def test_what_would_mislead_is_refused(make_cluster, flags, part):
     node = make_cluster(1).nodes[0].start(**flags)
     assert node.process.wait(timeout=10) == 2
-    assert part in node.log_text()
+    node.wait_for_log(part)
 
 
 @pytest.mark.parametrize("flags", (
@@ -141,7 +141,7 @@ def test_a_taken_metrics_port_is_named(make_cluster):
     node = make_cluster(1).nodes[0]
     node.start(listen_metrics_urls=f"http://127.0.0.1:{node.peer_port}")
     assert node.process.wait(timeout=10) == 1
-    assert "--listen-metrics-urls" in node.log_text()
+    node.wait_for_log("--listen-metrics-urls")
 
 
 READY = ("data_corruption", "serializable_read", "linearizable_read", "non_learner")

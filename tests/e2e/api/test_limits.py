@@ -78,6 +78,7 @@ def test_idle_clients_end_no_node(make_cluster, many_connections):
     flooded = cluster.others(restarted)[0]
     assert 'raftkv_connections_refused_total{from="client"}' in flooded.http_get(
         "/metrics")[1].decode()
+    flooded.wait_for_log("refused a client connection")
     assert flooded.log_text().count("refused a client connection") == 1
 
 
@@ -119,7 +120,7 @@ def test_too_few_descriptors_to_run(make_cluster):
     node.open_files = (512, 512)
     node.start()
     assert node.process.wait(10) == 1
-    assert "ulimit -n" in node.log_text()
+    node.wait_for_log("ulimit -n")
     assert not node.data_dir.exists()
 
 

@@ -350,7 +350,7 @@ def test_example_configs_are_accepted(make_cluster, name):
     else:
         wait_until(lambda: node.http_get("/healthz")[0] == 200,
                    lambda: f"{member} serves:\n{node.log_tail()}", 10)
-    assert f"name={member}" in node.log_text()
+    node.wait_for_log(f"name={member}")
     assert node.stop()[0] == 0
 
 
@@ -419,7 +419,7 @@ def test_a_torn_tail_is_no_damage(single):
         # A checksum, a length of 512, "whole record", and not all of it.
         file.write(b"\x12\x34\x56\x78" + b"\x00\x02" + b"\x01" + b"z" * 100)
     starts_with_its_data(single)
-    assert "cut off" in single.log_text()
+    single.wait_for_log("cut off")
     assert single.client.prefix(b"k/", count_only=True).count == 20
 
 

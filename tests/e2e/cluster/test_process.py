@@ -172,7 +172,7 @@ def test_a_stop_before_the_start_is_finished(make_cluster):
         node.start()
         wait_until(lambda: "starting" in node.log_text(), "it starts", 10)
         assert stops_in_time(node) < _QUIET_STOP_BOUND_S
-    assert "ending now" in node.log_text()
+    node.wait_for_log("ending now")
     # Nothing is half done for good.
     node.start().wait_ready()
     stops_in_time(node)

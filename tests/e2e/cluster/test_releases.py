@@ -92,6 +92,7 @@ def test_client_threads_is_accepted_with_one_warning(form, make_cluster, tmp_pat
     config = tmp_path / "config.toml"
     config.write_text("client-threads = 2\n")
     node.start(**({"client_threads": 2} if form == "flag" else {"config_file": config})).wait_ready()
+    node.wait_for_log("--client-threads has no effect")
     assert node.log_text().count("--client-threads has no effect") == 1
 
 

@@ -98,7 +98,7 @@ def test_a_member_that_was_restored_from_another_backup_ends_and_says_so(source,
         node.start()
     cluster.wait_ready()
     assert odd.start().process.wait(20) != 0
-    assert "from the same backup" in odd.log_text()
+    odd.wait_for_log("from the same backup")
     assert others[0].client.get(b"k0") == b"later"
 
 

@@ -126,7 +126,7 @@ def test_an_older_member_refuses_a_directory_whose_revision_it_can_not_raise(mak
     node.binary = raftkvd_of(BEFORE_RAISES)
     restore(node, releases.DATA_DIR / BEFORE_RAISES / "backup.db")
     assert node.start().process.wait(30) == 1
-    assert "format version 5" in node.log_text()
+    node.wait_for_log("format version 5")
     node.binary = None
     node.start().wait_ready()
 

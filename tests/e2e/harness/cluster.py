@@ -233,6 +233,10 @@ class Node:
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text(encoding="ascii")
         return 1024 * int(status.partition(f"{kind}:")[2].split()[0])
 
+    def wait_for_log(self, text):
+        """A thread of its own writes the log, so a line may come later than what it is about."""
+        wait_until(lambda: text in self.log_text(), f"{self.name} has logged {text!r}", 10)
+
     def log_text(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 

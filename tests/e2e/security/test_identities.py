@@ -55,7 +55,7 @@ def test_the_last_common_name_must_be_an_allowed_one(make_cluster, tmp_path):
             return call.code() == grpc.StatusCode.OK
 
     assert [is_admitted("Members/CN=member"), is_admitted("member/CN=stranger")] == [True, False]
-    assert "the certificate of 'stranger' has none of the allowed names" in node.log_text()
+    node.wait_for_log("the certificate of 'stranger' has none of the allowed names")
 
 
 # --- JSON web tokens ------------------------------------------------------------------------------
@@ -132,7 +132,7 @@ def test_options_that_contradict_each_other_prevent_the_start(make_cluster, keys
     flag = f"jwt,sign-method=RS256,priv-key={keys}/private," + option.format(keys=keys)
     (node,) = make_cluster(1, auth_token=flag).nodes
     assert node.start().process.wait(10) != 0
-    assert reason in node.log_text()
+    node.wait_for_log(reason)
 
 
 def test_a_public_key_that_is_not_used_gets_a_warning(make_cluster, keys):
@@ -181,5 +181,5 @@ def test_a_token_in_use_outlives_its_member_and_a_restart(make_cluster):
     single.stop()
     (single.data_dir / "token-uses").write_bytes(b"damaged")
     single.start().wait_ready()
-    assert "may have to log in again" in single.log_text()
+    single.wait_for_log("may have to log in again")
     assert read_as(single, log_in(single.client)) == OK

@@ -154,7 +154,7 @@ def test_certificates_without_an_https_url_are_warned_about(start, ca):
     node.stop()
     node.start(listen_client_urls=f"http://{node.address}").wait_ready()
     assert node.client.get(b"a") is None
-    assert "clients are served without TLS" in node.log_text()
+    node.wait_for_log("clients are served without TLS")
 
 
 def test_who_must_not_come_in(start, ca, tmp_path):
@@ -228,7 +228,7 @@ def test_metadata_without_end(start, ca):
         with pytest.raises(OSError):
             for _ in range(10_000):
                 connection.sendall(frame)
-    assert "a call's metadata is damaged or too long" in node.log_text()
+    node.wait_for_log("a call's metadata is damaged or too long")
     with grpc_client(node, ca) as client:
         client.put(b"a", b"1")
 

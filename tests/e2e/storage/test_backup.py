@@ -171,7 +171,7 @@ def test_defrag_gives_space_back_while_writes_go_on(make_cluster):
         writer.join()
     assert output == f"Finished defragmenting member[{leader.address}]\n"
     # It is finished when it says so: what it logs at its end is there.
-    assert "defragmented pieces=" in leader.log_text()
+    leader.wait_for_log("defragmented pieces=")
     after = kv_bytes(leader)
     print(f"defrag: {before:.0f} -> {after:.0f} bytes in {took_s:.2f} s; "
           f"{writer.count} writes beside it, the slowest {writer.slowest_s * 1000:.0f} ms")
@@ -190,6 +190,7 @@ def test_defrag_outlives_a_client_that_gives_up(make_cluster):
     with pytest.raises(RpcFailed) as caught:
         node.client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout_s=1.5)
     assert caught.value.code == grpc.StatusCode.DEADLINE_EXCEEDED
+    node.wait_for_log("defragmented pieces=")
     assert node.log_text().count("defragmented pieces=") == 1
     wait_until(lambda: node.log_text().count("defragmented pieces=") == 2, "it goes on", 30)
     # A stop does not wait for it.

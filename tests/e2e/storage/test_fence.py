@@ -82,4 +82,4 @@ def test_an_old_directory_heals_while_the_leader_lives(make_cluster):
     forgetful.start()
     assert_all_there(cluster, 120)
     wait_until(lambda: forgetful.metric(_LOST) == 0, what="the node is whole")
-    assert "entries are missing that this node acknowledged" in forgetful.log_text()
+    forgetful.wait_for_log("entries are missing that this node acknowledged")

@@ -59,7 +59,7 @@ def test_the_clock_of_a_program_in_go_moves(make_cluster, tmp_path):
     node.own_environment = {"LD_PRELOAD": os.fspath(BIN_DIR / "raftkv-torture-shim.so"),
                             "RAFTKV_TORTURE_CLOCK": os.fspath(tmp_path / "clock")}
     cluster.start()
-    assert "2045-0" in node.log_text()
+    node.wait_for_log("2045-0")
 
 
 @pytest.mark.parametrize("args, said", [(["--compare"], "name the other system"),
