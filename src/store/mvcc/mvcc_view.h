@@ -33,7 +33,8 @@ struct KeyRange {
 // Says how much the scans of one read have done so far.
 struct ScanWork {
   size_t keys = 0;   // looked at, whether they are live or not
-  size_t bytes = 0;  // of their values
+  size_t bytes = 0;  // of the values that were read
+  size_t kept = 0;   // memory that the answer holds
 };
 // Is called after each key of a scan. If it returns false, the read fails with kCancelled.
 using MayGoOn = std::function<bool(const ScanWork&)>;
@@ -82,6 +83,8 @@ class MvccView {
   void Supervise(const MayGoOn* may_go_on) { may_go_on_ = may_go_on; }
   // Counts one key with a value of `bytes`. Returns kCancelled if the read is to end.
   Status AddWork(size_t bytes);
+  // Sets ScanWork::kept.
+  void SetKept(size_t bytes) { work_.kept = bytes; }
 
  private:
   class Cursor;

@@ -185,13 +185,16 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
   KeyRange range = KeyRange::Of(request.key(), request.range_end());
   Collector collector(request, room, response);
   struct Walk {
+    MvccView* const view;
+    const AnswerRoom* const room;
     const RangeShortcuts& shortcuts;
     const bool counts_apart;
     std::string rest = {};  // the first key that is left to count; empty: none is
-  } walk{shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
+  } walk{view, room, shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
   // Captures only two references, which std::function holds without an allocation.
   const auto visit = [&collector, &walk](const KeyVersion& version) {
     if (!collector.Add(version)) return false;
+    walk.view->SetKept(walk.room->used());
     if (walk.shortcuts.page_bytes != 0) collector.EndPageAt(walk.shortcuts.page_bytes);
     if (walk.shortcuts.skip_count) return !collector.only_counts();
     if (!walk.counts_apart || !collector.is_complete()) return true;
