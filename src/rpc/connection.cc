@@ -19,6 +19,8 @@ constexpr size_t kPrefixBytes = 5;  // whether the message is compressed, and it
 // What is prepared for the socket at a time, and how large a DATA frame may be.
 constexpr size_t kOutputMax = 256 << 10;
 constexpr uint32_t kFrameMax = 256 << 10;
+// After sending so much, a server turns to other connections, even if the client reads as fast.
+constexpr size_t kSentAtOnceMax = 1 << 20;
 // How much the other side may send ahead, for one call and for all.
 constexpr int32_t kStreamWindow = 1 << 20;
 constexpr int32_t kConnectionWindow = 16 << 20;
@@ -54,7 +56,8 @@ struct Connection::Callbacks {
     Connection* const connection = Of(self);
     connection->header_bytes_ = 0;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-    const bool is_full = connection->buffered_bytes_ > connection->options_.buffered_bytes_max;
+    const bool is_full = connection->received_bytes_ + connection->unsent_bytes_ >
+                         connection->options_.buffered_bytes_max;
     Stream* const stream = is_full ? nullptr : connection->options_.accept();
     if (stream == nullptr) {
       return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
@@ -188,7 +191,7 @@ struct Connection::Callbacks {
     connection->output_.Add({reinterpret_cast<const char*>(frame_header), kFrameHeaderBytes});
     auto* const stream = static_cast<Stream*>(source->ptr);
     stream->unsent_.MoveTo(size, &connection->output_);
-    connection->buffered_bytes_ -= size;
+    if (!stream->is_exempt_) connection->unsent_bytes_ -= size;
     const size_t others_share = std::min(size, stream->others_share_);
     stream->others_share_ -= others_share;
     connection->others_share_ -= others_share;
@@ -262,7 +265,7 @@ void Stream::Read(std::string_view data) {
       }
     }
     // The message itself does not count here, so that one of any allowed size can arrive.
-    if (connection_->buffered_bytes_ - arriving_.size() >
+    if (connection_->received_bytes_ - arriving_.size() >
         connection_->options_.buffered_bytes_max) {
       Refuse(kResourceExhaustedCode, "the messages on this connection take too much memory");
       return;
@@ -272,10 +275,10 @@ void Stream::Read(std::string_view data) {
       arriving_.reserve(std::min<size_t>(message_bytes_, arrived * kReserveFactor));
     }
     arriving_ += data.substr(0, taken);
-    connection_->buffered_bytes_ += taken;
+    connection_->received_bytes_ += taken;
     data.remove_prefix(taken);
     if (arriving_.size() < message_bytes_) return;
-    connection_->buffered_bytes_ -= message_bytes_;
+    connection_->received_bytes_ -= message_bytes_;
     prefix_bytes_ = 0;
     if (prefix_[0] == 0) {
       OnMessage(std::exchange(arriving_, std::string()));
@@ -303,7 +306,7 @@ void Stream::ReadCompressed(std::string_view packed) {
 void Stream::CountKept(ptrdiff_t bytes) {
   if (connection_ == nullptr) return;
   kept_bytes_ += bytes;
-  connection_->buffered_bytes_ += bytes;
+  connection_->received_bytes_ += bytes;
 }
 
 bool Stream::is_finished() const {
@@ -329,12 +332,12 @@ void Stream::Send(const EncodedMessage& message) {
   unsent_.Add({prefix, kPrefixBytes});
   unsent_.Add(message.head);
   for (const auto& bytes : message.rest) {
-    const size_t others_share = bytes->size() - bytes->size() / bytes.use_count();
+    const size_t others_share = is_exempt_ ? 0 : bytes->size() - bytes->size() / bytes.use_count();
     others_share_ += others_share;
     connection_->others_share_ += others_share;
     unsent_.Add(bytes);
   }
-  connection_->buffered_bytes_ += unsent_.size() - unsent;
+  if (!is_exempt_) connection_->unsent_bytes_ += unsent_.size() - unsent;
   Resume();
 }
 
@@ -419,7 +422,8 @@ void Connection::Close(Stream* stream) {
   (stream->previous_ == nullptr ? first_ : stream->previous_->next_) = stream->next_;
   if (stream->next_ != nullptr) stream->next_->previous_ = stream->previous_;
   --streams_;
-  buffered_bytes_ -= stream->arriving_.size() + stream->unsent_.size() + stream->kept_bytes_;
+  received_bytes_ -= stream->arriving_.size() + stream->kept_bytes_;
+  if (!stream->is_exempt_) unsent_bytes_ -= stream->unsent_.size();
   others_share_ -= stream->others_share_;
   stream->connection_ = nullptr;
   stream->OnClosed();
@@ -460,6 +464,7 @@ bool Connection::Send() {
   is_busy_ = true;
   is_blocked_ = false;
   bool is_open = true;
+  size_t sent_bytes = 0;
   while (is_open && !is_blocked_) {
     while (output_.size() < kOutputMax) {
       const uint8_t* data = nullptr;
@@ -471,6 +476,9 @@ bool Connection::Send() {
       output_.Add({reinterpret_cast<const char*>(data), static_cast<size_t>(size)});
     }
     if (output_.empty()) break;
+    // The socket is still writable, so the event loop comes back in its next round.
+    is_blocked_ = options_.side == Side::kServer && sent_bytes >= kSentAtOnceMax;
+    sent_bytes += output_.size();
     while (is_open && !is_blocked_ && !output_.empty()) {
       const std::optional<size_t> sent = bytes_->Write(output_.Front());
       is_open = sent.has_value();

@@ -61,6 +61,9 @@ class Stream {
   // Counts memory that the call keeps, such as messages it has not handled, towards the
   // connection's limit. A negative number gives it back, and so does the end of the call.
   void CountKept(ptrdiff_t bytes);
+  // Keeps the messages that this call sends from counting towards the limits of the connection and
+  // the server, because the caller limits them itself. Call it before the first Send.
+  void ExemptUnsent() { is_exempt_ = true; }
   // Returns how many bytes of messages wait to be sent.
   size_t unsent_bytes() const { return unsent_.size(); }
   // Returns the stream's connection, or null after OnClosed.
@@ -118,6 +121,7 @@ class Stream {
   bool is_deferred_ = false;     // nghttp2 waits for more
   bool is_half_closed_ = false;  // the other side sends no more
   bool is_held_ = false;
+  bool is_exempt_ = false;
   size_t kept_bytes_ = 0;
   size_t others_share_ = 0;  // the part of unsent_ that counts for other calls sharing it
   size_t held_bytes_ = 0;    // bytes received but not yet reported to the sender as read
@@ -132,8 +136,8 @@ class Connection {
     size_t message_bytes_max = 4 << 20;   // the limit for one incoming message
     size_t header_bytes_max = 256 << 10;  // the limit for the headers of one call
     // The limit on the memory for the headers and messages of all calls. They pile up when the
-    // other side is slow to send or to read. Above the limit, new calls are refused, and calls that
-    // send more are ended.
+    // other side is slow to send or to read. Above the limit, new calls are refused. Calls that
+    // send more are ended only if what was received exceeds it alone.
     size_t buffered_bytes_max = 256 << 20;
     // HTTP/2 settings that are sent besides the usual ones. The other side ignores those that it
     // does not know.
@@ -152,7 +156,7 @@ class Connection {
 
   // Reads and handles what has arrived. Returns false when the connection is over.
   bool Receive();
-  // Sends as much as the socket takes. Returns false when the connection is over.
+  // Sends as much as the socket takes; a server stops after about 1 MiB. Returns false when the connection is over.
   bool Send();
   // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
   uint32_t events() const;
@@ -175,7 +179,7 @@ class Connection {
   const ByteStream& bytes() const { return *bytes_; }
   size_t streams() const { return streams_; }
   // Returns the memory that headers and messages take. A buffer that N calls send counts 1/N.
-  size_t buffered_bytes() const { return buffered_bytes_ - others_share_; }
+  size_t buffered_bytes() const { return received_bytes_ + unsent_bytes_ - others_share_; }
 
  private:
   friend class Stream;
@@ -195,7 +199,8 @@ class Connection {
   Stream* first_ = nullptr;
   size_t streams_ = 0;
   size_t header_bytes_ = 0;  // the size of the headers that are arriving
-  size_t buffered_bytes_ = 0;
+  size_t received_bytes_ = 0;
+  size_t unsent_bytes_ = 0;   // of the streams that are not exempt
   size_t others_share_ = 0;   // the sum of Stream::others_share_ over all streams
   size_t unpack_budget_ = 0;  // bytes that this call of Receive may still unpack
   bool has_begun_ = false;

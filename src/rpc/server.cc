@@ -92,6 +92,7 @@ class Server::Client final : public EventLoop::Socket {
   const std::shared_ptr<const Caller>& ReadCaller() {
     if (caller_ == nullptr) {
       auto caller = std::make_shared<Caller>();
+      caller->connection = ++server_->last_connection_;
       caller->address = AddressOf(socket_);
       if (X509* certificate = connection_.bytes().PeerCertificate()) {
         caller->certificate_name = tls::CommonName(certificate);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -20,6 +21,7 @@ namespace raftkv::rpc {
 // Identifies the client of a connection. Calls may keep this object longer than the connection
 // lives.
 struct Caller {
+  uint64_t connection = 0;       // numbers the server's connections, from 1
   std::string address;           // such as 127.0.0.1:50712
   std::string certificate_name;  // the common name in its certificate, or ""
   tls::X509Ptr certificate;      // null: it has shown none
@@ -67,6 +69,7 @@ class Server {
   ByteStreams streams_;
   std::unordered_set<Client*> clients_;
   size_t buffered_bytes_ = 0;  // the sum over all clients, as of their last Flush
+  uint64_t last_connection_ = 0;
   bool refuses_ = false;
 
   std::mutex mutex_;

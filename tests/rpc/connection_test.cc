@@ -205,6 +205,33 @@ TEST_F(ConnectionTest, AClientThatReadsNothingGetsNoMoreCalls) {
   pipe.Run();
 }
 
+TEST_F(ConnectionTest, UnreadAnswersEndNoOtherCall) {
+  for (const bool is_exempt : {false, true}) {
+    Pipe pipe(1, Serve<Recorder>());
+    Recorder list;
+    Recorder watch;
+    pipe.client->Call(&list, "/a.B/C", "host", {});
+    pipe.client->Call(&watch, "/a.B/C", "host", {});
+    pipe.Run();
+    list.HoldMessages(true);
+    if (is_exempt) served(0)->ExemptUnsent();
+    served(0)->Send({"", {std::make_shared<const std::string>(30 << 20, 'x')}});
+    EXPECT_EQ(pipe.server->buffered_bytes() < 1000, is_exempt);
+    Recorder put;
+    pipe.client->Call(&put, "/a.B/C", "host", {});
+    watch.Send({"another request", {}});
+    // The list has a message that is too large for this client, so it must not read yet.
+    ASSERT_TRUE(pipe.client->Send());
+    for (int i = 0; i < 100; ++i) ASSERT_TRUE(pipe.server->Receive());
+    EXPECT_EQ(served(1)->messages.size(), 1u);
+    EXPECT_EQ(served_.size(), is_exempt ? 3u : 2u) << "new calls";
+    for (Recorder* call : {&list, &watch, &put}) call->Cancel();
+    pipe.Run();
+    EXPECT_EQ(pipe.server->buffered_bytes(), 0u);
+    served_.clear();
+  }
+}
+
 TEST_F(ConnectionTest, ABufferThatManyCallsSendCountsOnlyInPart) {
   Pipe pipe(1, Serve<Recorder>());
   Recorder call;
