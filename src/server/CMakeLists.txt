@@ -20,6 +20,7 @@ raftkv_library(raftkv_replica
           replica/replica_members.cc replica/replica_reads.cc
           watch/event_encoder.cc watch/watch_hub.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
+          scan/scan_scheduler.cc
   DEPENDS raftkv_datadir)
 
 # Everything of a node but main, so that tests can use it.
@@ -35,7 +36,7 @@ raftkv_library(raftkv_server
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
-    grpc/parse_request.cc
+    grpc/parse_request.cc grpc/stall_timer.cc
     loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc

@@ -76,7 +76,7 @@ void App::Assemble() {
   parts.lease_loop = &member_->lease_loop();
   parts.event_loop = event_loop_.get();
   parts.readers = &member_->readers();
-  parts.scanners = &member_->scanners();
+  parts.lanes = &member_->lanes();
   parts.background = &member_->background();
   parts.dialer = certificates_.client.dialer;
   parts.logins = authentication_.logins.get();

@@ -66,7 +66,8 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/watch", "server/lease"]
+MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/watch", "server/lease",
+          "server/scan"]
 SERVER = ["tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
@@ -88,9 +89,10 @@ LAYERS = {
     # Judges from the outside: it must not share a mistake with what it judges.
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
-    "server/replica": Layer(MEMBER[:-2], r"(?!)"),
+    "server/replica": Layer(MEMBER[:-3], r"(?!)"),
     "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
+    "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[2:]},
     # Serves every protocol alike, so it knows none.

@@ -21,7 +21,8 @@ using etcdserverpb::AlarmRequest;
 constexpr char kNoSpaceText[] = "etcdserver: mvcc: database space exceeded";
 constexpr char kCorruptText[] = "etcdserver: corrupt cluster";
 
-NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const rpc::EventLoop* event_loop) {
+NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, ReadLanes* lanes,
+                       const rpc::EventLoop* event_loop) {
   NodeApi::Parts parts;
   parts.engine = &node->engine();
   parts.store = &node->store();
@@ -30,7 +31,7 @@ NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, const rpc::EventLoop
   parts.lease_loop = &node->lease_loop();
   parts.event_loop = event_loop;
   parts.readers = readers;
-  parts.scanners = readers;
+  parts.lanes = lanes;
   parts.background = readers;
   static Logins logins{AuthOptions()};
   parts.logins = &logins;
@@ -43,9 +44,12 @@ class NodeApiTest : public RaftLoopTest {
   explicit NodeApiTest(int voters = 1, milliseconds timeout = seconds(30))
       : node_(dir_, voters, WithTimeout(timeout)),
         readers_(1, "reader"),
-        api_(Options(), PartsOf(&node_, &readers_, /*event_loop=*/nullptr),
+        api_(Options(), PartsOf(&node_, &readers_, &lanes_, /*event_loop=*/nullptr),
              {.room_bytes = [] { return 0; }}, {}) {}
-  ~NodeApiTest() override { readers_.Stop(); }
+  ~NodeApiTest() override {
+    lanes_.Stop();
+    readers_.Stop();
+  }
 
   RaftLoopOptions WithTimeout(milliseconds timeout) {
     options_.request_timeout = timeout;
@@ -126,6 +130,7 @@ class NodeApiTest : public RaftLoopTest {
 
   LoopNode node_;
   WorkerPool readers_;
+  ReadLanes lanes_{&readers_};
   NodeApi api_;
   Status last_;
 };
@@ -259,13 +264,16 @@ class ReadThreadTest : public RaftLoopTest {
   ReadThreadTest()
       : node_(dir_, /*voters=*/1, options_),
         readers_(1, "reader"),
-        api_({}, PartsOf(&node_, &readers_, node_.event_loop()), {}, {}) {
+        api_({}, PartsOf(&node_, &readers_, &lanes_, node_.event_loop()), {}, {}) {
     EXPECT_TRUE(Await(node_.Put("k", "1")).status.ok());
     node_.loop().ReadBarrier(
         [this](Status) { loop_thread_.set_value(std::this_thread::get_id()); });
     loop_ = Await(loop_thread_.get_future());
   }
-  ~ReadThreadTest() override { readers_.Stop(); }
+  ~ReadThreadTest() override {
+    lanes_.Stop();
+    readers_.Stop();
+  }
 
   // Reads "k", and says whether it was answered on the loop's thread.
   bool AtOnce(bool serializable, const std::string& end = "") {
@@ -304,6 +312,7 @@ class ReadThreadTest : public RaftLoopTest {
   std::thread::id loop_;
   LoopNode node_;
   WorkerPool readers_;
+  ReadLanes lanes_{&readers_};
   NodeApi api_;
 };
 
@@ -332,6 +341,14 @@ TEST_F(ReadThreadTest, AnotherThreadThanTheLoopLeavesItToAReader) {
   const std::thread::id answered = Await(thread.get_future());
   EXPECT_NE(answered, loop_);
   EXPECT_NE(answered, std::this_thread::get_id());
+}
+
+TEST_F(NodeApiTest, ReadsThatAreStuckAreNoticed) {
+  std::promise<void> go_on;
+  readers_.Post([until = go_on.get_future().share()] { until.wait(); });
+  EXPECT_EQ(api_.CheckReads(milliseconds(1)).message(), "small reads wait for longer than 1 ms");
+  go_on.set_value();
+  EXPECT_TRUE(api_.CheckReads(kPatience).ok());
 }
 
 // Every method can be called through the table, and answers something.

@@ -1,7 +1,6 @@
 #include "server/api/kv_api.h"
 
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -20,18 +19,6 @@ bool Puts(const etcdserverpb::TxnRequest& txn) {
     return false;
   };
   return puts(txn.success()) || puts(txn.failure());
-}
-
-// Returns a Reading::start_scan that runs `read` in the right lane. `job` has the other settings.
-template <typename Response, typename Read>
-auto ScanIn(const ReadLanes* lanes, const ReadLanes::Job& job, Read read) {
-  return [lanes, job, read](std::function<void(StatusOr<Response>)> answer) {
-    const auto result = std::make_shared<std::optional<StatusOr<Response>>>();
-    ReadLanes::Job scan = job;
-    scan.read = [read, result](const store::MayGoOn& may_go_on) { *result = read(may_go_on); };
-    scan.done = [result, answer = std::move(answer)] { answer(std::move(**result)); };
-    lanes->Run(std::move(scan));
-  };
 }
 
 }  // namespace
@@ -54,19 +41,19 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
     return;
   }
   const auto shared = std::make_shared<const Request>(std::move(request));
-  const auto checked = std::make_shared<Status>();
-  ReadLanes::Job job;
-  job.read = [this, shared, checked](const store::MayGoOn& may_go_on) {
-    *checked = store_->CheckDeletes(*shared, may_go_on);
-  };
-  job.done = [this, type, shared, checked, context, done = std::move(done)]() mutable {
-    if (checked->ok()) {
-      Write(type, *shared, context, std::move(done));
-    } else {
-      done(*checked, {});
-    }
-  };
-  lanes_.Run(std::move(job));
+  // A write goes on when its client has gone, so only the connection is passed on.
+  lanes_->Run(
+      {.connection = context.connection}, /*is_large=*/false,
+      [this, shared](const store::MayGoOn& may_go_on) {
+        return store_->CheckDeletes(*shared, may_go_on);
+      },
+      [this, type, shared, context, done = std::move(done)](const Status& checked) {
+        if (checked.ok()) {
+          Write(type, *shared, context, done);
+        } else {
+          done(checked, {});
+        }
+      });
 }
 
 void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& context,
@@ -82,12 +69,11 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
   } else {
     const size_t page_bytes = context.page_bytes;
-    reading.start_scan = ScanIn<etcdserverpb::RangeResponse>(
-        &lanes_,
-        {.client_left = context.client_left, .is_large = page_bytes > ReadLanes::kSmallBytesMax},
-        [this, shared, page_bytes](const store::MayGoOn& may_go_on) {
-          return store_->Range(*shared, {.may_go_on = may_go_on, .page_bytes = page_bytes});
-        });
+    reading.scan = [this, shared, page_bytes](const store::MayGoOn& may_go_on) {
+      return store_->Range(*shared, {.may_go_on = may_go_on, .page_bytes = page_bytes});
+    };
+    reading.origin = ReadOrigin::Of(context);
+    reading.is_large = page_bytes > ReadLanes::kSmallBytesMax;
   }
   reading.done = std::move(done);
   path_->Read(shared->serializable(), std::move(reading));
@@ -125,11 +111,10 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     const bool serializable = store::IsSerializable(request);
     RequestPath::Reading<etcdserverpb::TxnResponse> reading;
     const auto shared = std::make_shared<const etcdserverpb::TxnRequest>(std::move(request));
-    reading.start_scan = ScanIn<etcdserverpb::TxnResponse>(
-        &lanes_, {.client_left = context.client_left},
-        [this, shared](const store::MayGoOn& may_go_on) {
-          return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on});
-        });
+    reading.scan = [this, shared](const store::MayGoOn& may_go_on) {
+      return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on});
+    };
+    reading.origin = ReadOrigin::Of(context);
     reading.done = std::move(done);
     path_->Read(serializable, std::move(reading));
     return;

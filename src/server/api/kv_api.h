@@ -17,7 +17,7 @@ class KvApi {
   // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
   // transaction's branch.
   KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
-        store::ApplyLoop* apply_loop, const ReadLanes& lanes, int txn_ops_max)
+        store::ApplyLoop* apply_loop, ReadLanes* lanes, int txn_ops_max)
       : path_(path),
         alarms_(alarms),
         store_(store),
@@ -41,7 +41,7 @@ class KvApi {
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,
              Done<Response> done);
-  // Calls Write, unless the request deletes too many keys. A reader thread counts them, because
+  // Calls Write, unless the request deletes too many keys. They are counted in the lanes, because
   // there may be many.
   template <typename Request, typename Response>
   void WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
@@ -51,7 +51,7 @@ class KvApi {
   const Alarms* const alarms_;
   store::KvStore* const store_;
   store::ApplyLoop* const apply_loop_;
-  const ReadLanes lanes_;
+  ReadLanes* const lanes_;
   const int txn_ops_max_;
 };
 

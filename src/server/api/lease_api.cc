@@ -14,7 +14,7 @@ namespace {
 
 // How often an id that the node made up, and that turned out to be taken, is replaced by another.
 constexpr int kIdTries = 3;
-constexpr size_t kPageSize = 10'000;
+constexpr size_t kPageSize = 512;  // of leases; a scan can pause between two pages
 
 }  // namespace
 
@@ -81,7 +81,7 @@ void LeaseApi::Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestCon
 // --- Questions --------------------------------------------------------------------------------
 
 void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
-                          const RequestContext& /*context*/,
+                          const RequestContext& context,
                           Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   Status status = parts_.alarms->CheckRead();
   if (status.ok()) status = parts_.path->CheckVoting();
@@ -89,34 +89,36 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
     done(std::move(status), {});
     return;
   }
-  parts_.leases->Find(request.id(), [this, request, done = std::move(done)](
-                                        const StatusOr<LeaseStanding>& standing) {
-    if (!standing.ok()) {
-      done(standing.status(), {});
-      return;
-    }
-    etcdserverpb::LeaseTimeToLiveResponse response;
-    response.set_id(request.id());
-    response.set_grantedttl(standing->ttl_s);
-    response.set_ttl(standing->ttl_s == 0 ? -1 : standing->rest_s);
-    if (standing->ttl_s != 0) {
-      ConfirmLease(request.keys(), std::move(response), done);
-      return;
-    }
-    parts_.path->FillHeader(response.mutable_header());
-    response.mutable_header()->set_revision(parts_.store->revision());
-    done(Status::Ok(), std::move(response));
-  });
+  parts_.leases->Find(request.id(),
+                      [this, request, origin = ReadOrigin::Of(context),
+                       done = std::move(done)](const StatusOr<LeaseStanding>& standing) {
+                        if (!standing.ok()) {
+                          done(standing.status(), {});
+                          return;
+                        }
+                        etcdserverpb::LeaseTimeToLiveResponse response;
+                        response.set_id(request.id());
+                        response.set_grantedttl(standing->ttl_s);
+                        response.set_ttl(standing->ttl_s == 0 ? -1 : standing->rest_s);
+                        if (standing->ttl_s != 0) {
+                          ConfirmLease(request.keys(), origin, std::move(response), done);
+                          return;
+                        }
+                        parts_.path->FillHeader(response.mutable_header());
+                        response.mutable_header()->set_revision(parts_.store->revision());
+                        done(Status::Ok(), std::move(response));
+                      });
 }
 
 // Reads the lease and its keys after a barrier. The leader may be ahead of this node. It may also be
 // behind, because a follower can apply and acknowledge a revocation first.
-void LeaseApi::ConfirmLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse response,
+void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
+                            etcdserverpb::LeaseTimeToLiveResponse response,
                             Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
-  reading.read = [this, with_keys,
-                  response =
-                      std::move(response)]() -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
+  const auto read = [this, with_keys,
+                     response =
+                         std::move(response)]() -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
     etcdserverpb::LeaseTimeToLiveResponse confirmed = response;
     confirmed.mutable_header()->set_revision(parts_.store->revision());
     RAFTKV_ASSIGN_OR_RETURN(const std::optional<store::Lease> lease,
@@ -131,15 +133,24 @@ void LeaseApi::ConfirmLease(bool with_keys, etcdserverpb::LeaseTimeToLiveRespons
     }
     return confirmed;
   };
+  if (with_keys) {
+    // A lease may have any number of keys, and the store can't give up in the middle of them.
+    reading.scan = [read](const store::MayGoOn&) { return read(); };
+    reading.origin = origin;
+    reading.is_large = true;
+  } else {
+    reading.read = read;
+  }
   reading.done = std::move(done);
   parts_.path->Read(/*serializable=*/false, std::move(reading));
 }
 
-void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/,
-                      const RequestContext& /*context*/,
+void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const RequestContext& context,
                       Done<etcdserverpb::LeaseLeasesResponse> done) {
   RequestPath::Reading<etcdserverpb::LeaseLeasesResponse> reading;
-  reading.read = [this]() -> StatusOr<etcdserverpb::LeaseLeasesResponse> {
+  reading.origin = ReadOrigin::Of(context);
+  reading.scan =
+      [this](const store::MayGoOn& may_go_on) -> StatusOr<etcdserverpb::LeaseLeasesResponse> {
     etcdserverpb::LeaseLeasesResponse response;
     response.mutable_header()->set_revision(parts_.store->revision());
     std::optional<int64_t> after;
@@ -149,6 +160,10 @@ void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/,
       for (const store::Lease& lease : page) response.add_leases()->set_id(lease.id);
       if (page.size() < kPageSize) return response;
       after = page.back().id;
+      const auto listed = static_cast<size_t>(response.leases_size());
+      if (!may_go_on({.keys = listed, .kept = listed * sizeof(etcdserverpb::LeaseStatus)})) {
+        return Status(Code::kCancelled, "raftkv: the read was cancelled");
+      }
     }
   };
   reading.done = std::move(done);

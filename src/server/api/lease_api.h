@@ -71,7 +71,8 @@ class LeaseApi {
  private:
   void GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
                    int tries, Done<etcdserverpb::LeaseGrantResponse> done);
-  void ConfirmLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse response,
+  void ConfirmLease(bool with_keys, const ReadOrigin& origin,
+                    etcdserverpb::LeaseTimeToLiveResponse response,
                     Done<etcdserverpb::LeaseTimeToLiveResponse> done);
   // Renews a lease for the caller in `context`, who must be allowed to write all of its keys.
   void Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done);

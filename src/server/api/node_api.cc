@@ -1,6 +1,9 @@
 #include "server/api/node_api.h"
 
 #include <algorithm>
+#include <future>
+#include <memory>
+#include <string>
 #include <utility>
 
 #include "server/api/field_checks.h"
@@ -98,10 +101,12 @@ Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
 
 NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
                  Membership base)
-    : admin_(kAdminThreads, "admin"),
+    : readers_(parts.readers),
+      lanes_(parts.lanes),
+      admin_(kAdminThreads, "admin"),
       alarms_(parts.store),
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
-            parts.raft_loop, parts.event_loop, parts.readers),
+            parts.raft_loop, parts.event_loop, parts.readers, parts.lanes),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
              static_cast<int>(options.max_txn_ops),
              // A new member must also have applied the entry that added it to the cluster,
@@ -111,14 +116,14 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
-      kv_(&path_, &alarms_, parts.store, parts.apply_loop, {parts.readers, parts.scanners},
+      kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.lanes,
           static_cast<int>(options.max_txn_ops)),
       cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,
                parts.dialer, std::move(base)),
       maintenance_({&path_, &alarms_, parts.engine, parts.store, parts.raft_loop, parts.readers,
                     parts.background, &admin_},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
-      watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.readers},
+      watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, &history_},
              WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),
       leases_(options.id, std::chrono::milliseconds(options.election_timeout_ms),
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
@@ -129,6 +134,26 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}
+
+Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
+  const auto now = ReadLanes::Clock::now();
+  RAFTKV_RETURN_IF_ERROR(lanes_->CheckProgress(now));
+  const auto key_served = std::make_shared<std::promise<void>>();
+  const auto range_served = std::make_shared<std::promise<void>>();
+  const std::future<void> served[] = {key_served->get_future(), range_served->get_future()};
+  readers_->Post([key_served] { key_served->set_value(); });
+  // A connection of its own keeps the probe from waiting behind all ranges of the HTTP clients.
+  lanes_->Run(
+      {.connection = UINT64_MAX}, /*is_large=*/false,
+      [](const store::MayGoOn&) { return Status::Ok(); },
+      [range_served](const Status&) { range_served->set_value(); });
+  for (const std::future<void>& each : served) {
+    if (each.wait_until(now + patience) == std::future_status::ready) continue;
+    return {Code::kUnavailable,
+            "small reads wait for longer than " + std::to_string(patience.count()) + " ms"};
+  }
+  return Status::Ok();
+}
 
 Methods NodeApi::MakeMethods() {
   constexpr Use kRead{.changes = false, .is_frequent = false};

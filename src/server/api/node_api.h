@@ -1,6 +1,8 @@
 // Serves everything that clients and administrators can ask of a node.
 #pragma once
 
+#include <chrono>
+
 #include "common/membership.h"
 #include "common/worker_pool.h"
 #include "server/api/alarms.h"
@@ -33,10 +35,10 @@ class NodeApi {
     RaftLoop* raft_loop = nullptr;
     LeaseLoop* lease_loop = nullptr;
     const rpc::EventLoop* event_loop = nullptr;  // null: nothing is read on it
-    WorkerPool* readers = nullptr;
-    WorkerPool* scanners = nullptr;    // for large reads
-    WorkerPool* background = nullptr;  // one thread, for what takes long and can wait
-    Dialer dialer = {};                // connects to the client URLs of other members
+    WorkerPool* readers = nullptr;               // for small work that may wait for the disk
+    ReadLanes* lanes = nullptr;                  // for reads that may be large
+    WorkerPool* background = nullptr;            // one thread, for what takes long and can wait
+    Dialer dialer = {};                          // connects to the client URLs of other members
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
@@ -44,8 +46,11 @@ class NodeApi {
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
-  // The thread for local events may still be ending a stream, and so using the API classes.
-  ~NodeApi() { local_events_.Stop(); }
+  // These threads may still be ending a stream or a read, and so using the API classes.
+  ~NodeApi() {
+    local_events_.Stop();
+    history_.Stop();
+  }
 
   Alarms& alarms() { return alarms_; }
   KvApi& kv() { return kv_; }
@@ -58,6 +63,10 @@ class NodeApi {
   const CallMetrics& calls() const { return calls_; }
   // Returns the pool that delivers the events of LocalStream calls.
   WorkerPool* local_events() { return &local_events_; }
+
+  // Returns an error if scans are stuck, or if a small read would have to wait longer than
+  // `patience`. Blocks for that long at most.
+  Status CheckReads(std::chrono::milliseconds patience) const;
 
   // Ends all watch and lease renewal streams, including those that are opened later. They would
   // otherwise go on for ever.
@@ -87,7 +96,10 @@ class NodeApi {
   Method TwoWay(std::string_view path, bool streams, Api* api, void (Api::*method)(StreamCall*));
   void Snapshot(ServerCall* call);
 
+  WorkerPool* const readers_;
+  ReadLanes* const lanes_;
   CallMetrics calls_;
+  WorkerPool history_{2, "history"};  // reads past changes for watches, about 1 MiB at a time
   WorkerPool local_events_{1, "local-events"};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
   Alarms alarms_;

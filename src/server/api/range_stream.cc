@@ -63,11 +63,11 @@ class RangeStreamCall final : public StreamCall::Handler {
   void Ask(size_t page_bytes, Step then) {
     // The stream may last longer than its token is valid.
     gate_->Recognize(&call_->context);
-    RequestContext context;
-    context.requires_leader = call_->context.requires_leader;
-    context.credentials = call_->context.credentials;
-    context.caller = call_->context.caller;
+    RequestContext context = ContextOnBehalfOf(call_->context);
     context.client_left = &client_left_;
+    // Clients don't repeat a stream by themselves, so only its first scan may be refused.
+    context.continues_scan = has_scanned_;
+    if (page_bytes == kStreamPageBytes) has_scanned_ = true;
     context.page_bytes = page_bytes;
     Call<Response>(*methods_, "/etcdserverpb.KV/Range", next_, std::move(context),
                    [this, then](const Status& status, Response&& response) {
@@ -125,6 +125,7 @@ class RangeStreamCall final : public StreamCall::Handler {
   const Gate* const gate_;
   const Methods* const methods_;
   std::atomic<bool> client_left_{false};
+  bool has_scanned_ = false;
   bool is_ending_ = false;
   etcdserverpb::RangeRequest next_;      // for the part that is not read yet
   etcdserverpb::ResponseHeader header_;  // of the first page

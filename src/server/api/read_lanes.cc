@@ -1,39 +1,232 @@
 #include "server/api/read_lanes.h"
 
-#include <utility>
+#include <pthread.h>
+
+#include <string>
+
+#include "common/etcd_errors.h"
 
 namespace raftkv::server {
-namespace {
 
-bool IsWanted(const ReadLanes::Job& job) {
-  return job.client_left == nullptr || !job.client_left->load(std::memory_order_relaxed);
+Status ReadLanes::CheckWanted(const Job& job) const {
+  if (is_stopping_.load(std::memory_order_relaxed)) return ErrStopped();
+  if (job.origin.has_left()) return {Code::kCancelled, "raftkv: the read was cancelled"};
+  return Status::Ok();
 }
 
-}  // namespace
+void ReadLanes::Run(Job job) {
+  if (job.is_large) return AddScan(std::move(job));
+  {
+    const std::lock_guard lock(tries_mutex_);
+    std::deque<Job>& queue = untried_[job.origin.connection];
+    if (queue.empty()) untried_order_.push_back(job.origin.connection);
+    queue.push_back(std::move(job));
+  }
+  tries_->Post([this] { Try(TakeNextTry()); });
+}
 
-void ReadLanes::Run(Job job) const {
-  if (job.is_large) {
-    RunLarge(std::move(job));
+// --- Tries ------------------------------------------------------------------------------------
+
+ReadLanes::Job ReadLanes::TakeNextTry() {
+  const std::lock_guard lock(tries_mutex_);
+  const auto queue = untried_.find(untried_order_.front());
+  untried_order_.pop_front();
+  Job job = std::move(queue->second.front());
+  queue->second.pop_front();
+  if (queue->second.empty()) {
+    untried_.erase(queue);
+  } else {
+    untried_order_.push_back(queue->first);
+  }
+  return job;
+}
+
+void ReadLanes::Try(Job job) {
+  if (const Status wanted = CheckWanted(job); !wanted.ok()) return job.done(wanted);
+  job.read([&job](const store::ScanWork& work) {
+    // The keys themselves may be long, and only `kept` counts them.
+    constexpr size_t kSmallKeptMax = 4 * kSmallBytesMax;
+    if (work.keys > kSmallKeysMax || work.bytes > kSmallBytesMax || work.kept > kSmallKeptMax) {
+      job.is_large = true;
+    }
+    return !job.is_large;
+  });
+  if (job.is_large) return AddScan(std::move(job));
+  job.done(Status::Ok());
+}
+
+// --- Scans ------------------------------------------------------------------------------------
+
+void ReadLanes::AddScan(Job job) {
+  std::unique_lock lock(mutex_);
+  const Status wanted = CheckWanted(job);
+  const StatusOr<ScanId> id =
+      wanted.ok() ? scheduler_.Add(job.origin.connection, !job.origin.continues_scan) : wanted;
+  if (id.ok()) {
+    scans_[*id].job = std::move(job);
+    GiveTurns();
     return;
   }
-  small_->Post([this, job = std::move(job)]() mutable {
-    job.read([&job](const store::ScanWork& work) {
-      job.is_large = work.keys > kSmallKeysMax || work.bytes > kSmallBytesMax;
-      return !job.is_large && IsWanted(job);
-    });
-    if (job.is_large) {
-      RunLarge(std::move(job));
-    } else {
-      job.done();
-    }
-  });
+  // While nothing runs, nothing else notices that the clients of waiting scans have gone.
+  if (wanted.ok() && scheduler_.stats().running == 0) {
+    CancelUnwanted();
+    GiveTurns();
+  }
+  lock.unlock();
+  job.done(id.status());
 }
 
-void ReadLanes::RunLarge(Job job) const {
-  large_->Post([job = std::move(job)] {
-    job.read([&job](const store::ScanWork&) { return IsWanted(job); });
-    job.done();
-  });
+void ReadLanes::CancelUnwanted() {
+  // Stop has cancelled all, and `tries_` may run nothing after it.
+  if (is_stopping_) return;
+  for (auto it = scans_.begin(); it != scans_.end();) {
+    Job& job = it->second.job;
+    if (!job.origin.has_left() || !scheduler_.Cancel(it->first)) {
+      ++it;
+      continue;
+    }
+    // `done` may start another read, so it must not run under the mutex.
+    tries_->Post([status = CheckWanted(job), done = std::move(job.done)] { done(status); });
+    it = scans_.erase(it);
+  }
+}
+
+void ReadLanes::GiveTurns() {
+  while (const std::optional<ScanId> id = scheduler_.NextTurn()) {
+    Scan& scan = scans_.at(*id);
+    if (scan.thread == nullptr) scan.thread = TakeThread();
+    scan.thread->turn = id;
+    scan.thread->wake.notify_one();
+    last_turn_at_ = Clock::now();
+  }
+}
+
+ReadLanes::ScanThread* ReadLanes::TakeThread() {
+  if (!idle_threads_.empty()) {
+    ScanThread* const idle = idle_threads_.back();
+    idle_threads_.pop_back();
+    return idle;
+  }
+  ScanThread* const added = &threads_.emplace_back();
+  added->thread = std::thread(&ReadLanes::Work, this, added);
+  pthread_setname_np(added->thread.native_handle(), "scanner");
+  return added;
+}
+
+void ReadLanes::Work(ScanThread* self) {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    self->wake.wait(lock, [&] { return self->turn || ends_threads_; });
+    if (!self->turn) return;
+    const ScanId id = *self->turn;
+    Scan& scan = scans_.at(id);
+    lock.unlock();
+    const bool is_done = RunScan(self, id, &scan);
+    lock.lock();
+    self->turn.reset();
+    idle_threads_.push_back(self);
+    if (is_done) {
+      scheduler_.End(id);
+      scans_.erase(id);
+    } else {
+      scan.thread = nullptr;
+      scheduler_.Requeue(id);
+    }
+    scan_ended_.notify_all();
+    CancelUnwanted();
+    GiveTurns();
+  }
+}
+
+// Returns false if the scan has to begin again later. It has the turn before and after.
+bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
+  const Job& job = scan->job;
+  SliceMeter meter(limits_);
+  Status wanted = CheckWanted(job);
+  bool has_place = true;
+  const auto may_go_on = [&](const store::ScanWork& work) {
+    if (has_place && wanted.ok() && meter.EndsSlice(work)) {
+      has_place = Pause(self, id, work.kept);
+      wanted = CheckWanted(job);
+    }
+    return has_place && wanted.ok();
+  };
+  const size_t answer_bytes = wanted.ok() ? job.read(may_go_on) : 0;
+  if (wanted.ok()) wanted = CheckWanted(job);
+  if (!has_place && wanted.ok()) return false;
+
+  std::unique_lock lock(mutex_);
+  // The job points into its call, which `done` ends. So CancelUnwanted must not see it any more.
+  const Job ended = std::exchange(scan->job, {});
+  std::shared_ptr<void> token =
+      CountAnswer(id, ended.origin.connection, wanted.ok() ? answer_bytes : 0);
+  lock.unlock();
+  if (ended.origin.unsent_answer != nullptr) ended.origin.unsent_answer->swap(token);
+  // This encodes the answer, which is large work too. So it is part of the last slice.
+  ended.done(wanted);
+  return true;
+}
+
+// Waits for the scan's next turn. Returns false at once if the scan has to give up its place.
+bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
+  std::unique_lock lock(mutex_);
+  if (!scheduler_.EndSlice(id, gathered_bytes)) return false;
+  self->turn.reset();
+  CancelUnwanted();
+  GiveTurns();
+  self->wake.wait(lock, [self] { return self->turn.has_value(); });
+  return true;
+}
+
+// Counts the answer's memory for as long as the result lives.
+std::shared_ptr<void> ReadLanes::CountAnswer(ScanId id, uint64_t connection, size_t bytes) {
+  scheduler_.OnAnswer(id, bytes);
+  return {this, [connection, bytes](ReadLanes* lanes) {
+            const std::lock_guard lock(lanes->mutex_);
+            lanes->scheduler_.OnSent(connection, bytes);
+            lanes->CancelUnwanted();
+            lanes->GiveTurns();
+          }};
+}
+
+Status ReadLanes::CheckProgress(Clock::time_point now) const {
+  const std::lock_guard lock(mutex_);
+  if (scheduler_.stats().running == 0 || now - last_turn_at_ < kStuckAfter) return Status::Ok();
+  return {Code::kUnavailable,
+          "large reads have made no progress for " + std::to_string(kStuckAfter.count()) + " s"};
+}
+
+ScanStats ReadLanes::stats() const {
+  const std::lock_guard lock(mutex_);
+  return scheduler_.stats();
+}
+
+void ReadLanes::Stop() {
+  std::unique_lock lock(mutex_);
+  if (is_stopping_.exchange(true)) return;
+  // A scan that was just told to give up its place may come back to wait, so this repeats.
+  while (!scans_.empty()) {
+    std::vector<Job> waiting;
+    for (auto it = scans_.begin(); it != scans_.end();) {
+      if (scheduler_.Cancel(it->first)) {
+        waiting.push_back(std::move(it->second.job));
+        it = scans_.erase(it);
+      } else {
+        ++it;
+      }
+    }
+    GiveTurns();
+    if (waiting.empty()) scan_ended_.wait(lock);
+    lock.unlock();
+    for (const Job& job : waiting) job.done(ErrStopped());
+    lock.lock();
+  }
+  ends_threads_ = true;
+  lock.unlock();
+  for (ScanThread& each : threads_) {
+    each.wake.notify_one();
+    each.thread.join();
+  }
 }
 
 }  // namespace raftkv::server

@@ -1,46 +1,150 @@
-// Keeps small reads from waiting behind large ones.
+// Runs reads of ranges, so that small ones never wait behind large ones.
 //
-// Nothing in a request says how large a range is. So every read begins in the lane for small work,
-// which also serves single keys, renewals, logins and status calls. A read that turns out to be large
-// gives up there, and begins again in a lane of its own.
+// Nothing in a request says how large a range is. So every read is first tried with a small budget.
+// Connections take turns at these tries. A read that exceeds the budget begins again as a scan, which
+// runs in slices when the scheduler (server/scan/scan_scheduler.h) gives it a turn.
+//
+// A scan is an ordinary function, so it needs a thread of its own to be paused in the middle.
 #pragma once
 
 #include <atomic>
+#include <chrono>
+#include <condition_variable>
 #include <cstddef>
+#include <cstdint>
+#include <deque>
 #include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <type_traits>
+#include <utility>
+#include <vector>
 
+#include "common/status.h"
 #include "common/worker_pool.h"
-#include "store/mvcc/mvcc_view.h"
+#include "server/api/request_context.h"
+#include "server/scan/scan_scheduler.h"
 
 namespace raftkv::server {
 
-// Thread-safe; no function blocks.
+// Holds the fields of a RequestContext that the lanes need.
+struct ReadOrigin {
+  uint64_t connection = 0;
+  const std::atomic<bool>* client_left = nullptr;
+  std::shared_ptr<void>* unsent_answer = nullptr;
+  bool continues_scan = false;
+
+  static ReadOrigin Of(const RequestContext& context) {
+    return {context.connection, context.client_left, context.unsent_answer, context.continues_scan};
+  }
+  bool has_left() const {
+    return client_left != nullptr && client_left->load(std::memory_order_relaxed);
+  }
+};
+
+// Thread-safe. Only Stop blocks.
 class ReadLanes {
  public:
-  // The most that a read may scan in the lane for small work. Either takes about half a millisecond.
+  using Clock = std::chrono::steady_clock;
+
+  // The budget of a try.
   static constexpr size_t kSmallKeysMax = 1024;
   static constexpr size_t kSmallBytesMax = 128 << 10;
+  // Scans count as stuck if none has ended a slice for this long.
+  static constexpr std::chrono::seconds kStuckAfter{10};
 
   struct Job {
-    // Reads, passing its argument on to the store, and keeps the result. May be called twice.
-    std::function<void(const store::MayGoOn&)> read;
-    // Uses the result of the last read. Called once.
-    std::function<void()> done;
-    // Ends the scans with kCancelled once it is set. May be null; must live until `done` is called.
-    const std::atomic<bool>* client_left = nullptr;
-    bool is_large = false;  // skips the try in the lane for small work
+    ReadOrigin origin;
+    bool is_large = false;  // skips the try
+    // Reads, passing its argument on to the store, keeps the result, and returns the size of the
+    // answer in bytes. May be called several times, or never.
+    std::function<size_t(const store::MayGoOn&)> read;
+    // Is called once: with OK if the last read ran to its end, or else with the reason why not.
+    std::function<void(const Status&)> done;
   };
 
-  // The pools must outlive this object, and `large` must be stopped after `small`.
-  ReadLanes(WorkerPool* small, WorkerPool* large) : small_(small), large_(large) {}
+  // `tries` must be stopped after Stop, and before this object is destroyed.
+  explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {})
+      : tries_(tries), limits_(limits), scheduler_(limits) {}
+  ~ReadLanes() { Stop(); }
 
-  void Run(Job job) const;
+  void Run(Job job);
+  // Runs `read`, which takes a store::MayGoOn, and gives its result to `done`. The result is a Status,
+  // or a StatusOr of a message.
+  template <typename Read, typename Then>
+  void Run(const ReadOrigin& origin, bool is_large, Read read, Then done);
+
+  // Returns an error if scans are stuck, for example in the disk.
+  Status CheckProgress(Clock::time_point now) const;
+  ScanStats stats() const;
+
+  // Ends all reads, also later ones, with ErrStopped, and waits for the scans. Idempotent.
+  void Stop();
 
  private:
-  void RunLarge(Job job) const;
+  using ScanId = ScanScheduler::ScanId;
+  struct ScanThread {
+    std::optional<ScanId> turn;  // the scan that it may run now
+    std::condition_variable wake;
+    std::thread thread;
+  };
+  struct Scan {
+    Job job;
+    ScanThread* thread = nullptr;  // null: it has not begun
+  };
 
-  WorkerPool* const small_;
-  WorkerPool* const large_;
+  Status CheckWanted(const Job& job) const;
+  Job TakeNextTry();
+  void Try(Job job);
+  void AddScan(Job job);
+  void Work(ScanThread* self);
+  bool RunScan(ScanThread* self, ScanId id, Scan* scan);
+  bool Pause(ScanThread* self, ScanId id, size_t gathered_bytes);
+  // These four need the mutex.
+  std::shared_ptr<void> CountAnswer(ScanId id, uint64_t connection, size_t bytes);
+  void CancelUnwanted();
+  void GiveTurns();
+  ScanThread* TakeThread();
+
+  WorkerPool* const tries_;
+  const ScanLimits limits_;
+  std::atomic<bool> is_stopping_{false};
+
+  std::mutex tries_mutex_;
+  std::map<uint64_t, std::deque<Job>> untried_;  // by connection
+  std::deque<uint64_t> untried_order_;           // those connections, in the order of their turns
+
+  mutable std::mutex mutex_;
+  ScanScheduler scheduler_;
+  std::map<ScanId, Scan> scans_;
+  std::condition_variable scan_ended_;  // or has given up its place
+  std::list<ScanThread> threads_;       // made when needed; at most one for each place
+  std::vector<ScanThread*> idle_threads_;
+  bool ends_threads_ = false;
+  Clock::time_point last_turn_at_;
 };
+
+template <typename Read, typename Then>
+void ReadLanes::Run(const ReadOrigin& origin, bool is_large, Read read, Then done) {
+  using Result = std::invoke_result_t<Read, const store::MayGoOn&>;
+  const auto result = std::make_shared<std::optional<Result>>();
+  Job job{.origin = origin, .is_large = is_large};
+  job.read = [result, read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
+    const Result& made = result->emplace(read(may_go_on));
+    if constexpr (std::is_same_v<Result, Status>) {
+      return 0;
+    } else {
+      return made.ok() ? made->ByteSizeLong() : 0;
+    }
+  };
+  job.done = [result, done = std::move(done)](const Status& status) {
+    done(status.ok() ? std::move(**result) : Result(status));
+  };
+  Run(std::move(job));
+}
 
 }  // namespace raftkv::server

@@ -7,6 +7,15 @@
 
 namespace raftkv::server {
 
+RequestContext ContextOnBehalfOf(const RequestContext& stream) {
+  RequestContext context;
+  context.requires_leader = stream.requires_leader;
+  context.connection = stream.connection;
+  context.credentials = stream.credentials;
+  context.caller = stream.caller;
+  return context;
+}
+
 StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,
                                         std::optional<std::string_view> sequence) {
   store::SessionRef session;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -26,6 +27,13 @@ struct RequestContext {
   // Is set when the client has gone, or has stopped waiting. Valid until the call is finished; null
   // if the front end can't tell.
   const std::atomic<bool>* client_left = nullptr;
+  // Connections take turns at reading ranges. All calls that have no number share 0.
+  uint64_t connection = 0;
+  // A scan puts a token here that counts its answer's memory, and the front end drops it when the
+  // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
+  std::shared_ptr<void>* unsent_answer = nullptr;
+  // Whether a read continues a scan that was accepted. If so, it is never refused for load.
+  bool continues_scan = false;
   // For the pages of a RangeStream: a Range ends its answer once that has this many bytes; 0: never.
   size_t page_bytes = 0;
   // What the client has sent to say who it is. For calls with one request,
@@ -47,6 +55,10 @@ inline RequestContext OwnContext() {
   context.caller.emplace();
   return context;
 }
+
+// Returns the context for a call that a service makes in the name of a stream's client. It has no
+// session.
+RequestContext ContextOnBehalfOf(const RequestContext& stream);
 
 // Takes the answer to a request. Called exactly once, on any thread, and must not block. The
 // response means something only with an OK status.

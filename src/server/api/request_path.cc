@@ -9,13 +9,15 @@
 namespace raftkv::server {
 
 RequestPath::RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-                         RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers)
+                         RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers,
+                         ReadLanes* lanes)
     : options_(options),
       alarms_(alarms),
       store_(store),
       raft_loop_(raft_loop),
       event_loop_(event_loop),
       readers_(readers),
+      lanes_(lanes),
       next_request_id_(RandomId()) {}
 
 void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {

@@ -16,6 +16,7 @@
 #include "rpc.pb.h"
 #include "rpc/event_loop.h"
 #include "server/api/alarms.h"
+#include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/loop/raft_loop.h"
 #include "store/kv_store.h"
@@ -35,9 +36,10 @@ class RequestPath {
 
   // Keeps the pointers, which must outlive this object. `store` is the one that requests are
   // applied to. Reads of one key run on the thread of `event_loop` (null: there is none) if they
-  // need not wait. All other reads run on `readers`.
+  // need not wait. Reads that may be large run in `lanes`, and all others on `readers`.
   RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-              RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers);
+              RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers,
+              ReadLanes* lanes);
 
   // Sets all fields of `header` except the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
@@ -57,9 +59,10 @@ class RequestPath {
     std::function<StatusOr<Response>()> read;
     // Does what `read` does without waiting for anything, or returns nullopt. May be null.
     std::function<std::optional<StatusOr<Response>>()> read_at_once;
-    // Takes the place of `read` if the read may be large. Arranges for it to run, and for its result
-    // to be given to the argument.
-    std::function<void(std::function<void(StatusOr<Response>)>)> start_scan;
+    // Takes the place of `read` if the read may be large. It is run by ReadLanes, with the next two.
+    std::function<StatusOr<Response>(const store::MayGoOn&)> scan;
+    ReadOrigin origin;
+    bool is_large = false;
     Done<Response> done;
   };
   // Carries out a read: at once if `serializable`, else when this node has applied everything that
@@ -96,6 +99,7 @@ class RequestPath {
   RaftLoop* const raft_loop_;
   const rpc::EventLoop* const event_loop_;
   WorkerPool* const readers_;
+  ReadLanes* const lanes_;
   // Ids must be unique among the requests that wait at the same time, over all nodes and restarts.
   // Counting from 64 random bits makes a collision as unlikely as a checksum's.
   std::atomic<uint64_t> next_request_id_;
@@ -155,8 +159,9 @@ void RequestPath::Answer(const Reading<Response>& reading, StatusOr<Response> re
 // and many reads must not delay heartbeats.
 template <typename Response>
 void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
-  if (reading->start_scan) {
-    reading->start_scan(
+  if (reading->scan) {
+    lanes_->Run(
+        reading->origin, reading->is_large, std::move(reading->scan),
         [this, reading](StatusOr<Response> response) { Answer(*reading, std::move(response)); });
     return;
   }

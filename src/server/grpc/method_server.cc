@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "server/grpc/parse_request.h"
+#include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -86,6 +87,8 @@ class MethodServer::Incoming final : public rpc::Stream {
 
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
+  uint64_t connection_number() const { return caller_->connection; }
+  std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const {
@@ -154,6 +157,7 @@ class MethodServer::Incoming final : public rpc::Stream {
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
   RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {
+    context.connection = stream->connection_number();
     context.client_left = &client_left_;
     if (const auto& timeout = stream->fields().timeout) {
       deadline_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + *timeout, [this] { Expire(); });
@@ -183,6 +187,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   }
   void OnClosed() override {
     loop_->CancelTimer(deadline_);
+    stall_timer_.reset();
     client_left_.store(true, std::memory_order_relaxed);
     stream_ = nullptr;
     if (!method_runs_) delete this;
@@ -210,6 +215,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: the client has gone
+  std::optional<StallTimer> stall_timer_;
 
  private:
   // A larger request is freed at once. It costs so much that the gate's shortcut gains nothing.
@@ -232,7 +238,9 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
 class MethodServer::UnaryCall final : public RequestCall {
  public:
-  using RequestCall::RequestCall;
+  UnaryCall(rpc::EventLoop* loop, Incoming* stream) : RequestCall(loop, stream) {
+    context.unsent_answer = &scan_token_;
+  }
 
   bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, Message* response) override {
@@ -247,10 +255,18 @@ class MethodServer::UnaryCall final : public RequestCall {
 
  private:
   void Answer() {
-    if (stream_ != nullptr && status_.ok()) stream_->Send(answer_);
+    if (stream_ != nullptr && status_.ok()) {
+      if (scan_token_ != nullptr) {
+        // Other scans may be waiting for this memory. A status can't follow a part of a message.
+        stream_->ExemptUnsent();
+        stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { stream_->Cancel(); });
+      }
+      stream_->Send(std::exchange(answer_, {}));
+    }
     End(status_);
   }
 
+  std::shared_ptr<void> scan_token_;  // see RequestContext::unsent_answer
   Status status_;
   EncodedMessage answer_;
 };
@@ -261,7 +277,7 @@ class MethodServer::AnswerStream final : public RequestCall {
  public:
   using RequestCall::RequestCall;
 
-  void OnSent() override { EndWrite(/*client_there=*/true); }
+  void OnSent() override { EndWrite(/*client_there=*/!has_stalled_); }
   void OnClosed() override {
     EndWrite(/*client_there=*/false);
     RequestCall::OnClosed();
@@ -271,11 +287,9 @@ class MethodServer::AnswerStream final : public RequestCall {
     std::unique_lock lock(mutex_);
     writing_ = true;
     loop_->Post([this, message = Encode(response)] {
-      if (stream_ != nullptr) {
-        stream_->Send(message);
-      } else {
-        EndWrite(/*client_there=*/false);
-      }
+      if (stream_ == nullptr || has_stalled_) return EndWrite(/*client_there=*/false);
+      stream_->Send(message);
+      stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { OnStalled(); });
     });
     written_.wait(lock, [this] { return !writing_; });
     return client_there_;
@@ -285,6 +299,16 @@ class MethodServer::AnswerStream final : public RequestCall {
   }
 
  private:
+  // Frees the method's thread and files. The client gets the error if it ever reads on.
+  void OnStalled() {
+    has_stalled_ = true;
+    const Status stalled(Code::kDeadlineExceeded,
+                         "raftkv: the stream was ended because its client had stopped reading; "
+                         "start it again, and read without long pauses");
+    FinishStream(stalled, stream_);
+    EndWrite(/*client_there=*/false);
+  }
+
   void EndWrite(bool client_there) {
     std::lock_guard lock(mutex_);
     writing_ = false;
@@ -292,6 +316,7 @@ class MethodServer::AnswerStream final : public RequestCall {
     written_.notify_one();
   }
 
+  bool has_stalled_ = false;  // used by the loop's thread only
   std::mutex mutex_;
   std::condition_variable written_;
   bool writing_ = false;
@@ -315,6 +340,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
         Leave();
       });
     }
+    context.connection = stream_->connection_number();
     context.credentials = stream_->MakeCredentials();
     method.serve_stream(this);
   }
@@ -466,8 +492,10 @@ void MethodServer::Incoming::OnHeaders() {
 }
 
 MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop,
-                           const rpc::ByteStreams& streams, size_t message_bytes_max)
+                           const rpc::ByteStreams& streams, size_t message_bytes_max,
+                           std::chrono::milliseconds stall_max)
     : loop_(loop),
+      stall_max_(stall_max),
       server_(loop, streams, {.message_bytes_max = message_bytes_max},
               [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
                 return new Incoming(this, caller);

@@ -16,9 +16,11 @@ namespace raftkv::server {
 class MethodServer {
  public:
   // Serves `methods` on `loop`. Messages from clients may have up to `message_bytes_max` bytes.
+  // A backup, or the answer of a scan, ends if its client takes nothing of it for `stall_max`.
   // `methods` and `loop` must outlive this object.
   MethodServer(const Methods& methods, rpc::EventLoop* loop, const rpc::ByteStreams& streams,
-               size_t message_bytes_max);
+               size_t message_bytes_max,
+               std::chrono::milliseconds stall_max = std::chrono::seconds(30));
 
   // Forward to the functions of the same name in rpc::Server.
   void Take(int socket, bool is_tls) { server_.Take(socket, is_tls); }
@@ -35,6 +37,7 @@ class MethodServer {
   class TwoWayCall;
 
   rpc::EventLoop* const loop_;
+  const std::chrono::milliseconds stall_max_;
   std::unordered_map<std::string_view, const Method*> methods_;  // by path
   RecentLogins recent_logins_;                                   // for the loop's thread
   rpc::Server server_;

@@ -1,6 +1,7 @@
 #include "server/http/health.h"
 
 #include <algorithm>
+#include <chrono>
 #include <future>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -30,10 +31,17 @@ std::vector<HealthCheck> LiveChecks(NodeApi* api) {
   return {{"serializable_read", [api] { return api->maintenance().ReadOwnState(); }}};
 }
 
+// Reads stuck behind other reads are no reason for a restart, so only readiness looks at them.
+Status ReadAsClientsDo(NodeApi* api) {
+  constexpr std::chrono::seconds kPatience(3);
+  RAFTKV_RETURN_IF_ERROR(api->CheckReads(kPatience));
+  return api->maintenance().ReadOwnState();
+}
+
 // Returns the checks that tell whether this node can serve clients.
 std::vector<HealthCheck> ReadyChecks(NodeApi* api) {
   return {{"data_corruption", [api] { return api->alarms().CheckRead(); }},
-          {"serializable_read", [api] { return api->maintenance().ReadOwnState(); }},
+          {"serializable_read", [api] { return ReadAsClientsDo(api); }},
           {"linearizable_read", [api] { return AwaitReady(api); }},
           {"non_learner", [api] {
              if (api->maintenance().Votes()) return Status::Ok();

@@ -150,6 +150,26 @@ void AddMetrics(Metrics* metrics, const std::string& queue, const WorkerPool* po
   metrics->Add([queue, pool](Metrics* out) { SetQueueDepth(out, queue, pool->queue_depth()); });
 }
 
+void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats) {
+  metrics->Add([read_stats](Metrics* out) {
+    const ScanStats stats = read_stats();
+    SetQueueDepth(out, "scanners", stats.paused + stats.waiting);
+    for (const auto& [state, scans] :
+         {std::pair("running", stats.running), std::pair("paused", stats.paused),
+          std::pair("waiting", stats.waiting)}) {
+      out->SetGauge("raftkv_scans", "Large reads under way", scans, {{"state", state}});
+    }
+    for (const auto& [state, bytes] :
+         {std::pair("gathered", stats.gathered_bytes), std::pair("unsent", stats.unsent_bytes)}) {
+      out->SetGauge("raftkv_scan_memory_bytes", "Memory for the answers of large reads", bytes,
+                    {{"state", state}});
+    }
+    out->SetCounter("raftkv_scan_slices_total", "Slices that large reads have run", stats.slices);
+    out->SetCounter("raftkv_scans_refused_total", "Large reads that were refused for load",
+                    stats.refused);
+  });
+}
+
 void AddMetrics(Metrics* metrics, const SnapshotSender* sender) {
   metrics->Add([sender](Metrics* out) {
     const TransferStats sent = sender->stats();

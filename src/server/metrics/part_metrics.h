@@ -13,6 +13,7 @@
 #include "server/loop/raft_loop.h"
 #include "server/metrics/metrics.h"
 #include "server/net/descriptors.h"
+#include "server/scan/scan_scheduler.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
 #include "server/upkeep/replica_check.h"
@@ -39,6 +40,7 @@ void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space
 void AddMetrics(Metrics* metrics, const Upkeep* upkeep);
 void AddMetrics(Metrics* metrics, const ReplicaCheck* check);
 void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats);
+void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const Logins* logins);
 void AddMetrics(Metrics* metrics, const AuditLog* audit);
 void AddMetrics(Metrics* metrics, const std::string& from, const ConnectionLimit* limit);

@@ -1,7 +1,11 @@
 #include "server/node/member.h"
 
+#include <sched.h>
+
+#include <algorithm>
 #include <functional>
 #include <future>
+#include <thread>
 #include <utility>
 
 #include "common/log.h"
@@ -14,7 +18,15 @@ namespace raftkv::server {
 namespace {
 
 constexpr size_t kReaderThreads = 2;
-constexpr size_t kScannerThreads = 2;
+
+// Scans get half of the processors, so that Raft and small work always find a free one.
+ScanLimits LimitsForScans() {
+  cpu_set_t allowed;
+  const int processors = sched_getaffinity(0, sizeof(allowed), &allowed) == 0
+                             ? CPU_COUNT(&allowed)
+                             : static_cast<int>(std::thread::hardware_concurrency());
+  return {.turns = static_cast<size_t>(std::clamp(processors / 2, 1, 8))};
+}
 
 std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
                                      const datadir::Recovered& recovered) {
@@ -80,7 +92,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
                  options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRemoved, listener),
                  peer_certificates.to_show.get()),
-      scanners_(kScannerThreads, "scanner"),
+      range_readers_(kReaderThreads, "range-reader"),
+      lanes_(&range_readers_, LimitsForScans()),
       readers_(kReaderThreads, "reader"),
       background_(1, "background"),
       raft_loop_(OptionsForRaft(options), MakeCore(options, recovered()), &transport_, &apply_loop_,
@@ -106,7 +119,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
   AddMetrics(metrics, &log_writer_);
   AddMetrics(metrics, &apply_loop_);
   AddMetrics(metrics, "readers", &readers_);
-  AddMetrics(metrics, "scanners", &scanners_);
+  AddMetrics(metrics, "ranges", &range_readers_);
+  AddMetrics(metrics, [this] { return lanes_.stats(); });
   AddMetrics(metrics, &snapshot_sender_);
 }
 
@@ -220,7 +234,8 @@ void Member::Stop() {
   log_writer_.Stop();
   apply_loop_.Stop();
   readers_.Stop();
-  scanners_.Stop();
+  lanes_.Stop();
+  range_readers_.Stop();
   background_.Stop();
   transport_.Stop();
 }

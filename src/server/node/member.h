@@ -12,6 +12,7 @@
 #include "common/worker_pool.h"
 #include "datadir/open.h"
 #include "rpc/event_loop.h"
+#include "server/api/read_lanes.h"
 #include "server/config/options.h"
 #include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
@@ -73,9 +74,9 @@ class Member {
   store::KvStore* state() const { return data_.recovered.kv_store.get(); }
   store::ApplyLoop& apply_loop() { return apply_loop_; }
   Transport& transport() { return transport_; }
-  // Return the threads for small reads, and for large ones (api/read_lanes.h).
+  // Returns the threads for small work that may wait for the disk.
   WorkerPool& readers() { return readers_; }
-  WorkerPool& scanners() { return scanners_; }
+  ReadLanes& lanes() { return lanes_; }
   // Returns the one thread for slow work that can wait, such as hashes and comparisons.
   WorkerPool& background() { return background_; }
   RaftLoop& raft_loop() { return raft_loop_; }
@@ -111,7 +112,8 @@ class Member {
 
   store::ApplyLoop apply_loop_;
   Transport transport_;
-  WorkerPool scanners_;
+  WorkerPool range_readers_;
+  ReadLanes lanes_;
   WorkerPool readers_;
   WorkerPool background_;
   RaftLoop raft_loop_;

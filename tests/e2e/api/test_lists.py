@@ -1,10 +1,14 @@
-"""Large ranges: KV.RangeStream, and reads whose client has gone."""
+"""Large ranges: KV.RangeStream, and how scans share a node with other work."""
 
 import pytest
-from harness.auth import DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, log_in, outcome
+from harness import raw_grpc
+from harness.auth import DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, enable, log_in, outcome
 from harness.client import Client, RpcFailed, error_of, grpc
+from harness.lease import Leases
+from harness.messages import messages_of
 from harness.services import Service
 from harness.wait import wait_until
+from harness.watch import WatchStream
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -123,22 +127,102 @@ def test_a_stream_needs_the_right_to_read_until_its_end(held):
     assert outcome(pages_of, stream) == DENIED
 
 
-def test_reads_end_when_their_client_leaves(held):
+def sum_of(node, name, *labels):
+    return sum(value for series, value in metrics_of(node).items()
+               if series.partition("{")[0] == name and all(label in series for label in labels))
+
+
+def start_sorting(client, count):
+    """Starts scans that read every value, but have small answers."""
+    kv = Service(client, "etcdserverpb.KV")
+    return [kv.start("Range", timeout_s=600, limit=1, sort_order="DESCEND", sort_target="VALUE", **_ALL)
+            for _ in range(count)]
+
+
+def test_small_work_overtakes_scans_which_end_when_their_client_leaves(held):
     node, slow = held
-    kv = Service(slow, "etcdserverpb.KV")
-    # Sorting reads every value, but the answer is small.
-    calls = [kv.start("Range", limit=1, sort_order="DESCEND", sort_target="MOD", **_ALL) for _ in range(300)]
-    calls += [start_stream(slow, **_ALL) for _ in range(20)]
-    wait_until(lambda: metrics_of(node)['raftkv_queue_depth{queue="scanners"}'] > 100, "many scans wait", 20)
-    assert node.client.range(b"pods/00001", b"pods/00003").count == 2
-    assert metrics_of(node)['raftkv_queue_depth{queue="scanners"}'] > 0, "a small range has waited for all scans"
+    root, user = enable(node.client)
+    lease = Leases(user).grant(600).ID
+    user.put(b"a", b"old", lease=lease)
+    flooder = slow.with_metadata(*root.metadata)
+    calls = start_sorting(flooder, 1100) + [start_stream(flooder, **_ALL) for _ in range(20)]
+    wait_until(lambda: sum_of(node, "raftkv_scans") > 900, "many scans wait", 30)
+
+    with WatchStream(user) as watch:
+        watch.create(b"a", prev_kv=True, start_revision=user.put(b"a", b"new", lease=lease).header.revision)
+        assert watch.events(1)[0].prev_kv.value == b"old"
+    assert flooder.get(b"pods/00001") is not None
+    assert flooder.range(b"pods/00001", b"pods/00003").count == 2
+    assert Leases(user).keep_alive(lease) == 600
+    assert list(Leases(user).time_to_live(lease, keys=True).keys) == [b"a"]
+    assert log_in(node.client).status().leader != 0
+    assert node.http_get("/readyz")[0] == 200
+    assert len(root.range(limit=500, **_ALL).kvs) == 500
+    assert sum_of(node, "raftkv_queue_depth", "scanners") > 450, "something has waited for most scans"
+
+    for call in calls:
+        call.cancel()
+    flooder.status()  # so the node has read the cancellations
+    slices = sum_of(node, "raftkv_scan_slices_total")
+    wait_until(lambda: sum_of(node, "grpc_server_started_total", '"Range')
+               == sum_of(node, "grpc_server_handled_total", '"Range'), "all calls have ended", 30)
+    assert sum_of(node, "raftkv_scan_slices_total") - slices < 80, "that is as much as one whole scan"
+    assert sum_of(node, "grpc_server_handled_total", '"Range"', '"Canceled"') > 450
+    wait_until(lambda: sum_of(node, "raftkv_scans") + sum_of(node, "raftkv_scan_memory_bytes") == 0, "all is freed")
+
+
+def test_a_connection_with_too_many_waiting_scans_is_told_to_try_again(held):
+    node, slow = held
+    calls = start_sorting(slow, 1300)
+    wait_until(lambda: any(call.done() and call.exception() for call in calls), "a scan is refused", 30)
+    refused = next(call for call in calls if call.done() and call.exception())
+    assert refused.code() == grpc.StatusCode.UNAVAILABLE
+    assert "wait on this connection; try again later" in refused.details()
+    assert sum_of(node, "raftkv_scans_refused_total") > 0
+    assert len(node.client.range(limit=500, **_ALL).kvs) == 500
     for call in calls:
         call.cancel()
 
-    def calls_that(verb, *labels):
-        return sum(value for name, value in metrics_of(node).items()
-                   if name.startswith(f"grpc_server_{verb}_total") and all(label in name for label in labels))
 
-    for method in ('"RangeStream"', '"Range"'):
-        wait_until(lambda: calls_that("started", method) == calls_that("handled", method), "all calls have ended", 30)
-    assert calls_that("handled", '"Range"', '"Canceled"') > 0
+class Tally:
+    """Counts bytes instead of keeping them."""
+    size = 0
+
+    def __iadd__(self, data):
+        self.size += len(data)
+        return self
+
+
+def test_unread_lists_are_held_back_and_end_nothing_on_their_connection(held):
+    node, _ = held
+    lists, watch, put = range(1, 25, 2), 25, 27
+
+    def message(path, **fields):
+        request = messages_of(path)[0](**fields).SerializeToString()
+        return raw_grpc.prefix(len(request)) + request
+
+    def call(stream, path, flags=raw_grpc.END_STREAM, **fields):
+        return (raw_grpc.begin(stream, path.encode())
+                + raw_grpc.frame(raw_grpc.DATA, message(path, **fields), stream, flags))
+
+    def open_window(stream):
+        return raw_grpc.frame(raw_grpc.WINDOW_UPDATE, (1 << 30).to_bytes(4, "big"), stream)
+
+    with raw_grpc.RawGrpc(node) as client:
+        client.send(raw_grpc.frame(raw_grpc.SETTINGS, b"\0\4" + bytes(4), 0))  # a window of 0
+        client.send(b"".join(call(stream, "/etcdserverpb.KV/Range", **_ALL) for stream in lists))
+        wait_until(lambda: sum_of(node, "raftkv_scan_memory_bytes", "unsent") > 128 << 20
+                   and sum_of(node, "raftkv_scans") == sum_of(node, "raftkv_scans", "waiting"), "no list goes on", 60)
+        assert sum_of(node, "raftkv_scans", "waiting") >= 5
+        assert len(node.client.range(limit=2000, **_ALL).kvs) == 2000, "another connection goes on"
+
+        client.send(call(watch, "/etcdserverpb.Watch/Watch", 0, create_request={"key": b"w", "start_revision": 1})
+                    + open_window(watch))
+        client.send(call(put, "/etcdserverpb.KV/Put", key=b"w", value=b"the event") + open_window(put))
+        wait_until(lambda: put in client.ended and b"the event" in client.data, "the put and its event have come")
+        assert client.ended == {put}
+
+        client.data = Tally()
+        client.send(b"".join(open_window(stream) for stream in lists))
+        wait_until(lambda: client.ended == {put, *lists}, "all lists have come", 60)
+        assert client.data.size > len(lists) * 5000 * 8000

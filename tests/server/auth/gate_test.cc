@@ -85,6 +85,7 @@ class WholeApiTest : public RaftLoopTest {
   ~WholeApiTest() override {
     api_->StopStreams();
     api_->Stop();
+    lanes_.Stop();
     readers_.Stop();
     logins_->Stop();
   }
@@ -107,7 +108,7 @@ class WholeApiTest : public RaftLoopTest {
     parts.raft_loop = &node_.loop();
     parts.lease_loop = &node_.lease_loop();
     parts.readers = &readers_;
-    parts.scanners = &readers_;
+    parts.lanes = &lanes_;
     parts.background = &readers_;
     parts.logins = &*logins_;
     return parts;
@@ -181,6 +182,7 @@ class WholeApiTest : public RaftLoopTest {
 
   LoopNode node_;
   WorkerPool readers_;
+  ReadLanes lanes_{&readers_};
   std::optional<Logins> logins_;
   std::optional<NodeApi> api_;
   std::optional<RecentLogins> recent_;  // if set, Call offers the gate a shortcut
@@ -605,7 +607,7 @@ class BareGateTest : public GateTest {
   static constexpr char kLimitedList[] = R"(members { ID: 1 clientURLs: "c" })";
 
   const Alarms alarms_{&node_.store()};
-  RequestPath path_{{}, &alarms_, &node_.store(), &node_.loop(), nullptr, &readers_};
+  RequestPath path_{{}, &alarms_, &node_.store(), &node_.loop(), nullptr, &readers_, &lanes_};
   std::unique_ptr<AuditLog> audit_;
   std::optional<Gate> gate_;
   std::function<void()> meanwhile_;

@@ -40,11 +40,7 @@ bool WaitingCall::HasLeft() {
 RequestContext WaitingCall::Context() const {
   // The client may wait for longer than its token is valid.
   parts_->gate->Recognize(&call_->context);
-  RequestContext context;
-  context.requires_leader = call_->context.requires_leader;
-  context.credentials = call_->context.credentials;
-  context.caller = call_->context.caller;
-  return context;
+  return ContextOnBehalfOf(call_->context);
 }
 
 void WaitingCall::OnWaited(const Status& status) {

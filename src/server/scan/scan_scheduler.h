@@ -1,0 +1,162 @@
+// Decides which scan may run next. It has no threads and no clock, so the simulator runs it too.
+//
+// Scans run in slices. Turns go round the clients, and then round the scans of each client.
+//
+// A scan that has begun keeps a thread, a view of the store and its answer so far, so it needs one of
+// a few places. It begins in a place for short scans. If it turns out to be long, it moves to a place
+// for long ones, or gives up and waits for one. So a short scan never waits for a long one to end.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <list>
+#include <map>
+#include <optional>
+
+#include "common/status.h"
+#include "store/mvcc/mvcc_view.h"
+
+namespace raftkv::server {
+
+// docs/use/clients.md states the defaults.
+struct ScanLimits {
+  size_t turns = 1;  // scans that run at the same time
+  // A slice ends after this many keys, or this many bytes read or kept.
+  size_t slice_keys = 2048;
+  size_t slice_bytes = 512 << 10;
+  size_t short_slices = 16;  // a scan that needs more is long
+
+  size_t short_places = 8;
+  size_t long_places = 32;
+  size_t client_places = 4;  // of each kind
+  // More scans than these may not wait for a place, and are refused.
+  size_t waiting_max = 4096;
+  size_t client_waiting_max = 1024;
+
+  // Memory counts what scans have gathered, and answers that are not sent yet. A scan is large once
+  // it has gathered more than a short one can.
+  //
+  // From this much memory on, only the oldest large scan goes on.
+  size_t shared_bytes = size_t{512} << 20;
+  // From this much memory on, no scan gets a place, and new ones are refused.
+  size_t bytes_max = size_t{2} << 30;
+  // From this much in unsent answers on, no large scan goes on.
+  size_t unsent_bytes_max = size_t{1} << 30;
+  // From this much in its own unsent answers on, a client gets no more places.
+  size_t client_unsent_bytes_max = size_t{128} << 20;
+};
+
+struct ScanStats {
+  size_t running = 0;
+  size_t paused = 0;   // these have a place, and wait for a turn or for memory
+  size_t waiting = 0;  // for a place
+  size_t gathered_bytes = 0;
+  size_t unsent_bytes = 0;
+  uint64_t slices = 0;  // since the start
+  uint64_t refused = 0;
+};
+
+// Cuts the work of one scan into slices.
+class SliceMeter {
+ public:
+  explicit SliceMeter(const ScanLimits& limits)
+      : keys_(limits.slice_keys), bytes_(limits.slice_bytes) {}
+
+  // Returns whether `work` fills the current slice, and if so begins the next one.
+  bool EndsSlice(const store::ScanWork& work) {
+    if (work.keys < begin_.keys + keys_ && work.bytes < begin_.bytes + bytes_ &&
+        work.kept < begin_.kept + bytes_) {
+      return false;
+    }
+    begin_ = work;
+    return true;
+  }
+
+ private:
+  const size_t keys_;
+  const size_t bytes_;
+  store::ScanWork begin_;
+};
+
+// Not thread-safe. After any change, call NextTurn until it returns nothing.
+class ScanScheduler {
+ public:
+  using ClientId = uint64_t;
+  using ScanId = uint64_t;
+
+  explicit ScanScheduler(const ScanLimits& limits) : limits_(limits) {}
+
+  // Adds a scan, or returns kUnavailable if it is past a limit and `may_refuse`.
+  StatusOr<ScanId> Add(ClientId client, bool may_refuse);
+  // Gives a turn to the scan that should run a slice now, if there is any.
+  std::optional<ScanId> NextTurn();
+
+  // Reports that the scan has run a slice, and holds `gathered_bytes`. If this returns true, its turn
+  // is over. If not, it must drop its work, and then call Requeue or End.
+  bool EndSlice(ScanId id, size_t gathered_bytes);
+  // Ends the turn of a scan that has dropped its work. It begins again at its next turn.
+  void Requeue(ScanId id);
+  // Counts an answer in place of what the scan has gathered, until OnSent. The scan keeps its turn.
+  void OnAnswer(ScanId id, size_t bytes);
+  // Removes a scan that has the turn.
+  void End(ScanId id);
+  // Reports that an answer has been sent or dropped. This may come before End.
+  void OnSent(ClientId client, size_t bytes);
+  // Removes a scan and returns true if it has no place. Otherwise the scan gets its next turn whatever
+  // the memory, in which it should end.
+  bool Cancel(ScanId id);
+
+  const ScanStats& stats() const { return stats_; }
+
+ private:
+  enum Kind : uint8_t { kShort, kLong };
+  struct Scan {
+    ClientId client = 0;
+    Kind kind = kShort;
+    bool has_place = false;
+    bool is_large = false;
+    bool is_cancelled = false;
+    size_t slices = 0;
+    size_t gathered_bytes = 0;
+  };
+  // Holds a client's scans of one kind.
+  struct Queue {
+    std::deque<ScanId> waiting;
+    size_t places = 0;
+    uint64_t ticket = 0;  // the queue with the lowest gets the next free place
+  };
+  struct Client {
+    std::array<Queue, 2> queues;  // by Kind
+    std::deque<ScanId> paused;    // in the order of their turns
+    size_t unsent_bytes = 0;
+
+    size_t places() const { return queues[kShort].places + queues[kLong].places; }
+    size_t waiting() const { return queues[kShort].waiting.size() + queues[kLong].waiting.size(); }
+  };
+
+  size_t memory() const { return stats_.gathered_bytes + stats_.unsent_bytes; }
+  Status CheckRoom(ClientId client) const;
+  bool IsPlaceFree(Kind kind) const;
+  bool MayTakePlace(const Client& client, Kind kind) const;
+  bool MayRun(ScanId id) const;
+  void Wait(ScanId id, Kind kind);
+  void FillPlaces(Kind kind);
+  void TakePlace(Scan* scan, Kind kind);
+  void LeavePlace(Scan* scan);
+  void SetGathered(Scan* scan, size_t bytes);
+  void ForgetIfIdle(ClientId id);
+
+  const ScanLimits limits_;
+  std::map<ScanId, Scan> scans_;
+  std::map<ClientId, Client> clients_;
+  std::list<ClientId> rotation_;       // the clients that have places, in the order of their turns
+  std::deque<ScanId> large_;           // in the order in which they became large
+  std::array<size_t, 2> places_ = {};  // that are taken, by Kind
+  ScanId last_scan_ = 0;
+  uint64_t last_ticket_ = 0;
+  ScanStats stats_;
+};
+
+}  // namespace raftkv::server
