@@ -2,10 +2,10 @@
 # library: a program has to name it.
 raftkv_library(raftkv_sim
   SOURCES cluster.cc faults.cc first_start.cc host.cc network.cc plan.cc quiet.cc runner.cc
-          clients/kv_clients.cc clients/lease_clients.cc clients/requests.cc clients/rights_client.cc clients/watch_clients.cc
+          clients/kv_clients.cc clients/lease_clients.cc clients/list_clients.cc clients/requests.cc clients/rights_client.cc clients/watch_clients.cc
           judges/bad_table.cc judges/checker.cc judges/key_history.cc judges/rights_model.cc judges/watcher.cc
-          machine/disk.cc machine/env.cc machine/file_system.cc
-          node/lease_service.cc node/node.cc node/node_services.cc node/watch_service.cc
+          machine/coroutine.cc machine/disk.cc machine/env.cc machine/file_system.cc
+          node/lease_service.cc node/node.cc node/node_services.cc node/scan_service.cc node/watch_service.cc
           timed/scenario.cc timed/timed_cluster.cc
   DEPENDS raftkv_replica raftkv_wal raftkv_store nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)

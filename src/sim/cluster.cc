@@ -38,6 +38,7 @@ void RunSummary::Add(const RunSummary& other) {
   hashes_compared += other.hashes_compared;
   watches.Add(other.watches);
   leases_ended += other.leases_ended;
+  lists.Add(other.lists);
   for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
 }
 
@@ -48,12 +49,16 @@ std::string ToString(const RunSummary& summary) {
       "restarts {}, starts refused after a harsh loss {}, healed after a loss {}, snapshots {}, "
       "configurations {}\n"
       "watches: events checked {}, resumed {}, compacted {}, reports of progress {}; "
-      "leases ended {}\nfaults:",
+      "leases ended {}\n"
+      "lists: checked {}, overtaken by writes {}, begun again {}, refused {}, cancelled "
+      "{}\nfaults:",
       static_cast<double>(summary.micros) / 3.6e9, summary.steps, summary.disk_operations,
       summary.messages, summary.committed, summary.acknowledged, summary.leaders,
       summary.hashes_compared, summary.restarts, summary.refused, summary.healed, summary.snapshots,
       summary.configs, summary.watches.events, summary.watches.resumed, summary.watches.compacted,
-      summary.watches.progress, summary.leases_ended);
+      summary.watches.progress, summary.leases_ended, summary.lists.checked,
+      summary.lists.overtaken, summary.lists.begun_again, summary.lists.refused,
+      summary.lists.cancelled);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     all += fmt::format(" {} {}", FaultName(static_cast<Fault>(i)), summary.faults[i]);
   }
@@ -73,7 +78,8 @@ Cluster::Cluster(const Plan& plan, bool trace)
       faults_(this, &dice_, &network_, &requests_, &rights_client_, &checker_),
       kv_clients_(this, &rng_, &network_, &requests_, &faults_, &checker_),
       watch_clients_(this, &network_, &checker_.history()),
-      lease_clients_(this, &network_, &requests_) {
+      lease_clients_(this, &network_, &requests_),
+      list_clients_(this, &requests_, &checker_.history()) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
   for (size_t i = 0; i < plan.nodes + plan.spares; ++i) {
     Host* const host = hosts_.Add(plan.node, rng_.Next(), &checker_);
@@ -88,6 +94,7 @@ RunSummary Cluster::Run() {
   kv_clients_.Start();
   watch_clients_.Start();
   lease_clients_.Start();
+  list_clients_.Start();
   faults_.Start();
   while (summary_.steps < plan_.steps) StepOnce();
   Heal();
@@ -108,6 +115,7 @@ RunSummary Cluster::summary() const {
   summary.configs = faults_.membership_changes();
   summary.watches = watch_clients_.counts();
   summary.leases_ended = lease_clients_.leases_ended();
+  summary.lists = list_clients_.counts();
   summary.faults = dice_.counts();
   for (const auto& host : hosts_) {
     summary.disk_operations += host->node.disk().trace().operations;
@@ -235,6 +243,7 @@ void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
   host->log_scheduled = host->apply_scheduled = false;
   host->report_scheduled = host->background_scheduled = false;
   host->watch_scheduled = host->history_scheduled = host->lease_scheduled = false;
+  host->scan_scheduled = false;
   watch_clients_.OnCrash(host);
   At(down_us, [this, host, epoch = host->epoch] {
     if (host->epoch == epoch) Start(host);
@@ -360,6 +369,11 @@ void Cluster::ScheduleWork(Host* host) {
            [node] { node->ReadForWatches(); });
   schedule(node->HasLeaseWork(), &host->lease_scheduled, rng_.Below(1000),
            [node] { node->WorkOnLeases(); });
+  if (node->scans().HasWork()) {
+    // Slices are far apart, so that writes, compactions, snapshots and crashes come between them.
+    const uint64_t pause_us = rng_.Below((rng_.Percent(3) ? 1000 : 30) * kMillisecond);
+    schedule(true, &host->scan_scheduled, pause_us, [node] { node->WorkOnScans(); });
+  }
 }
 
 }  // namespace raftkv::sim

@@ -12,6 +12,7 @@
 
 #include "sim/clients/kv_clients.h"
 #include "sim/clients/lease_clients.h"
+#include "sim/clients/list_clients.h"
 #include "sim/clients/requests.h"
 #include "sim/clients/rights_client.h"
 #include "sim/clients/watch_clients.h"
@@ -56,6 +57,7 @@ struct RunSummary {
   uint64_t hashes_compared = 0;
   WatchCounts watches;
   uint64_t leases_ended = 0;
+  ListCounts lists;
   std::array<uint64_t, kFaultKinds> faults{};  // how often each kind happened
 
   void Add(const RunSummary& other);
@@ -143,6 +145,7 @@ class Cluster final : private World {
   KvClients kv_clients_;
   WatchClients watch_clients_;
   LeaseClients lease_clients_;
+  ListClients list_clients_;
 };
 
 }  // namespace raftkv::sim

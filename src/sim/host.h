@@ -38,6 +38,7 @@ struct Host {
   bool watch_scheduled = false;
   bool history_scheduled = false;
   bool lease_scheduled = false;
+  bool scan_scheduled = false;
 };
 
 // Owns the hosts of a run, in the order of their ids, which count from 1.

@@ -30,10 +30,40 @@ server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
   return options;
 }
 
+// Tiny limits make scans of a few keys pause, give up their places, wait for memory and be refused.
+server::ScanLimits ChooseScanLimits(Rng* rng, uint64_t value_bytes) {
+  server::ScanLimits limits;
+  limits.turns = rng->Between(1, 2);
+  limits.slice_keys = rng->Between(1, 5);
+  limits.slice_bytes = rng->Between(200, 600);
+  limits.short_slices = rng->Between(1, 3);
+  limits.short_places = rng->Between(1, 3);
+  limits.long_places = rng->Between(1, 3);
+  limits.client_places = rng->Between(1, 2);
+  limits.waiting_max = rng->Between(2, 8);
+  limits.client_waiting_max = rng->Between(1, 4);
+  const uint64_t answer_bytes = 2000 + value_bytes;
+  limits.shared_bytes = rng->Between(1, answer_bytes);
+  limits.bytes_max = rng->Between(answer_bytes, 5 * answer_bytes);
+  limits.unsent_bytes_max = rng->Between(1, answer_bytes);
+  limits.client_unsent_bytes_max = rng->Between(1, answer_bytes);
+  return limits;
+}
+
+// Tiny limits make counts of a few keys use spans, join them and forget them.
+store::KeyCountLimits ChooseCountLimits(Rng* rng) {
+  store::KeyCountLimits limits;
+  limits.span_keys = rng->Between(1, 3);
+  if (rng->Percent(30)) limits.spans_per_scan = rng->Between(3, 6);
+  if (rng->Percent(30)) limits.memory_bytes = rng->Between(500, 4000);
+  return limits;
+}
+
 // Each generator has a number. The kinds of faults skip these two, because another numbering would
 // change the run of every seed.
 constexpr size_t kWatchNumbers = 25;
 constexpr size_t kLeaseNumbers = 26;
+constexpr size_t kListNumbers = 1000;  // beyond all kinds of faults
 
 uint64_t GeneratorSeed(const Plan& plan, size_t number) { return plan.seed * 1000003 + number; }
 
@@ -134,6 +164,11 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   sometimes(Fault::kRights, 25, 200 * kMillisecond, 2 * kSecond);
   sometimes(Fault::kBadTable, 20, 5 * kSecond, 30 * kSecond);
   node.raft.store_idle_commit = node.raft.defer_commit;  // the product sets both
+  plan.has_lists = rng.Percent(40);
+  if (plan.has_lists) {
+    node.scans = ChooseScanLimits(&rng, plan.value_bytes);
+    node.counts = ChooseCountLimits(&rng);
+  }
   return plan;
 }
 
@@ -146,13 +181,16 @@ uint64_t WatchSeed(const Plan& plan) { return GeneratorSeed(plan, kWatchNumbers)
 
 uint64_t LeaseSeed(const Plan& plan) { return GeneratorSeed(plan, kLeaseNumbers); }
 
+uint64_t ListSeed(const Plan& plan) { return GeneratorSeed(plan, kListNumbers); }
+
 std::string ToString(const Plan& plan) {
   std::string text = fmt::format(
-      "nodes={} clients={} readers={} watchers={} leases={} keys={} value={} page={} fill={} "
+      "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "
+      "fill={} "
       "tail={} steps={} faults:",
-      plan.nodes, plan.clients, plan.readers, plan.watchers, plan.lease_holders, plan.keys,
-      plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes, plan.node.log_tail_entries,
-      plan.steps);
+      plan.nodes, plan.clients, plan.readers, plan.watchers, plan.lease_holders, plan.has_lists,
+      plan.keys, plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes,
+      plan.node.log_tail_entries, plan.steps);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     if (plan.faults[i] > 0) text += " " + std::string(kNames[i]);
   }

@@ -56,8 +56,9 @@ struct Plan {
   size_t spares = 0;  // nodes that are not members at first
   size_t clients = 3;
   size_t lease_holders = 0;
-  size_t watchers = 0;  // clients that watch keys, each over one stream
-  size_t readers = 0;   // clients that only read, each from one node while that answers
+  size_t watchers = 0;     // clients that watch keys, each over one stream
+  size_t readers = 0;      // clients that only read, each from one node while that answers
+  bool has_lists = false;  // whether clients read ranges, as scans in slices
   size_t keys = 3;
   uint64_t value_bytes = 20;
   NodeOptions node;
@@ -81,11 +82,12 @@ struct PlanLimits {
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);
 
-// These return the seeds of the generators that each kind of fault, the watches and the leases have
-// for themselves.
+// These return the seeds of the generators that each kind of fault, the watches, the leases and
+// the lists have for themselves.
 uint64_t FaultSeed(const Plan& plan, Fault fault);
 uint64_t WatchSeed(const Plan& plan);
 uint64_t LeaseSeed(const Plan& plan);
+uint64_t ListSeed(const Plan& plan);
 
 // Returns the plan as one line of text.
 std::string ToString(const Plan& plan);

@@ -48,8 +48,9 @@ void Cluster::Converge() {
   kv_clients_.Stop();
   watch_clients_.Stop();
   lease_clients_.Stop();
-  while (kv_clients_.AreBusy() || !HasConverged() || !watch_clients_.AreServed() ||
-         checker_.history().leases() > 0) {
+  list_clients_.Stop();
+  while (kv_clients_.AreBusy() || list_clients_.AreBusy() || !HasConverged() ||
+         !watch_clients_.AreServed() || checker_.history().leases() > 0) {
     if (now_ > patience + 120 * kSecond) {
       std::string state;
       for (const auto& host : hosts_) {
@@ -66,6 +67,7 @@ void Cluster::Converge() {
         state += core.acknowledged().lost() ? " lacking entries;" : ";";
       }
       state += " " + std::to_string(checker_.history().leases()) + " leases;";
+      if (list_clients_.AreBusy()) state += " a scan never ends;";
       state += watch_clients_.ToString();
       throw Stuck("the nodes did not come to agree after the faults had stopped:" + state);
     }

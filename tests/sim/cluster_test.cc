@@ -52,6 +52,10 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.watches.compacted, 0u);
   EXPECT_GT(all.watches.progress, 0u);
   EXPECT_GT(all.leases_ended, 0u);
+  EXPECT_GT(all.lists.overtaken, 0u);
+  EXPECT_GT(all.lists.begun_again, 0u);
+  EXPECT_GT(all.lists.refused, 0u);
+  EXPECT_GT(all.lists.cancelled, 0u);
 }
 
 TEST(SimClusterTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {

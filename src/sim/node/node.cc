@@ -125,6 +125,11 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
                           datadir::Open({kDirectory, datadir::Purpose::kStart, engine}));
   process->engine = std::move(opened.engine);
   process->recovered = std::move(opened.recovered);
+  if (options_.counts) {
+    process->recovered.kv_store.reset();
+    RAFTKV_ASSIGN_OR_RETURN(process->recovered.kv_store,
+                            store::KvStore::Open(process->engine.get(), *options_.counts));
+  }
   return Status::Ok();
 }
 
@@ -152,6 +157,7 @@ Status SimNode::Recover(Process* process) {
       static_cast<server::ReplicaIo*>(this));
   process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
                                                    process->replica.get(), rng_.Next());
+  process->scans = std::make_unique<ScanService>(options_.scans, recovered.kv_store.get(), &env_);
   return Status::Ok();
 }
 

@@ -19,6 +19,7 @@
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
 #include "sim/node/lease_service.h"
+#include "sim/node/scan_service.h"
 #include "sim/node/watch_service.h"
 #include "store/engine/blob_collector.h"
 #include "store/kv_store.h"
@@ -33,6 +34,8 @@ struct NodeOptions {
   server::ReplicaOptions replica;
   server::WatchHubOptions watch;
   server::LeaseMemberOptions lease;
+  server::ScanLimits scans;
+  std::optional<store::KeyCountLimits> counts;  // none: the product's
   uint64_t request_timeout_us = 2'500'000;
   uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
   uint32_t page_bytes = 4096;
@@ -46,10 +49,11 @@ struct NodeOptions {
 struct Answer {
   uint64_t request = 0;
   Status status;
-  int64_t revision = 0;              // from the header
-  std::optional<std::string> value;  // the value read; none: no such key
-  bool succeeded = true;             // for a transaction
-  int64_t lease_ttl_s = 0;           // the TTL of a renewed lease; 0: no such lease
+  int64_t revision = 0;                    // from the header
+  std::optional<std::string> value;        // the value read; none: no such key
+  bool succeeded = true;                   // for a transaction
+  int64_t lease_ttl_s = 0;                 // the TTL of a renewed lease; 0: no such lease
+  std::shared_ptr<const ScanResult> scan;  // for a range
 };
 
 // Holds a snapshot that is being sent.
@@ -184,6 +188,9 @@ class SimNode : private server::ReplicaIo {
   // These do the work on leases, which has a thread of its own on a real node.
   bool HasLeaseWork() const { return process_->leases->HasWork(); }
   void WorkOnLeases();
+  // These do the work of ReadLanes. A range is read at once, without asking the leader.
+  ScanService& scans() { return *process_->scans; }
+  void WorkOnScans();
   // These do the work of Upkeep.
   void FlushKv();
   void CutLog();
@@ -216,6 +223,7 @@ class SimNode : private server::ReplicaIo {
     std::unique_ptr<server::Replica> replica;
     std::unique_ptr<WatchService> watches;
     std::unique_ptr<LeaseService> leases;
+    std::unique_ptr<ScanService> scans;  // ends before the store, which paused scans still read
     std::deque<raft::AppendTask> log_queue;
     std::deque<std::variant<store::ApplyBatch, Switch>> apply_queue;
     std::optional<raft::AppendSeq> appended;

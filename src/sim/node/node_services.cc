@@ -1,6 +1,7 @@
-// The work of a node's threads for watches and leases.
+// The work of a node's threads for watches, leases and scans.
 #include <utility>
 
+#include "common/etcd_errors.h"
 #include "sim/judges/bad_table.h"
 #include "sim/node/node.h"
 
@@ -34,6 +35,20 @@ void SimNode::RenewLease(uint64_t request, int64_t id) {
     process_->answers.push_back(std::move(given));
   };
   process_->leases->Ask(id, /*renew=*/true, SteadyNow(), answer);
+}
+
+void SimNode::WorkOnScans() {
+  const SimEnv::Scope scope(&env_);
+  std::optional<ScanResult> result = process_->scans->Work(&rng_);
+  if (!result) return;
+  const Status& status = result->status;
+  if (!result->was_refused && !result->was_cancelled && status != ErrCompacted() &&
+      status != ErrFutureRevision()) {
+    OrFail(status);
+  }
+  Answer answer{.request = result->request, .status = status};
+  answer.scan = std::make_shared<const ScanResult>(*std::move(result));
+  process_->answers.push_back(std::move(answer));
 }
 
 bool SimNode::ReadBesideBadTable(uint64_t pick) {

@@ -1,0 +1,160 @@
+#include "sim/clients/list_clients.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/judges/checker.h"
+#include "sim/units.h"
+
+namespace raftkv::sim {
+namespace {
+
+// The other clients use too few keys to make spans of. These come after theirs.
+constexpr uint64_t kListedKeys = 16;
+
+std::string ListedKey(uint64_t number) { return fmt::format("m{:02}", number); }
+
+// Returns what is wrong with the answer to a range in key order, or "".
+std::string CheckRange(const KeyHistory& history, const etcdserverpb::RangeRequest& range,
+                       const etcdserverpb::RangeResponse& response) {
+  const int64_t at = range.revision() > 0 ? range.revision() : response.header().revision();
+  const bool is_bounded = range.range_end() != std::string(1, '\0');
+  etcdserverpb::RangeResponse expected;
+  *expected.mutable_header() = response.header();
+  for (const std::string& key : history.Keys()) {
+    if (key < range.key() || (is_bounded && key >= range.range_end())) continue;
+    const KeyChange* const change = history.Find(key, at);
+    if (change == nullptr || !change->value) continue;
+    expected.set_count(expected.count() + 1);
+    if (range.count_only()) continue;
+    if (range.limit() > 0 && expected.kvs_size() == range.limit()) {
+      expected.set_more(true);
+      continue;
+    }
+    mvccpb::KeyValue* const kv = expected.add_kvs();
+    kv->set_key(key);
+    kv->set_create_revision(change->created);
+    kv->set_mod_revision(change->revision);
+    kv->set_version(change->version);
+    kv->set_lease(change->lease);
+    if (!range.keys_only()) kv->set_value(*change->value);
+  }
+  if (expected.SerializeAsString() == response.SerializeAsString()) return "";
+  return fmt::format(
+      "the range {{{}}} at revision {} counted {} keys and gave {}, instead of {} and {}, or gave "
+      "other keys or values",
+      range.ShortDebugString(), at, response.count(), response.kvs_size(), expected.count(),
+      expected.kvs_size());
+}
+
+}  // namespace
+
+void ListCounts::Add(const ListCounts& other) {
+  checked += other.checked;
+  overtaken += other.overtaken;
+  begun_again += other.begun_again;
+  refused += other.refused;
+  cancelled += other.cancelled;
+}
+
+void ListClients::Start() {
+  if (world_->plan().has_lists) world_->At(rng_.Below(kSecond), [this] { Act(); });
+}
+
+bool ListClients::AreBusy() const {
+  return std::ranges::any_of(
+      asked_, [](const auto& each) { return each.second.host->epoch == each.second.epoch; });
+}
+
+void ListClients::Act() {
+  if (is_stopped_) return;
+  world_->At(rng_.Below(2 * kSecond), [this] { Act(); });
+  for (int i = 0; i < 2; ++i) {
+    world_->At(rng_.Below(300 * kMillisecond), [this] { ChangeKeys(); });
+  }
+  // Most lists go to the same node, so that they find the spans of earlier ones.
+  if (target_ == nullptr || !target_->node.up() || rng_.Percent(10)) {
+    target_ = world_->hosts().Any(&rng_);
+  }
+  if (!target_->node.up()) return;
+  for (uint64_t lists = rng_.Between(1, 4); lists > 0; --lists) List(target_);
+}
+
+// Creates or deletes a few neighbouring keys. Nobody waits for the answer.
+void ListClients::ChangeKeys() {
+  Host* const leader = world_->hosts().Leader();
+  if (leader == nullptr || is_stopped_) return;
+  const uint64_t first = rng_.Below(kListedKeys);
+  const uint64_t end = std::min(kListedKeys, first + rng_.Between(1, 5));
+  store::CommandType type = store::CommandType::kTxn;
+  std::string body;
+  if (rng_.Percent(65)) {
+    etcdserverpb::TxnRequest txn;
+    for (uint64_t number = first; number < end; ++number) {
+      etcdserverpb::PutRequest* const put = txn.add_success()->mutable_request_put();
+      put->set_key(ListedKey(number));
+      put->set_value(requests_->NewValue());
+    }
+    body = txn.SerializeAsString();
+  } else {
+    etcdserverpb::DeleteRangeRequest remove;
+    remove.set_key(ListedKey(first));
+    remove.set_range_end(ListedKey(end));
+    body = remove.SerializeAsString();
+    type = store::CommandType::kDeleteRange;
+  }
+  world_->On(leader, 0, [this, leader, type, body = std::move(body)] {
+    requests_->WriteAs(leader, "root", requests_->NewId(), type, {}, body);
+  });
+}
+
+etcdserverpb::RangeRequest ListClients::ChooseRange(int64_t revision) {
+  etcdserverpb::RangeRequest range;
+  range.set_key(rng_.Percent(50) ? "k" : ListedKey(rng_.Below(kListedKeys / 2)));
+  range.set_range_end(rng_.Percent(50) ? std::string(1, '\0')
+                                       : ListedKey(rng_.Between(kListedKeys / 2, kListedKeys)));
+  if (rng_.Percent(70)) range.set_limit(static_cast<int64_t>(rng_.Between(1, 4)));
+  range.set_count_only(rng_.Percent(25));
+  range.set_keys_only(rng_.Percent(25));
+  if (rng_.Percent(40)) {
+    range.set_revision(std::max<int64_t>(1, revision - static_cast<int64_t>(rng_.Below(30))));
+  }
+  return range;
+}
+
+void ListClients::List(Host* host) {
+  const etcdserverpb::RangeRequest range = ChooseRange(host->node.store().revision());
+  const uint64_t request = requests_->Expect([this, host, range](const Answer& answer) {
+    asked_.erase(answer.request);
+    TakeAnswer(*host, range, *answer.scan);
+  });
+  asked_[request] = {host, host->epoch};
+  world_->On(host, 0, [host, request, range, connection = rng_.Below(3)] {
+    host->node.scans().Add(request, connection, range);
+  });
+  if (rng_.Percent(10)) {
+    world_->On(host, rng_.Below(100 * kMillisecond),
+               [host, request] { host->node.scans().Cancel(request); });
+  }
+}
+
+void ListClients::TakeAnswer(const Host& host, const etcdserverpb::RangeRequest& range,
+                             const ScanResult& result) {
+  counts_.refused += result.was_refused;
+  counts_.cancelled += result.was_cancelled;
+  if (result.was_cancelled || !result.status.ok()) return;
+  if (world_->is_traced()) {
+    world_->Trace(fmt::format("{} counts {} keys for {{{}}}", host.node.name(),
+                              result.response.count(), range.ShortDebugString()));
+  }
+  if (const std::string wrong = CheckRange(*history_, range, result.response); !wrong.empty()) {
+    throw Violation(host.node.name() + ": " + wrong);
+  }
+  ++counts_.checked;
+  counts_.overtaken += result.was_overtaken;
+  counts_.begun_again += result.was_begun_again;
+}
+
+}  // namespace raftkv::sim
