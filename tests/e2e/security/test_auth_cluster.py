@@ -153,7 +153,8 @@ def test_a_restarted_member_lets_nobody_in_before_it_has_replayed_the_rights(mak
     alone = cluster.nodes[0].start()
     wait_until(lambda: alone.metric("raftkv_applied_index"), "it has replayed what it can")
     stranger = alone.client.with_metadata()
-    wait_until(lambda: outcome(stranger.invoke, "Maintenance/Status") in (OK, NOBODY), "it answers")
+    # Not Status: if the member has stored that authentication is on, it asks a leader before it refuses that.
+    wait_until(lambda: outcome(stranger.invoke, "Cluster/MemberList") == OK, "it answers")
     assert outcome(stranger.range, b"aa", serializable=True, timeout_s=1) != OK
     assert not any(member.peerURLs for member in stranger.invoke("Cluster/MemberList").members)
     for node in cluster.others(alone):
