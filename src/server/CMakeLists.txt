@@ -48,7 +48,7 @@ raftkv_library(raftkv_server
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
-    upkeep/token_use_sync.cc
+    upkeep/layout_migration.cc upkeep/token_use_sync.cc
     upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

@@ -61,6 +61,10 @@ void ApplyLoop::WhenCompacted(int64_t revision, std::function<void(bool compacte
   }
 }
 
+void ApplyLoop::MoveValues(size_t bytes) {
+  (void)mailbox_.Push(Move{bytes / options_.move_step_bytes});
+}
+
 void ApplyLoop::Stop() {
   mailbox_.Close();
   std::lock_guard lock(stop_mutex_);
@@ -73,9 +77,9 @@ void ApplyLoop::Run() {
   pthread_setname_np(pthread_self(), "apply");
   std::vector<Item> items;
   for (;;) {
-    // With a compaction under way the thread looks for work and does not wait for it.
-    const bool compacting = CompactionPending();
-    const bool open = compacting ? mailbox_.Drain(&items, Clock::now()) : mailbox_.Drain(&items);
+    // With a compaction or a move under way the thread looks for work and does not wait for it.
+    const bool is_busy = CompactionPending() || move_steps_ > 0;
+    const bool open = is_busy ? mailbox_.Drain(&items, Clock::now()) : mailbox_.Drain(&items);
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
         TakeBatch(std::move(*batch));
@@ -83,12 +87,17 @@ void ApplyLoop::Run() {
         compacted_waiters_.emplace(compacted->revision, std::move(compacted->done));
       } else if (auto* change = std::get_if<Switch>(&item)) {
         CarryOut(*change);
+      } else if (auto* move = std::get_if<Move>(&item)) {
+        move_steps_ = move->steps;
       }
     }
     ApplyPending();
     if (!open) break;
     // One step, however much there was to apply: compaction must not starve, nor hold up writes.
     if (CompactionPending()) store_->CompactStep(options_.compact_step_versions);
+    if (move_steps_ > 0) {
+      move_steps_ = store_->MoveValuesStep(options_.move_step_bytes) ? move_steps_ - 1 : 0;
+    }
     AnswerWaiters();
   }
   AnswerWaiters();

@@ -31,6 +31,8 @@ struct ApplyBatch {
 struct ApplyLoopOptions {
   // How many old versions one step removes, between batches and while idle.
   size_t compact_step_versions = 1000;
+  // How much one step reads when it moves large values.
+  size_t move_step_bytes = 256 << 10;
   // The most entries and bytes that are applied together, in one RocksDB batch, when several
   // batches were submitted.
   size_t batch_entries_max = 4096;
@@ -67,6 +69,10 @@ class ApplyLoop {
   // `revision` are gone (etcd's physical compaction). `compacted` is false if the loop stops first.
   void WhenCompacted(int64_t revision, std::function<void(bool compacted)> done);
 
+  // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. Replaces what is
+  // left of the last such call. Any thread.
+  void MoveValues(size_t bytes);
+
   // Applies what was submitted, then ends the thread. Callbacks that still wait are called with
   // false. Idempotent.
   void Stop();
@@ -91,7 +97,10 @@ class ApplyLoop {
     uint64_t staged_id = 0;
     Index index;
   };
-  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch>;
+  struct Move {
+    size_t steps = 0;
+  };
+  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, Move>;
 
   void Run();
   void TakeBatch(ApplyBatch batch);
@@ -118,6 +127,7 @@ class ApplyLoop {
   std::vector<bool> awaited_;  // by position in pending_
   std::vector<ApplyResult> results_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
+  size_t move_steps_ = 0;  // that may still be taken
 
   std::mutex stop_mutex_;  // held by callers of Stop
   std::thread thread_;     // last: it uses all of the above

@@ -350,9 +350,11 @@ void BatchApplier::Delete(const std::string& key) {
   RAFTKV_CHECK(status.ok(), status.ToString());
 }
 
-void BatchApplier::Finish() {
+void BatchApplier::Finish(bool may_keep_values_apart) {
   applied_.revision = writer_.begin_revision();
-  writer_.Finish();
+  if (writer_.Finish(may_keep_values_apart) && applied_.layout == ValueLayout::kInline) {
+    applied_.layout = ValueLayout::kMixed;
+  }
   sessions_->Flush(writer_.batch());
   leases_->Flush(writer_.batch());
   if (!Mutated(Mutation::kAppliedApart)) Put(AppliedKey(), EncodeAppliedRecord(applied_));

@@ -46,11 +46,12 @@ class BatchApplier {
   bool full() const { return writer_.overlay_bytes() + answer_bytes_ >= kBatchBytesMax; }
 
   // Adds what remains to the batch, including the applied record. Call this once, last.
-  void Finish();
+  void Finish(bool may_keep_values_apart);
 
   const AppliedRecord& applied() const { return applied_; }
   // Returns the versions that the batch has written.
   const Overlay& written() { return *writer_.overlay(); }
+  const ScanFindings& findings() { return writer_.view()->findings(); }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns what happened to leases, in order.

@@ -7,27 +7,16 @@
 #include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
-#include <rocksdb/snapshot.h>
 #include <rocksdb/write_batch.h>
 
 #include "common/check.h"
-#include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/mutation.h"
 #include "store/batch_applier.h"
 #include "store/engine/iterator.h"
-#include "store/mvcc/delete_count.h"
-#include "store/mvcc/live_hash.h"
-#include "store/mvcc/mvcc_view.h"
-#include "store/mvcc/range_read.h"
-#include "store/mvcc/take_view.h"
-#include "store/mvcc/txn.h"
-#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/tables/auth_reader.h"
-#include "store/tables/bounded_iterator.h"
-#include "store/tables/lease_reader.h"
-#include "store/validate.h"
+#include "store/tables/member_reader.h"
 
 namespace raftkv::store {
 namespace {
@@ -68,12 +57,6 @@ Status CheckAgainstData(Engine* engine, const FamilyHandle& kv, const AppliedRec
               ", but the newest change in the revision index is of " + std::to_string(newest)};
 }
 
-rocksdb::ReadOptions InMemoryOptions() {
-  rocksdb::ReadOptions options;
-  options.read_tier = rocksdb::kBlockCacheTier;
-  return options;
-}
-
 // Keeps the memory, unless that would hold on to what one large batch took.
 void ClearForReuse(rocksdb::WriteBatch* batch) {
   constexpr size_t kBytesKept = 4 << 20;
@@ -103,7 +86,8 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
     RAFTKV_RETURN_IF_ERROR(CheckAgainstData(engine, kv, contents.applied));
   }
   RAFTKV_ASSIGN_OR_RETURN(contents.cluster, ReadClusterState(engine->db(), kv));
-  RAFTKV_RETURN_IF_ERROR(ReadMembers(engine, kv).status());
+  RAFTKV_RETURN_IF_ERROR(ReadMembers(engine->db(), kv).status());
+  RAFTKV_ASSIGN_OR_RETURN(contents.may_keep_values_apart, MayKeepValuesApart(engine->db(), kv));
   RAFTKV_ASSIGN_OR_RETURN(contents.auth, ReadAuthState(engine->db(), kv));
   if (contents.auth.revision() != contents.applied.auth_revision) {
     return Status(Code::kCorruption, "kv: the applied record says auth revision " +
@@ -131,9 +115,12 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   sessions_.emplace(engine_->db(), kv);
   leases_.emplace(engine_->db(), kv);
   compactor_.emplace(engine_->db(), kv);
+  mover_.emplace(engine_->db(), kv);
   newest_ = std::make_shared<NewestVersions>(engine_->newest_versions_bytes());
   auto served = std::make_shared<Served>(std::move(kv), newest_, count_limits_, current_);
-  counts_ = &served->counts;
+  served->may_keep_values_apart = contents.may_keep_values_apart;
+  served->may_have_large_inline_values = current_.layout == ValueLayout::kMixed;
+  applying_ = served.get();
   PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
   PublishAlarms();
   std::lock_guard lock(mutex_);
@@ -212,7 +199,7 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
   } while (++next < entries.size() && !applier.full());
-  applier.Finish();
+  applier.Finish(applying_->may_keep_values_apart);
   const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
   if (changed_auth) PublishAuth(changed_auth);
   Write(&batch_);
@@ -225,8 +212,11 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const int64_t before = current_.revision;
   // Watches must read past a raise in the store, which tells them of the compaction.
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to;
+  const ValueLayout layout_before = current_.layout;
   current_ = applier.applied();
-  counts_->Follow(applier.written(), current_.revision);
+  applying_->counts.Follow(applier.written(), current_.revision);
+  NoteObstacles(applier.findings(), applying_);
+  UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
   if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
@@ -256,6 +246,56 @@ bool KvStore::CompactStep(size_t versions_max) {
   Write(&batch);
   Publish(current_, /*cluster_changed=*/false);
   return more;
+}
+
+// Looks for values to move when the last member has been upgraded, and when the first value is kept
+// apart. A store without large values is thus not searched at every start.
+void KvStore::UpdateLayout(ValueLayout before, bool members_changed) {
+  if (current_.layout != before) applying_->may_have_large_inline_values = true;
+  if (!members_changed || current_.layout != ValueLayout::kInline) return;
+  const StatusOr<bool> allowed = MayKeepValuesApart(engine_->db(), applying_->kv);
+  const bool may = NoteDamage(allowed.status()).ok() && *allowed;
+  if (applying_->may_keep_values_apart.exchange(may) == may) return;
+  mover_->Rewind();
+  if (may) applying_->may_have_large_inline_values = true;
+}
+
+void KvStore::NoteObstacles(const ScanFindings& findings, Served* served) const {
+  if (findings.removed_records != 0) removed_records_passed_ += findings.removed_records;
+  if (findings.has_large_inline_value) served->may_have_large_inline_values = true;
+}
+
+bool KvStore::has_values_to_move() const {
+  const std::shared_ptr<Served> served = Serve();
+  return served->may_have_large_inline_values && served->may_keep_values_apart &&
+         !served->moving_failed;
+}
+
+bool KvStore::MoveValuesStep(size_t bytes_max) {
+  if (!has_values_to_move()) return false;
+  rocksdb::WriteBatch batch;
+  AppliedRecord after = current_;
+  const uint64_t moved_before = mover_->moved_bytes();
+  // A scan that began before the last step may report values that have been moved since.
+  const StatusOr<bool> more = current_.layout == ValueLayout::kApart
+                                  ? StatusOr<bool>(false)
+                                  : mover_->Step(bytes_max, &after, &batch);
+  if (!NoteDamage(more.status()).ok()) {
+    LogError("can't move large values apart from their keys: {}", more.status().message());
+    applying_->moving_failed = true;
+    return false;
+  }
+  if (batch.Count() > 0 || after != current_) {
+    const rocksdb::Status status =
+        batch.Put(applying_->kv.get(), AppliedKey(), EncodeAppliedRecord(after));
+    RAFTKV_CHECK(status.ok(), status.ToString());
+    Write(&batch);
+    current_ = after;
+    Publish(current_, /*cluster_changed=*/false);
+  }
+  moved_value_bytes_ += mover_->moved_bytes() - moved_before;
+  if (!*more) applying_->may_have_large_inline_values = false;
+  return *more;
 }
 
 void KvStore::Write(rocksdb::WriteBatch* batch) {
@@ -319,144 +359,6 @@ std::shared_ptr<const AuthState> KvStore::auth() const {
   return auth_;
 }
 
-std::pair<MvccView, ReadBounds> KvStore::Take(
-    const std::function<MvccView(const FamilyHandle&)>& make) const {
-  const std::shared_ptr<Served> served = Serve();
-  StopCountingOnThisThread();
-  return TakeView(served->revision, served->compact_revision, [&] { return make(served->kv); });
-}
-
-StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRequest& request,
-                                                     const ReadLimits& limits) const {
-  const std::shared_ptr<Served> served = Serve();
-  StopCountingOnThisThread();
-  auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
-    return request.range_end().empty() ? MvccView::ForKey(engine_->db(), served->kv)
-                                       : MvccView::ForAll(engine_->db(), served->kv);
-  });
-  view.Supervise(&limits.may_go_on);
-  RangeShortcuts shortcuts{.skip_count = request.skip_count(), .page_bytes = limits.page_bytes};
-  if (!request.range_end().empty()) {
-    shortcuts.count = std::bind_front(&KvStore::Count, this, served.get(), &view);
-  }
-  etcdserverpb::RangeResponse response;
-  AnswerRoom room = AnswerRoom::ForRead(limits.answer_bytes_max);
-  RAFTKV_RETURN_IF_ERROR(
-      NoteDamage(ReadRange(&view, bounds, request, &room, &response, shortcuts)));
-  if (room.given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
-  return response;
-}
-
-StatusOr<int64_t> KvStore::Count(Served* served, MvccView* view, const KeyRange& range,
-                                 int64_t at) const {
-  const auto read_changes = [&](int64_t after,
-                                int64_t to) -> std::optional<std::vector<CountChange>> {
-    auto changes = ReadCountChanges(engine_->db(), served->kv, after, to, view);
-    // Check for a compaction after the read, for the reason that take_view.h gives.
-    if (!NoteDamage(changes.status()).ok() || after < served->compact_revision.load()) {
-      return std::nullopt;
-    }
-    return *std::move(changes);
-  };
-  return served->counts.Count(view, range, at, read_changes);
-}
-
-// Answers a get of a key's newest version, if the apply thread remembers which version that is.
-// This looks up one record, and needs no iterator that searches every level. Returns false if it
-// can't answer, for whatever reason; the caller then searches.
-//
-// The revision is read first: whatever was written up to it had been stored by then, so that what
-// is remembered is the newest version at that revision, unless it is newer still.
-bool KvStore::GetRemembered(const etcdserverpb::RangeRequest& request,
-                            etcdserverpb::RangeResponse* response) const {
-  if (request.revision() > 0) return false;
-  const std::shared_ptr<Served> served = Serve();
-  const ReadBounds bounds{.revision = served->revision.load()};
-  Revision mod;
-  bool tombstone = false;
-  if (!served->newest->FindRevision(request.key(), &mod, &tombstone)) return false;
-  if (mod.main > bounds.revision) return false;
-  if (tombstone) {
-    AnswerOneKey(nullptr, bounds, request, response);
-    return true;
-  }
-  rocksdb::PinnableSlice bytes;
-  const auto version =
-      ReadVersion(engine_->db(), InMemoryOptions(), served->kv, request.key(), mod, &bytes);
-  if (!version.ok() || !*version) return false;
-  AnswerOneKey(&**version, bounds, request, response);
-  return true;
-}
-
-std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
-    const etcdserverpb::RangeRequest& request) const {
-  RAFTKV_CHECK(request.range_end().empty(), "a range may take long");
-  StopCountingOnThisThread();
-  etcdserverpb::RangeResponse response;
-  if (GetRemembered(request, &response)) return response;
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForKeyInMemory(engine_->db(), kv); });
-  AnswerRoom room = AnswerRoom::ForRead();
-  const Status status = ReadRange(&view, bounds, request, &room, &response);
-  if (view.missed()) return std::nullopt;
-  if (!status.ok()) return NoteDamage(status);
-  return response;
-}
-
-StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::TxnRequest& request,
-                                                         const ReadLimits& limits) const {
-  RAFTKV_CHECK(IsReadOnly(request), "a transaction with writes was not proposed");
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
-  view.Supervise(&limits.may_go_on);
-  etcdserverpb::TxnResponse response;
-  Transaction transaction(&view, bounds, AnswerRoom::ForRead(limits.answer_bytes_max));
-  RAFTKV_RETURN_IF_ERROR(NoteDamage(transaction.Run(request, &response)));
-  if (transaction.room().given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
-  return response;
-}
-
-template <typename Request>
-Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on) const {
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForAll(engine_->db(), kv); });
-  view.Supervise(&may_go_on);
-  return NoteDamage(store::CheckDeletes(&view, bounds.revision, request));
-}
-
-template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&,
-                                      const MayGoOn&) const;
-template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&, const MayGoOn&) const;
-
-StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) const {
-  const std::shared_ptr<Served> served = Serve();
-  StopCountingOnThisThread();
-  // In this order, for the reasons that take_view.h gives.
-  const int64_t revision = served->revision.load();
-  rocksdb::ManagedSnapshot snapshot(engine_->db());
-  History history;
-  const int64_t compact_revision = served->compact_revision.load();
-  if (request.from < compact_revision) {
-    history.compacted = compact_revision;
-    return history;
-  }
-  auto changes = store::ReadHistory(engine_->db(), served->kv, snapshot.snapshot(), request,
-                                    std::max(revision, request.from - 1));
-  if (!changes.ok()) return NoteDamage(changes.status());
-  history.changes = *std::move(changes);
-  return history;
-}
-
-bool KvStore::UseVersionInMemory(std::string_view key, Revision revision,
-                                 const std::function<void(const KeyVersion*)>& use) const {
-  rocksdb::PinnableSlice bytes;
-  const auto version =
-      ReadVersion(engine_->db(), InMemoryOptions(), Serve()->kv, key, revision, &bytes);
-  if (!version.ok()) return false;
-  use(*version ? &**version : nullptr);
-  return true;
-}
-
 std::optional<Membership> KvStore::Configuration() const {
   std::lock_guard lock(mutex_);
   return published_cluster_.configuration;
@@ -473,42 +375,6 @@ std::vector<etcdserverpb::AlarmMember> KvStore::Alarms() const {
   return alarms;
 }
 
-StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });
-  RAFTKV_RETURN_IF_ERROR(CheckReadRevision(revision, bounds));
-  Hash hash;
-  hash.revision = revision > 0 ? revision : bounds.revision;
-  hash.compact_revision = bounds.compact_revision;
-  const StatusOr<uint32_t> keys = HashLiveKeys(&view, hash.revision, stop);
-  if (!keys.ok()) return NoteDamage(keys.status());
-  hash.hash = *keys;
-  RAFTKV_ASSIGN_OR_RETURN(const UnversionedHash leases,
-                          HashUnversioned(engine_->db(), Serve()->kv, stop));
-  hash.leases_hash = leases.hash;
-  hash.leases_index = leases.applied;
-  return hash;
-}
-
-StatusOr<std::optional<Lease>> KvStore::FindLease(int64_t id) const {
-  return ReadLease(engine_->db(), Serve()->kv, id);
-}
-
-StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_t max) const {
-  return ReadLeases(engine_->db(), Serve()->kv, after, max);
-}
-
-StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id) const {
-  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read,
-                          ReadLeaseKeys(engine_->db(), Serve()->kv, id, kReadAnswerBytesMax));
-  if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
-  return std::move(read.keys);
-}
-
-StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
-  return store::LeaseHasKeyOutside(engine_->db(), Serve()->kv, id, keys);
-}
-
 void KvStore::SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer) {
   lease_observer_ = std::move(observer);
 }
@@ -518,25 +384,7 @@ void KvStore::TellLeaseObserver(std::vector<LeaseEvent> events) const {
 }
 
 std::vector<etcdserverpb::Member> KvStore::Members() const {
-  return ReadMembers(engine_, Serve()->kv).value();
-}
-
-StatusOr<std::vector<etcdserverpb::Member>> KvStore::ReadMembers(Engine* engine,
-                                                                 const FamilyHandle& kv) {
-  const BoundedIterator it(engine->db(), kv.get(), std::string(1, kMemberKind + 1));
-  std::vector<etcdserverpb::Member> members;
-  for (it->Seek(std::string(1, kMemberKind)); it->Valid(); it->Next()) {
-    RAFTKV_ASSIGN_OR_RETURN(
-        const std::string_view bytes,
-        DecodeMemberRecord(it->key().ToStringView(), it->value().ToStringView()));
-    if (!members.emplace_back().ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return Status(Code::kCorruption, "kv: the record under key \"" +
-                                           Printable(it->key().ToStringView()) +
-                                           "\" holds no member");
-    }
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the members"));
-  return members;
+  return ReadMembers(engine_->db(), Serve()->kv).value();
 }
 
 }  // namespace raftkv::store

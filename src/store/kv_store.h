@@ -29,6 +29,7 @@
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/newest_versions.h"
 #include "store/mvcc/range_read.h"
+#include "store/mvcc/value_mover.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/lease.h"
@@ -42,11 +43,13 @@ namespace raftkv::store {
 struct ReadLimits {
   size_t answer_bytes_max = kReadAnswerBytesMax;
   MayGoOn may_go_on = nullptr;
-  size_t page_bytes = 0;  // see RangeShortcuts; only for Range
+  // These two are only for Range; see RangeShortcuts.
+  size_t page_bytes = 0;
+  EncodedKeys* encoded = nullptr;
 };
 
-// Reads are thread-safe and may run during Apply. Only the apply thread may call Apply and
-// CompactStep.
+// Reads are thread-safe and may run during Apply. Only the apply thread may call Apply,
+// CompactStep and MoveValuesStep.
 class KvStore {
  public:
   // Opens the store. Reads the applied record and checks it, also against the newest revision in
@@ -82,6 +85,16 @@ class KvStore {
   // read at the compact revision needs. Looks at up to `versions_max` changes of the revision
   // index. Returns true while more remain.
   bool CompactStep(size_t versions_max);
+
+  // Returns whether large values may lie inline and can be moved now (value_mover.h). Any thread.
+  bool has_values_to_move() const;
+  // Moves about `bytes_max` of them. Returns true while more remain. If it meets damage, it logs
+  // that, and moves no more until the next start.
+  bool MoveValuesStep(size_t bytes_max);
+  // Returns the size of the values that were moved since the start. Any thread.
+  uint64_t moved_value_bytes() const { return moved_value_bytes_.load(); }
+  // Returns how many removed records scans had to pass since the start. Any thread.
+  uint64_t removed_records_passed() const { return removed_records_passed_.load(); }
 
   // Makes the staged family `id` the state from now on (Engine::AdoptStagedKv). Its applied record
   // must be ahead of the current one. Reads in progress finish on the old state. Aborts if the new
@@ -214,6 +227,9 @@ class KvStore {
     KeyCounts counts;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
+    std::atomic<bool> may_keep_values_apart{false};
+    std::atomic<bool> may_have_large_inline_values{false};
+    std::atomic<bool> moving_failed{false};
   };
 
   // Holds what a column family contains besides the data.
@@ -221,17 +237,21 @@ class KvStore {
     AppliedRecord applied;
     ClusterState cluster;
     AuthState auth;
+    bool may_keep_values_apart = false;
   };
 
   KvStore(Engine* engine, const KeyCountLimits& counts, FamilyHandle kv, Contents contents);
 
   static StatusOr<Contents> ReadContents(Engine* engine, const FamilyHandle& kv);
-  static StatusOr<std::vector<etcdserverpb::Member>> ReadMembers(Engine* engine,
-                                                                 const FamilyHandle& kv);
   std::shared_ptr<Served> Serve() const;
   std::pair<MvccView, ReadBounds> Take(
       const std::function<MvccView(const FamilyHandle&)>& make) const;
-  StatusOr<int64_t> Count(Served* served, MvccView* view, const KeyRange& range, int64_t at) const;
+  // Calls `read` with a view for ranges, its bounds, and shortcuts that use the counts. Returns the
+  // Status that `read` returns.
+  template <typename Read>
+  Status ReadRanges(const MayGoOn& may_go_on, const Read& read) const;
+  void NoteObstacles(const ScanFindings& findings, Served* served) const;
+  void UpdateLayout(ValueLayout before, bool members_changed);
   bool GetRemembered(const etcdserverpb::RangeRequest& request,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
@@ -248,22 +268,25 @@ class KvStore {
   std::function<void()> auth_observer_;
   std::function<void()> cluster_observer_;
 
-  // Used by the apply thread only. sessions_, leases_, compactor_, newest_ and counts_ belong to one column
-  // family, and are made anew for another.
+  // Used by the apply thread only. Those from sessions_ to applying_ belong to one column family,
+  // and are made anew for another.
   AppliedRecord current_;
   rocksdb::WriteBatch batch_;  // kept, so that the next batch reuses its memory
   ClusterState cluster_;
   std::optional<SessionTable> sessions_;
   std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
+  std::optional<ValueMover> mover_;
   std::shared_ptr<NewestVersions> newest_;
-  KeyCounts* counts_ = nullptr;  // in served_
+  Served* applying_ = nullptr;   // served_, without the mutex
   std::vector<Change> changes_;  // the current batch's changes, for the observer
 
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
   mutable std::atomic<uint64_t> damaged_reads_{0};
+  mutable std::atomic<uint64_t> removed_records_passed_{0};
+  std::atomic<uint64_t> moved_value_bytes_{0};
 
   // What readers use. All of it is guarded by mutex_, and changes together when the state is
   // replaced.

@@ -52,9 +52,9 @@ TEST(Open, RefusesANewerFormat) {
   TestNode node;
   node.Put("a", "1");
   std::string bytes = node.RawContent().at(AppliedKey());
-  bytes[0] = 6;
+  bytes[0] = 7;
   node.WriteRaw(AppliedKey(), bytes);
-  EXPECT_THAT(node.TryRestart().message(), HasSubstr("format version 6"));
+  EXPECT_THAT(node.TryRestart().message(), HasSubstr("format version 7"));
 }
 
 TEST(Open, RefusesDataWithoutAnAppliedRecord) {

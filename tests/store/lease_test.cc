@@ -386,7 +386,7 @@ class LargeLeaseTest : public LeaseTest {
     LeaseApplier applier(&leases, &writer, &applied_, {.keys_max = 2});
     change(&applier);
     applied_.revision = writer.begin_revision();
-    writer.Finish();
+    writer.Finish(/*may_keep_apart=*/true);
     leases.Flush(&batch);
     rocksdb::WriteOptions options;
     options.disableWAL = true;

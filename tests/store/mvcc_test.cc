@@ -178,8 +178,8 @@ TEST(AppliedRecord, OtherThanDefaultSessionLimitsMakeItVersion2) {
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_EQ(DecodeAppliedRecord(bytes.substr(0, size)).status().code(), Code::kCorruption);
   }
-  bytes[0] = 6;
-  EXPECT_NE(DecodeAppliedRecord(bytes).status().message().find("format version 6"),
+  bytes[0] = 7;
+  EXPECT_NE(DecodeAppliedRecord(bytes).status().message().find("format version 7"),
             std::string::npos);
   std::string config = EncodeConfigRecord({});
   config[0] = 2;

@@ -42,6 +42,7 @@ std::string RandomRequests::Value() {
   if (rng_.Percent(10)) return "";
   std::string value = std::to_string(++values_);
   // Now and then large enough to fill blocks and cross a session's bound.
+  if (rng_.Percent(15)) value.resize(rng_.Between(500, 530), 'v');  // around kApartValueBytes
   if (rng_.Percent(2)) value.resize(rng_.Between(1'000, 40'000), 'v');
   return value;
 }

@@ -3,8 +3,13 @@
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 
+#include <cstdlib>
 #include <functional>
+#include <map>
+#include <random>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "store/mvcc/mvcc_view.h"
 #include "store/store_harness.h"
@@ -43,6 +48,16 @@ class ReadCostTest : public testing::Test {
     return node_.store().Range(request, {.may_go_on = count}).value();
   }
 
+  ScanWork WorkOf(const etcdserverpb::RangeRequest& request, int64_t expected_count) {
+    ScanWork done;
+    const auto note = [&done](const ScanWork& work) {
+      done = work;
+      return true;
+    };
+    EXPECT_EQ(node_.store().Range(request, {.may_go_on = note}).value().count(), expected_count);
+    return done;
+  }
+
   // Returns how many old, removed or hidden records RocksDB steps over for `read`.
   uint64_t RecordsSkippedBy(const std::function<void(MvccView*)>& read) {
     MvccView view = MvccView::ForAll(node_.engine().db(), node_.engine().kv());
@@ -56,7 +71,8 @@ class ReadCostTest : public testing::Test {
   int KeysIn(MvccView* view, const std::string& begin, const std::string& end) {
     int keys = 0;
     const auto count = [&keys](const KeyVersion&) { return ++keys > 0; };
-    EXPECT_TRUE(view->Scan(KeyRange::Of(begin, end), node_.store().revision(), count).ok());
+    EXPECT_TRUE(
+        view->Scan(KeyRange::Of(begin, end), node_.store().revision(), Values::kSkip, count).ok());
     return keys;
   }
 
@@ -131,6 +147,123 @@ TEST_F(ReadCostTest, RemovedKeysBehindARangeAreNotSteppedOver) {
     EXPECT_EQ(KeysIn(view, "c/", "c0"), 3) << "the bound of one read does not cut the next";
   };
   EXPECT_LT(RecordsSkippedBy(read), 50);
+}
+
+TEST_F(ReadCostTest, TheFirstPageAfterAStartReadsOnlyItsOwnValues) {
+  PutMany("p/", 500, std::string(6000, 'v'));
+  PutMany("p/", 100, std::string(6000, 'w'));
+  node_.Restart();
+  const ScanWork work = WorkOf(PageFrom("p/", 10), 500);
+  EXPECT_GE(work.bytes, 10 * 6000);
+  EXPECT_LT(work.bytes, 10 * 6000 + 500 * 20);
+}
+
+TEST_F(ReadCostTest, ASortedRangeReadsOnlyTheValuesThatItReturns) {
+  PutMany("p/", 100, std::string(6000, 'v'));
+  node_.Put(Numbered("p/", 7), std::string(7000, 'w'));
+  etcdserverpb::RangeRequest newest = PageFrom("p/", 1);
+  newest.set_sort_order(etcdserverpb::RangeRequest::DESCEND);
+  newest.set_sort_target(etcdserverpb::RangeRequest::MOD);
+  EXPECT_EQ(Read(newest).kvs(0).value(), std::string(7000, 'w'));
+  EXPECT_LT(WorkOf(newest, 100).bytes, 7000 + 100 * 20);
+}
+
+TEST_F(ReadCostTest, ACountInATransactionScansAlmostNothing) {
+  PutMany("p/", 5000);
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = PageFrom("p/", 1);
+  const auto count = [this](const ScanWork&) { return ++scanned_ > 0; };
+  for (const int most : {5010, 10}) {
+    scanned_ = 0;
+    const auto answer = node_.store().ReadOnlyTxn(txn, {.may_go_on = count}).value();
+    EXPECT_EQ(answer.responses(0).response_range().count(), 5000);
+    EXPECT_LT(scanned_, most);
+  }
+}
+
+TEST_F(ReadCostTest, DeletedKeysCostOnlyTheFirstListThatMeetsThem) {
+  PutMany("p/", 20'002);
+  node_.Delete(Numbered("p/", 1), Numbered("p/", 20'001));
+  // The tombstones of the compact revision stay. The next compaction leaves RocksDB's markers.
+  for (int compactions = 0; compactions < 2; ++compactions) {
+    node_.Put("z", "");
+    node_.Compact(node_.store().revision() - 1 + compactions);
+    node_.CompactAll(10'000);
+    node_.Restart();
+    EXPECT_GT(WorkOf(PageFrom("p/", 0), 2).keys, 19'000) << "they count as work";
+    EXPECT_LT(WorkOf(PageFrom("p/", 0), 2).keys, 800);
+  }
+  EXPECT_GT(node_.store().removed_records_passed(), 19'000);
+  node_.Put(Numbered("p/", 10'000), "back");
+  EXPECT_EQ(Read(PageFrom("p/", 0)).kvs(1).value(), "back");
+}
+
+TEST_F(ReadCostTest, AGetOfADeletedKeyDoesNotPassAllItsCompactedVersions) {
+  for (int version = 0; version < 3000; ++version) node_.Append(CommandType::kPut, PutOf("k", "v"));
+  node_.ApplyPending();
+  node_.Delete("k");
+  node_.Put("z", "");
+  CompactToNow();
+  const auto get = [&](MvccView* view) {
+    std::optional<KeyVersion> found;
+    EXPECT_TRUE(view->Get("k", node_.store().revision(), &found).ok());
+    EXPECT_FALSE(found);
+  };
+  EXPECT_LT(RecordsSkippedBy(get), 600);
+  node_.Restart();
+  node_.Put("k", "again");
+  EXPECT_EQ(node_.Get("k")->kvs(0).version(), 1);
+}
+
+TEST_F(ReadCostTest, JumpingOverDeletedKeysNeverMissesALiveOne) {
+  const char* const given = std::getenv("RAFTKV_SEED");
+  const uint64_t seed = given != nullptr ? std::strtoull(given, nullptr, 10) : 1;
+  SCOPED_TRACE("replay: RAFTKV_SEED=" + std::to_string(seed));
+  std::mt19937_64 random(seed);
+  const auto below = [&random](size_t bound) { return static_cast<int>(random() % bound); };
+  constexpr int kKeySpace = 4000;
+  std::set<int> live;
+  std::map<int64_t, std::set<int>> states;  // by revision
+  int jumps = 0;
+  for (int round = 0; round < 120; ++round) {
+    const int first = below(kKeySpace);
+    const int choice = round % 40 == 0 ? 0 : 1 + below(9);
+    if (choice == 0) {
+      PutMany("p/", kKeySpace);
+      for (int key = 0; key < kKeySpace; ++key) live.insert(key);
+    } else if (choice < 4) {
+      const int end = first + below(kKeySpace);
+      node_.Delete(Numbered("p/", first), Numbered("p/", end));
+      live.erase(live.lower_bound(first), live.lower_bound(end));
+    } else if (choice < 8) {
+      node_.Put(Numbered("p/", first), std::string(below(2) * 600, 'v'));
+      live.insert(first);
+    } else if (choice == 8) {
+      ASSERT_TRUE(node_.engine().FlushKv().ok());
+    } else {
+      states.erase(states.begin(), std::next(states.begin(), below(states.size())));
+      node_.Compact(states.begin()->first);
+      node_.CompactAll(10'000);
+    }
+    states[node_.store().revision()] = live;
+    for (int reads = 0; reads < 3; ++reads) {
+      const auto& [revision, keys] =
+          *std::prev(states.end(), 1 + (below(2) == 0 ? 0 : below(states.size())));
+      const int from = below(2) * below(kKeySpace);
+      etcdserverpb::RangeRequest request = PageFrom(Numbered("p/", from), 5);
+      request.set_revision(revision);
+      const std::vector<int> expected(keys.lower_bound(from), keys.end());
+      const etcdserverpb::RangeResponse page = Read(request);
+      ASSERT_EQ(page.count(), std::ssize(expected)) << "round " << round;
+      ASSERT_EQ(page.kvs_size(), std::min<int64_t>(5, std::ssize(expected)));
+      for (int i = 0; i < page.kvs_size(); ++i) {
+        ASSERT_EQ(page.kvs(i).key(), Numbered("p/", expected[i]));
+      }
+      const int passed = (expected.size() > 5 ? expected[5] : kKeySpace) - from;
+      if (passed > 2000 && WorkOf(request, page.count()).keys < 1500) ++jumps;
+    }
+  }
+  EXPECT_GT(jumps, given != nullptr ? -1 : 5);
 }
 
 }  // namespace

@@ -28,6 +28,12 @@ void Fill(TestNode* node, int puts = 60) {
   }
   node->Append(CommandType::kDeleteRange, DeleteOf("key7"));
   node->ApplyPending();
+  node->store().MoveValuesStep(1 << 20);  // finds that all values are apart
+}
+
+AppliedRecord AsInASnapshot(AppliedRecord applied) {
+  applied.layout = ValueLayout::kInline;
+  return applied;
 }
 
 TEST(Snapshot, CarriesTheStateAsItIs) {
@@ -56,7 +62,7 @@ TEST(Snapshot, IsOfItsAppliedPositionWhateverIsWrittenMeanwhile) {
   from.Put("later", "x");
   auto source = SnapshotSource::Open(std::move(checkpoint), {}, kId);
   ASSERT_TRUE(source.ok());
-  EXPECT_EQ((*source)->header().applied, applied);
+  EXPECT_EQ((*source)->header().applied, AsInASnapshot(applied));
   std::vector<std::string> chunks;
   for (std::string chunk; *(*source)->Next(&chunk);) {
     chunks.push_back(chunk);
@@ -194,9 +200,9 @@ TEST_F(SnapshotFile, TellsWhatItHolds) {
   const auto info = ReadSnapshotFile(path_, nullptr);
   ASSERT_TRUE(info.ok()) << info.status().ToString();
   EXPECT_EQ(info->keys, 39u);
-  EXPECT_EQ(info->records, node.RawContent().size());
+  EXPECT_EQ(info->records, node.RawContent().size() - node.CountKind(kValueKind));
   EXPECT_EQ(info->bytes, bytes_.size());
-  EXPECT_EQ(info->header.applied, node.store().applied());
+  EXPECT_EQ(info->header.applied, AsInASnapshot(node.store().applied()));
 }
 
 TEST_F(SnapshotFile, AnyFlippedByteAndAnyCutIsFound) {

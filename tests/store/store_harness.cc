@@ -217,6 +217,7 @@ std::map<std::string, std::string> TestNode::LogicalContent() {
   StatusOr<AppliedRecord> record = DecodeAppliedRecord(it->second);
   RAFTKV_CHECK(record.ok(), record.status().ToString());
   record->compacted_to = 0;
+  record->layout = ValueLayout::kInline;
   it->second = EncodeAppliedRecord(*record);
   return content;
 }

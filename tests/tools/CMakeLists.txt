@@ -25,6 +25,7 @@ raftkv_test(tools_dump_test
     dump/dump_summary_test.cc
     dump/dump_users.cc
     dump/dump_users_test.cc
+    dump/dump_values_test.cc
     dump/dump_verify_details_test.cc
     dump/dump_verify_test.cc
     dump/dump_wal_test.cc

@@ -49,6 +49,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       defragmenter_(member->engine(), member->state(),
                     {options.defrag_rate_bytes, options.free_space_reserve_bytes},
                     HooksForDefragmenter()),
+      migration_(HooksForMigration()),
       replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),
       auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
@@ -90,6 +91,7 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time now) { replica_check_.Step(now); });
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
   periodic_.Add([this](Time now) { defragmenter_.Step(now); });
+  periodic_.Add([this](Time) { migration_.Step(); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
   }
@@ -110,6 +112,16 @@ DefragmenterHooks Housekeeping::HooksForDefragmenter() {
   hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
   hooks.disk_is_full = [this] { return space_.level() == DiskSpace::kFull; };
   hooks.on_rewritten = [this] { upkeep_.Tidy(); };
+  return hooks;
+}
+
+LayoutMigrationHooks Housekeeping::HooksForMigration() {
+  LayoutMigrationHooks hooks;
+  hooks.has_values_to_move = [this] { return member_->state()->has_values_to_move(); };
+  hooks.moved_bytes = [this] { return member_->state()->moved_value_bytes(); };
+  hooks.has_plenty_of_space = [this] { return space_.level() == DiskSpace::kPlenty; };
+  hooks.move = [this](size_t bytes) { member_->apply_loop().MoveValues(bytes); };
+  hooks.free_old_copies = [this] { defragmenter_.RunSoon(); };
   return hooks;
 }
 

@@ -14,6 +14,7 @@
 #include "server/node/member.h"
 #include "server/upkeep/auto_compactor.h"
 #include "server/upkeep/defragmenter.h"
+#include "server/upkeep/layout_migration.h"
 #include "server/upkeep/periodic_jobs.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
@@ -48,6 +49,7 @@ class Housekeeping {
  private:
   SpaceWatchHooks HooksForSpace();
   DefragmenterHooks HooksForDefragmenter();
+  LayoutMigrationHooks HooksForMigration();
   ReplicaCheckHooks HooksForReplicaCheck();
   AutoCompactorHooks HooksForAutoCompactor();
   SessionLimitsHooks HooksForSessionLimits();
@@ -65,6 +67,7 @@ class Housekeeping {
   SpaceWatch space_;
   Upkeep upkeep_;
   Defragmenter defragmenter_;
+  LayoutMigration migration_;
   ReplicaCheck replica_check_;
   AutoCompactor auto_compactor_;
   std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing

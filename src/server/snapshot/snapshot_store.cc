@@ -4,6 +4,7 @@
 
 #include "common/random_id.h"
 #include "store/files/engine_files.h"
+#include "store/mvcc/value_mover.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
 #include "wal/log_store.h"
@@ -35,7 +36,11 @@ class Source : public ChunkSource {
 class Sink : public ChunkSink {
  public:
   Sink(store::Engine* engine, const std::string& directory, uint64_t id)
-      : engine_(engine), sink_(directory, id) {}
+      : engine_(engine), sink_(directory, id) {
+    // A snapshot may be what repairs this member, so damage does not stop it.
+    const StatusOr<bool> may = store::MayKeepValuesApart(engine->db(), engine->kv());
+    if (may.ok() && !*may) sink_.KeepValuesInline();
+  }
 
   Status Add(std::string_view chunk) override {
     const bool first = sink_.next_chunk() == 0;

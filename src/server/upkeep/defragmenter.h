@@ -50,6 +50,8 @@ class Defragmenter {
 
   // Starts an automatic run if one is due. Does not wait for it.
   void Step(Clock::time_point now);
+  // Makes an automatic run due. Only for the thread that calls Step.
+  void RunSoon() { due_ = Clock::time_point::min(); }
 
   // Stops all running work, even in the middle of a key range. Idempotent.
   void Stop();
@@ -103,6 +105,9 @@ class Defragmenter {
   Clock::time_point began_;         // of the last automatic run
   Clock::time_point rest_until_;    // no automatic run begins before then
   Clock::time_point next_plan_;
+  // KvStore::removed_records_passed() after the last automatic run, and at the last plan.
+  uint64_t passed_before_ = 0;
+  uint64_t passed_when_planned_ = 0;
 };
 
 }  // namespace raftkv::server

@@ -1,11 +1,17 @@
 #include "server/upkeep/reclaim_plan.h"
 
+#include <algorithm>
+
 namespace raftkv::server {
+namespace {
+
+constexpr uint64_t kMergedBytesPerMs = 32 << 10;
+
+}  // namespace
 
 std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& size,
                                                       bool disk_is_full) {
   constexpr uint64_t kBytesWorthIt = 4 << 20;
-  constexpr uint64_t kMergedBytesPerMs = 32 << 10;
   constexpr uint64_t kWaitFactor = 100;
   constexpr std::chrono::milliseconds kAtOnce(0);
   if (size.deletions == 0 && size.blob_garbage_bytes == 0) return std::nullopt;
@@ -19,6 +25,13 @@ std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& si
   // A few deletions may hide most of the large values, and the merge that shows it is cheap.
   if (size.blob_bytes >= size.table_bytes) return kAtOnce;
   return std::chrono::milliseconds(kWaitFactor * size.table_bytes / kMergedBytesPerMs);
+}
+
+bool ScansAreWorthAMerge(const store::StateSize& size, uint64_t records_passed) {
+  constexpr uint64_t kRecordsPassedPerMs = 5000;
+  constexpr uint64_t kMergeMsMin = 10;
+  return records_passed / kRecordsPassedPerMs >=
+         std::max(kMergeMsMin, size.table_bytes / kMergedBytesPerMs);
 }
 
 }  // namespace raftkv::server

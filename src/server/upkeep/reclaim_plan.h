@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
 
 #include "store/engine/state_size.h"
@@ -19,5 +20,9 @@ inline constexpr double kThoroughGarbageShare = 0.02;
 // hundred times as long as the merge would take, so that it costs next to nothing.
 std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& size,
                                                       bool disk_is_full);
+
+// Returns whether scans have spent as long on passing removed records as a merge would take to drop
+// them. So whatever the pattern of deletes, they cost at most about twice what they must.
+bool ScansAreWorthAMerge(const store::StateSize& size, uint64_t records_passed);
 
 }  // namespace raftkv::server

@@ -9,7 +9,8 @@ namespace {
 
 class KvPrefixTransform : public rocksdb::SliceTransform {
  public:
-  // The name is stored with each filter: a change of what is extracted needs a new one.
+  // The name is stored with each filter: a change of what is extracted needs a new one. A new
+  // kind of record needs none, because older tables have no such records.
   const char* Name() const override { return "raftkv.KvPrefix.1"; }
 
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override {
@@ -23,7 +24,7 @@ class KvPrefixTransform : public rocksdb::SliceTransform {
   static size_t PrefixSize(const rocksdb::Slice& key) {
     if (key.empty()) return 0;
     if (key[0] == kSessionKind) return key.size();
-    if (key[0] != kDataKind) return 0;
+    if (key[0] != kDataKind && key[0] != kValueKind) return 0;
     // The escaped user key ends with 00 01; a zero byte within it is 00 FF.
     for (size_t from = 1; from + 1 < key.size();) {
       const void* zero = std::memchr(key.data() + from, '\0', key.size() - 1 - from);
@@ -40,7 +41,7 @@ class KvInsertHintTransform : public rocksdb::SliceTransform {
   const char* Name() const override { return "raftkv.KvInsertHint.2"; }
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return {key.data(), 1}; }
   bool InDomain(const rocksdb::Slice& key) const override {
-    return !key.empty() && (key[0] == kRevisionKind || key[0] == kDataKind);
+    return !key.empty() && (key[0] == kRevisionKind || key[0] == kDataKind || key[0] == kValueKind);
   }
 };
 

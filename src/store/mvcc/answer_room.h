@@ -28,6 +28,8 @@ inline constexpr size_t kWriteAnswerBytesMax = 64 << 20;
 // member builds that answer, and only once, but a client that gets no answer asks the next member.
 // An answer is in memory twice while it is sent, and gRPC can't send more than 2 GiB.
 inline constexpr size_t kReadAnswerBytesMax = 512 << 20;
+// The same for a range whose keys are encoded at once (encoded_keys.h), and so in memory only once.
+inline constexpr size_t kEncodedAnswerBytesMax = size_t{2000} << 20;
 
 // Tracks the memory budget of one request's answer.
 class AnswerRoom {
@@ -69,7 +71,7 @@ class AnswerRoom {
 // overhead.
 inline constexpr size_t kAnswerKeyBytes = 192;
 inline size_t AnswerBytes(const KeyVersion& version) {
-  return kAnswerKeyBytes + version.key.size() + version.value.size();
+  return kAnswerKeyBytes + version.key.size() + version.value_bytes();
 }
 inline size_t AnswerBytes(const mvccpb::KeyValue& kv) {
   return kAnswerKeyBytes + kv.key().size() + kv.value().size();

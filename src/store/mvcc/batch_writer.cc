@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "store/records/value_record.h"
 
 namespace raftkv::store {
 
@@ -26,14 +27,21 @@ void BatchWriter::End() {
 
 // In the order of their keys, as the memtable is: it then starts each search at the place it found
 // last (kv_prefix.h).
-void BatchWriter::Finish() {
+bool BatchWriter::Finish(bool may_keep_apart) {
+  bool has_apart = false;
+  const auto add = [&](const KeyVersion& version) {
+    const bool is_apart = may_keep_apart && version.value.size() >= kApartValueBytes;
+    has_apart = has_apart || is_apart;
+    AddToBatch(version, is_apart);
+  };
   for (const auto& [key, versions] : overlay_.versions()) {
     data_key_.clear();
     AppendDataPrefix(&data_key_, key);
-    for (const KeyVersion& version : versions.older) AddToBatch(version);
-    AddToBatch(versions.newest);
+    for (const KeyVersion& version : versions.older) add(version);
+    add(versions.newest);
     newest_->Store(versions.newest);
   }
+  return has_apart;
 }
 
 void BatchWriter::Put(std::string_view key, std::string_view value, int64_t lease,
@@ -73,7 +81,7 @@ void BatchWriter::Write(const KeyVersion& version, Revision previous) {
 }
 
 // `data_key_` begins with the key's prefix.
-void BatchWriter::AddToBatch(const KeyVersion& version) {
+void BatchWriter::AddToBatch(const KeyVersion& version, bool is_apart) {
   const size_t prefix_bytes = data_key_.size();
   AppendInvertedRevision(&data_key_, version.mod);
   const DataRecord data{version.tombstone, version.create_revision, version.version, version.lease,
@@ -81,8 +89,14 @@ void BatchWriter::AddToBatch(const KeyVersion& version) {
   const std::string_view value = EncodeDataRecordHead(data_key_, version.mod.main, data, &record_);
   const rocksdb::Slice key(data_key_);
   const rocksdb::Slice parts[] = {record_, value};
-  const rocksdb::Status status =
+  if (is_apart) data_key_.front() = kValueKind;
+  rocksdb::Status status =
       batch_->Put(kv_.get(), rocksdb::SliceParts(&key, 1), rocksdb::SliceParts(parts, 2));
+  if (is_apart && status.ok()) {
+    data_key_.front() = kDataKind;
+    EncodeStub(data_key_, data, &record_);
+    status = batch_->Put(kv_.get(), data_key_, record_);
+  }
   RAFTKV_CHECK(status.ok(), status.ToString());
   data_key_.resize(prefix_bytes);
 }

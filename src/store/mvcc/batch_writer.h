@@ -50,8 +50,9 @@ class BatchWriter {
   // between revisions.
   void SkipTo(int64_t revision) { revision_ = revision; }
 
-  // Adds the versions to the batch. Call this once, last, before the batch is written.
-  void Finish();
+  // Adds the versions to the batch. Call this once, last, before the batch is written. Returns
+  // whether a value was kept apart, which happens only if `may_keep_apart`.
+  bool Finish(bool may_keep_apart);
 
   MvccView* view() { return &view_; }
   Overlay* overlay() { return &overlay_; }
@@ -63,7 +64,7 @@ class BatchWriter {
 
  private:
   void Write(const KeyVersion& version, Revision previous);
-  void AddToBatch(const KeyVersion& version);
+  void AddToBatch(const KeyVersion& version, bool is_apart);
 
   FamilyHandle kv_;
   NewestVersions* newest_;

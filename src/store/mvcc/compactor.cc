@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
@@ -27,9 +28,11 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
     }
     RAFTKV_CHECK(status.ok(), status.ToString());
     if (revision.main > applied->compacted_to && !record.previous.none()) {
-      Remove(record.user_key, record.previous, batch);
+      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline, batch);
     }
-    if (record.tombstone && revision.main < target_) Remove(record.user_key, revision, batch);
+    if (record.tombstone && revision.main < target_) {
+      Remove(record.user_key, revision, /*may_be_apart=*/false, batch);
+    }
     next_ = revision.sub < UINT32_MAX ? Revision{revision.main, revision.sub + 1}
                                       : Revision{revision.main + 1, 0};
   }
@@ -44,10 +47,24 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
   return false;
 }
 
-void Compactor::Remove(std::string_view user_key, Revision revision, rocksdb::WriteBatch* batch) {
-  rocksdb::Status status = batch->Delete(kv_.get(), DataKey(user_key, revision));
+void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart,
+                       rocksdb::WriteBatch* batch) {
+  const std::string data_key = DataKey(user_key, revision);
+  rocksdb::Status status = batch->Delete(kv_.get(), data_key);
   if (status.ok()) status = batch->Delete(kv_.get(), RevisionKey(revision));
+  if (status.ok() && may_be_apart) {
+    const std::string value_key = ValueKeyOf(data_key);
+    if (MayExist(value_key)) status = batch->Delete(kv_.get(), value_key);
+  }
   RAFTKV_CHECK(status.ok(), status.ToString());
+}
+
+// Asks only what is in memory. For a key with small values, that is usually the Bloom filters.
+bool Compactor::MayExist(const std::string& key) const {
+  rocksdb::ReadOptions options;
+  options.read_tier = rocksdb::kBlockCacheTier;
+  rocksdb::PinnableSlice unused;
+  return !db_->Get(options, kv_.get(), key, &unused).IsNotFound();
 }
 
 }  // namespace raftkv::store

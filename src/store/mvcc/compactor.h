@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <utility>
 
 #include <rocksdb/db.h>
@@ -19,7 +20,7 @@ namespace raftkv::store {
 // The compactor walks through the revision index, from where it last stopped up to the compact
 // revision. A change at or below the compact revision makes the version that it replaced
 // unreachable, because every read is at the compact revision or above, where the change hides that
-// version. The index names the version that was replaced, so nothing else is read.
+// version. The index names the version that was replaced, so nothing else is read from disk.
 //
 // A tombstone below the compact revision is removed together with its own index entry. It has
 // nothing older left to hide: the version that it replaced is removed in the same batch, and older
@@ -40,7 +41,9 @@ class Compactor {
   bool Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteBatch* batch);
 
  private:
-  void Remove(std::string_view user_key, Revision revision, rocksdb::WriteBatch* batch);
+  void Remove(std::string_view user_key, Revision revision, bool may_be_apart,
+              rocksdb::WriteBatch* batch);
+  bool MayExist(const std::string& key) const;
 
   rocksdb::DB* db_;
   FamilyHandle kv_;

@@ -27,7 +27,7 @@ class Counter {
     if (!DeletesRanges(request)) return Status::Ok();
     bool too_many = false;
     RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()), at_,
-                                       [&](const KeyVersion& version) {
+                                       Values::kSkip, [&](const KeyVersion& version) {
                                          ++deleted->keys;
                                          deleted->key_bytes += version.key.size();
                                          too_many = deleted->keys > limits_.keys_max ||

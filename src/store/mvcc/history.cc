@@ -7,25 +7,51 @@
 
 #include "common/mutation.h"
 #include "store/files/rocksdb_status.h"
+#include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
+namespace {
+
+// Returns whether there is a record under `key`.
+StatusOr<bool> GetRecord(rocksdb::DB* db, const rocksdb::ReadOptions& options,
+                         const FamilyHandle& kv, const std::string& key,
+                         rocksdb::PinnableSlice* bytes) {
+  bytes->Reset();  // a database that is open only for reading does not do that itself
+  const rocksdb::Status status = db->Get(options, kv.get(), key, bytes);
+  if (status.IsNotFound()) return false;
+  // RocksDB says OK and gives nothing when the table that may have it is not open.
+  if (status.IsIncomplete() || (status.ok() && bytes->empty())) {
+    return Status(Code::kUnavailable, "the version is not in memory");
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a version"));
+  return true;
+}
+
+}  // namespace
 
 StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                                 const rocksdb::ReadOptions& options,
                                                 const FamilyHandle& kv, std::string_view key,
                                                 Revision revision, rocksdb::PinnableSlice* bytes) {
   const std::string data_key = DataKey(key, revision);
-  bytes->Reset();  // a database that is open only for reading does not do that itself
-  const rocksdb::Status status = db->Get(options, kv.get(), data_key, bytes);
-  if (status.IsNotFound()) return std::optional<KeyVersion>();
-  // RocksDB says OK and gives nothing when the table that may have it is not open.
-  if (status.IsIncomplete() || (status.ok() && bytes->empty())) {
-    return Status(Code::kUnavailable, "the version is not in memory");
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a version"));
+  RAFTKV_ASSIGN_OR_RETURN(bool exists, GetRecord(db, options, kv, data_key, bytes));
+  if (!exists) return std::optional<KeyVersion>();
   DataRecord record;
-  RAFTKV_RETURN_IF_ERROR(DecodeDataRecord(data_key, bytes->ToStringView(), &record));
+  size_t apart_bytes = 0;
+  RAFTKV_RETURN_IF_ERROR(
+      DecodeVersionOrStub(data_key, bytes->ToStringView(), &record, &apart_bytes));
+  if (apart_bytes != 0) {
+    RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, ValueKeyOf(data_key), bytes));
+    if (!exists) {
+      // A compaction may have removed both records since the first was read.
+      RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, data_key, bytes));
+      if (exists) return ErrValueMissing(data_key);
+      return std::optional<KeyVersion>();
+    }
+    RAFTKV_ASSIGN_OR_RETURN(record.value,
+                            DecodeApartValue(data_key, bytes->ToStringView(), apart_bytes));
+  }
   return std::optional<KeyVersion>({.key = key,
                                     .mod = revision,
                                     .tombstone = record.tombstone,

@@ -38,6 +38,12 @@ std::vector<CountChange> CountChangesOf(const Overlay& batch) {
 
 }  // namespace
 
+std::optional<int64_t> KeyCounts::KeysAt(const Span& span, int64_t at) {
+  const auto later = std::ranges::upper_bound(span.history, at, {}, &Step::revision);
+  if (later == span.history.begin()) return std::nullopt;
+  return std::prev(later)->keys;
+}
+
 size_t KeyCounts::BytesOf(const Spans::value_type& span) {
   constexpr size_t kNodeBytes = 160;
   return kNodeBytes + span.first.size() + span.second.end.size() +
@@ -79,11 +85,29 @@ StatusOr<int64_t> KeyCounts::Count(MvccView* view, const KeyRange& range, int64_
     // A short gap at an edge of the range is not kept, because the next page has another edge.
     if (gap.is_between_spans || scanned.size() > 2) worth_keeping.merge(scanned);
   }
-  // Trust only the changes that this process has applied. The older ones of a salvaged state may be
-  // incomplete, and would make all later counts wrong.
-  if (!worth_keeping.empty() && at >= first_revision_)
-    Learn(std::move(worth_keeping), at, read_changes);
+  Learn(std::move(worth_keeping), at, read_changes);
   return count;
+}
+
+void KeyCounts::LearnEmptyRanges(const ScanFindings& findings, const ReadChanges& read_changes) {
+  Spans spans;
+  for (const auto& [begin, end] : findings.empty_ranges) {
+    spans.emplace_hint(spans.end(), begin, Span{end, {{findings.empty_at, 0}}});
+  }
+  Learn(std::move(spans), findings.empty_at, read_changes);
+}
+
+bool KeyCounts::SkipEmptySpans(int64_t at, std::string* key) const {
+  bool has_moved = false;
+  std::lock_guard lock(mutex_);
+  for (auto it = FirstSpanFrom(spans_, *key);
+       it != spans_.end() && it->first <= *key && !it->second.end.empty() &&
+       KeysAt(it->second, at) == 0;
+       ++it) {
+    *key = it->second.end;
+    has_moved = true;
+  }
+  return has_moved;
 }
 
 // Returns the keys of the spans that can stand for their part of the range, and lists the rest.
@@ -96,13 +120,12 @@ int64_t KeyCounts::AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap
   for (auto it = FirstSpanFrom(spans_, range.key);
        it != spans_.end() && IsBeforeEnd(it->first, end); ++it) {
     const auto& [begin, span] = *it;
-    const auto later = std::ranges::upper_bound(span.history, at, {}, &Step::revision);
-    if (later == span.history.begin()) continue;  // its history does not reach back so far
-    const int64_t keys = std::prev(later)->keys;
+    const std::optional<int64_t> keys = KeysAt(span, at);
+    if (!keys) continue;
     // Nothing says which of its keys are in the range, unless it has none.
-    if (keys != 0 && (begin < range.key || !EndsBy(span.end, end))) continue;
+    if (*keys != 0 && (begin < range.key || !EndsBy(span.end, end))) continue;
     if (counted_to < begin) gaps->push_back({std::string(counted_to), begin, has_used_span});
-    count += keys;
+    count += *keys;
     if (EndsBy(end, span.end)) return count;
     counted_to = span.end;
     has_used_span = true;
@@ -136,7 +159,7 @@ StatusOr<KeyCounts::Spans> KeyCounts::Scan(MvccView* view, const Gap& gap, int64
     return true;
   };
   const KeyRange range{.key = gap.begin, .end = gap.end, .unbounded = gap.end.empty()};
-  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, add));
+  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, Values::kSkip, add));
   return spans;
 }
 
@@ -153,6 +176,9 @@ void KeyCounts::JoinPairs(Spans* spans) {
 // Brings spans from revision `at` up to date, and adds them. The apply thread must not wait while the
 // older changes are read from disk, so it notes the newer ones in a journal meanwhile.
 void KeyCounts::Learn(Spans scanned, int64_t at, const ReadChanges& read_changes) {
+  // Trust only the changes that this process has applied. The older ones of a salvaged state may be
+  // incomplete, and would make all later counts wrong.
+  if (scanned.empty() || at < first_revision_) return;
   std::unique_lock lock(mutex_);
   const auto journal = journals_.emplace(journals_.end());
   const int64_t journal_after = revision_;

@@ -4,7 +4,7 @@
 // make a list in pages quadratic. So a count remembers what it has scanned, as spans: ranges of a few
 // hundred keys, each with its number of live keys from some revision on. Only creating and deleting
 // a key changes that number, and the apply thread reports both. A later count adds up the spans, and
-// scans only what they don't cover.
+// scans only what they don't cover. A span without keys also lets scans jump over what was deleted.
 //
 // The spans are only in memory, and forgetting them costs only time. Commands never use them, so a
 // fault here can't make members differ.
@@ -63,6 +63,11 @@ class KeyCounts {
   StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
                           const ReadChanges& read_changes);
 
+  // Remembers the ranges that scans have found empty. `findings.empty_at` must not be compacted.
+  void LearnEmptyRanges(const ScanFindings& findings, const ReadChanges& read_changes);
+  // Moves `key` ahead over the spans that have no key at revision `at`. Returns whether it did.
+  bool SkipEmptySpans(int64_t at, std::string* key) const;
+
   // Returns about how much memory the spans take.
   size_t bytes() const;
 
@@ -84,6 +89,8 @@ class KeyCounts {
     bool is_between_spans = false;
   };
 
+  // Returns nothing if the span's history does not reach back so far.
+  static std::optional<int64_t> KeysAt(const Span& span, int64_t at);
   static size_t BytesOf(const Spans::value_type& span);
   // Returns how many bytes the spans have grown by.
   static size_t Record(const CountChange& change, Spans* spans);

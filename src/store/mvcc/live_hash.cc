@@ -16,7 +16,7 @@ StatusOr<uint32_t> HashLiveKeys(MvccView* view, int64_t at, const std::function<
   std::string fields;  // scratch
   KeyRange all;
   all.unbounded = true;
-  RAFTKV_RETURN_IF_ERROR(view->Scan(all, at, [&](const KeyVersion& version) {
+  RAFTKV_RETURN_IF_ERROR(view->Scan(all, at, Values::kLoad, [&](const KeyVersion& version) {
     if (!stopped && ++keys % kKeysBetweenStops == 0 && stop) stopped = stop();
     if (stopped) return false;
     fields.clear();

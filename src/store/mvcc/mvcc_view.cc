@@ -5,8 +5,9 @@
 
 #include "common/check.h"
 #include "store/engine/engine.h"
-#include "store/engine/engine_options.h"
 #include "store/engine/iterator.h"
+#include "store/mvcc/key_cursor.h"
+#include "store/records/value_record.h"
 
 namespace raftkv::store {
 namespace {
@@ -30,40 +31,6 @@ rocksdb::ReadOptions InMemoryPointOptions() {
   return options;
 }
 
-// A scan crosses prefixes, which only total order gets right.
-rocksdb::ReadOptions ScanOptions() {
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-#if ROCKSDB_MAJOR >= 9
-  // This would plan reads by the upper bound, which changes between seeks.
-  options.auto_readahead_size = false;
-#endif
-  return options;
-}
-
-// Decodes the record at `it`, which must be at a data key. The key of `out` is not set.
-Status DecodeAt(const rocksdb::Iterator& it, const Revision& revision, KeyVersion* out) {
-  DataRecord record;
-  RAFTKV_RETURN_IF_ERROR(
-      DecodeDataRecord(it.key().ToStringView(), it.value().ToStringView(), &record));
-  out->mod = revision;
-  out->tombstone = record.tombstone;
-  out->create_revision = record.create_revision;
-  out->version = record.version;
-  out->lease = record.lease;
-  out->value = record.value;
-  return Status::Ok();
-}
-
-// Returns the exclusive upper bound of `range` among the data keys.
-std::string DataUpperBound(const KeyRange& range) {
-  if (range.unbounded) return std::string(1, kDataKind + 1);
-  std::string bound = DataPrefix(range.single ? range.key : range.end);
-  // Prefixes end with 01, and no key continues one: 02 is behind every version of the key.
-  if (range.single) bound.back() = '\x02';
-  return bound;
-}
-
 }  // namespace
 
 KeyRange KeyRange::Of(std::string_view key, std::string_view range_end) {
@@ -85,16 +52,16 @@ MvccView MvccView::ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv) {
   return view;
 }
 
-MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv) {
+MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv, const KeyCounts* counts) {
   MvccView view(db, std::move(kv));
-  view.ScanIterator();
+  view.counts_ = counts;
+  view.snapshot_ = std::make_unique<rocksdb::ManagedSnapshot>(db);
   return view;
 }
 
 MvccView MvccView::ForBulk(rocksdb::DB* db, FamilyHandle kv) {
-  MvccView view(db, std::move(kv));
+  MvccView view = ForAll(db, std::move(kv));
   view.bulk_ = true;
-  view.ScanIterator();
   return view;
 }
 
@@ -103,30 +70,50 @@ MvccView MvccView::ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* ove
   return MvccView(db, std::move(kv), overlay, newest);
 }
 
+// A scan crosses prefixes, which only total order gets right.
+rocksdb::ReadOptions MvccView::ScanOptions() const {
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+#if ROCKSDB_MAJOR >= 9
+  // This would plan reads by the upper bound, which changes between seeks.
+  options.auto_readahead_size = false;
+#endif
+  if (snapshot_) options.snapshot = snapshot_->snapshot();
+  if (bulk_) {
+    options.fill_cache = false;
+    options.readahead_size = 2 << 20;
+  }
+  return options;
+}
+
 rocksdb::Iterator* MvccView::PointIterator() {
   if (!point_) {
-    // A view with a scan iterator answers everything from it: a second iterator would see a later
-    // state.
-    if (scan_ && overlay_ == nullptr) return scan_.get();
-    point_ = OpenIterator(db_, kv_.get(), in_memory_ ? InMemoryPointOptions() : PointOptions());
+    rocksdb::ReadOptions options = in_memory_ ? InMemoryPointOptions() : PointOptions();
+    if (!in_memory_) options.max_skippable_internal_keys = kRemovedRunMax;
+    if (snapshot_) options.snapshot = snapshot_->snapshot();
+    point_ = OpenIterator(db_, kv_.get(), options);
   }
   return point_.get();
 }
 
 rocksdb::Iterator* MvccView::ScanIterator() {
   if (!scan_) {
-    RAFTKV_CHECK(!point_ || overlay_ != nullptr, "a view for one key was asked for a range");
+    RAFTKV_CHECK(snapshot_ || overlay_ != nullptr, "a view for one key was asked for a range");
     rocksdb::ReadOptions options = ScanOptions();
     bound_ = std::make_unique<Bound>();
     BoundScans(std::string(1, kDataKind + 1));
     options.iterate_upper_bound = &bound_->slice;
-    if (bulk_) {
-      options.fill_cache = false;
-      options.readahead_size = 2 << 20;
-    }
+    options.max_skippable_internal_keys = kRemovedRunMax;
     scan_ = OpenIterator(db_, kv_.get(), options);
   }
   return scan_.get();
+}
+
+// It needs no bound, because it is moved only to values that exist.
+rocksdb::Iterator* MvccView::ValueIterator() {
+  if (!scan_) return PointIterator();
+  if (!values_) values_ = OpenIterator(db_, kv_.get(), ScanOptions());
+  return values_.get();
 }
 
 // Without a bound, a seek or step would go on over all removed records behind the range, until it
@@ -136,14 +123,44 @@ void MvccView::BoundScans(std::string end) {
   bound_->slice = bound_->bytes;
 }
 
-Status MvccView::AddWork(size_t bytes) {
-  ++work_.keys;
+Status MvccView::AddWork(size_t bytes, size_t keys) {
+  work_.keys += keys;
   work_.bytes += bytes;
   if (may_go_on_ == nullptr || !*may_go_on_ || (*may_go_on_)(work_)) return Status::Ok();
   return {Code::kCancelled, "raftkv: the read was cancelled"};
 }
 
 Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
+  RAFTKV_RETURN_IF_ERROR(Find(key, at, found));
+  return *found ? LoadValue(&**found) : Status::Ok();
+}
+
+Status MvccView::LoadValue(KeyVersion* version) {
+  if (version->apart_bytes == 0) return Status::Ok();
+  target_.clear();
+  AppendDataPrefix(&target_, version->key);
+  AppendInvertedRevision(&target_, version->mod);
+  target_.front() = kValueKind;
+  rocksdb::Iterator* const it = ValueIterator();
+  const auto is_found = [&] { return it->Valid() && it->key() == target_; };
+  // Values are in the order of their stubs. A step is cheaper than a seek, but loads what it finds.
+  const bool is_next = std::exchange(stubs_passed_, 0) == 1 && it == values_.get() && it->Valid();
+  if (is_next) it->Next();
+  if (!is_next || !is_found()) it->Seek(target_);
+  if (!is_found()) {
+    missed_ = in_memory_ && it->status().IsIncomplete();
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read a value"));
+    return ErrValueMissing(DataKeyOf(target_));
+  }
+  target_.front() = kDataKind;
+  RAFTKV_ASSIGN_OR_RETURN(
+      version->value, DecodeApartValue(target_, it->value().ToStringView(), version->apart_bytes));
+  work_.bytes += std::exchange(version->apart_bytes, 0);
+  return Status::Ok();
+}
+
+// Works like Get, but does not load a value that is kept apart.
+Status MvccView::Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
   found->reset();
   if (overlay_ != nullptr) {
     const Overlay::Versions* versions = overlay_->Find(key);
@@ -156,11 +173,13 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
   AppendDataPrefix(&target_, key);
   AppendInvertedRevision(&target_, LastOf(at));
   rocksdb::Iterator* it = PointIterator();
-  if (it == scan_.get()) BoundScans(DataUpperBound({.key = key, .single = true}));
   it->Seek(target_);
   if (!it->Valid()) {
     const rocksdb::Status status = it->status();
-    missed_ = status.IsIncomplete();
+    missed_ = in_memory_ && status.IsIncomplete();
+    // It has passed many removed versions of the key. A compaction removes the oldest first, so
+    // there is none behind them.
+    if (!in_memory_ && status.IsIncomplete()) return Status::Ok();
     return FromRocksDb(status, "kv: read a key");
   }
   missed_ = false;
@@ -168,7 +187,7 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
     return Status::Ok();
   }
   KeyVersion version;
-  RAFTKV_RETURN_IF_ERROR(DecodeAt(*it, DataKeyRevision(it->key().ToStringView()), &version));
+  RAFTKV_RETURN_IF_ERROR(DecodeVersionAt(*it, DataKeyRevision(it->key().ToStringView()), &version));
   version.key = key;
   if (!version.tombstone) *found = version;
   return Status::Ok();
@@ -176,106 +195,34 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
 
 Status MvccView::GetWithoutValue(std::string_view key, int64_t at,
                                  std::optional<KeyVersion>* found) {
-  // What the overlay has of a key is newer still, and Get looks there first.
+  // What the overlay has of a key is newer still, and Find looks there first.
   KeyVersion version;
   if (newest_ == nullptr || overlay_->Find(key) != nullptr || !newest_->Find(key, &version) ||
       version.mod.main > at) {
-    return Get(key, at, found);
+    return Find(key, at, found);
   }
   found->reset();
   if (!version.tombstone) *found = version;
   return Status::Ok();
 }
 
-// Walks the live keys of a range at a revision, in RocksDB only.
-class MvccView::Cursor {
- public:
-  Cursor(MvccView* view, const KeyRange& range, int64_t at)
-      : view_(view), it_(view->ScanIterator()), at_(at) {
-    view->BoundScans(DataUpperBound(range));
-    it_->Seek(DataPrefix(range.key));
-  }
+Status MvccView::Scan(const KeyRange& range, int64_t at, Values values, const Visitor& visit) {
+  if (values == Values::kSkip) return ScanKeys(range, at, visit);
+  Status loaded = Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(ScanKeys(range, at, [&](KeyVersion version) {
+    loaded = LoadValue(&version);
+    return loaded.ok() && visit(version);
+  }));
+  return loaded;
+}
 
-  // Finds the next live key; false in `*found` at the end.
-  Status Next(bool* found) {
-    if (!prefix_.empty()) SkipKey();
-    for (*found = false; it_->Valid(); SkipKey()) {
-      const std::string_view key = it_->key().ToStringView();
-      Revision revision;
-      RAFTKV_RETURN_IF_ERROR(DecodeDataKey(key, &user_key_, &revision));
-      prefix_.assign(DataPrefixOf(key));
-      RAFTKV_RETURN_IF_ERROR(view_->AddWork(it_->value().size()));
-      if (revision.main > at_ && !SeekVersion(&revision)) continue;
-      RAFTKV_RETURN_IF_ERROR(DecodeAt(*it_, revision, &version_));
-      if (version_.tombstone) continue;
-      version_.key = user_key_;
-      *found = true;
-      return Status::Ok();
-    }
-    return FromRocksDb(it_->status(), "kv: scan");
-  }
-
-  const KeyVersion& version() const { return version_; }
-
- private:
-  // How many entries to step over before a seek is the cheaper way: a step costs a fraction of a
-  // seek, which has to search every level again.
-  static constexpr int kStepsMax = 8;
-
-  bool AtKey() const { return it_->Valid() && it_->key().starts_with(prefix_); }
-
-  // From a version that is too new to the newest one at or below the revision. False if there is
-  // none, with the iterator somewhere behind or on the last versions of the key.
-  bool SeekVersion(Revision* revision) {
-    for (int i = 0; i < kStepsMax; ++i) {
-      it_->Next();
-      if (!AtKey()) return false;
-      *revision = DataKeyRevision(it_->key().ToStringView());
-      if (revision->main <= at_) return true;
-    }
-    target_ = prefix_;
-    AppendInvertedRevision(&target_, LastOf(at_));
-    it_->Seek(target_);
-    if (!AtKey()) return false;
-    *revision = DataKeyRevision(it_->key().ToStringView());
-    return true;
-  }
-
-  // Returns whether a single step over the older versions of this key may cost more than a seek. A
-  // step loads the value that it lands on, and passes all versions that a compaction has removed
-  // but RocksDB has not dropped yet.
-  bool StepsAreCostly() const {
-    constexpr int64_t kManyVersions = 64;
-    return version_.version > kManyVersions ||
-           (version_.version > 1 && version_.value.size() >= kLargeValueBytes);
-  }
-
-  void SkipKey() {
-    for (int steps = StepsAreCostly() ? 0 : kStepsMax; steps > 0; --steps) {
-      if (!AtKey()) return;
-      it_->Next();
-    }
-    if (!AtKey()) return;
-    target_ = prefix_;
-    target_.back() = '\x02';  // see DataUpperBound
-    it_->Seek(target_);
-  }
-
-  MvccView* const view_;
-  rocksdb::Iterator* it_;
-  const int64_t at_;
-  std::string prefix_;  // of the key the cursor is at; empty before the first
-  std::string user_key_;
-  std::string target_;  // scratch
-  KeyVersion version_;
-};
-
-Status MvccView::Scan(const KeyRange& range, int64_t at, const Visitor& visit) {
+Status MvccView::ScanKeys(const KeyRange& range, int64_t at, const Visitor& visit) {
   if (range.single) {
     std::optional<KeyVersion> version;
-    RAFTKV_RETURN_IF_ERROR(Get(range.key, at, &version));
-    if (version) visit(*version);
-    return Status::Ok();
+    RAFTKV_RETURN_IF_ERROR(Find(range.key, at, &version));
+    if (!version) return Status::Ok();
+    visit(*version);
+    return AddWork(version->value.size());
   }
   if (!range.unbounded && range.key >= range.end) return Status::Ok();
   if (overlay_ != nullptr && !overlay_->versions().empty()) return ScanMerged(range, at, visit);

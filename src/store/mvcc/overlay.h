@@ -25,6 +25,10 @@ struct KeyVersion {
   int64_t version = 0;
   int64_t lease = 0;
   std::string_view value;
+  // If not 0, the value is kept apart, has this size, and was not read (MvccView::LoadValue).
+  size_t apart_bytes = 0;
+
+  size_t value_bytes() const { return value.size() + apart_bytes; }
 };
 
 // What a version takes in memory until its batch is written, besides its value: kVersionBytes, and

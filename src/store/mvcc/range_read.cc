@@ -49,18 +49,28 @@ bool PassesFilters(const RangeRequest& request, const KeyVersion& version) {
 // itself, where key order is what was asked for. What it holds is taken from the answer's room.
 class Collector {
  private:
+  // Waits to be sorted. Unless the order is by value, a value that is kept apart is loaded only if
+  // its key ends up in the answer.
+  struct Candidate {
+    KeyValue kv;
+    uint32_t sub = 0;
+    size_t apart_bytes = 0;
+  };
+
   // Equal elements are ordered by key, ascending. (etcd's order of these is unspecified.)
   auto Before() const {
     return [target = request_.sort_target(), sign = order_ == RangeRequest::DESCEND ? -1 : 1](
-               const KeyValue& a, const KeyValue& b) {
-      const int by_target = sign * CompareBy(target, a, b);
-      return by_target != 0 ? by_target < 0 : a.key() < b.key();
+               const Candidate& a, const Candidate& b) {
+      const int by_target = sign * CompareBy(target, a.kv, b.kv);
+      return by_target != 0 ? by_target < 0 : a.kv.key() < b.kv.key();
     };
   }
 
  public:
-  Collector(const RangeRequest& request, AnswerRoom* room, etcdserverpb::RangeResponse* response)
-      : request_(request), room_(room), response_(response) {
+  // `view` may be null if no value has to be loaded. `encoded` is as in RangeShortcuts.
+  Collector(const RangeRequest& request, MvccView* view, AnswerRoom* room,
+            etcdserverpb::RangeResponse* response, EncodedKeys* encoded = nullptr)
+      : request_(request), view_(view), room_(room), response_(response), encoded_(encoded) {
     order_ = request.sort_order();
     // etcd returns keys in order anyway, and takes "no order" for ascending with another target.
     if (order_ == RangeRequest::NONE && request.sort_target() != RangeRequest::KEY) {
@@ -75,23 +85,38 @@ class Collector {
     }
   }
 
-  // False: there is no room for it, and no use in going on.
+  // False: there is no room for it or it can't be read, and no use in going on.
   bool Add(const KeyVersion& version) {
     ++count_;
     if (request_.count_only() || matched_ >= fetch_limit_ || !PassesFilters(request_, version)) {
       return true;
     }
     ++matched_;
-    if (!sorts_ && Kept() >= limit_) return true;
+    if (!sorts_ && kept_ >= limit_) return true;
     KeyVersion kept = version;
-    if (request_.keys_only() && request_.sort_target() != RangeRequest::VALUE) kept.value = {};
+    const bool sorts_by_value = request_.sort_target() == RangeRequest::VALUE;
+    if (request_.keys_only() && !sorts_by_value) {
+      kept.value = {};
+      kept.apart_bytes = 0;
+    }
     const size_t bytes = AnswerBytes(kept);
     if (!room_->Take(bytes)) return false;
+    if (view_ != nullptr) view_->SetKept(room_->used());
+    if (kept.apart_bytes != 0 && (!sorts_ || sorts_by_value)) {
+      status_ = view_->LoadValue(&kept);
+      if (!status_.ok()) return false;
+    }
     if (!sorts_) {
-      ToKeyValue(kept, response_->add_kvs());
+      ++kept_;
+      if (encoded_ != nullptr) {
+        encoded_->Add(kept);
+      } else {
+        ToKeyValue(kept, response_->add_kvs());
+      }
       return true;
     }
-    ToKeyValue(kept, &kvs_.emplace_back());
+    Candidate& candidate = kvs_.emplace_back(Candidate{{}, kept.mod.sub, kept.apart_bytes});
+    ToKeyValue(kept, &candidate.kv);
     unsorted_bytes_ += bytes;
     // Memory stays bounded by the limit, not by the range.
     if (limit_ <= UINT64_MAX / 4 &&
@@ -111,30 +136,44 @@ class Collector {
 
   // Takes the keys so far for the limit, if they are in key order and have at least `bytes`.
   void EndPageAt(size_t bytes) {
-    if (sorts_ || room_->used() < bytes || Kept() >= limit_) return;
-    limit_ = Kept();
+    if (sorts_ || room_->used() < bytes || kept_ >= limit_) return;
+    limit_ = kept_;
     fetch_limit_ = limit_ + 1;
   }
 
-  void Finish() {
+  // Returns the error with which a value could not be read.
+  const Status& status() const { return status_; }
+
+  Status Finish() {
     if (sorts_) {
       Truncate();
       std::sort(kvs_.begin(), kvs_.end(), Before());
       response_->mutable_kvs()->Reserve(static_cast<int>(kvs_.size()));
-      for (KeyValue& kv : kvs_) {
-        if (request_.keys_only()) kv.clear_value();
-        *response_->add_kvs() = std::move(kv);
+      for (Candidate& candidate : kvs_) {
+        if (candidate.apart_bytes != 0) RAFTKV_RETURN_IF_ERROR(LoadValue(&candidate));
+        if (request_.keys_only()) candidate.kv.clear_value();
+        *response_->add_kvs() = std::move(candidate.kv);
       }
+      kept_ = kvs_.size();
     }
     response_->set_count(count_);
-    response_->set_more(matched_ > Kept());
+    response_->set_more(matched_ > kept_);
+    return Status::Ok();
   }
 
  private:
   // Gathered before what is behind the limit is dropped. Part of what kWriteAnswerBytesMax means.
   static constexpr size_t kUnsortedBytesMax = 16 << 20;
 
-  uint64_t Kept() const { return static_cast<uint64_t>(response_->kvs_size()); }
+  Status LoadValue(Candidate* candidate) {
+    KeyVersion version;
+    version.key = candidate->kv.key();
+    version.mod = {candidate->kv.mod_revision(), candidate->sub};
+    version.apart_bytes = candidate->apart_bytes;
+    RAFTKV_RETURN_IF_ERROR(view_->LoadValue(&version));
+    candidate->kv.mutable_value()->assign(version.value);
+    return view_->AddWork(/*bytes=*/0);
+  }
 
   // Keeps the first `limit_` in sort order.
   void Truncate() {
@@ -142,20 +181,25 @@ class Collector {
     if (kvs_.size() <= limit_) return;
     auto end = kvs_.begin() + static_cast<ptrdiff_t>(limit_);
     std::nth_element(kvs_.begin(), end, kvs_.end(), Before());
-    for (auto it = end; it != kvs_.end(); ++it) room_->Return(AnswerBytes(*it));
+    for (auto it = end; it != kvs_.end(); ++it)
+      room_->Return(AnswerBytes(it->kv) + it->apart_bytes);
     kvs_.erase(end, kvs_.end());
   }
 
   const RangeRequest& request_;
+  MvccView* const view_;
   AnswerRoom* const room_;
   etcdserverpb::RangeResponse* const response_;
+  EncodedKeys* const encoded_;
+  Status status_;
   RangeRequest::SortOrder order_;
   bool sorts_ = false;                 // key order is not enough
   uint64_t limit_ = UINT64_MAX;        // of the answer
   uint64_t fetch_limit_ = UINT64_MAX;  // of what is looked at beyond counting
   int64_t count_ = 0;
   uint64_t matched_ = 0;
-  std::vector<KeyValue> kvs_;  // of what is to be sorted
+  uint64_t kept_ = 0;  // in the answer
+  std::vector<Candidate> kvs_;
   size_t unsorted_bytes_ = 0;  // of those added since the last truncation
 };
 
@@ -183,25 +227,23 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
   RAFTKV_RETURN_IF_ERROR(CheckReadRevision(request.revision(), bounds));
   const int64_t at = request.revision() > 0 ? request.revision() : bounds.revision;
   KeyRange range = KeyRange::Of(request.key(), request.range_end());
-  Collector collector(request, room, response);
+  Collector collector(request, view, room, response, shortcuts.encoded);
   struct Walk {
-    MvccView* const view;
-    const AnswerRoom* const room;
     const RangeShortcuts& shortcuts;
     const bool counts_apart;
     std::string rest = {};  // the first key that is left to count; empty: none is
-  } walk{view, room, shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
+  } walk{shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
   // Captures only two references, which std::function holds without an allocation.
   const auto visit = [&collector, &walk](const KeyVersion& version) {
     if (!collector.Add(version)) return false;
-    walk.view->SetKept(walk.room->used());
     if (walk.shortcuts.page_bytes != 0) collector.EndPageAt(walk.shortcuts.page_bytes);
     if (walk.shortcuts.skip_count) return !collector.only_counts();
     if (!walk.counts_apart || !collector.is_complete()) return true;
     walk.rest.assign(version.key).push_back('\0');
     return false;
   };
-  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, visit));
+  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, Values::kSkip, visit));
+  RAFTKV_RETURN_IF_ERROR(collector.status());
   if (!walk.rest.empty()) {
     range.key = walk.rest;
     RAFTKV_ASSIGN_OR_RETURN(const int64_t rest, shortcuts.count(range, at));
@@ -211,7 +253,7 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
     *response = {};  // unlike Clear, frees what it held
     return Status::Ok();
   }
-  collector.Finish();
+  RAFTKV_RETURN_IF_ERROR(collector.Finish());
   response->mutable_header()->set_revision(bounds.revision);
   return Status::Ok();
 }
@@ -219,9 +261,9 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
 void AnswerOneKey(const KeyVersion* version, const ReadBounds& bounds, const RangeRequest& request,
                   etcdserverpb::RangeResponse* response) {
   AnswerRoom room = AnswerRoom::ForRead();
-  Collector collector(request, &room, response);
+  Collector collector(request, /*view=*/nullptr, &room, response);
   if (version != nullptr) collector.Add(*version);
-  collector.Finish();
+  (void)collector.Finish();  // only loading a value can fail
   response->mutable_header()->set_revision(bounds.revision);
 }
 

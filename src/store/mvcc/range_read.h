@@ -7,6 +7,7 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "store/mvcc/answer_room.h"
+#include "store/mvcc/encoded_keys.h"
 #include "store/mvcc/mvcc_view.h"
 
 namespace raftkv::store {
@@ -30,6 +31,8 @@ struct RangeShortcuts {
   std::function<StatusOr<int64_t>(const KeyRange& rest, int64_t at)> count = nullptr;
   // Ends an answer in key order once it has this many bytes, as a limit would; 0: never.
   size_t page_bytes = 0;
+  // Takes the keys of an answer in key order, instead of the response. May be null.
+  EncodedKeys* encoded = nullptr;
 };
 
 // Carries out `request`. Fills in `response`, which must be empty before, and the revision in its

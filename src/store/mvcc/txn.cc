@@ -125,18 +125,21 @@ Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
     int64_t lease;
   };
   std::vector<Found> found;
-  RAFTKV_RETURN_IF_ERROR(view_->Scan(
-      KeyRange::Of(request.key(), request.range_end()), bounds().revision,
-      [&](const KeyVersion& version) {
-        found.push_back({writer_->overlay()->Keep(version.key), version.mod, version.lease});
-        if (!request.prev_kv() || !room_.open()) return true;
-        if (room_.Take(AnswerBytes(version))) {
-          ToKeyValue(version, response->add_prev_kvs());
-        } else {
-          *response = {};  // unlike Clear, frees what it held
-        }
-        return true;
-      }));
+  Status loaded = Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()),
+                                     bounds().revision, Values::kSkip, [&](KeyVersion version) {
+                                       found.push_back({writer_->overlay()->Keep(version.key),
+                                                        version.mod, version.lease});
+                                       if (!request.prev_kv() || !room_.open()) return true;
+                                       if (room_.Take(AnswerBytes(version))) {
+                                         loaded = view_->LoadValue(&version);
+                                         ToKeyValue(version, response->add_prev_kvs());
+                                       } else {
+                                         *response = {};  // unlike Clear, frees what it held
+                                       }
+                                       return loaded.ok();
+                                     }));
+  RAFTKV_RETURN_IF_ERROR(loaded);
   for (const Found& one : found) writer_->Delete(one.key, one.mod, one.lease);
   response->set_deleted(static_cast<int64_t>(found.size()));
   response->mutable_header()->set_revision(bounds().revision);
@@ -184,7 +187,8 @@ StatusOr<bool> Transaction::Holds(const Compare& compare) {
     RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(range.key, bounds_.revision, &version));
     if (version) look(*version);
   } else {
-    RAFTKV_RETURN_IF_ERROR(view_->Scan(range, bounds_.revision, look));
+    const Values values = compare.target() == Compare::VALUE ? Values::kLoad : Values::kSkip;
+    RAFTKV_RETURN_IF_ERROR(view_->Scan(range, bounds_.revision, values, look));
   }
   if (any) return holds;
   // A missing key has version, revisions and lease 0, but no value: comparing that is always false.
@@ -257,7 +261,7 @@ Status Transaction::ExecuteOp(const RequestOp& op, etcdserverpb::ResponseOp* res
       // since. So it may be left out where nobody gets to see it.
       if (!room_.open()) return Status::Ok();
       return ReadRange(view_, bounds(), op.request_range(), &room_,
-                       response->mutable_response_range());
+                       response->mutable_response_range(), shortcuts_);
     case RequestOp::kRequestPut:
       RAFTKV_CHECK(writer_ != nullptr, "a put in a read-only transaction");
       return ExecutePut(op.request_put(), op.request_put().value(),

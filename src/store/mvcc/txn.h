@@ -21,8 +21,13 @@ namespace raftkv::store {
 class Transaction {
  public:
   // Makes a transaction that only reads.
-  Transaction(MvccView* view, const ReadBounds& bounds, const AnswerRoom& room)
-      : view_(view), bounds_(bounds), writer_(nullptr), room_(room) {}
+  Transaction(MvccView* view, const ReadBounds& bounds, const AnswerRoom& room,
+              RangeShortcuts shortcuts = {})
+      : view_(view),
+        bounds_(bounds),
+        writer_(nullptr),
+        room_(room),
+        shortcuts_(std::move(shortcuts)) {}
   // Makes a transaction that may write. It begins and ends a revision of `writer`. `room` limits
   // only what is read for the answer: the changes and the status do not depend on it.
   Transaction(BatchWriter* writer, int64_t compact_revision, const AnswerRoom& room);
@@ -69,6 +74,7 @@ class Transaction {
   std::vector<bool> path_;
   size_t next_ = 0;
   AnswerRoom room_;
+  RangeShortcuts shortcuts_;                           // none if it may write
   std::vector<etcdserverpb::TxnResponse*> under_way_;  // being filled in; the outermost first
 };
 

@@ -9,8 +9,15 @@
 
 namespace raftkv::store {
 
+// Says where a member keeps large values (value_record.h).
+enum class ValueLayout : uint8_t {
+  kInline = 0,  // in the records of their versions; this is format 1
+  kMixed = 1,   // some are kept apart, and older ones may still be inline
+  kApart = 2,
+};
+
 // This record is written in the same batch as the data it describes. All fields but `compacted_to`
-// are replicated, so they are equal on every node that applied the same entries.
+// and `layout` are replicated, so they are equal on every node that applied the same entries.
 struct AppliedRecord {
   LogPosition position;          // the last entry applied
   int64_t revision = 1;          // the store's revision; 1 when nothing was ever written
@@ -28,6 +35,7 @@ struct AppliedRecord {
   // The state was restored, and serves no client until the cluster has raised its revision by the
   // clock (mvcc/revision_clock.h). A restore can't do that, because each member restores by itself.
   bool awaits_raise = false;
+  ValueLayout layout = ValueLayout::kInline;
 
   // Returns whether `newest` (0: none) can be the newest revision in the revision index. Its
   // entries outlive every compaction (see Compactor), but a restore raises the revision without any.

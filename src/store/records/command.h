@@ -54,6 +54,7 @@ std::string_view CommandTypeName(CommandType type);
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
+inline constexpr uint32_t kFeatureLevelOfApartValues = 5;
 inline constexpr uint32_t kFeatureLevel = 5;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above

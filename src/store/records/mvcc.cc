@@ -242,7 +242,8 @@ std::string EncodeAppliedRecord(const AppliedRecord& record) {
   AppendLittleEndian64(&out, record.time_ms);
   AppendLittleEndian64(&out, record.sessions);
   AppendLittleEndian64(&out, static_cast<uint64_t>(record.bumped_to));
-  const bool with_auth = record.auth_revision > 1 || record.awaits_raise;
+  const bool with_layout = record.layout != ValueLayout::kInline;
+  const bool with_auth = record.auth_revision > 1 || record.awaits_raise || with_layout;
   const bool with_leases = with_auth || record.leases_granted > 0;
   if (with_leases || record.session_limits != SessionLimits()) {
     out[0] = static_cast<char>(with_auth     ? kAppliedVersionWithAuth
@@ -257,6 +258,11 @@ std::string EncodeAppliedRecord(const AppliedRecord& record) {
   }
   if (with_auth) AppendLittleEndian64(&out, record.auth_revision);
   if (record.awaits_raise) out[0] = static_cast<char>(kAppliedVersionAwaitingRaise);
+  if (with_layout) {
+    out[0] = static_cast<char>(kAppliedVersionWithLayout);
+    out.push_back(record.awaits_raise ? 1 : 0);
+    out.push_back(static_cast<char>(record.layout));
+  }
   SealRecord(AppliedKey(), &out);
   return out;
 }
@@ -283,6 +289,20 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   if (bytes[0] >= kAppliedVersionWithAuth && !ConsumeLittleEndian64(&body, &record.auth_revision)) {
     return BadRecord(key, "is cut off");
   }
+  record.awaits_raise = bytes[0] == kAppliedVersionAwaitingRaise;
+  if (bytes[0] >= kAppliedVersionWithLayout) {
+    uint8_t awaits_raise = 0;
+    uint8_t layout = 0;
+    if (!ConsumeByte(&body, &awaits_raise) || !ConsumeByte(&body, &layout)) {
+      return BadRecord(key, "is cut off");
+    }
+    record.awaits_raise = awaits_raise == 1;
+    record.layout = static_cast<ValueLayout>(layout);
+    if (awaits_raise > 1 ||
+        (record.layout != ValueLayout::kMixed && record.layout != ValueLayout::kApart)) {
+      return BadRecord(key, "is malformed");
+    }
+  }
   if (!body.empty()) return BadRecord(key, "is malformed");
   record.position = {Index(fields[0]), Term(fields[1])};
   record.revision = static_cast<int64_t>(fields[2]);
@@ -291,7 +311,6 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   record.time_ms = fields[5];
   record.sessions = fields[6];
   record.bumped_to = static_cast<int64_t>(fields[7]);
-  record.awaits_raise = bytes[0] == kAppliedVersionAwaitingRaise;
   if (record.revision < 1 || record.compact_revision < 0 || record.compacted_to < 0 ||
       record.compact_revision > record.revision || record.compacted_to > record.compact_revision ||
       record.bumped_to < 0 || record.bumped_to > record.revision ||

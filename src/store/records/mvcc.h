@@ -7,6 +7,7 @@
 //   "a"                                                 the applied record, one
 //   "d" escaped-key 00 01  ^revision(8) ^sub(4)         one version of a key, newest first
 //   "r" revision(8) sub(4)                              which key changed in that revision
+//   "v" and the rest of a "d" key                       a large value (value_record.h)
 //
 // Numbers in keys are big-endian; ^ means every bit inverted, so that a higher number sorts first.
 // A zero byte in a user key is written 00 FF, and the key ends with 00 01. So encoded keys sort
@@ -15,7 +16,7 @@
 //
 // Every record starts the same way:
 //
-//   0   u8   format version (1; in the applied record up to 4)
+//   0   u8   format version (1; in the applied record up to 6)
 //   1   u32  CRC32C, little-endian, of: the record's key, byte 0, and everything from byte 5 on
 //   5   ...  the body
 //
@@ -23,7 +24,8 @@
 //
 //   a   u64 x 8: index, term, revision, compact revision, compacted-to, clock in ms, number of
 //       sessions, bumped-to; little-endian. Version 2 adds the two session limits, 3 the numbers
-//       of leases that exist and that were granted, and 4 the auth revision
+//       of leases that exist and that were granted, 4 the auth revision, and 6 two bytes:
+//       whether a raise is awaited, and the layout of values
 //   d   u8 flags (bit 0: tombstone). A tombstone ends here. Else: varint (revision in the key -
 //       create revision), varint version, varint lease, the value's bytes
 //   r   u8 flags (bit 0: tombstone; bit 1: there is a previous version). With bit 1: varint
@@ -59,6 +61,9 @@ inline constexpr uint8_t kAppliedVersionWithAuth = 4;
 // The version of the applied record while it awaits a raise; the fields are those of version 4. An
 // older program, which would give out revisions a second time, then refuses the state.
 inline constexpr uint8_t kAppliedVersionAwaitingRaise = 5;
+// The version of the applied record once a value is kept apart. An older program, which could not
+// read that value, then refuses the state.
+inline constexpr uint8_t kAppliedVersionWithLayout = 6;
 
 // Says when a version was written: the store's revision, and the place within the transaction.
 struct Revision {

@@ -4,6 +4,7 @@
 #include "common/crc32c.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
+#include "store/records/value_record.h"
 
 namespace raftkv::store {
 namespace {
@@ -15,7 +16,7 @@ uint32_t Checksum(std::string_view key, std::string_view bytes) {
 }
 
 uint8_t NewestVersionOf(std::string_view key) {
-  if (key == AppliedKey()) return kAppliedVersionAwaitingRaise;
+  if (key == AppliedKey()) return kAppliedVersionWithLayout;
   return key.starts_with(kSessionKind) ? kSessionVersionWithUser : kRecordVersion;
 }
 
@@ -47,10 +48,17 @@ Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view
   const auto version = static_cast<uint8_t>(bytes[0]);
   const uint8_t newest = NewestVersionOf(key);
   if (version < kRecordVersion || version > newest) {
+    if (key.starts_with(kDataKind) && IsStub(bytes) && OpenAnyVersion(key, bytes, body).ok()) {
+      return ErrValueMissing(key);
+    }
     return BadRecord(key, "has format version " + std::to_string(version) +
                               ", which this program does not know (it knows " +
                               std::to_string(newest) + "); it is damaged or newer");
   }
+  return OpenAnyVersion(key, bytes, body);
+}
+
+Status OpenAnyVersion(std::string_view key, std::string_view bytes, std::string_view* body) {
   std::string_view header = bytes.substr(1, 4);
   uint32_t stored = 0;
   ConsumeLittleEndian32(&header, &stored);

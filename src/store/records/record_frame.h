@@ -20,6 +20,8 @@ void SealRecord(std::string_view key, std::string* out, std::string_view rest = 
 
 // Checks version and checksum, and returns the body, which points into `bytes`.
 Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view* body);
+// Does the same for a record whose version and minimum size the caller has checked.
+Status OpenAnyVersion(std::string_view key, std::string_view bytes, std::string_view* body);
 
 // Returns a kCorruption error that says that `key` is not a `what` key.
 Status BadKey(std::string_view key, const char* what);

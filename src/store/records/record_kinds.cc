@@ -13,6 +13,7 @@
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
+#include "store/records/value_record.h"
 
 namespace raftkv::store {
 namespace {
@@ -33,6 +34,10 @@ Status CheckDataRecord(std::string_view key, std::string_view record) {
   RAFTKV_RETURN_IF_ERROR(DecodeDataKey(key, &user_key, &revision));
   DataRecord data;
   return DecodeDataRecord(key, record, &data);
+}
+
+Status CheckValueRecord(std::string_view key, std::string_view record) {
+  return CheckDataRecord(DataKeyOf(key), record);
 }
 
 Status CheckRevisionRecord(std::string_view key, std::string_view record) {
@@ -150,6 +155,11 @@ constexpr RecordKind kBuiltInKinds[] = {
      .name = "users",
      .check = CheckRightsRecord,
      .on_restore = OnRestore::kKeepWithAuth,
+     .salvaged_alone = false},
+    {.letter = kValueKind,
+     .name = "large values",
+     .check = CheckValueRecord,
+     .replicated = false,  // snapshots and tools see them as versions of keys
      .salvaged_alone = false},
     {.letter = kAlarmKind,
      .name = "alarms",

@@ -5,6 +5,7 @@
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/files/engine_files.h"
+#include "store/records/value_record.h"
 
 namespace raftkv::store {
 namespace {
@@ -34,7 +35,9 @@ Status SnapshotSink::Add(std::string_view chunk) {
 StatusOr<std::vector<std::string>> SnapshotSink::Finish() {
   RAFTKV_RETURN_IF_ERROR(broken_);
   RAFTKV_RETURN_IF_ERROR(check_.Finish());
-  RAFTKV_RETURN_IF_ERROR(CloseTable());
+  RAFTKV_RETURN_IF_ERROR(Close(&table_));
+  RAFTKV_RETURN_IF_ERROR(Close(&values_));
+  RAFTKV_RETURN_IF_ERROR(WriteApplied());
   RAFTKV_RETURN_IF_ERROR(SyncDirectory(directory_, env_));
   return tables_;
 }
@@ -42,23 +45,56 @@ StatusOr<std::vector<std::string>> SnapshotSink::Finish() {
 Status SnapshotSink::Write(std::string_view key, std::string_view record) {
   std::optional<std::string> replacement;
   if (filter_ && !filter_(key, record, &replacement)) return Status::Ok();
-  if (!table_) {
-    table_ = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), table_options_);
+  if (replacement) record = *replacement;
+  if (key.starts_with(kDataKind)) return WriteVersion(key, record);
+  // No table may reach across the applied record or the values, which have tables of their own.
+  if (key == AppliedKey()) {
+    applied_ = record;
+    return Close(&table_);
+  }
+  if (has_apart_ && key >= std::string(1, kValueKind) && !std::exchange(is_behind_values_, true)) {
+    RAFTKV_RETURN_IF_ERROR(Close(&table_));
+  }
+  return Put(key, record, &table_);
+}
+
+Status SnapshotSink::WriteVersion(std::string_view key, std::string_view record) {
+  DataRecord version;
+  if (may_keep_apart_ && record.size() >= kApartValueBytes) {
+    RAFTKV_RETURN_IF_ERROR(DecodeDataRecord(key, record, &version));
+  }
+  if (version.value.size() < kApartValueBytes) return Put(key, record, &table_);
+  has_apart_ = true;
+  std::string stub;
+  EncodeStub(key, version, &stub);
+  RAFTKV_RETURN_IF_ERROR(Put(key, stub, &table_));
+  return Put(ValueKeyOf(key), record, &values_);
+}
+
+Status SnapshotSink::WriteApplied() {
+  if (applied_.empty()) return Status::Ok();  // the filter has left it out
+  RAFTKV_ASSIGN_OR_RETURN(AppliedRecord applied, DecodeAppliedRecord(std::exchange(applied_, {})));
+  applied.layout = has_apart_ ? ValueLayout::kApart : ValueLayout::kInline;
+  RAFTKV_RETURN_IF_ERROR(Put(AppliedKey(), EncodeAppliedRecord(applied), &table_));
+  return Close(&table_);
+}
+
+Status SnapshotSink::Put(std::string_view key, std::string_view record, Table* table) {
+  if (!*table) {
+    *table = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), table_options_);
     const std::string path = directory_ + "/" + std::to_string(tables_.size()) + ".sst";
-    RAFTKV_RETURN_IF_ERROR(FromRocksDb(table_->Open(path), "making the table " + path));
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb((*table)->Open(path), "making the table " + path));
     tables_.push_back(path);
   }
-  const std::string_view value = replacement ? std::string_view(*replacement) : record;
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(table_->Put(key, value), "writing " + tables_.back()));
-  return table_->FileSize() >= kTableBytes ? CloseTable() : Status::Ok();
+  const rocksdb::Status status = (*table)->Put(key, record);
+  if (!status.ok()) return FromRocksDb(status, "writing a table in " + directory_);
+  return (*table)->FileSize() >= kTableBytes ? Close(table) : Status::Ok();
 }
 
 // RocksDB syncs the file here.
-Status SnapshotSink::CloseTable() {
-  if (!table_) return Status::Ok();
-  const Status status = FromRocksDb(table_->Finish(), "writing " + tables_.back());
-  table_.reset();
-  return status;
+Status SnapshotSink::Close(Table* table) {
+  if (!*table) return Status::Ok();
+  return FromRocksDb(std::exchange(*table, nullptr)->Finish(), "writing a table in " + directory_);
 }
 
 }  // namespace raftkv::store

@@ -21,7 +21,7 @@
 namespace raftkv::store {
 
 // This class is not thread-safe. It touches nothing outside `directory`, which the caller removes
-// after success or failure. Memory is limited to one chunk and a table's index.
+// after success or failure. Memory is limited to one chunk and two tables' indexes.
 class SnapshotSink {
  public:
   // Decides what happens to a record. Returns false to leave it out. May set `replacement`, which
@@ -34,6 +34,9 @@ class SnapshotSink {
   // files). `env` is as in EngineOptions.
   SnapshotSink(std::string directory, std::optional<uint64_t> id, Filter filter = nullptr,
                rocksdb::Env* env = nullptr);
+
+  // Makes tables of format 1 (see MayKeepValuesApart). Call it before the first chunk.
+  void KeepValuesInline() { may_keep_apart_ = false; }
 
   // Takes the chunk numbered next_chunk(). Returns kInvalidArgument, with what is wrong, for a
   // chunk that is damaged, out of order, or of another snapshot. Such a chunk is ignored, and the
@@ -48,19 +51,29 @@ class SnapshotSink {
   uint64_t bytes() const { return bytes_; }
 
   // Checks that everything has arrived and agrees with the trailer, and fails with kCorruption
-  // otherwise. Returns the tables, synced and in order of their keys.
+  // otherwise. Returns the tables, which are synced and don't overlap.
   StatusOr<std::vector<std::string>> Finish();
 
  private:
+  using Table = std::unique_ptr<rocksdb::SstFileWriter>;  // null: none is open
+
   Status Write(std::string_view key, std::string_view record);
-  Status CloseTable();
+  Status WriteVersion(std::string_view key, std::string_view record);
+  Status WriteApplied();
+  Status Put(std::string_view key, std::string_view record, Table* table);
+  Status Close(Table* table);
 
   const std::string directory_;
   const Filter filter_;
   rocksdb::Env* const env_;
   const rocksdb::Options table_options_;
   SnapshotCheck check_;
-  std::unique_ptr<rocksdb::SstFileWriter> table_;  // null: none is open
+  bool may_keep_apart_ = true;
+  Table table_;
+  Table values_;         // for the values that are kept apart, which come with their keys
+  std::string applied_;  // is written last, because it says whether there are such values
+  bool has_apart_ = false;
+  bool is_behind_values_ = false;
   std::vector<std::string> tables_;
   uint64_t bytes_ = 0;
   Status broken_;  // a write failed: nothing more can be taken

@@ -3,11 +3,9 @@
 #include <optional>
 #include <utility>
 
-#include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
 
 #include "common/coding.h"
-#include "store/engine/iterator.h"
 #include "store/records/mvcc.h"
 #include "store/tables/cluster_state.h"
 
@@ -43,19 +41,18 @@ StatusOr<std::string> SnapshotSource::Read(uint64_t number) {
 StatusOr<std::string> SnapshotSource::ReadBody(bool first_time, uint64_t* records) {
   if (!it_) {
     rocksdb::ReadOptions options;
-    options.total_order_seek = true;
     options.fill_cache = false;
     options.readahead_size = 2 << 20;
-    it_ = OpenIterator(engine_->db(), kv_.get(), options);
+    it_ = std::make_unique<WholeRecords>(engine_->db(), kv_.get(), options);
     it_->Seek(next_key_);
   }
   std::string body;
   for (; it_->Valid() && body.size() < kSnapshotChunkBytes; it_->Next()) {
-    RAFTKV_RETURN_IF_ERROR(CheckRecord(it_->key().ToStringView(), it_->value().ToStringView()));
-    AppendLengthPrefixed(&body, it_->key().ToStringView());
-    AppendLengthPrefixed(&body, it_->value().ToStringView());
-    next_key_.assign(it_->key().data(), it_->key().size());
-    if (first_time) tally_.Add(it_->key().ToStringView());
+    RAFTKV_RETURN_IF_ERROR(CheckRecord(it_->key(), it_->value()));
+    AppendLengthPrefixed(&body, it_->key());
+    AppendLengthPrefixed(&body, it_->value());
+    next_key_ = it_->key();
+    if (first_time) tally_.Add(it_->key());
     ++*records;
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it_->status(), "reading a snapshot"));
@@ -85,6 +82,7 @@ StatusOr<std::unique_ptr<SnapshotSource>> SnapshotSource::Open(std::unique_ptr<E
   header.id = id;
   header.cluster = checkpoint->identity().cluster;
   RAFTKV_ASSIGN_OR_RETURN(header.applied, DecodeAppliedRecord(record));
+  header.applied.layout = ValueLayout::kInline;
   RAFTKV_ASSIGN_OR_RETURN(const ClusterState cluster, ReadClusterState(checkpoint->db(), kv));
   header.membership = cluster.configuration.value_or(membership);
   header.bytes_expected = checkpoint->IntProperty(kv.get(), "rocksdb.estimate-live-data-size");

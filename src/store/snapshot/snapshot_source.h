@@ -9,6 +9,7 @@
 
 #include "common/status.h"
 #include "store/engine/engine.h"
+#include "store/mvcc/whole_records.h"
 #include "store/snapshot/record_tally.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
@@ -47,10 +48,10 @@ class SnapshotSource {
   FamilyHandle kv_;
   const SnapshotHeader header_;
   uint64_t next_chunk_ = 0;
-  std::unique_ptr<rocksdb::Iterator> it_;  // null: to be put at next_key_
-  std::string next_key_;                   // where the next chunk of records begins
-  std::vector<std::string> starts_;        // for each chunk read: where the one after it begins
-  std::optional<uint64_t> trailer_;        // the trailer's number, once it is known
+  std::unique_ptr<WholeRecords> it_;  // null: to be put at next_key_
+  std::string next_key_;              // where the next chunk of records begins
+  std::vector<std::string> starts_;   // for each chunk read: where the one after it begins
+  std::optional<uint64_t> trailer_;   // the trailer's number, once it is known
   Sha256 digest_;
   RecordTally tally_;
   uint64_t records_ = 0;

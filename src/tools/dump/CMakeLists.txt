@@ -57,6 +57,7 @@ raftkv_library(raftkv_dump
     verify/verify_replay.cc
     verify/verify_tables.cc
     verify/verify_window.cc
+    verify/value_check.cc
     verify/version_check.cc
     commands/wal_command.cc
     read/wal_records.cc

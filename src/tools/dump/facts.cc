@@ -18,6 +18,12 @@ Json HardStateJson(const StatusOr<HardState>& state) {
           {"commit", state->commit.value()}};
 }
 
+uint32_t FormatVersion(const store::NodeIdentity& identity,
+                       const StatusOr<store::AppliedRecord>& applied) {
+  const bool has_apart = applied.ok() && applied->layout != store::ValueLayout::kInline;
+  return has_apart ? 2 : identity.format_version;
+}
+
 Json AppliedJson(const StatusOr<store::AppliedRecord>& applied) {
   if (!applied.ok()) return nullptr;
   return {{"index", applied->position.index.value()},

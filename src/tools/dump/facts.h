@@ -5,6 +5,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "store/engine/engine.h"
 #include "store/files/wal_scanner.h"
 #include "store/records/applied_record.h"
 #include "store/rights/auth_state.h"
@@ -17,6 +18,9 @@ Json PositionJson(const LogPosition& position);
 
 // Return a record as JSON, or null if it could not be read.
 Json HardStateJson(const StatusOr<HardState>& state);
+// Returns the directory's format: 2 once a value is kept apart, which the applied record says.
+uint32_t FormatVersion(const store::NodeIdentity& identity,
+                       const StatusOr<store::AppliedRecord>& applied);
 Json AppliedJson(const StatusOr<store::AppliedRecord>& applied);
 // Returns whether authentication is on, and how many users and roles there are.
 Json AuthJson(const StatusOr<store::AuthState>& auth);

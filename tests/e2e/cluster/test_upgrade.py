@@ -2,11 +2,12 @@
 
 import os
 import random
+import subprocess
 
 import pytest
 from harness import releases
-from harness.client import attempt, error_of
-from harness.cluster import ETCD
+from harness.client import attempt, error_of, op_put
+from harness.cluster import BIN_DIR, ETCD
 from harness.lease import Leases
 from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
@@ -147,9 +148,75 @@ def test_members_of_both_versions_send_each_other_snapshots(make_cluster, previo
         others = cluster.others(late)
         leader = cluster.leader(others)
         for i in range(500):
-            leader.client.put(b"k%d" % (i % 50), b"%d" % i)
+            leader.client.put(b"k%d" % (i % 50), b"%d" % i * (1 + i % 2 * 300))
         last = leader.metric("raftkv_raft_last_index")
         wait_until(lambda: leader.metric("raftkv_raft_first_index") > last - 400, "the log is cut")
         late.start().wait_ready()
         assert late.metric("raftkv_snapshots_installed_total") == 1
-        assert late.client.get(b"k49") == b"499"
+        assert late.client.get(b"k49") == b"499" * 301
+    cluster.assert_same_contents()
+
+
+MIGRATING = "migrating to format 2"
+MIGRATED = "the migration to format 2 has ended"
+
+
+@pytest.mark.deadline(1500)
+def test_large_values_are_migrated_under_load_once_all_members_are_upgraded(make_cluster, previous):
+    rng = random.Random(15)
+    cluster = make_cluster(3)
+    for node in cluster.nodes:
+        node.binary = previous
+    cluster.start()
+    first, _, last = cluster.nodes
+    for batch in range(60):
+        first.client.txn(success=[op_put(b"pod/%04d" % ((batch * 50 + i) % 2500), rng.randbytes(i * 400))
+                                  for i in range(50)])
+    stored = cluster.assert_same_contents(prefix=b"pod/")
+
+    def restart(node, binary):
+        assert node.stop()[0] == 0
+        node.binary = binary
+        node.start().wait_ready()
+
+    with Workload(cluster, 1) as workload:
+        restart(first, None)
+        first.client.put(b"large", b"x" * 5000)
+        assert cluster.contents(first, b"pod/") == stored
+        restart(first, previous)  # the upgrade is not complete, so it can be taken back
+        for node in cluster.nodes:
+            restart(node, None)
+        first.wait_for_log(MIGRATING)
+        first.kill()
+        first.start().wait_ready()
+        assert cluster.contents(first, b"pod/") == stored
+        for node in cluster.nodes:
+            wait_until(lambda node=node: MIGRATED in node.log_text(), f"{node} is migrated", 60)
+        workload.wait_acked(50)
+    workload.check_cluster(cluster, rng)
+    assert cluster.assert_same_contents(prefix=b"pod/") == stored
+
+    assert last.stop()[0] == 0
+    verified = subprocess.run([BIN_DIR / "raftkv-dump", "verify", last.data_dir], capture_output=True, check=False)
+    assert verified.returncode == 0, verified.stdout
+    last.binary = previous
+    assert last.start().process.wait(30) == 1
+    last.wait_for_log("format version 6")
+    last.binary = None
+    last.start().wait_ready()
+    assert cluster.contents(last, b"pod/") == stored
+
+
+@pytest.mark.deadline(1500)
+def test_an_older_member_can_join_a_cluster_of_format_2(make_cluster, previous):
+    cluster = make_cluster(1, snapshot_catchup_entries=10, memtable_bytes=64 << 10, replay_entries_max=50).start()
+    (leader,) = cluster.nodes
+    for i in range(200):
+        leader.client.put(b"k%d" % (i % 50), b"%d" % i * 2000)
+    wait_until(lambda: leader.metric("raftkv_raft_first_index") > 1, "the log is cut")
+    old = cluster.prepare_node("old")
+    old.binary = previous
+    leader.client.member_add(old.peer_url)
+    old.start().wait_ready()
+    assert old.metric("raftkv_snapshots_installed_total") == 1
+    assert len(cluster.assert_same_contents()) == 50

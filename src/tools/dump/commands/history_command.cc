@@ -9,6 +9,7 @@
 
 #include "common/crc32c.h"
 #include "store/engine/iterator.h"
+#include "store/mvcc/whole_records.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
 #include "tools/ctl/printer.h"
@@ -177,16 +178,17 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     report->Problem(applied.status().message());
   }
   const std::string prefix = store::DataPrefix(key_);
-  const auto it = store::OpenIterator(engine->db(), engine->kv().get());
-  for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
-    const std::string_view data_key(it->key().data(), it->key().size());
+  const std::string end = store::DataPrefix(key_ + '\0');
+  const rocksdb::Slice end_slice(end);
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &end_slice;
+  store::WholeRecords records(engine->db(), engine->kv().get(), options);
+  for (records.Seek(prefix); records.Valid(); records.Next()) {
     std::string user_key;
     store::Revision revision;
     store::DataRecord record;
-    Status status = store::DecodeDataKey(data_key, &user_key, &revision);
-    if (status.ok()) {
-      status = store::DecodeDataRecord(data_key, {it->value().data(), it->value().size()}, &record);
-    }
+    Status status = store::DecodeDataKey(records.key(), &user_key, &revision);
+    if (status.ok()) status = store::DecodeDataRecord(records.key(), records.value(), &record);
     if (!status.ok()) {
       if (report != nullptr) report->Problem(status.message());
       continue;
@@ -201,7 +203,7 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     version.value_crc = Crc32c(record.value);
     if (values_) version.value = record.value;
   }
-  return store::FromRocksDb(it->status(), "reading the versions");
+  return store::FromRocksDb(records.status(), "reading the versions");
 }
 
 // Applies the log to the stored state, or from the start where that is in the log, and sees which

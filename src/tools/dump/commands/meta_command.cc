@@ -53,7 +53,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
             meta.log.before_first.ok() ? PositionJson(*meta.log.before_first) : Json(nullptr)}};
   return {{"type", "meta"},
           {"path", directory.path()},
-          {"format_version", meta.identity.format_version},
+          {"format_version", FormatVersion(meta.identity, meta.applied)},
           {"cluster_id", IdText(meta.identity.cluster.value())},
           {"node_id", IdText(meta.identity.node.value())},
           {"node_name", meta.identity.node_name},

@@ -290,7 +290,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
   return Json{{"type", "summary"},
               {"path", directory.path()},
               {"live", directory.live()},
-              {"format_version", identity.format_version},
+              {"format_version", FormatVersion(identity, applied)},
               {"cluster_id", IdText(identity.cluster.value())},
               {"node_id", IdText(identity.node.value())},
               {"node_name", identity.node_name},

@@ -2,10 +2,8 @@
 
 #include <memory>
 
-#include <rocksdb/iterator.h>
-
-#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
+#include "store/mvcc/whole_records.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -15,23 +13,22 @@ class Records {
  public:
   Records(store::Engine* engine, char kind) : kind_(kind), kv_(engine->kv()) {
     rocksdb::ReadOptions options;
-    options.total_order_seek = true;
     options.fill_cache = false;
     options.readahead_size = 2 << 20;
-    it_ = store::OpenIterator(engine->db(), kv_.get(), options);
+    it_ = std::make_unique<store::WholeRecords>(engine->db(), kv_.get(), options);
     it_->Seek(std::string(1, kind));
   }
 
   bool Valid() const { return it_->Valid() && it_->key()[0] == kind_; }
   void Next() { it_->Next(); }
-  std::string_view key() const { return it_->key().ToStringView(); }
-  std::string_view value() const { return it_->value().ToStringView(); }
+  std::string_view key() const { return it_->key(); }
+  std::string_view value() const { return it_->value(); }
   Status status() const { return store::FromRocksDb(it_->status(), "reading the applied state"); }
 
  private:
   const char kind_;
   const store::FamilyHandle kv_;
-  std::unique_ptr<rocksdb::Iterator> it_;
+  std::unique_ptr<store::WholeRecords> it_;
 };
 
 // Those versions of the keys that can be read at a revision from `floor` to `revision`.

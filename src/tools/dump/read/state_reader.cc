@@ -1,10 +1,6 @@
 #include "tools/dump/read/state_reader.h"
 
-#include <memory>
-
-#include <rocksdb/iterator.h>
-
-#include "store/engine/iterator.h"
+#include "store/mvcc/whole_records.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -22,14 +18,13 @@ Status Walk(store::Engine* engine, const DataRange& range, const std::string& wh
   const store::FamilyHandle kv = engine->kv();
   const rocksdb::Slice end(range.end);
   rocksdb::ReadOptions options;
-  options.total_order_seek = true;
   options.fill_cache = false;
   options.iterate_upper_bound = &end;
-  const auto it = store::OpenIterator(engine->db(), kv.get(), options);
-  for (it->Seek(range.from); it->Valid(); it->Next()) {
-    if (!each(it->key().ToStringView(), it->value().ToStringView())) break;
+  store::WholeRecords records(engine->db(), kv.get(), options);
+  for (records.Seek(range.from); records.Valid(); records.Next()) {
+    if (!each(records.key(), records.value())) break;
   }
-  return store::FromRocksDb(it->status(), "reading " + what);
+  return store::FromRocksDb(records.status(), "reading " + what);
 }
 
 }  // namespace

@@ -5,18 +5,18 @@
 #include <map>
 #include <set>
 
-#include <rocksdb/iterator.h>
 #include <rocksdb/write_batch.h>
 
 #include "common/random_id.h"
 #include "raft/acknowledged.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
-#include "store/engine/iterator.h"
 #include "store/files/engine_files.h"
+#include "store/mvcc/whole_records.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "store/records/record_kinds.h"
+#include "store/records/value_record.h"
 #include "store/snapshot/record_tally.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/read/state_reader.h"
@@ -69,7 +69,14 @@ std::optional<std::string> UserKeyAt(const std::string& key) {
 }
 
 // Which keys a lost table of the applied state may have held.
-Loss LostKeys(const SstFile& table) {
+Loss LostKeys(SstFile table) {
+  // The keys of a table with only large values are those of their versions.
+  if (table.smallest.starts_with(store::kValueKind)) {
+    table.smallest = store::DataKeyOf(table.smallest);
+    if (table.largest.starts_with(store::kValueKind)) {
+      table.largest = store::DataKeyOf(table.largest);
+    }
+  }
   Loss loss{table.name +
                 (table.bytes > 0 ? " is damaged (" + table.status.message() + ")" : " is missing"),
             Json{{"file", table.name}}};
@@ -80,7 +87,9 @@ Loss LostKeys(const SstFile& table) {
   const std::string from = UserKeyAt(table.smallest).value_or("");
   const std::optional<std::string> to = UserKeyAt(table.largest);
   if (!UserKeyAt(table.smallest)) {
-    loss.what += ": it held no keys, only what comes after them (the revision index, sessions)";
+    loss.what += ": it held no keys, only what comes after them (the revision index, sessions";
+    const std::string values(1, store::kValueKind);
+    loss.what += table.smallest < values && values < table.largest ? ", large values)" : ")";
     return loss;
   }
   loss.what += ": keys from \"" + EscapeText(from) + "\" to " +
@@ -213,13 +222,12 @@ class SalvagedState::Builder {
     rocksdb::ColumnFamilyHandle* const family = database_.family(kv_name_);
     if (family == nullptr) return Status::Ok();
     rocksdb::ReadOptions options;
-    options.total_order_seek = true;
     options.fill_cache = false;
-    const auto it = store::OpenIterator(database_.db(), family, options);
-    for (it->SeekToFirst(); it->Valid(); it->Next()) {
-      RAFTKV_RETURN_IF_ERROR(each(it->key().ToStringView(), it->value().ToStringView()));
+    store::WholeRecords records(database_.db(), family, options);
+    for (records.Seek(""); records.Valid(); records.Next()) {
+      RAFTKV_RETURN_IF_ERROR(each(records.key(), records.value()));
     }
-    return store::FromRocksDb(it->status(), "reading the stored state");
+    return store::FromRocksDb(records.status(), "reading the stored state");
   }
 
   // Copies all of it. kCorruption where it is not whole.

@@ -9,11 +9,9 @@
 #include <string_view>
 #include <utility>
 
-#include <rocksdb/iterator.h>
-
 #include "rpc.pb.h"
-#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
+#include "store/mvcc/whole_records.h"
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -23,6 +21,7 @@
 #include "tools/dump/verify/auth_check.h"
 #include "tools/dump/verify/lease_check.h"
 #include "tools/dump/verify/set_comparison.h"
+#include "tools/dump/verify/value_check.h"
 #include "tools/dump/verify/version_check.h"
 #include "tools/support/text.h"
 
@@ -272,17 +271,16 @@ class KvVerifier {
   // something can't be read.
   bool Read(const std::string& from, char last_kind, const Visit& visit) {
     rocksdb::ReadOptions options;
-    options.total_order_seek = true;
     options.fill_cache = false;
     options.verify_checksums = true;
     options.readahead_size = 2 << 20;
-    const auto it = store::OpenIterator(engine_->db(), kv_.get(), options);
+    const auto it = std::make_unique<store::WholeRecords>(engine_->db(), kv_.get(), options);
     last_.clear();
     for (it->Seek(from); it->Valid(); it->Next()) {
-      const std::string_view key = it->key().ToStringView();
+      const std::string_view key = it->key();
       if (!key.empty() && static_cast<uint8_t>(key[0]) > static_cast<uint8_t>(last_kind)) break;
       last_.assign(key.substr(0, 1));
-      visit(key, it->value().ToStringView());
+      visit(key, it->value());
     }
     if (it->status().ok()) return true;
     versions_.Incomplete();
@@ -382,6 +380,8 @@ void VerifyKv(store::Engine* engine, Findings* findings) {
   // Before the first flush there is no record, and there must be nothing else: an initial record
   // says just that.
   KvVerifier(engine, applied.ok() ? *applied : store::AppliedRecord(), findings).Run();
+  CheckValuesKeptApart(engine, applied.ok() ? applied->layout : store::ValueLayout::kInline,
+                       findings);
 }
 
 }  // namespace raftkv::tools::dump

@@ -63,10 +63,11 @@ class StateComparison {
   }
 
  private:
-  // How far old versions were removed is each node's own.
+  // How far old versions were removed, and where values are kept, is each node's own.
   void CheckApplied(const store::AppliedRecord& stored) {
     store::AppliedRecord made = rebuilt_.applied;
     made.compacted_to = stored.compacted_to;
+    made.layout = stored.layout;
     if (stored == made) return;
     const auto text = [](const store::AppliedRecord& record) {
       return "revision " + std::to_string(record.revision) + ", compacted up to " +

@@ -13,6 +13,7 @@
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/engine/iterator.h"
+#include "store/mvcc/history.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
@@ -220,13 +221,9 @@ class WindowVerifier {
   }
 
   bool HasValue(std::string_view user_key, store::Revision at, std::string_view value) {
-    const std::string key = store::DataKey(user_key, at);
     rocksdb::PinnableSlice bytes;
-    const rocksdb::Status status = engine_->db()->Get({}, kv_.get(), key, &bytes);
-    store::DataRecord record;
-    if (!status.ok() || !store::DecodeDataRecord(key, bytes.ToStringView(), &record).ok())
-      return true;
-    return record.value == value;
+    const auto version = store::ReadVersion(engine_->db(), {}, kv_, user_key, at, &bytes);
+    return !version.ok() || !*version || (*version)->value == value;
   }
 
   void Stopped(Index index) {

@@ -1,0 +1,38 @@
+// Paces the migration from format 1 (store/mvcc/value_mover.h), so that it neither crowds out clients
+// nor fills the disk.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+namespace raftkv::server {
+
+// All must be set.
+struct LayoutMigrationHooks {
+  std::function<bool()> has_values_to_move;
+  std::function<uint64_t()> moved_bytes;  // since the start
+  std::function<bool()> has_plenty_of_space;
+  std::function<void(size_t bytes)> move;  // does not wait
+  std::function<void()> free_old_copies;   // does not wait
+};
+
+// Not thread-safe.
+class LayoutMigration {
+ public:
+  // With ten steps a second, this makes 30 MiB/s.
+  static constexpr size_t kStepBytes = 3 << 20;
+
+  explicit LayoutMigration(LayoutMigrationHooks hooks) : hooks_(std::move(hooks)) {}
+
+  void Step();
+
+ private:
+  const LayoutMigrationHooks hooks_;
+  uint64_t freed_bytes_ = 0;  // how much had been moved when the old copies were last freed
+  bool is_moving_ = false;
+  bool lacks_space_ = false;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,221 @@
+// The functions of KvStore that read, on any thread.
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <rocksdb/options.h>
+#include <rocksdb/snapshot.h>
+
+#include "common/check.h"
+#include "common/etcd_errors.h"
+#include "store/kv_store.h"
+#include "store/mvcc/delete_count.h"
+#include "store/mvcc/live_hash.h"
+#include "store/mvcc/take_view.h"
+#include "store/mvcc/txn.h"
+#include "store/tables/lease_reader.h"
+#include "store/validate.h"
+
+namespace raftkv::store {
+namespace {
+
+rocksdb::ReadOptions InMemoryOptions() {
+  rocksdb::ReadOptions options;
+  options.read_tier = rocksdb::kBlockCacheTier;
+  return options;
+}
+
+}  // namespace
+
+std::pair<MvccView, ReadBounds> KvStore::Take(
+    const std::function<MvccView(const FamilyHandle&)>& make) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  return TakeView(served->revision, served->compact_revision, [&] { return make(served->kv); });
+}
+
+template <typename Read>
+Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  auto taken = TakeView(served->revision, served->compact_revision, [&] {
+    return MvccView::ForAll(engine_->db(), served->kv, &served->counts);
+  });
+  MvccView* const view = &taken.first;
+  view->Supervise(&may_go_on);
+  const KeyCounts::ReadChanges read_changes =
+      [&](int64_t after, int64_t to) -> std::optional<std::vector<CountChange>> {
+    auto changes = ReadCountChanges(engine_->db(), served->kv, after, to, view);
+    // Check for a compaction after the read, for the reason that take_view.h gives.
+    if (!NoteDamage(changes.status()).ok() || after < served->compact_revision.load()) {
+      return std::nullopt;
+    }
+    return *std::move(changes);
+  };
+  RangeShortcuts shortcuts;
+  shortcuts.count = [&](const KeyRange& range, int64_t at) {
+    return served->counts.Count(view, range, at, read_changes);
+  };
+  Status status = NoteDamage(read(view, taken.second, std::move(shortcuts)));
+  NoteObstacles(view->findings(), served.get());
+  if (status.ok()) served->counts.LearnEmptyRanges(view->findings(), read_changes);
+  return status;
+}
+
+StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRequest& request,
+                                                     const ReadLimits& limits) const {
+  etcdserverpb::RangeResponse response;
+  AnswerRoom room = AnswerRoom::ForRead(limits.answer_bytes_max);
+  const auto read = [&](MvccView* view, const ReadBounds& bounds, RangeShortcuts shortcuts) {
+    shortcuts.skip_count = request.skip_count();
+    shortcuts.page_bytes = limits.page_bytes;
+    shortcuts.encoded = limits.encoded;
+    return ReadRange(view, bounds, request, &room, &response, shortcuts);
+  };
+  if (request.range_end().empty()) {
+    auto [view, bounds] =
+        Take([this](const FamilyHandle& kv) { return MvccView::ForKey(engine_->db(), kv); });
+    RAFTKV_RETURN_IF_ERROR(NoteDamage(read(&view, bounds, {})));
+  } else {
+    RAFTKV_RETURN_IF_ERROR(ReadRanges(limits.may_go_on, read));
+  }
+  if (room.given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
+  return response;
+}
+
+// Answers a get of a key's newest version, if the apply thread remembers which version that is.
+// This looks up one record, and needs no iterator that searches every level. Returns false if it
+// can't answer, for whatever reason; the caller then searches.
+//
+// The revision is read first: whatever was written up to it had been stored by then, so that what
+// is remembered is the newest version at that revision, unless it is newer still.
+bool KvStore::GetRemembered(const etcdserverpb::RangeRequest& request,
+                            etcdserverpb::RangeResponse* response) const {
+  if (request.revision() > 0) return false;
+  const std::shared_ptr<Served> served = Serve();
+  const ReadBounds bounds{.revision = served->revision.load()};
+  Revision mod;
+  bool tombstone = false;
+  if (!served->newest->FindRevision(request.key(), &mod, &tombstone)) return false;
+  if (mod.main > bounds.revision) return false;
+  if (tombstone) {
+    AnswerOneKey(nullptr, bounds, request, response);
+    return true;
+  }
+  rocksdb::PinnableSlice bytes;
+  const auto version =
+      ReadVersion(engine_->db(), InMemoryOptions(), served->kv, request.key(), mod, &bytes);
+  if (!version.ok() || !*version) return false;
+  AnswerOneKey(&**version, bounds, request, response);
+  return true;
+}
+
+std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
+    const etcdserverpb::RangeRequest& request) const {
+  RAFTKV_CHECK(request.range_end().empty(), "a range may take long");
+  StopCountingOnThisThread();
+  etcdserverpb::RangeResponse response;
+  if (GetRemembered(request, &response)) return response;
+  auto [view, bounds] =
+      Take([this](const FamilyHandle& kv) { return MvccView::ForKeyInMemory(engine_->db(), kv); });
+  AnswerRoom room = AnswerRoom::ForRead();
+  const Status status = ReadRange(&view, bounds, request, &room, &response);
+  if (view.missed()) return std::nullopt;
+  if (!status.ok()) return NoteDamage(status);
+  return response;
+}
+
+StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::TxnRequest& request,
+                                                         const ReadLimits& limits) const {
+  RAFTKV_CHECK(IsReadOnly(request), "a transaction with writes was not proposed");
+  etcdserverpb::TxnResponse response;
+  const auto read = [&](MvccView* view, const ReadBounds& bounds, RangeShortcuts shortcuts) {
+    Transaction transaction(view, bounds, AnswerRoom::ForRead(limits.answer_bytes_max),
+                            std::move(shortcuts));
+    RAFTKV_RETURN_IF_ERROR(transaction.Run(request, &response));
+    return transaction.room().given_up() ? ErrReadTooLarge(limits.answer_bytes_max) : Status::Ok();
+  };
+  RAFTKV_RETURN_IF_ERROR(ReadRanges(limits.may_go_on, read));
+  return response;
+}
+
+template <typename Request>
+Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on) const {
+  return ReadRanges(may_go_on,
+                    [&](MvccView* view, const ReadBounds& bounds, const RangeShortcuts&) {
+                      return store::CheckDeletes(view, bounds.revision, request);
+                    });
+}
+
+template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&,
+                                      const MayGoOn&) const;
+template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&, const MayGoOn&) const;
+
+StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  // In this order, for the reasons that take_view.h gives.
+  const int64_t revision = served->revision.load();
+  rocksdb::ManagedSnapshot snapshot(engine_->db());
+  History history;
+  const int64_t compact_revision = served->compact_revision.load();
+  if (request.from < compact_revision) {
+    history.compacted = compact_revision;
+    return history;
+  }
+  auto changes = store::ReadHistory(engine_->db(), served->kv, snapshot.snapshot(), request,
+                                    std::max(revision, request.from - 1));
+  if (!changes.ok()) return NoteDamage(changes.status());
+  history.changes = *std::move(changes);
+  return history;
+}
+
+bool KvStore::UseVersionInMemory(std::string_view key, Revision revision,
+                                 const std::function<void(const KeyVersion*)>& use) const {
+  rocksdb::PinnableSlice bytes;
+  const auto version =
+      ReadVersion(engine_->db(), InMemoryOptions(), Serve()->kv, key, revision, &bytes);
+  if (!version.ok()) return false;
+  use(*version ? &**version : nullptr);
+  return true;
+}
+
+StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {
+  auto [view, bounds] =
+      Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });
+  RAFTKV_RETURN_IF_ERROR(CheckReadRevision(revision, bounds));
+  Hash hash;
+  hash.revision = revision > 0 ? revision : bounds.revision;
+  hash.compact_revision = bounds.compact_revision;
+  const StatusOr<uint32_t> keys = HashLiveKeys(&view, hash.revision, stop);
+  if (!keys.ok()) return NoteDamage(keys.status());
+  hash.hash = *keys;
+  RAFTKV_ASSIGN_OR_RETURN(const UnversionedHash leases,
+                          HashUnversioned(engine_->db(), Serve()->kv, stop));
+  hash.leases_hash = leases.hash;
+  hash.leases_index = leases.applied;
+  return hash;
+}
+
+StatusOr<std::optional<Lease>> KvStore::FindLease(int64_t id) const {
+  return ReadLease(engine_->db(), Serve()->kv, id);
+}
+
+StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_t max) const {
+  return ReadLeases(engine_->db(), Serve()->kv, after, max);
+}
+
+StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id) const {
+  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read,
+                          ReadLeaseKeys(engine_->db(), Serve()->kv, id, kReadAnswerBytesMax));
+  if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
+  return std::move(read.keys);
+}
+
+StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
+  return store::LeaseHasKeyOutside(engine_->db(), Serve()->kv, id, keys);
+}
+
+}  // namespace raftkv::store

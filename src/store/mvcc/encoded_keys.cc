@@ -1,0 +1,76 @@
+#include "store/mvcc/encoded_keys.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include <google/protobuf/io/coded_stream.h>
+
+#include "common/coding.h"
+#include "rpc.pb.h"
+
+namespace raftkv::store {
+namespace {
+
+// A tag takes one byte for field numbers below 16.
+constexpr char NumberTag(int field) { return static_cast<char>(field << 3); }
+constexpr char BytesTag(int field) { return static_cast<char>(field << 3 | 2); }
+
+// Fields that are 0 or empty are left out, as protobuf does it.
+size_t NumberFieldBytes(uint64_t number) {
+  return number == 0 ? 0 : 1 + google::protobuf::io::CodedOutputStream::VarintSize64(number);
+}
+
+size_t BytesFieldBytes(size_t size) { return NumberFieldBytes(size) + size; }
+
+void AppendNumberField(std::string* out, int field, int64_t number) {
+  if (number == 0) return;
+  out->push_back(NumberTag(field));
+  AppendVarint(out, static_cast<uint64_t>(number));
+}
+
+void AppendBytesField(std::string* out, int field, std::string_view bytes) {
+  if (bytes.empty()) return;
+  out->push_back(BytesTag(field));
+  AppendLengthPrefixed(out, bytes);
+}
+
+}  // namespace
+
+void EncodedKeys::Add(const KeyVersion& version) {
+  using mvccpb::KeyValue;
+  size_t size = BytesFieldBytes(version.key.size()) + BytesFieldBytes(version.value.size());
+  for (const int64_t number :
+       {version.create_revision, version.mod.main, version.version, version.lease}) {
+    size += NumberFieldBytes(static_cast<uint64_t>(number));
+  }
+  MakeRoom(BytesFieldBytes(size));
+  last_.push_back(BytesTag(etcdserverpb::RangeResponse::kKvsFieldNumber));
+  AppendVarint(&last_, size);
+  AppendBytesField(&last_, KeyValue::kKeyFieldNumber, version.key);
+  AppendNumberField(&last_, KeyValue::kCreateRevisionFieldNumber, version.create_revision);
+  AppendNumberField(&last_, KeyValue::kModRevisionFieldNumber, version.mod.main);
+  AppendNumberField(&last_, KeyValue::kVersionFieldNumber, version.version);
+  AppendBytesField(&last_, KeyValue::kValueFieldNumber, version.value);
+  AppendNumberField(&last_, KeyValue::kLeaseFieldNumber, version.lease);
+}
+
+// Pieces double in size, so that a small answer takes little memory, and are never copied.
+void EncodedKeys::MakeRoom(size_t bytes) {
+  constexpr size_t kPieceBytesMin = 1 << 10;
+  constexpr size_t kPieceBytesMax = 1 << 20;
+  bytes_ += bytes;
+  if (last_.size() + bytes <= last_.capacity()) return;
+  if (!last_.empty())
+    full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
+  last_.reserve(std::max(bytes, std::clamp(bytes_, kPieceBytesMin, kPieceBytesMax)));
+}
+
+EncodedKeys::Pieces EncodedKeys::Take() {
+  if (!last_.empty())
+    full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
+  bytes_ = 0;
+  return std::exchange(full_, {});
+}
+
+}  // namespace raftkv::store
