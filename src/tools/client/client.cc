@@ -103,7 +103,24 @@ CallResult Client::Write(const Rpc& rpc) {
   return Call(CallKind::kWrite, options_.endpoints, rpc);
 }
 
+CallResult Client::ReadAtLength(size_t first_endpoint, const LongRpc& rpc) {
+  std::vector<std::string> endpoints = options_.endpoints;
+  const auto first = static_cast<ptrdiff_t>(first_endpoint % endpoints.size());
+  std::rotate(endpoints.begin(), endpoints.begin() + first, endpoints.end());
+  return Retry(CallKind::kRead, endpoints, rpc);
+}
+
 CallResult Client::Call(CallKind kind, const std::vector<std::string>& endpoints, const Rpc& rpc) {
+  return Retry(kind, endpoints,
+               [&rpc](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
+                      system_clock::time_point deadline) {
+                 context->set_deadline(deadline);
+                 return rpc(channel, context);
+               });
+}
+
+CallResult Client::Retry(CallKind kind, const std::vector<std::string>& endpoints,
+                         const LongRpc& rpc) {
   RetryPolicy policy(kind);
   CallResult result;
   if (!PrepareLogin(&result)) return result;
@@ -126,17 +143,18 @@ CallResult Client::Call(CallKind kind, const std::vector<std::string>& endpoints
     } else {
       const auto remaining = duration_cast<milliseconds>(deadline - clock_->Now());
       grpc::ClientContext context;
-      context.set_deadline(clock_->Now() + policy.AttemptTimeout(options_.command_timeout,
-                                                                 remaining, endpoints.size()));
+      const auto attempt_deadline =
+          clock_->Now() +
+          policy.AttemptTimeout(options_.command_timeout, remaining, endpoints.size());
       if (kind == CallKind::kWrite && !policy.without_session()) {
         context.AddMetadata("raftkv-client", id_);
         context.AddMetadata("raftkv-sequence", std::to_string(sequence_));
       }
-      grpc::Status status = Identify(channel, context.deadline(), &context);
+      grpc::Status status = Identify(channel, attempt_deadline, &context);
       if (!status.ok()) {
         verdict = policy.OnLoginFailed(status.error_code());
       } else {
-        status = rpc(channel, &context);
+        status = rpc(channel, &context, attempt_deadline);
         if (!has_new_login && NeedsNewLogin(status)) {
           has_new_login = true;
           continue;

@@ -70,11 +70,20 @@ class Client {
   using Rpc = std::function<grpc::Status(const std::shared_ptr<grpc::Channel>& channel,
                                          grpc::ClientContext* context)>;
 
+  // Makes one attempt that may last as long as it makes progress. The context has no deadline;
+  // `deadline` says when to give up if nothing has come.
+  using LongRpc = std::function<grpc::Status(const std::shared_ptr<grpc::Channel>& channel,
+                                             grpc::ClientContext* context,
+                                             std::chrono::system_clock::time_point deadline)>;
+
   // Creates a client. `clock` must outlive it.
   Client(ClientOptions options, Clock* clock);
 
   // Tries the endpoints in turn until one succeeds, an error is final, or the time is up.
   CallResult Read(const Rpc& rpc) { return Call(CallKind::kRead, options_.endpoints, rpc); }
+  // Works like Read, but leaves the deadline to `rpc`, and begins at the endpoint with this index,
+  // modulo their number.
+  CallResult ReadAtLength(size_t first_endpoint, const LongRpc& rpc);
   // Works like Read, for a write. All attempts carry the same session and sequence number, so the
   // servers apply it only once.
   CallResult Write(const Rpc& rpc);
@@ -98,6 +107,7 @@ class Client {
 
  private:
   CallResult Call(CallKind kind, const std::vector<std::string>& endpoints, const Rpc& rpc);
+  CallResult Retry(CallKind kind, const std::vector<std::string>& endpoints, const LongRpc& rpc);
   // Gets the password if the client logs in. If there is none, returns false and puts the reason
   // into `result`.
   bool PrepareLogin(CallResult* result) const;

@@ -7,7 +7,8 @@ raftkv_library(raftkv_ctl
           txn_parser.cc watch_command.cc
           locks/contender.cc locks/lock_commands.cc locks/session.cc
           ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
-          ../client/password.cc ../client/retry_policy.cc ../client/tls_flags.cc ../client/watch_client.cc
+          ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc
+          ../client/watch_client.cc
           migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
           migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <optional>
 
+#include "tools/client/range_reader.h"
 #include "tools/ctl/call.h"
 
 namespace raftkv::tools::ctl {
@@ -51,6 +52,23 @@ int RunGet(Client* client, const Output& output, const etcdserverpb::RangeReques
   if (const int code = Report(result, "get", output); code != kExitOk) return code;
   *output.out << output.printer->Get(response, request);
   return kExitOk;
+}
+
+int RunStreamedGet(Client* client, const Output& output,
+                   const etcdserverpb::RangeRequest& request) {
+  const auto print = [&](const etcdserverpb::RangeResponse& part, bool is_first, bool is_last) {
+    *output.out << (is_first && is_last ? output.printer->Get(part, request)
+                                        : output.printer->GetPart(part, is_first, is_last));
+    return output.out->flush().good();
+  };
+  const RangeResult result = ReadInParts(client, request, print);
+  if (result.call.verdict == Verdict::kDone || result.keys == 0) {
+    return Report(result.call, "get", output);
+  }
+  if (!output.out->good()) return Fail(output, "get", "the output could not be written");
+  return Fail(output, "get",
+              "the output is incomplete, because the read broke off after " +
+                  std::to_string(result.keys) + " keys: " + result.call.error);
 }
 
 int RunDel(Client* client, const Output& output, const etcdserverpb::DeleteRangeRequest& request) {

@@ -28,6 +28,8 @@ struct Output {
 
 int RunPut(Client* client, const Output& output, const etcdserverpb::PutRequest& request);
 int RunGet(Client* client, const Output& output, const etcdserverpb::RangeRequest& request);
+// Prints what RunGet prints, but while it arrives.
+int RunStreamedGet(Client* client, const Output& output, const etcdserverpb::RangeRequest& request);
 int RunDel(Client* client, const Output& output, const etcdserverpb::DeleteRangeRequest& request);
 int RunTxn(Client* client, const Output& output, const etcdserverpb::TxnRequest& request);
 int RunCompact(Client* client, const Output& output,

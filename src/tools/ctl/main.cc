@@ -55,7 +55,7 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
   app->add_option("-w,--write-out", flags->write_out, "simple, json or table")
       ->capture_default_str();
   app->add_option("--command-timeout", flags->command_timeout,
-                  "Time for the whole command, with its retries")
+                  "Time for the whole command, with its retries; for get, for each part of a range")
       ->capture_default_str();
   app->add_option("--dial-timeout", flags->dial_timeout, "Time for one connection")
       ->capture_default_str();
@@ -91,9 +91,12 @@ void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
         return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
       });
   AddPutArguments(put, &flags->put);
-  CLI::App* get = commands->Add(
-      app, "get", "Read a key, a range or a prefix", "raftkvctl get --prefix config/ --limit 10",
-      [flags](const Context& c) { return WithRequest(c, ToRange(flags->get, c.words), RunGet); });
+  CLI::App* get =
+      commands->Add(app, "get", "Read a key, a range or a prefix",
+                    "raftkvctl get --prefix config/ --limit 10", [flags](const Context& c) {
+                      return WithRequest(c, ToRange(flags->get, c.words),
+                                         flags->get.stream ? RunStreamedGet : RunGet);
+                    });
   AddGetArguments(get, &flags->get);
   CLI::App* del = commands->Add(
       app, "del", "Delete a key, a range or a prefix", "raftkvctl del --prefix config/ --prev-kv",

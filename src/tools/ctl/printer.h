@@ -56,6 +56,10 @@ class Printer {
   virtual std::string Put(const etcdserverpb::PutResponse& response) = 0;
   virtual std::string Get(const etcdserverpb::RangeResponse& response,
                           const etcdserverpb::RangeRequest& request) = 0;
+  // Formats one part of a range that comes in several (client/range_reader.h). Together, the texts
+  // are what Get returns for the whole.
+  virtual std::string GetPart(const etcdserverpb::RangeResponse& part, bool is_first,
+                              bool is_last) = 0;
   virtual std::string Del(const etcdserverpb::DeleteRangeResponse& response) = 0;
   virtual std::string Txn(const etcdserverpb::TxnResponse& response) = 0;
   virtual std::string Compact(const etcdserverpb::CompactionResponse& response,

@@ -185,6 +185,18 @@ class JsonPrinter : public Printer {
                   const etcdserverpb::RangeRequest&) override {
     return Line(ToJson(response));
   }
+  std::string GetPart(const etcdserverpb::RangeResponse& part, bool is_first,
+                      bool is_last) override {
+    std::string text =
+        is_first ? R"({"header":)" + Header(part.header()).dump() + R"(,"kvs":[)" : "";
+    for (int i = 0; i < part.kvs_size(); ++i) {
+      if (i > 0 || !is_first) text += ',';
+      text += KeyValue(part.kvs(i)).dump();
+    }
+    if (!is_last) return text;
+    text += part.more() ? R"(],"more":true)" : "]";
+    return text + R"(,"count":)" + std::to_string(part.count()) + "}\n";
+  }
   std::string Del(const etcdserverpb::DeleteRangeResponse& response) override {
     return Line(ToJson(response));
   }

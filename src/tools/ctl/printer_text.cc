@@ -62,6 +62,10 @@ class SimplePrinter : public Printer {
     return KeyValues(response.kvs());
   }
 
+  std::string GetPart(const etcdserverpb::RangeResponse& part, bool, bool) override {
+    return KeyValues(part.kvs());
+  }
+
   std::string Del(const etcdserverpb::DeleteRangeResponse& response) override {
     return std::to_string(response.deleted()) + "\n" + KeyValues(response.prev_kvs());
   }
@@ -334,6 +338,14 @@ class TablePrinter : public SimplePrinter {
     return Table({"KEY", "VALUE", "CREATE REVISION", "MOD REVISION", "VERSION", "LEASE"}, rows);
   }
 
+  // The width of the columns is known only after the last row.
+  std::string GetPart(const etcdserverpb::RangeResponse& part, bool is_first,
+                      bool is_last) override {
+    if (is_first) parts_.Clear();
+    parts_.MergeFrom(part);
+    return is_last ? Get(parts_, {}) : "";
+  }
+
   std::string MemberList(const etcdserverpb::MemberListResponse& response) override {
     std::vector<Row> rows;
     for (const auto& member : response.members()) rows.push_back(MemberCells(member));
@@ -370,6 +382,9 @@ class TablePrinter : public SimplePrinter {
     return Table({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "RECORDS", "CLUSTER"},
                  {SnapshotCells(snapshot)});
   }
+
+ private:
+  etcdserverpb::RangeResponse parts_;
 };
 
 }  // namespace

@@ -114,6 +114,9 @@ void AddGetArguments(CLI::App* app, GetFlags* flags) {
   app->add_option("--order", flags->order, "ASCEND or DESCEND");
   app->add_option("--consistency", flags->consistency,
                   "l: linearizable; s: serializable, from the node asked, maybe stale");
+  app->add_flag("--stream", flags->stream,
+                "Print keys as they arrive, all of one revision. This is the default, except for "
+                "tables and other orders than by key; --stream=false reads all in one call");
 }
 
 void AddDelArguments(CLI::App* app, DelFlags* flags) {

@@ -43,6 +43,7 @@ struct GetFlags {
   std::string sort_by;
   std::string order;
   std::string consistency = "l";
+  bool stream = true;
 };
 
 struct DelFlags {
