@@ -52,7 +52,7 @@ raftkv_library(raftkv_server
     upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
-    http/json_gateway.cc http/json_request.cc http/web_page.cc
+    http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <condition_variable>
 #include <map>
 #include <mutex>
@@ -76,10 +77,11 @@ class TestStream : public HttpStream {
 
 // Answers with the request's method, target and body. Targets that begin with /key or /quorum wait
 // until the test lets them go. /events and /lease are streams. /hold keeps the server's own thread.
+// /long has a second piece that waits likewise, and /broken one that fails.
 class EchoHandler : public HttpHandler {
  public:
   HttpWait WaitsFor(const HttpRequest& head) const override {
-    if (head.target.starts_with("/key")) return HttpWait::kKeys;
+    if (head.target.starts_with("/key") || head.target == "/long") return HttpWait::kKeys;
     if (head.target == "/events") return HttpWait::kEvents;
     if (head.target == "/lease") return HttpWait::kLeases;
     return head.target.starts_with("/quorum") ? HttpWait::kQuorum : HttpWait::kNothing;
@@ -90,13 +92,21 @@ class EchoHandler : public HttpHandler {
     return HttpRefusal{403, "refused", "no"};
   }
   HttpRefusal TooMany(HttpWait) const override { return {429, "too_many", "later"}; }
-  std::string Answer(const HttpRequest& request, bool close) const override {
+  HttpAnswer Answer(const HttpRequest& request, bool close) const override {
+    if (request.target == "/long") return {"HTTP/1.1 one ", [this] { return SecondPiece(); }};
+    if (request.target == "/broken") {
+      return {"HTTP/1.1 one ", [] { return HttpAnswer{"two", nullptr, HttpAnswer::End::kReset}; }};
+    }
+    if (request.target == "/key/watched") {
+      std::lock_guard lock(mutex_);
+      client_left_ = request.client_left;
+    }
     if (WaitsFor(request) != HttpWait::kNothing) Wait();
     const std::string body = request.target == "/large"
                                  ? std::string(32 << 20, 'x')
                                  : request.method + " " + request.target + " " + request.body;
-    return "HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(body.size()) +
-           (close ? "\r\nConnection: close" : "") + "\r\n\r\n" + body;
+    return {"HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(body.size()) +
+            (close ? "\r\nConnection: close" : "") + "\r\n\r\n" + body};
   }
 
   std::unique_ptr<HttpStream> Open(const HttpRequest&,
@@ -104,6 +114,12 @@ class EchoHandler : public HttpHandler {
     return std::make_unique<TestStream>(&streams_, std::move(on_piece));
   }
   Streams& streams() const { return streams_; }
+
+  // Returns whether the server has said that the client of /key/watched has gone.
+  bool client_left() const {
+    std::lock_guard lock(mutex_);
+    return *client_left_;
+  }
 
   void AwaitWaiting(int count) const {
     std::unique_lock lock(mutex_);
@@ -116,6 +132,10 @@ class EchoHandler : public HttpHandler {
   }
 
  private:
+  HttpAnswer SecondPiece() const {
+    Wait();
+    return {"two "};
+  }
   void Wait() const {
     std::unique_lock lock(mutex_);
     ++waiting_;
@@ -128,6 +148,7 @@ class EchoHandler : public HttpHandler {
   mutable int waiting_ = 0;
   mutable bool open_ = false;
   mutable Streams streams_;
+  mutable std::shared_ptr<const std::atomic<bool>> client_left_;
 };
 
 class Client {
@@ -153,6 +174,13 @@ class Client {
     const auto size = static_cast<ssize_t>(bytes.size());
     if (tls_) return SSL_write(tls_.get(), bytes.data(), static_cast<int>(size)) == size;
     return send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL) == size;
+  }
+  void EndSending() const { shutdown(socket_, SHUT_WR); }
+  // Reads to the end, and returns whether that was a reset.
+  bool EndsWithReset() const {
+    errno = 0;
+    ReadToEnd();
+    return errno == ECONNRESET;
   }
   // Reads until `end` has come or the connection has ended.
   std::string ReadTo(const std::string& end) const {
@@ -379,6 +407,78 @@ TEST_P(HttpServerTest, AStopCutsOffWhatTakesTooLong) {
   std::thread stop(
       [this] { server_->Stop(std::chrono::system_clock::now() + std::chrono::milliseconds(50)); });
   EXPECT_EQ(client.ReadToEnd(), "");
+  handler_.LetGo();
+  stop.join();
+}
+
+constexpr char kGetWatched[] = "GET /key/watched HTTP/1.1\r\nHost: a\r\n\r\n";
+constexpr char kGetLong[] = "GET /long HTTP/1.1\r\nHost: a\r\n\r\n";
+
+TEST_P(HttpServerTest, AHandlerLearnsThatItsClientHasGone) {
+  Start({.unwatched = milliseconds(0)});
+  {
+    const Client client = Connect();
+    ASSERT_TRUE(client.Get("/quick").starts_with("HTTP/1.1 200"));  // nothing is left unread
+    client.Send(kGetWatched);
+    handler_.AwaitWaiting(1);
+    ExpectAnswer();
+    EXPECT_FALSE(handler_.client_left());
+  }
+  for (int i = 0; i < 1000 && !handler_.client_left(); ++i) ExpectAnswer();
+  EXPECT_TRUE(handler_.client_left());
+}
+
+TEST_P(HttpServerTest, AClientThatOnlyStopsSendingGetsItsAnswer) {
+  Start({.unwatched = milliseconds(0)});
+  const Client client = Connect();
+  client.Send(kGetWatched);
+  handler_.AwaitWaiting(1);
+  client.EndSending();
+  EXPECT_EQ(client.ReadTo("H"), "H");
+  ExpectAnswer();
+  EXPECT_FALSE(handler_.client_left());
+  handler_.LetGo();
+  EXPECT_EQ(client.ReadToEnd(), "TTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\nGET /key/watched ");
+}
+
+TEST_P(HttpServerTest, TheRequestBehindALongAnswerIsAnsweredAfterIt) {
+  Start({.unwatched = milliseconds(0)});
+  const Client client = Connect();
+  client.Send(kGetLong);
+  EXPECT_EQ(client.ReadTo("one "), "HTTP/1.1 one ");
+  client.Send("GET /next HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  ExpectAnswer();
+  handler_.LetGo();
+  EXPECT_TRUE(client.ReadTo("GET /next ").starts_with("two HTTP/1.1 200"));
+  EXPECT_FALSE(client.EndsWithReset());
+}
+
+TEST_P(HttpServerTest, LongAnswersLeaveRoomForShortOnes) {
+  Start();
+  const std::vector<Client> clients = Connect(24);
+  for (const Client& client : clients) {
+    client.Send(kGetLong);
+    ASSERT_EQ(client.ReadTo("one "), "HTTP/1.1 one ");
+  }
+  const Client writer = Connect();
+  writer.Send("PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc");
+  EXPECT_TRUE(writer.ReadTo("abc").starts_with("HTTP/1.1 200"));
+}
+
+TEST_P(HttpServerTest, ALongAnswerThatFailsEndsWithAReset) {
+  Start();
+  const Client client = Connect();
+  client.Send("GET /broken HTTP/1.0\r\n\r\n");
+  EXPECT_TRUE(client.EndsWithReset());
+}
+
+TEST_P(HttpServerTest, ALongAnswerThatAStopCutsOffEndsWithAReset) {
+  Start();
+  const Client client = Connect();
+  client.Send(kGetLong);
+  handler_.AwaitWaiting(1);
+  std::thread stop([this] { server_->Stop(std::chrono::system_clock::now()); });
+  EXPECT_TRUE(client.EndsWithReset());
   handler_.LetGo();
   stop.join();
 }

@@ -9,13 +9,13 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
-#include "common/percent.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
 #include "server/http/http_library.h"
 #include "server/http/http_target.h"
 #include "server/http/http_watch.h"
 #include "server/http/json_gateway.h"
+#include "server/http/rest_list.h"
 #include "server/http/site_guard.h"
 #include "server/http/web_page.h"
 #include "server/net/rpc_status.h"
@@ -28,8 +28,6 @@ using nlohmann::json;
 constexpr char kKeyPrefix[] = "/v1/kv/";
 // The library takes no longer request lines.
 constexpr size_t kTargetMax = 8000;
-constexpr int64_t kListLimitDefault = 100;
-constexpr int64_t kListLimitMax = 10'000;
 
 void SendError(httplib::Response& response, const HttpRefusal& refusal) {
   response.status = refusal.status;
@@ -38,13 +36,6 @@ void SendError(httplib::Response& response, const HttpRefusal& refusal) {
 
 void SendError(httplib::Response& response, const Status& status) {
   SendError(response, RefusalOf(status));
-}
-
-StatusOr<bool> SerializableParameter(const Target& target) {
-  const auto it = target.query.find("consistency");
-  if (it == target.query.end() || it->second == "linearizable") return false;
-  if (it->second == "serializable") return true;
-  return Status(Code::kInvalidArgument, "consistency is 'linearizable' or 'serializable'");
 }
 
 // For requests without a session.
@@ -93,8 +84,6 @@ class KeyHandlers {
  private:
   Status GetKey(const Target& target, const std::string& key, const RequestContext& context,
                 httplib::Response& response) const;
-  Status List(const Target& target, const RequestContext& context,
-              httplib::Response& response) const;
   Status WriteKey(const httplib::Request& request, const Target& target, const std::string& key,
                   std::string value, httplib::Response& response) const;
   // Grants the lease that gives a key its time to live.
@@ -118,7 +107,7 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   if (!target.ok()) return SendError(response, target.status());
   Status status;
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
-    status = List(*target, CallerOf(request), response);
+    status = ListKeys(methods_, *target, response);
   } else if (target->path.starts_with(kKeyPrefix)) {
     status = GetKey(*target, KeyOf(*target), CallerOf(request), response);
   } else {
@@ -143,46 +132,6 @@ Status KeyHandlers::GetKey(const Target& target, const std::string& key,
   if (answer.kvs_size() == 0) return {Code::kNotFound, "key not found"};
   SetKeyHeaders(response, answer.kvs(0));
   response.set_content(answer.kvs(0).value(), "application/octet-stream");
-  return Status::Ok();
-}
-
-Status KeyHandlers::List(const Target& target, const RequestContext& context,
-                         httplib::Response& response) const {
-  RAFTKV_RETURN_IF_ERROR(RefuseUnknownParameters(
-      target, {"prefix", "limit", "after", "revision", "consistency", "keys_only"}));
-  KeyRange keys = KeysWithPrefix(TextParameter(target, "prefix"));
-  // A page starts just behind the last one's last key.
-  if (const std::string after = TextParameter(target, "after"); !after.empty()) {
-    keys.begin = std::max(keys.begin, after + '\0');
-  }
-  etcdserverpb::RangeRequest range;
-  range.set_key(std::move(keys.begin));
-  range.set_range_end(std::move(keys.end));
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t limit, NumberParameter(target, "limit", kListLimitDefault));
-  if (limit < 1 || limit > kListLimitMax) {
-    return {Code::kInvalidArgument, "limit is a number from 1 to " + std::to_string(kListLimitMax)};
-  }
-  range.set_limit(limit);
-  range.set_skip_count(true);
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, NumberParameter(target, "revision", 0));
-  range.set_revision(revision);
-  RAFTKV_ASSIGN_OR_RETURN(const bool serializable, SerializableParameter(target));
-  range.set_serializable(serializable);
-  RAFTKV_ASSIGN_OR_RETURN(const bool keys_only, BoolParameter(target, "keys_only"));
-  range.set_keys_only(keys_only);
-  auto [status, answer] = Ask<etcdserverpb::RangeResponse>(*methods_, "/etcdserverpb.KV/Range",
-                                                           std::move(range), context);
-  RAFTKV_RETURN_IF_ERROR(status);
-  SetRevisionHeader(response, answer.header());
-  json kvs = json::array();
-  for (const auto& kv : answer.kvs()) {
-    kvs.push_back(KeyJson(kv, /*with_value=*/!keys_only));
-  }
-  json body{{"revision", answer.header().revision()}, {"kvs", kvs}, {"more", answer.more()}};
-  if (answer.more() && answer.kvs_size() > 0) {
-    body["next"] = PercentEncode(answer.kvs(answer.kvs_size() - 1).key());
-  }
-  response.set_content(body.dump() + "\n", "application/json");
   return Status::Ok();
 }
 
@@ -479,7 +428,7 @@ class HttpApi::Handler : public HttpHandler {
     return RefusalOf(ErrTooManyRequests());
   }
 
-  std::string Answer(const HttpRequest& request, bool close) const override {
+  HttpAnswer Answer(const HttpRequest& request, bool close) const override {
     if (request.method != "OPTIONS" && JsonGateway::Owns(request.target)) {
       return gateway_.Answer(request, close);
     }

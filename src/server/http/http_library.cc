@@ -16,6 +16,8 @@ constexpr char kNameHeader[] = "X-Raftkv-Own-Name";
 constexpr char kAddressHeader[] = "X-Raftkv-Own-Address";
 constexpr char kPortHeader[] = "X-Raftkv-Own-Port";
 
+thread_local HttpExchange* current_exchange = nullptr;
+
 // One request in memory, and room for its answer.
 class MemoryStream : public httplib::Stream {
  public:
@@ -79,7 +81,9 @@ void HttpLibrary::Process(httplib::Stream& stream, bool close, const Setup& setu
   }
 }
 
-std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
+HttpAnswer HttpLibrary::Answer(const HttpRequest& request, bool close) {
+  HttpExchange exchange{&request, close};
+  current_exchange = &exchange;
   MemoryStream stream(Render(request));
   Process(stream, close, [&request](httplib::Request& parsed) {
     const Credentials credentials = server::CredentialsOf(request);
@@ -93,8 +97,11 @@ std::string HttpLibrary::Answer(const HttpRequest& request, bool close) {
       parsed.headers.emplace(name, value);
     }
   });
-  return stream.TakeOutput();
+  current_exchange = nullptr;
+  return exchange.answer ? *std::move(exchange.answer) : HttpAnswer{stream.TakeOutput()};
 }
+
+HttpExchange& CurrentExchange() { return *current_exchange; }
 
 Credentials CredentialsOf(const httplib::Request& request) {
   return {request.get_header_value(kTokenHeader), request.get_header_value(kNameHeader),

@@ -3,9 +3,11 @@
 
 #include <httplib.h>
 
+#include <optional>
 #include <string>
 
 #include "common/url.h"
+#include "server/http/http_answer.h"
 #include "server/http/http_request.h"
 
 namespace raftkv::server {
@@ -18,8 +20,8 @@ namespace raftkv::server {
 // Handlers learn who the client is by CredentialsOf.
 class HttpLibrary : public httplib::Server {
  public:
-  // Returns the whole answer to a request. Several threads may call this at once.
-  std::string Answer(const HttpRequest& request, bool close);
+  // Returns the answer to a request. Several threads may call this at once.
+  HttpAnswer Answer(const HttpRequest& request, bool close);
 
   // Returns a non-blocking listening socket, or -1 on failure. The caller owns the socket.
   int Listen(const Url& url);
@@ -29,6 +31,16 @@ class HttpLibrary : public httplib::Server {
   template <typename Setup>
   void Process(httplib::Stream& stream, bool close, const Setup& setup);
 };
+
+// Holds what a handler needs for a long answer. The library's types have no room for it.
+struct HttpExchange {
+  const HttpRequest* request;
+  bool close;
+  std::optional<HttpAnswer> answer = std::nullopt;  // if set, it replaces the library's
+};
+
+// Returns the exchange that this thread answers. Only handlers may call this.
+HttpExchange& CurrentExchange();
 
 // Returns what the client has sent to say who it is, like CredentialsOf for an HttpRequest.
 Credentials CredentialsOf(const httplib::Request& request);

@@ -152,7 +152,7 @@ void HttpRequestReader::ReadRequestLine(std::string_view line) {
   }
   if (!target.starts_with('/')) return RefuseMalformed("the URL's path does not begin with '/'");
   request_.target = target;
-  http_1_0_ = version == "HTTP/1.0";
+  request_.is_http_1_0 = version == "HTTP/1.0";
   part_ = Part::kHeaders;
 }
 
@@ -191,13 +191,13 @@ void HttpRequestReader::EndHead() {
       says_close = says_close || HasToken(value, "close");
       says_keep = says_keep || HasToken(value, "keep-alive");
     } else if (name == "expect") {
-      expects_continue_ = Lower(value) == "100-continue" && !http_1_0_;
+      expects_continue_ = Lower(value) == "100-continue" && !request_.is_http_1_0;
     }
   }
-  if (hosts > 1 || (hosts == 0 && !http_1_0_)) {
+  if (hosts > 1 || (hosts == 0 && !request_.is_http_1_0)) {
     return RefuseMalformed("there must be one Host header");
   }
-  if (encoding != nullptr && (length != nullptr || http_1_0_)) {
+  if (encoding != nullptr && (length != nullptr || request_.is_http_1_0)) {
     return RefuseMalformed(
         "send Content-Length or Transfer-Encoding, not both, and the latter "
         "only with HTTP/1.1");
@@ -205,7 +205,7 @@ void HttpRequestReader::EndHead() {
   if (encoding != nullptr && Lower(*encoding) != "chunked") {
     return Refuse(501, "unimplemented", "the only Transfer-Encoding taken is chunked");
   }
-  request_.keep_alive = !says_close && (!http_1_0_ || says_keep);
+  request_.keep_alive = !says_close && (!request_.is_http_1_0 || says_keep);
   chunked_ = encoding != nullptr;
   lines_size_ = 0;
   part_ = chunked_ ? Part::kChunkSize : Part::kBytes;

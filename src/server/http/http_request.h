@@ -2,8 +2,10 @@
 // in two ways. Uses no sockets and no threads.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,10 +25,14 @@ struct HttpRequest {
   std::vector<std::pair<std::string, std::string>> headers;
   std::string body;
   bool keep_alive = false;  // the client may send another request on the connection
+  bool is_http_1_0 = false;
   // Set by the server from the connection, not by what the client sends.
   std::string address;           // the client's address
   std::string certificate_name;  // the common name in its certificate; empty: none
   bool at_client_port = false;   // the port serves gRPC too
+  // Becomes true when the client has gone. Lives until the last piece of the answer is made. Null
+  // for streams, which are destroyed instead.
+  std::shared_ptr<const std::atomic<bool>> client_left;
 
   // Returns the value of the first header with this name (in lower case), or nullptr if there is
   // none.
@@ -93,7 +99,6 @@ class HttpRequestReader {
   size_t lines_size_ = 0;    // bytes read of the head, later of the trailers
   uint64_t bytes_left_ = 0;  // bytes still to read of the body or the chunk
   bool chunked_ = false;
-  bool http_1_0_ = false;
   bool expects_continue_ = false;
   HttpRequest request_;
   HttpRefusal refusal_;

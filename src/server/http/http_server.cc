@@ -26,12 +26,16 @@ constexpr size_t kThreads = 32;
 constexpr int kKeyRequestsMax = 24;
 constexpr int kQuorumRequestsMax = 4;
 constexpr int kOwnStateRequestsMax = 2;
+// Long answers take turns on threads of their own, and hold one piece each.
+constexpr size_t kPageThreads = 4;
+constexpr int kLongAnswersMax = 24;
 // They take no threads, but leave room for other connections.
 constexpr int kStreamsMax = 128;
 constexpr int kLeaseRequestsMax = 64;
 
 int LimitOf(HttpWait wait) {
   if (wait == HttpWait::kKeys) return kKeyRequestsMax;
+  if (wait == HttpWait::kPages) return kLongAnswersMax;
   if (wait == HttpWait::kQuorum) return kQuorumRequestsMax;
   if (wait == HttpWait::kOwnState) return kOwnStateRequestsMax;
   if (wait == HttpWait::kLeases) return kLeaseRequestsMax;
@@ -61,6 +65,12 @@ void AddHeaders(std::string* answer, std::string* lines) {
   if (lines->empty()) return;
   answer->insert(answer->find("\r\n") + 2, *lines);
   lines->clear();
+}
+
+// Sets whether closing the socket resets the connection, even if the process dies.
+void SetResetOnClose(int socket, bool resets) {
+  const linger option{.l_onoff = resets ? 1 : 0, .l_linger = 0};
+  setsockopt(socket, SOL_SOCKET, SO_LINGER, &option, sizeof(option));
 }
 
 }  // namespace
@@ -102,11 +112,16 @@ struct HttpServer::Connection {
   bool has_started = false;  // the request has
   bool admitted = false;     // the request counts for the limit of `wait`
   HttpWait wait = HttpWait::kNothing;
-  std::string headers;                 // still to be added to the answer
-  bool close = false;                  // behind the answer
-  std::unique_ptr<HttpStream> stream;  // until its last piece has come
-  bool has_piece = false;              // the output holds one of the stream's
-  bool has_head = false;               // the stream's first piece has come
+  std::string headers;                     // still to be added to the answer
+  bool close = false;                      // behind the answer
+  std::unique_ptr<HttpStream> stream;      // until its last piece has come
+  bool has_piece = false;                  // the output holds one of the stream's
+  bool has_head = false;                   // the stream's first piece has come
+  std::function<HttpAnswer()> next_piece;  // of a long answer
+  bool resets = false;                     // on closing, because the answer is not complete
+  bool is_broken = false;                  // the answer will never be complete
+  bool may_probe = false;                  // nothing of the answer is sent yet; see NoticeLeaving
+  const std::shared_ptr<std::atomic<bool>> client_left = std::make_shared<std::atomic<bool>>(false);
 };
 
 HttpServer::HttpServer(std::vector<Socket> listeners, size_t body_max, const HttpHandler* handler,
@@ -122,6 +137,7 @@ HttpServer::HttpServer(std::vector<Socket> listeners, size_t body_max, const Htt
       taken_(0),
       streams_(streams),
       threads_(kThreads, "http"),
+      page_threads_(kPageThreads, "http-pages"),
       thread_([this] { Run(); }) {}
 
 HttpServer::~HttpServer() { Stop(std::chrono::system_clock::now()); }
@@ -132,13 +148,17 @@ void HttpServer::Stop(std::chrono::system_clock::time_point deadline) {
   stopping_ = true;
   eventfd_write(wake_, 1);
   thread_.join();
-  for (const auto& [socket, connection] : connections_) close(socket);
+  for (const auto& [socket, connection] : connections_) {
+    *connection.client_left = true;
+    close(socket);
+  }
   connections_.clear();
   taken_.Close();
   std::vector<Socket> sockets;
   taken_.Take(&sockets);
   for (const Socket& socket : sockets) close(socket.descriptor);
   threads_.Stop();
+  page_threads_.Stop();
   close(wake_);
 }
 
@@ -167,7 +187,16 @@ void HttpServer::Wait() {
   Clock::time_point next = stopping_ ? stop_deadline_.load() : now + times_.idle;
   std::vector<pollfd> polled{{wake_, POLLIN, 0}};
   for (const auto& [socket, connection] : connections_) {
-    if (connection.state == State::kAnswering) continue;
+    if (connection.state == State::kAnswering) {
+      if (now < connection.deadline) {
+        next = std::min(next, connection.deadline);
+      } else if (!*connection.client_left) {
+        // A reset is reported without being asked for.
+        polled.push_back({socket, POLLRDHUP, 0});
+        if (!connection.may_probe) polled.back().events = 0;
+      }
+      continue;
+    }
     const rpc::ByteStream& bytes = *connection.bytes;
     polled.push_back(
         {socket, connection.state == State::kSending ? bytes.EventsToWrite() : bytes.EventsToRead(),
@@ -191,6 +220,8 @@ void HttpServer::Wait() {
     Connection* connection = &it->second;
     if (connection->state == State::kSending) {
       Send(connection);
+    } else if (connection->state == State::kAnswering) {
+      NoticeLeaving(connection, polled[i].revents);
     } else {
       Receive(connection);
     }
@@ -213,6 +244,7 @@ void HttpServer::TakeAnswers() {
     // A stream's client may have gone.
     if (it == connections_.end() || it->second.id != answer.connection) continue;
     Connection* connection = &it->second;
+    if (*connection->client_left) connection->state = Connection::State::kFinished;
     if (connection->state == Connection::State::kFinished) continue;
     AddHeaders(&answer.piece.bytes, &connection->headers);
     if (connection->output.empty()) {
@@ -222,7 +254,12 @@ void HttpServer::TakeAnswers() {
     }
     connection->has_piece = true;
     connection->has_head = true;
-    if (answer.piece.is_last) connection->stream.reset();
+    connection->may_probe = false;
+    if (answer.ends_stream) connection->stream.reset();
+    connection->next_piece = std::move(answer.piece.next);
+    if (connection->next_piece && !connection->resets) BeginLongAnswer(connection);
+    if (answer.piece.end == HttpAnswer::End::kClose) connection->close = true;
+    connection->is_broken = answer.piece.end == HttpAnswer::End::kReset;
     connection->Enter(Connection::State::kSending, times_.answer);
     Send(connection);
   }
@@ -386,14 +423,46 @@ void HttpServer::StartAnswer(Connection* connection) {
   }
   if (IsStream(connection->wait)) return StartStream(connection);
   connection->close = !connection->reader.request().keep_alive;
-  connection->Enter(Connection::State::kAnswering, {});
+  connection->may_probe = true;
   // std::function wants what it holds to be copyable.
   auto request = std::make_shared<HttpRequest>(TakeRequest(connection));
-  threads_.Post(
-      [this, socket = connection->socket, id = connection->id, close = connection->close, request] {
-        answers_.Push({socket, id, {handler_->Answer(*request, close), /*is_last=*/true}});
-        eventfd_write(wake_, 1);
-      });
+  request->client_left = connection->client_left;
+  MakePiece(connection, &threads_, [this, request, close = connection->close] {
+    return handler_->Answer(*request, close);
+  });
+}
+
+void HttpServer::MakePiece(Connection* connection, WorkerPool* threads,
+                           std::function<HttpAnswer()> make) {
+  connection->Enter(Connection::State::kAnswering, times_.unwatched);
+  // Holds `client_left`, which `make` may use after the connection is gone.
+  threads->Post([this, socket = connection->socket, id = connection->id,
+                 client_left = connection->client_left, make = std::move(make)] {
+    answers_.Push({socket, id, make()});
+    eventfd_write(wake_, 1);
+  });
+}
+
+void HttpServer::BeginLongAnswer(Connection* connection) {
+  // To a client of HTTP/1.0, an orderly close would say that the answer is complete.
+  connection->resets = true;
+  SetResetOnClose(connection->socket, true);
+  // Give the place to a short request, if there is another one.
+  if (HasPlace(HttpWait::kPages)) connection->wait = HttpWait::kPages;
+}
+
+// Handles the poll events of a connection whose answer is being made. It stays until that has ended,
+// because it still takes a thread.
+void HttpServer::NoticeLeaving(Connection* connection, int events) {
+  if ((events & (POLLHUP | POLLERR)) != 0) {
+    *connection->client_left = true;
+  } else if ((events & POLLRDHUP) != 0 && std::exchange(connection->may_probe, false)) {
+    // The client has gone, or has only shut its sending side, as `nc -N` does. To find out, send the
+    // letter with which every answer begins. If the client has gone, a reset comes back.
+    const std::optional<size_t> sent = connection->bytes->Write("H");
+    connection->sent = sent.value_or(0);
+    if (!sent) *connection->client_left = true;
+  }
 }
 
 void HttpServer::StartStream(Connection* connection) {
@@ -410,7 +479,8 @@ void HttpServer::StartStream(Connection* connection) {
   connection->stream = handler_->Open(
       TakeRequest(connection), [this, socket = connection->socket, id = connection->id](auto make) {
         threads_.Post([this, socket, id, make = std::move(make)] {
-          answers_.Push({socket, id, make()});
+          HttpStream::Piece piece = make();
+          answers_.Push({socket, id, {std::move(piece.bytes)}, piece.is_last});
           eventfd_write(wake_, 1);
         });
       });
@@ -447,7 +517,15 @@ void HttpServer::Send(Connection* connection) {
     if (std::exchange(connection->has_piece, false)) connection->stream->Next();
     return;
   }
+  if (connection->next_piece) {
+    return MakePiece(connection, &page_threads_, std::exchange(connection->next_piece, nullptr));
+  }
   connection->admitted = false;
+  if (connection->is_broken) {
+    connection->state = Connection::State::kFinished;
+    return;
+  }
+  if (std::exchange(connection->resets, false)) SetResetOnClose(connection->socket, false);
   if (connection->close) {
     connection->bytes->EndWriting();
     connection->input = std::string();

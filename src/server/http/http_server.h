@@ -19,6 +19,7 @@
 #include "common/mailbox.h"
 #include "common/worker_pool.h"
 #include "rpc/byte_stream.h"
+#include "server/http/http_answer.h"
 #include "server/http/http_request.h"
 #include "server/net/descriptors.h"
 
@@ -29,7 +30,9 @@ namespace raftkv::server {
 //
 // Answers that wait for leases or events are streams. Leases have a limit of their own, so that
 // many watches can't keep clients from renewing their leases.
-enum class HttpWait { kNothing, kOwnState, kQuorum, kKeys, kLeases, kEvents };
+//
+// kPages is the server's own kind, for an answer that has turned out to come in pieces.
+enum class HttpWait { kNothing, kOwnState, kQuorum, kKeys, kPages, kLeases, kEvents };
 
 // Produces an answer in pieces. The first piece begins with the status line and headers. The server
 // destroys the stream when it has ended or its client has gone.
@@ -73,9 +76,9 @@ class HttpHandler {
   // Returns the body that tells a client why its request was refused. Must not wait.
   virtual std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const;
 
-  // Returns the whole answer as it is sent. It tells the client whether the connection closes
-  // after it. May wait.
-  virtual std::string Answer(const HttpRequest& request, bool close) const = 0;
+  // Returns the answer, or its first piece. It tells the client whether the connection closes after
+  // it. May wait.
+  virtual HttpAnswer Answer(const HttpRequest& request, bool close) const = 0;
 
   // Begins an answer that is a stream. Must not wait.
   virtual std::unique_ptr<HttpStream> Open(const HttpRequest& request,
@@ -90,7 +93,7 @@ struct HttpTimes {
   std::chrono::milliseconds idle{60'000};    // between two requests
   std::chrono::milliseconds head{10'000};    // for the request line and headers as a whole
   std::chrono::milliseconds body{30'000};    // for the body as a whole
-  std::chrono::milliseconds answer{60'000};  // to take the answer as a whole
+  std::chrono::milliseconds answer{60'000};  // to take the answer, or each of its pieces
   // How long the server keeps reading from a connection before closing it. Closing it with unread
   // bytes would reset it, and the client might lose the answer.
   std::chrono::milliseconds leave{5'000};
@@ -98,6 +101,8 @@ struct HttpTimes {
   // After that, it may be disconnected to make room for another request.
   std::chrono::milliseconds patience{2'000};
   std::chrono::milliseconds heartbeat{15'000};  // between heartbeats of an idle stream
+  // How long an answer may be in the making before the server watches whether its client leaves.
+  std::chrono::milliseconds unwatched{100};
 };
 
 class HttpServer {
@@ -131,8 +136,9 @@ class HttpServer {
   struct Connection;
   struct Answer {
     int socket;
-    uint64_t connection;      // an id, because the socket's number may have been reused
-    HttpStream::Piece piece;  // a piece of a stream, or the whole answer
+    uint64_t connection;  // an id, because the socket's number may have been reused
+    HttpAnswer piece;
+    bool ends_stream = false;
   };
 
   void Run();
@@ -147,6 +153,9 @@ class HttpServer {
   bool HasPlace(HttpWait wait);
   static HttpRequest TakeRequest(Connection* connection);
   void StartAnswer(Connection* connection);
+  void MakePiece(Connection* connection, WorkerPool* threads, std::function<HttpAnswer()> make);
+  void BeginLongAnswer(Connection* connection);
+  static void NoticeLeaving(Connection* connection, int events);
   void StartStream(Connection* connection);
   void Refuse(Connection* connection, const HttpRefusal& refusal);
   void Send(Connection* connection);
@@ -170,6 +179,7 @@ class HttpServer {
   Clock::time_point accept_again_;  // when to accept again after descriptors ran out
 
   WorkerPool threads_;
+  WorkerPool page_threads_;  // make all pieces of long answers but the first
   std::thread thread_;
 };
 

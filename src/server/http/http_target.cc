@@ -70,6 +70,13 @@ StatusOr<bool> BoolParameter(const Target& target, const std::string& name) {
   return Status(Code::kInvalidArgument, "query parameter '" + name + "' is not true or false");
 }
 
+StatusOr<bool> SerializableParameter(const Target& target) {
+  const auto it = target.query.find("consistency");
+  if (it == target.query.end() || it->second == "linearizable") return false;
+  if (it->second == "serializable") return true;
+  return Status(Code::kInvalidArgument, "consistency is 'linearizable' or 'serializable'");
+}
+
 KeyRange KeysWithPrefix(const std::string& prefix) {
   // The smallest key that is above every key with this prefix.
   std::string end = prefix;

@@ -32,6 +32,8 @@ std::string TextParameter(const Target& target, const std::string& name);
 StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback);
 // Returns the parameter's value, or false if the parameter is absent.
 StatusOr<bool> BoolParameter(const Target& target, const std::string& name);
+// Returns whether the parameter `consistency` asks for a serializable read.
+StatusOr<bool> SerializableParameter(const Target& target);
 
 // Parses a whole number from 0 up. Returns nullopt for any other text, or if the number does not
 // fit into an int64_t.

@@ -19,6 +19,7 @@
 #include "server/api/local_stream.h"
 #include "server/http/http_target.h"
 #include "server/http/json_request.h"
+#include "server/http/range_answer.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -208,6 +209,7 @@ StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
                                                        Metadata(request, "raftkv-sequence")));
   context.requires_leader = Metadata(request, "hasleader") == "true";
   context.credentials = CredentialsOf(request);
+  context.client_left = request.client_left.get();
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);
     if (!duration) return InvalidArgument("Grpc-Timeout is not a number and one of HMSmun");
@@ -248,13 +250,29 @@ class JsonCall final : public ServerCall {
   std::promise<Result> result_;
 };
 
-// --- Streams ------------------------------------------------------------------------------------
-
-std::string Chunk(const std::string& bytes) {
-  std::ostringstream size;
-  size << std::hex << bytes.size();
-  return size.str() + "\r\n" + bytes + "\r\n";
+// Returns a page's part of {"header":...,"kvs":[...],"more":...,"count":...}, for a range of several
+// pages. Each has keys.
+std::string RangePageJson(RangePages::Page page, bool is_first, bool is_last) {
+  constexpr std::string_view kBeforeKeys = R"({"kvs":[)";
+  constexpr std::string_view kAfterKeys = "]}";
+  if (!is_first) page.clear_header();
+  std::string text = ToJson(page);
+  if (!is_first) text.replace(0, kBeforeKeys.size(), ",");
+  if (!is_last) text.resize(text.size() - kAfterKeys.size());
+  return text;
 }
+
+HttpAnswer AnswerRange(const HttpRequest& request, bool close, RangePages pages) {
+  const StatusOr<RangePages::Page> first = pages.First();
+  if (!first.ok()) return {ErrorReply(first.status(), close)};
+  if (pages.is_done()) return {Reply(200, ToJson(*first), close)};
+  return AnswerInPages(request, close, *first, std::move(pages),
+                       {.headers = "", .page = RangePageJson, .error = [](const Status& status) {
+                          return Dump(ErrorBody(status));
+                        }});
+}
+
+// --- Streams ------------------------------------------------------------------------------------
 
 // Each message is a line, and a chunk of its own: some clients read until a chunk ends with a line.
 std::string Line(std::string_view field, const std::string& text) {
@@ -471,30 +489,35 @@ HttpWait JsonGateway::WaitsFor(const HttpRequest& head) const {
   return renews ? HttpWait::kLeases : HttpWait::kEvents;
 }
 
-std::string JsonGateway::Answer(const HttpRequest& request, bool close) const {
+HttpAnswer JsonGateway::Answer(const HttpRequest& request, bool close) const {
   if (request.method == "HEAD") {
-    return Reply(Find(PathOf(request)) == nullptr ? 404 : 405, /*body=*/"", close);
+    return {Reply(Find(PathOf(request)) == nullptr ? 404 : 405, /*body=*/"", close)};
   }
   const Method* const method = Find(PathOf(request));
   if (CallOf(PathOf(request)) == "maintenance/downgrade") {
-    return ErrorReply({Code::kUnimplemented, "raftkv does not have this call"}, close);
+    return {ErrorReply({Code::kUnimplemented, "raftkv does not have this call"}, close)};
   }
   if (method == nullptr) {
-    return Reply(404, Dump(ErrorBody("Not Found", grpc::StatusCode::NOT_FOUND)), close);
+    return {Reply(404, Dump(ErrorBody("Not Found", grpc::StatusCode::NOT_FOUND)), close)};
   }
   if (request.method != "POST") {
-    return Reply(405, Dump(ErrorBody("Method Not Allowed", grpc::StatusCode::UNIMPLEMENTED)),
-                 close);
+    return {
+        Reply(405, Dump(ErrorBody("Method Not Allowed", grpc::StatusCode::UNIMPLEMENTED)), close)};
   }
   StatusOr<RequestContext> context = ContextOf(request);
-  if (!context.ok()) return ErrorReply(context.status(), close);
+  if (!context.ok()) return {ErrorReply(context.status(), close)};
+  // A malformed range is refused below, like any other request.
+  if (etcdserverpb::RangeRequest range;
+      method->path == "/etcdserverpb.KV/Range" && ParseJsonRequest(request.body, &range).ok()) {
+    return AnswerRange(request, close, {&api_->methods(), std::move(range), *std::move(context)});
+  }
   auto* call = new JsonCall(&request.body);
   call->context = *std::move(context);
   std::future<JsonCall::Result> future = call->result();
   method->serve(call);
   const JsonCall::Result result = future.get();
-  if (!result.status.ok()) return ErrorReply(result.status, close);
-  return Reply(200, result.text, close);
+  if (!result.status.ok()) return {ErrorReply(result.status, close)};
+  return {Reply(200, result.text, close)};
 }
 
 std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,

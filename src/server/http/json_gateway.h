@@ -29,8 +29,8 @@ class JsonGateway {
   // events, and Answer for the rest.
   HttpWait WaitsFor(const HttpRequest& head) const;
 
-  // Returns the whole answer. Blocks until there is one.
-  std::string Answer(const HttpRequest& request, bool close) const;
+  // Returns the answer, or its first piece. Blocks until there is one.
+  HttpAnswer Answer(const HttpRequest& request, bool close) const;
   // Begins to answer. Does not block.
   std::unique_ptr<HttpStream> Open(const HttpRequest& request, HttpStream::OnPiece on_piece) const;
 
