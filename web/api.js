@@ -15,9 +15,14 @@ export class ApiError extends Error {
   }
 }
 
-async function post(path, request, signal) {
+/** @returns {Record<string, string>} */
+function loginHeaders() {
   const token = sessionStorage.getItem("token");
-  const headers = token ? {Authorization: token} : {};
+  return token ? {Authorization: token} : {};
+}
+
+async function post(path, request, signal) {
+  const headers = loginHeaders();
   const response = await fetch("v3/" + path, {method: "POST", body: JSON.stringify(request), headers, signal})
     .catch(error => { throw signal?.aborted ? error : new Error("This node does not answer."); });
   if (!response.ok) throw new ApiError(await response.json());
@@ -57,6 +62,29 @@ export async function* watch(request, signal) {
     throw new Error("The node closed the connection.");
   } finally {
     reader.cancel().catch(() => {});
+  }
+}
+
+/**
+ * Waits until a key changes, or the watch ends for any reason. It uses the REST API, because only that
+ * can leave out the values.
+ * @param {"key" | "prefix"} kind says what `bytes` is
+ * @param {string} bytes
+ * @param {number} from the first revision that counts
+ * @param {AbortSignal} signal
+ * @returns {Promise<void>}
+ */
+export async function awaitChange(kind, bytes, from, signal) {
+  const encoded = Array.from(bytes, byte => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
+  try {
+    const response = await fetch(`v1/watch?keys_only=true&from=${from}&${kind}=${encoded}`,
+      {headers: loginHeaders(), cache: "no-store", signal});
+    if (!response.ok || !response.body) return;
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    // Only events have JSON; heartbeats don't.
+    for (let piece; !(piece = await reader.read()).done;) if (piece.value.includes("{")) return;
+  } catch {
+    // If the node is gone, the caller's next call says so.
   }
 }
 

@@ -12,7 +12,7 @@ const later = (a, b) => a > b ? a : b;
 
 export const contains = (range, key) => key >= range.begin && isBefore(key, range.end);
 
-export const toRequest = ({begin, end}) => ({key: btoa(begin), range_end: btoa(end)});
+const toRequest = ({begin, end}) => ({key: btoa(begin), range_end: btoa(end)});
 
 export const folderOf = key => key.slice(0, key.lastIndexOf("/") + 1);
 

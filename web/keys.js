@@ -1,9 +1,9 @@
 // Shows the keys as a tree, now or at an earlier revision, beside the key that is selected.
-import {permissions, revisions, watch} from "./api.js";
-import {fromText, readable} from "./bytes.js";
+import {awaitChange, permissions, revisions} from "./api.js";
+import {fromText, prefixEnd, readable} from "./bytes.js";
 import {address, button, el, field, form, repeat, report, update} from "./dom.js";
 import {createKey, KeyPanel} from "./key.js";
-import {contains, folderOf, listKeys, readableRanges, toRequest} from "./key_list.js";
+import {contains, folderOf, listKeys, readableRanges} from "./key_list.js";
 
 // Each watch takes one of the browser's six connections to the node.
 const WATCHES_MAX = 3;
@@ -25,10 +25,24 @@ function entryLinks({entries, next}, place) {
     next && el("a", {href: address("keys", {...place, from: next})}, place.search ? "Search further →" : "Next page →")];
 }
 
-// Waits until something changes in the ranges after `revision`, or for 2 s if they are too many.
+/**
+ * Returns how to watch a range, or null if it is neither one key nor a prefix.
+ * @param {{begin: string, end: string}} range
+ * @returns {["key" | "prefix", string] | null}
+ */
+function watchFor({begin, end}) {
+  if (begin <= "\0" && end === "\0") return ["prefix", ""];
+  if (end === prefixEnd(begin)) return ["prefix", begin];
+  return end === begin + "\0" ? ["key", begin] : null;
+}
+
+// Waits until something changes in the ranges after `revision`, or for 2 s if they can't be watched.
 function nextChange(ranges, revision, signal) {
-  if (!ranges.length || ranges.length > WATCHES_MAX) return new Promise(resolve => setTimeout(resolve, 2000));
-  return Promise.race(ranges.map(range => watch({...toRequest(range), start_revision: revision + 1}, signal).next()));
+  const watches = ranges.map(watchFor);
+  if (!watches.length || watches.length > WATCHES_MAX || watches.includes(null)) {
+    return new Promise(resolve => setTimeout(resolve, 2000));
+  }
+  return Promise.race(watches.map(([kind, bytes]) => awaitChange(kind, bytes, revision + 1, signal)));
 }
 
 export function showKeys(root, signal, {key = "", prefix = "", search = "", from = "", revision = ""}) {

@@ -103,6 +103,33 @@ def test_keys_are_a_live_tree_with_pages_and_search(page, node):
     page.lists("z/ä/1")
 
 
+def test_a_large_folder_costs_one_page_of_names(page, node):
+    for first in range(0, 2000, 100):
+        node.client.txn(success=[op_put(b"large/%04d" % i, b"v" * 2000) for i in range(first, first + 100)])
+    page.open(node, "keys")
+    page.lists("large/")
+    page.click("large/")
+    page.lists(*(f"{i:04}" for i in range(100)), "Next page →")
+    sizes = page.run("return performance.getEntriesByType('resource')"
+                     ".filter(each => each.name.endsWith('kv/range')).map(each => each.decodedBodySize)")
+    # The names alone take 170 KB, and the values of one page 270 KB.
+    assert 0 < sum(sizes) < 50_000, sizes
+
+    # The list follows changes without loading their values.
+    page.run("""const decode = TextDecoderStream;
+                window.watched = "";
+                window.TextDecoderStream = function () {
+                  const {readable, writable} = new decode();
+                  const transform = (text, out) => { window.watched += text; out.enqueue(text); };
+                  return {writable, readable: readable.pipeThrough(new TransformStream({transform}))};
+                };""")
+    page.click("All keys")
+    page.wait(lambda: page.run("return watched"), "the page watches")
+    node.client.put(b"new", b"v" * 100_000)
+    page.lists("large/", "new")
+    assert '"events"' in page.run("return watched") and page.run("return watched.length") < 1000
+
+
 def test_a_page_of_keys_is_read_without_counting_the_rest(node):
     node.client.txn(success=[op_put(b"%02d" % i, b"") for i in range(100)])
     counted, skipped = (node.client.invoke("KV/Range", key=b"0", range_end=b"\0", limit=5, skip_count=skip)
