@@ -42,6 +42,9 @@ class Changes {
 
   int64_t first;
   int64_t last;
+  // If not 0, a read has ended within revision `last` + 1. `list` then also has that revision's
+  // changes before this one (HistoryRequest::may_split_revision).
+  uint32_t next_sub = 0;
   // False if only the revisions are known, and the changes must be read from the store.
   bool complete = true;
   // Whether Change::replaced is set wherever it was asked for and still exists.

@@ -95,7 +95,7 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
   changes->has_replaced = true;
   size_t entries = 0;
   int64_t revision_read = request.from;
-  for (it->Seek(RevisionKey({request.from, 0})); it->Valid(); it->Next(), ++entries) {
+  for (it->Seek(RevisionKey({request.from, request.from_sub})); it->Valid(); it->Next(), ++entries) {
     const std::string_view key = it->key().ToStringView();
     Revision revision;
     RevisionRecord record;
@@ -106,8 +106,9 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
       changes->last = revision_read;
       return std::shared_ptr<const Changes>(std::move(changes));
     }
-    if (full && revision.main != revision_read) {
+    if (full && (revision.main != revision_read || (request.may_split_revision && entries > 0))) {
       changes->last = revision.main - 1;
+      if (revision.main == revision_read) changes->next_sub = revision.sub;
       return std::shared_ptr<const Changes>(std::move(changes));
     }
     revision_read = revision.main;

@@ -23,11 +23,14 @@ enum class Wanted : uint8_t { kNothing, kChange, kChangeAndReplaced };
 
 struct HistoryRequest {
   int64_t from = 0;  // the first revision
+  uint32_t from_sub = 0;  // the first change within it; see Changes::next_sub
   // Says what is wanted of a key. Called for each key that changed, on the reading thread.
   std::function<Wanted(std::string_view key)> wanted;
   // The read ends at the end of the revision that reaches one of these limits.
   size_t entries_max = 10'000;  // changes looked at
   size_t bytes_max = 1 << 20;   // memory for the changes wanted
+  // If set, it ends as soon as a limit is reached, even within a revision.
+  bool may_split_revision = false;
 };
 
 // Reads the changes of revisions from `request.from` up to `to` at most; Changes::last says how far
