@@ -54,10 +54,13 @@ void ByteQueue::Pop(size_t size) {
 }
 
 void ByteQueue::MoveTo(size_t size, ByteQueue* other) {
+  // Go's clients take frames of 16 KiB. Copying one costs less than the two system calls that it and
+  // its header would need as pieces of their own.
+  constexpr size_t kFrameCopiedMax = 16 << 10;
   while (size > 0) {
     const Piece& first = pieces_.front();
     const size_t moved = std::min(size, first.end - first.begin);
-    if (first.shared != nullptr) {
+    if (first.shared != nullptr && moved > kFrameCopiedMax) {
       other->AddShared(first.shared, first.begin, first.begin + moved);
     } else {
       other->Add(first.rest().substr(0, moved));

@@ -74,14 +74,18 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
     shortcuts.encoded = limits.encoded;
     return ReadRange(view, bounds, request, &room, &response, shortcuts);
   };
+  if (limits.encoded != nullptr) *limits.encoded = {};
+  Status status;
   if (request.range_end().empty()) {
     auto [view, bounds] =
         Take([this](const FamilyHandle& kv) { return MvccView::ForKey(engine_->db(), kv); });
-    RAFTKV_RETURN_IF_ERROR(NoteDamage(read(&view, bounds, {})));
+    status = NoteDamage(read(&view, bounds, {}));
   } else {
-    RAFTKV_RETURN_IF_ERROR(ReadRanges(limits.may_go_on, read));
+    status = ReadRanges(limits.may_go_on, read);
   }
-  if (room.given_up()) return ErrReadTooLarge(limits.answer_bytes_max);
+  if (status.ok() && room.given_up()) status = ErrReadTooLarge(limits.answer_bytes_max);
+  if (!status.ok() && limits.encoded != nullptr) *limits.encoded = {};
+  RAFTKV_RETURN_IF_ERROR(status);
   return response;
 }
 

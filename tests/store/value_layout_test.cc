@@ -219,11 +219,10 @@ TEST_F(ValueLayoutTest, EncodedKeysAreWhatProtobufWouldWrite) {
   EXPECT_TRUE(rest.more());
   EXPECT_EQ(rest.count(), 7);
   EXPECT_EQ(rest.kvs_size(), 0);
-  std::string bytes;
-  for (const auto& piece : encoded.Take()) bytes += *piece;
-  etcdserverpb::RangeResponse keys;
-  *keys.mutable_kvs() = store().Range(request)->kvs();
-  EXPECT_TRUE(bytes == keys.SerializeAsString());
+  ASSERT_TRUE(store().Range(request, {.encoded = &encoded}).ok()) << "a read may begin again";
+  EXPECT_EQ(encoded.keys(), 6);
+  EXPECT_EQ(encoded.last_key(), "k20000");
+  EXPECT_TRUE(Join(encoded.TakeAnswer(rest)) == store().Range(request)->SerializeAsString());
 }
 
 }  // namespace

@@ -68,12 +68,18 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
     reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
   } else {
-    const size_t page_bytes = context.page_bytes;
-    reading.scan = [this, shared, page_bytes](const store::MayGoOn& may_go_on) {
-      return store_->Range(*shared, {.may_go_on = may_go_on, .page_bytes = page_bytes});
+    store::ReadLimits limits{.page_bytes = context.page_bytes};
+    if (context.encoded_keys != nullptr && store::IsInKeyOrder(*shared)) {
+      limits.encoded = context.encoded_keys;
+      limits.answer_bytes_max = store::kEncodedAnswerBytesMax;
+    }
+    reading.scan = [this, shared, limits](const store::MayGoOn& may_go_on) {
+      store::ReadLimits supervised = limits;
+      supervised.may_go_on = may_go_on;
+      return store_->Range(*shared, supervised);
     };
     reading.origin = ReadOrigin::Of(context);
-    reading.is_large = page_bytes > ReadLanes::kSmallBytesMax;
+    reading.is_large = context.page_bytes > ReadLanes::kSmallBytesMax;
   }
   reading.done = std::move(done);
   path_->Read(shared->serializable(), std::move(reading));

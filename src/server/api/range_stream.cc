@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <utility>
 
+#include "common/coding.h"
 #include "rpc.pb.h"
 #include "server/api/read_lanes.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -16,8 +18,7 @@ constexpr size_t kStreamPageBytes = 1 << 20;
 
 // The errors are etcd's.
 Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
-  if (request.sort_order() == etcdserverpb::RangeRequest::DESCEND ||
-      request.sort_target() != etcdserverpb::RangeRequest::KEY) {
+  if (!store::IsInKeyOrder(request)) {
     return {Code::kUnimplemented, "RangeStream does not support custom sort orders"};
   }
   if (request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
@@ -69,6 +70,7 @@ class RangeStreamCall final : public StreamCall::Handler {
     context.continues_scan = has_scanned_;
     if (page_bytes == kStreamPageBytes) has_scanned_ = true;
     context.page_bytes = page_bytes;
+    if (!next_.count_only()) context.encoded_keys = &keys_;
     Call<Response>(*methods_, "/etcdserverpb.KV/Range", next_, std::move(context),
                    [this, then](const Status& status, Response&& response) {
                      if (!status.ok()) return call_->Finish(status);
@@ -89,15 +91,14 @@ class RangeStreamCall final : public StreamCall::Handler {
   }
 
   void OnPage(Response&& page) {
-    Response* const out = message_.mutable_range_response();
-    out->mutable_kvs()->Swap(page.mutable_kvs());
-    const int keys = out->kvs_size();
+    message_.mutable_kvs()->Swap(page.mutable_kvs());  // only the answer for a single key has any
+    const int64_t keys = keys_.keys() + message_.kvs_size();
     count_ += keys;
     if (!page.more()) return SendLastPage();
-    next_.set_key(out->kvs(keys - 1).key() + '\0');
+    next_.set_key(keys_.last_key() + '\0');
     if (next_.limit() == keys) {
       // The count is that of the whole range, also if the limit cuts it short.
-      out->set_more(true);
+      message_.set_more(true);
       next_.set_count_only(true);
       next_.set_skip_count(false);
       return Ask(/*page_bytes=*/0, &RangeStreamCall::OnRestCounted);
@@ -112,14 +113,25 @@ class RangeStreamCall final : public StreamCall::Handler {
   }
 
   void SendLastPage() {
-    *message_.mutable_range_response()->mutable_header() = header_;
-    message_.mutable_range_response()->set_count(count_);
+    *message_.mutable_header() = header_;
+    message_.set_count(count_);
     is_ending_ = true;
     call_->StartWrite(TakeMessage());
     call_->Finish(Status::Ok());
   }
 
-  EncodedMessage TakeMessage() { return Encode(std::exchange(message_, {})); }
+  // Returns a RangeStreamResponse, whose only field is the page.
+  EncodedMessage TakeMessage() {
+    constexpr char kPageTag = etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber << 3 | 2;
+    const Response rest = std::exchange(message_, {});
+    EncodedMessage page = keys_.keys() == 0 ? Encode(rest) : keys_.TakeAnswer(rest);
+    size_t bytes = page.head.size();
+    for (const auto& piece : page.rest) bytes += piece->size();
+    std::string field(1, kPageTag);
+    AppendVarint(&field, bytes);
+    page.head.insert(0, field);
+    return page;
+  }
 
   StreamCall* const call_;
   const Gate* const gate_;
@@ -130,7 +142,9 @@ class RangeStreamCall final : public StreamCall::Handler {
   etcdserverpb::RangeRequest next_;      // for the part that is not read yet
   etcdserverpb::ResponseHeader header_;  // of the first page
   int64_t count_ = 0;
-  etcdserverpb::RangeStreamResponse message_;  // the next one to send
+  // The next page to send.
+  Response message_;
+  store::EncodedKeys keys_;
 };
 
 }  // namespace

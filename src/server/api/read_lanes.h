@@ -28,6 +28,7 @@
 #include "common/worker_pool.h"
 #include "server/api/request_context.h"
 #include "server/scan/scan_scheduler.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 
@@ -37,9 +38,11 @@ struct ReadOrigin {
   const std::atomic<bool>* client_left = nullptr;
   std::shared_ptr<void>* unsent_answer = nullptr;
   bool continues_scan = false;
+  const store::EncodedKeys* encoded_keys = nullptr;
 
   static ReadOrigin Of(const RequestContext& context) {
-    return {context.connection, context.client_left, context.unsent_answer, context.continues_scan};
+    return {context.connection, context.client_left, context.unsent_answer, context.continues_scan,
+            context.encoded_keys};
   }
   bool has_left() const {
     return client_left != nullptr && client_left->load(std::memory_order_relaxed);
@@ -133,12 +136,13 @@ void ReadLanes::Run(const ReadOrigin& origin, bool is_large, Read read, Then don
   using Result = std::invoke_result_t<Read, const store::MayGoOn&>;
   const auto result = std::make_shared<std::optional<Result>>();
   Job job{.origin = origin, .is_large = is_large};
-  job.read = [result, read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
+  job.read = [result, encoded = origin.encoded_keys,
+              read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
     const Result& made = result->emplace(read(may_go_on));
     if constexpr (std::is_same_v<Result, Status>) {
       return 0;
     } else {
-      return made.ok() ? made->ByteSizeLong() : 0;
+      return made.ok() ? made->ByteSizeLong() + (encoded != nullptr ? encoded->bytes() : 0) : 0;
     }
   };
   job.done = [result, done = std::move(done)](const Status& status) {

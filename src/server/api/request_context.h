@@ -13,6 +13,10 @@
 #include "server/auth/credentials.h"
 #include "store/records/command.h"
 
+namespace raftkv::store {
+class EncodedKeys;
+}  // namespace raftkv::store
+
 namespace raftkv::server {
 
 struct RequestContext {
@@ -32,6 +36,9 @@ struct RequestContext {
   // A scan puts a token here that counts its answer's memory, and the front end drops it when the
   // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
   std::shared_ptr<void>* unsent_answer = nullptr;
+  // Only for a call of Range: may get the keys in place of the response. Valid until the call is
+  // finished; may be null.
+  store::EncodedKeys* encoded_keys = nullptr;
   // Whether a read continues a scan that was accepted. If so, it is never refused for load.
   bool continues_scan = false;
   // For the pages of a RangeStream: a Range ends its answer once that has this many bytes; 0: never.

@@ -11,6 +11,7 @@
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -240,12 +241,17 @@ class MethodServer::UnaryCall final : public RequestCall {
  public:
   UnaryCall(rpc::EventLoop* loop, Incoming* stream) : RequestCall(loop, stream) {
     context.unsent_answer = &scan_token_;
+    if (stream->method()->path == "/etcdserverpb.KV/Range") context.encoded_keys = &keys_;
   }
 
   bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, Message* response) override {
     status_ = status;
-    if (status.ok()) answer_ = Encode(*response);
+    if (status.ok()) {
+      answer_ = keys_.keys() == 0
+                    ? Encode(*response)
+                    : keys_.TakeAnswer(static_cast<etcdserverpb::RangeResponse&>(*response));
+    }
     if (loop_->IsThisThread()) {
       Answer();
     } else {
@@ -267,6 +273,7 @@ class MethodServer::UnaryCall final : public RequestCall {
   }
 
   std::shared_ptr<void> scan_token_;  // see RequestContext::unsent_answer
+  store::EncodedKeys keys_;
   Status status_;
   EncodedMessage answer_;
 };

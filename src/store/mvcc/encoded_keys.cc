@@ -7,7 +7,6 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "common/coding.h"
-#include "rpc.pb.h"
 
 namespace raftkv::store {
 namespace {
@@ -53,6 +52,8 @@ void EncodedKeys::Add(const KeyVersion& version) {
   AppendNumberField(&last_, KeyValue::kVersionFieldNumber, version.version);
   AppendBytesField(&last_, KeyValue::kValueFieldNumber, version.value);
   AppendNumberField(&last_, KeyValue::kLeaseFieldNumber, version.lease);
+  last_key_ = version.key;
+  ++keys_;
 }
 
 // Pieces double in size, so that a small answer takes little memory, and are never copied.
@@ -66,11 +67,18 @@ void EncodedKeys::MakeRoom(size_t bytes) {
   last_.reserve(std::max(bytes, std::clamp(bytes_, kPieceBytesMin, kPieceBytesMax)));
 }
 
-EncodedKeys::Pieces EncodedKeys::Take() {
-  if (!last_.empty())
-    full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
-  bytes_ = 0;
-  return std::exchange(full_, {});
+EncodedMessage EncodedKeys::TakeAnswer(const etcdserverpb::RangeResponse& rest) {
+  using etcdserverpb::RangeResponse;
+  RangeResponse before_keys;
+  if (rest.has_header()) *before_keys.mutable_header() = rest.header();
+  std::string behind_keys;
+  AppendNumberField(&behind_keys, RangeResponse::kMoreFieldNumber, rest.more() ? 1 : 0);
+  AppendNumberField(&behind_keys, RangeResponse::kCountFieldNumber, rest.count());
+  MakeRoom(behind_keys.size());
+  full_.push_back(std::make_shared<const std::string>(std::move(last_ += behind_keys)));
+  EncodedMessage answer{before_keys.SerializeAsString(), std::move(full_)};
+  *this = {};
+  return answer;
 }
 
 }  // namespace raftkv::store

@@ -112,8 +112,26 @@ rocksdb::Iterator* MvccView::ScanIterator() {
 // It needs no bound, because it is moved only to values that exist.
 rocksdb::Iterator* MvccView::ValueIterator() {
   if (!scan_) return PointIterator();
-  if (!values_) values_ = OpenIterator(db_, kv_.get(), ScanOptions());
+  // A list of more than the cache holds would push out everything else, and then its own beginning.
+  constexpr size_t kLargeScanBytes = 64 << 10;
+  if (work_.bytes >= kLargeScanBytes && !std::exchange(is_large_, true) && IsCacheFull()) {
+    fills_cache_ = false;
+    values_.reset();
+  }
+  if (!values_) {
+    rocksdb::ReadOptions options = ScanOptions();
+    options.fill_cache = options.fill_cache && fills_cache_;
+    values_ = OpenIterator(db_, kv_.get(), options);
+  }
   return values_.get();
+}
+
+bool MvccView::IsCacheFull() const {
+  uint64_t used = 0;
+  uint64_t capacity = 0;
+  return db_->GetIntProperty(kv_.get(), rocksdb::DB::Properties::kBlockCacheUsage, &used) &&
+         db_->GetIntProperty(kv_.get(), rocksdb::DB::Properties::kBlockCacheCapacity, &capacity) &&
+         used >= capacity / 10 * 9;
 }
 
 // Without a bound, a seek or step would go on over all removed records behind the range, until it

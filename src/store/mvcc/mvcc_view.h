@@ -124,6 +124,7 @@ class MvccView {
   rocksdb::Iterator* PointIterator();
   rocksdb::Iterator* ScanIterator();
   rocksdb::Iterator* ValueIterator();
+  bool IsCacheFull() const;
   void BoundScans(std::string end);
   Status Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
   Status ScanKeys(const KeyRange& range, int64_t at, const Visitor& visit);
@@ -137,6 +138,8 @@ class MvccView {
   // Makes all iterators see the same state; null if there is only one, or nobody else writes.
   std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
   bool bulk_ = false;
+  bool is_large_ = false;
+  bool fills_cache_ = true;  // with values that are kept apart
   bool in_memory_ = false;
   bool missed_ = false;
   const MayGoOn* may_go_on_ = nullptr;

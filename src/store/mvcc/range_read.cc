@@ -76,7 +76,7 @@ class Collector {
     if (order_ == RangeRequest::NONE && request.sort_target() != RangeRequest::KEY) {
       order_ = RangeRequest::ASCEND;
     }
-    sorts_ = order_ == RangeRequest::DESCEND || request.sort_target() != RangeRequest::KEY;
+    sorts_ = !IsInKeyOrder(request);
     if (request.limit() > 0) limit_ = static_cast<uint64_t>(request.limit());
     if (request.sort_order() == RangeRequest::NONE && !HasRevisionFilter(request)) {
       // etcd then fetches one key more than the limit, in key order, and sorts only these. With a
@@ -213,6 +213,11 @@ void ToKeyValue(const KeyVersion& version, KeyValue* out) {
   out->set_version(version.version);
   if (!version.value.empty()) out->mutable_value()->assign(version.value);
   out->set_lease(version.lease);
+}
+
+bool IsInKeyOrder(const RangeRequest& request) {
+  return request.sort_order() != RangeRequest::DESCEND &&
+         request.sort_target() == RangeRequest::KEY;
 }
 
 Status CheckReadRevision(int64_t revision, const ReadBounds& bounds) {
