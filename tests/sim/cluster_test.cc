@@ -59,7 +59,12 @@ TEST(SimClusterTest, FixedSeeds) {
 }
 
 TEST(SimClusterTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
-  ExpectPass(3052253601, 1);
+  // Lists would make this another run than the one that found the bug.
+  Plan plan = MakePlan(3052253601, {});
+  plan.has_lists = false;
+  plan.node.counts.reset();
+  const RunResult result = RunApart(plan, /*trace=*/false);
+  EXPECT_EQ(result.outcome, Outcome::kOk) << result.message;
 }
 
 TEST(SimClusterTest, RandomSeeds) {
