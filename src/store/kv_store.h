@@ -198,7 +198,8 @@ class KvStore {
   StatusOr<std::vector<Lease>> Leases(std::optional<int64_t> after, size_t max) const;
   // Returns the keys attached to a lease, in byte order. Returns ErrReadTooLarge when they would
   // take more memory than kReadAnswerBytesMax.
-  StatusOr<std::vector<std::string>> LeaseKeys(int64_t id) const;
+  StatusOr<std::vector<std::string>> LeaseKeys(int64_t id,
+                                               const MayGoOn& may_go_on = nullptr) const;
   // Returns whether the lease has a key that is not in `keys`.
   StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;
   // Sets a function that the apply thread calls with what happened to leases: in order, when the

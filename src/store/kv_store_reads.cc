@@ -211,9 +211,9 @@ StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_
   return ReadLeases(engine_->db(), Serve()->kv, after, max);
 }
 
-StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id) const {
-  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read,
-                          ReadLeaseKeys(engine_->db(), Serve()->kv, id, kReadAnswerBytesMax));
+StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn& may_go_on) const {
+  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, ReadLeaseKeys(engine_->db(), Serve()->kv, id,
+                                                            kReadAnswerBytesMax, may_go_on));
   if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
   return std::move(read.keys);
 }

@@ -116,9 +116,9 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
                             etcdserverpb::LeaseTimeToLiveResponse response,
                             Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
-  const auto read = [this, with_keys,
-                     response =
-                         std::move(response)]() -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
+  const auto read =
+      [this, with_keys, response = std::move(response)](
+          const store::MayGoOn& may_go_on) -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
     etcdserverpb::LeaseTimeToLiveResponse confirmed = response;
     confirmed.mutable_header()->set_revision(parts_.store->revision());
     RAFTKV_ASSIGN_OR_RETURN(const std::optional<store::Lease> lease,
@@ -128,18 +128,16 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
       confirmed.set_ttl(-1);
     } else if (with_keys) {
       RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys,
-                              parts_.store->LeaseKeys(response.id()));
+                              parts_.store->LeaseKeys(response.id(), may_go_on));
       for (std::string& key : keys) confirmed.add_keys(std::move(key));
     }
     return confirmed;
   };
   if (with_keys) {
-    // A lease may have any number of keys, and the store can't give up in the middle of them.
-    reading.scan = [read](const store::MayGoOn&) { return read(); };
+    reading.scan = read;  // a lease may have any number of keys
     reading.origin = origin;
-    reading.is_large = true;
   } else {
-    reading.read = read;
+    reading.read = [read] { return read(nullptr); };
   }
   reading.done = std::move(done);
   parts_.path->Read(/*serializable=*/false, std::move(reading));

@@ -10,7 +10,7 @@ namespace raftkv::server {
 
 Status ReadLanes::CheckWanted(const Job& job) const {
   if (is_stopping_.load(std::memory_order_relaxed)) return ErrStopped();
-  if (job.origin.has_left()) return {Code::kCancelled, "raftkv: the read was cancelled"};
+  if (job.origin.has_left()) return store::ErrReadCancelled();
   return Status::Ok();
 }
 

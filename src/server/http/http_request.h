@@ -30,6 +30,7 @@ struct HttpRequest {
   std::string address;           // the client's address
   std::string certificate_name;  // the common name in its certificate; empty: none
   bool at_client_port = false;   // the port serves gRPC too
+  uint64_t connection = 0;       // as in RequestContext
   // Becomes true when the client has gone. Lives until the last piece of the answer is made. Null
   // for streams, which are destroyed instead.
   std::shared_ptr<const std::atomic<bool>> client_left;

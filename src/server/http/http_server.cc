@@ -427,6 +427,7 @@ void HttpServer::StartAnswer(Connection* connection) {
   // std::function wants what it holds to be copyable.
   auto request = std::make_shared<HttpRequest>(TakeRequest(connection));
   request->client_left = connection->client_left;
+  request->connection = ~connection->id;  // gRPC's connections count up from 1
   MakePiece(connection, &threads_, [this, request, close = connection->close] {
     return handler_->Answer(*request, close);
   });

@@ -210,6 +210,7 @@ StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
   context.requires_leader = Metadata(request, "hasleader") == "true";
   context.credentials = CredentialsOf(request);
   context.client_left = request.client_left.get();
+  context.connection = request.connection;
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);
     if (!duration) return InvalidArgument("Grpc-Timeout is not a number and one of HMSmun");

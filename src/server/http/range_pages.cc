@@ -1,9 +1,7 @@
 #include "server/http/range_pages.h"
 
-#include <chrono>
 #include <future>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -102,15 +100,8 @@ StatusOr<RangePages::Page> RangePages::ReadBeginning() {
 }
 
 StatusOr<RangePages::Page> RangePages::Next() {
-  // A client can't retry a part of an answer, so wait if the node has too many reads for now.
-  constexpr std::chrono::milliseconds kLongestPause(1600);
+  context_.continues_scan = true;  // a client can't retry a part of an answer
   StatusOr<Page> page = AskFor(kHttpPageBytes);
-  for (std::chrono::milliseconds pause(50); pause <= kLongestPause; pause *= 2) {
-    if (page.ok() || page.status().code() != Code::kUnavailable) break;
-    if (context_.client_left != nullptr && *context_.client_left) break;
-    std::this_thread::sleep_for(pause);
-    page = AskFor(kHttpPageBytes);
-  }
   if (page.ok()) RAFTKV_RETURN_IF_ERROR(Advance(&*page));
   return page;
 }

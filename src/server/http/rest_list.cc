@@ -64,6 +64,7 @@ Status ListKeys(const Methods* methods, const Target& target, httplib::Response&
   RequestContext context;
   context.credentials = CredentialsOf(*exchange.request);
   context.client_left = exchange.request->client_left.get();
+  context.connection = exchange.request->connection;
   RangePages pages(methods, std::move(range), std::move(context));
   RAFTKV_ASSIGN_OR_RETURN(const RangePages::Page first, pages.First());
   const std::string revision = std::to_string(first.header().revision());

@@ -145,7 +145,7 @@ Status MvccView::AddWork(size_t bytes, size_t keys) {
   work_.keys += keys;
   work_.bytes += bytes;
   if (may_go_on_ == nullptr || !*may_go_on_ || (*may_go_on_)(work_)) return Status::Ok();
-  return {Code::kCancelled, "raftkv: the read was cancelled"};
+  return ErrReadCancelled();
 }
 
 Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {

@@ -42,6 +42,7 @@ struct ScanWork {
 };
 // Is called after each key of a scan. If it returns false, the read fails with kCancelled.
 using MayGoOn = std::function<bool(const ScanWork&)>;
+inline Status ErrReadCancelled() { return {Code::kCancelled, "raftkv: the read was cancelled"}; }
 
 // Holds what the scans of a view have found in their way, so that it can be cleared for later ones.
 struct ScanFindings {

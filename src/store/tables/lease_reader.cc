@@ -46,7 +46,7 @@ BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* k
 }
 
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
-                                      size_t bytes_max) {
+                                      size_t bytes_max, const MayGoOn& may_go_on) {
   const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
   LeaseKeysRead read;
   size_t bytes = 0;
@@ -62,6 +62,8 @@ StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, i
       return read;
     }
     read.keys.emplace_back(user_key);
+    if (may_go_on && !may_go_on({.keys = read.keys.size(), .kept = bytes}))
+      return ErrReadCancelled();
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
   return read;

@@ -13,6 +13,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
+#include "store/mvcc/mvcc_view.h"
 #include "store/records/lease.h"
 #include "store/rights/key_set.h"
 #include "store/tables/bounded_iterator.h"
@@ -38,7 +39,7 @@ struct LeaseKeysRead {
 };
 // Returns the keys attached to a lease, in byte order, until they take `bytes_max` in memory.
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
-                                      size_t bytes_max);
+                                      size_t bytes_max, const MayGoOn& may_go_on = nullptr);
 
 // Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
 StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
