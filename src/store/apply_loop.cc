@@ -1,5 +1,6 @@
 #include "store/apply_loop.h"
 
+#include <algorithm>
 #include <chrono>
 #include <ctime>
 #include <iterator>
@@ -61,9 +62,7 @@ void ApplyLoop::WhenCompacted(int64_t revision, std::function<void(bool compacte
   }
 }
 
-void ApplyLoop::MoveValues(size_t bytes) {
-  (void)mailbox_.Push(Move{bytes / options_.move_step_bytes});
-}
+void ApplyLoop::MoveValues(size_t bytes) { (void)mailbox_.Push(Move{static_cast<int64_t>(bytes)}); }
 
 void ApplyLoop::Stop() {
   mailbox_.Close();
@@ -78,7 +77,7 @@ void ApplyLoop::Run() {
   std::vector<Item> items;
   for (;;) {
     // With a compaction or a move under way the thread looks for work and does not wait for it.
-    const bool is_busy = CompactionPending() || move_steps_ > 0;
+    const bool is_busy = CompactionPending() || move_budget_ > 0;
     const bool open = is_busy ? mailbox_.Drain(&items, Clock::now()) : mailbox_.Drain(&items);
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
@@ -88,16 +87,14 @@ void ApplyLoop::Run() {
       } else if (auto* change = std::get_if<Switch>(&item)) {
         CarryOut(*change);
       } else if (auto* move = std::get_if<Move>(&item)) {
-        move_steps_ = move->steps;
+        move_budget_ = std::min<int64_t>(move_budget_, 0) + move->bytes;
       }
     }
     ApplyPending();
     if (!open) break;
     // One step, however much there was to apply: compaction must not starve, nor hold up writes.
     if (CompactionPending()) store_->CompactStep(options_.compact_step_versions);
-    if (move_steps_ > 0) {
-      move_steps_ = store_->MoveValuesStep(options_.move_step_bytes) ? move_steps_ - 1 : 0;
-    }
+    if (move_budget_ > 0) MoveSomeValues();
     AnswerWaiters();
   }
   AnswerWaiters();
@@ -182,6 +179,13 @@ void ApplyLoop::CarryOut(const Switch& change) {
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
   if (on_applied_) on_applied_(applied, static_cast<uint64_t>(took.count()));
   AnswerWaiters();
+}
+
+void ApplyLoop::MoveSomeValues() {
+  const uint64_t before = store_->moved_value_bytes();
+  const bool has_more = store_->MoveValuesStep(options_.move_step_bytes);
+  const uint64_t bytes = std::max(options_.move_step_bytes, store_->moved_value_bytes() - before);
+  move_budget_ = has_more ? move_budget_ - static_cast<int64_t>(bytes) : 0;
 }
 
 void ApplyLoop::AnswerWaiters() {

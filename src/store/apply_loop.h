@@ -70,7 +70,7 @@ class ApplyLoop {
   void WhenCompacted(int64_t revision, std::function<void(bool compacted)> done);
 
   // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. Replaces what is
-  // left of the last such call. Any thread.
+  // left of the last such call, less what that has overdrawn. Any thread.
   void MoveValues(size_t bytes);
 
   // Applies what was submitted, then ends the thread. Callbacks that still wait are called with
@@ -98,7 +98,7 @@ class ApplyLoop {
     Index index;
   };
   struct Move {
-    size_t steps = 0;
+    int64_t bytes = 0;
   };
   using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, Move>;
 
@@ -107,6 +107,7 @@ class ApplyLoop {
   void ApplyPending();
   void ApplySome(size_t* applied, size_t* answered);
   void CarryOut(const Switch& change);
+  void MoveSomeValues();
   void AnswerWaiters();
   void FailWaiters();
   bool CompactionPending() const;
@@ -127,7 +128,7 @@ class ApplyLoop {
   std::vector<bool> awaited_;  // by position in pending_
   std::vector<ApplyResult> results_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
-  size_t move_steps_ = 0;  // that may still be taken
+  int64_t move_budget_ = 0;  // in bytes; one large value can overdraw it
 
   std::mutex stop_mutex_;  // held by callers of Stop
   std::thread thread_;     // last: it uses all of the above

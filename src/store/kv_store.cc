@@ -199,7 +199,9 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
   } while (++next < entries.size() && !applier.full());
-  applier.Finish(applying_->may_keep_values_apart);
+  // This batch may be the one that says that a member is older.
+  const bool may_be_mixed = current_.layout == ValueLayout::kInline && applier.cluster_changed();
+  applier.Finish(applying_->may_keep_values_apart && !may_be_mixed);
   const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
   if (changed_auth) PublishAuth(changed_auth);
   Write(&batch_);
@@ -255,9 +257,9 @@ void KvStore::UpdateLayout(ValueLayout before, bool members_changed) {
   if (!members_changed || current_.layout != ValueLayout::kInline) return;
   const StatusOr<bool> allowed = MayKeepValuesApart(engine_->db(), applying_->kv);
   const bool may = NoteDamage(allowed.status()).ok() && *allowed;
-  if (applying_->may_keep_values_apart.exchange(may) == may) return;
   mover_->Rewind();
-  if (may) applying_->may_have_large_inline_values = true;
+  if (!applying_->may_keep_values_apart.exchange(may) && may)
+    applying_->may_have_large_inline_values = true;
 }
 
 void KvStore::NoteObstacles(const ScanFindings& findings, Served* served) const {

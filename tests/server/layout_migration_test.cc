@@ -12,9 +12,11 @@ TEST(LayoutMigration, PausesWhileTheDiskIsLowAndFreesWhatItHasMoved) {
   uint64_t moved = 0;
   bool has_space = true;
   int frees = 0;
-  LayoutMigration migration({.has_values_to_move = [&] { return moved < kAll; },
+  LayoutMigration migration(/*reserve_bytes=*/0,
+                            {.has_values_to_move = [&] { return moved < kAll; },
+                             .is_complete = [&] { return moved == kAll; },
                              .moved_bytes = [&] { return moved; },
-                             .has_plenty_of_space = [&] { return has_space; },
+                             .free_bytes = [&] { return (has_space ? 300 : 200) << 20; },
                              .move = [&](size_t bytes) { moved += bytes; },
                              .free_old_copies = [&] { ++frees; }});
   migration.Step();

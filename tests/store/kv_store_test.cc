@@ -552,7 +552,7 @@ TEST(Prefix, PutsOfNewKeysAreFilteredAndTheDatabaseOpensWithoutTheExtractor) {
   rocksdb::DB* db = node.engine().db();
   const auto options = db->GetOptions(node.engine().kv().get());
   ASSERT_NE(options.prefix_extractor, nullptr);
-  EXPECT_EQ(std::string(options.prefix_extractor->Name()), "raftkv.KvPrefix.1");
+  EXPECT_EQ(std::string(options.prefix_extractor->Name()), "raftkv.KvPrefix.2");
 
   // As ldb does: what RocksDB stored of the options, and no code of ours.
   const std::string path = db->GetName();

@@ -9,6 +9,7 @@
 
 #include "common/check.h"
 #include "common/membership_codec.h"
+#include "store/mvcc/whole_records.h"
 #include "store/records/mvcc.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
@@ -211,13 +212,17 @@ std::map<std::string, std::string> TestNode::RawContent() {
 }
 
 std::map<std::string, std::string> TestNode::LogicalContent() {
-  std::map<std::string, std::string> content = RawContent();
+  std::map<std::string, std::string> content;
+  WholeRecords records(engine_->db(), engine_->kv().get(), {});
+  for (records.Seek(""); records.Valid(); records.Next()) {
+    content.emplace(records.key(), records.value());
+  }
+  RAFTKV_CHECK(records.status().ok(), records.status().ToString());
   auto it = content.find(AppliedKey());
   if (it == content.end()) return content;
   StatusOr<AppliedRecord> record = DecodeAppliedRecord(it->second);
   RAFTKV_CHECK(record.ok(), record.status().ToString());
   record->compacted_to = 0;
-  record->layout = ValueLayout::kInline;
   it->second = EncodeAppliedRecord(*record);
   return content;
 }

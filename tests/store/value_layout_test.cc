@@ -134,6 +134,13 @@ TEST_F(ValueLayoutTest, NothingMovesUntilTheLastMemberIsUpgraded) {
   EXPECT_FALSE(store().has_values_to_move());
 }
 
+TEST_F(ValueLayoutTest, AReplayIntoAnEmptyStoreNoticesAnOldMember) {
+  FillWhileAMemberIsOld();
+  node_.Crash();
+  node_.Replay();
+  EXPECT_EQ(layout(), ValueLayout::kInline);
+}
+
 TEST_F(ValueLayoutTest, AMigrationSurvivesACrashAfterEveryStep) {
   FillWhileAMemberIsOld();
   Publish(&node_, 2, kFeatureLevel);

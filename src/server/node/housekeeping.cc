@@ -49,7 +49,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       defragmenter_(member->engine(), member->state(),
                     {options.defrag_rate_bytes, options.free_space_reserve_bytes},
                     HooksForDefragmenter()),
-      migration_(HooksForMigration()),
+      migration_(options.free_space_reserve_bytes, HooksForMigration()),
       replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),
       auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
@@ -119,7 +119,10 @@ LayoutMigrationHooks Housekeeping::HooksForMigration() {
   LayoutMigrationHooks hooks;
   hooks.has_values_to_move = [this] { return member_->state()->has_values_to_move(); };
   hooks.moved_bytes = [this] { return member_->state()->moved_value_bytes(); };
-  hooks.has_plenty_of_space = [this] { return space_.level() == DiskSpace::kPlenty; };
+  hooks.is_complete = [this] {
+    return member_->state()->applied().layout == store::ValueLayout::kApart;
+  };
+  hooks.free_bytes = [this] { return space_.free_bytes(); };
   hooks.move = [this](size_t bytes) { member_->apply_loop().MoveValues(bytes); };
   hooks.free_old_copies = [this] { defragmenter_.RunSoon(); };
   return hooks;

@@ -1,26 +1,33 @@
 #include "server/upkeep/layout_migration.h"
 
+#include <algorithm>
+
 #include "common/log.h"
 
 namespace raftkv::server {
 
 void LayoutMigration::Step() {
+  // What is moved waits in memtables at first, so the disk must have room for those.
+  constexpr uint64_t kFreeBytesMin = 256 << 20;
+  constexpr uint64_t kOldCopiesBytesMax = uint64_t{1} << 30;
   const bool has_more = hooks_.has_values_to_move();
-  const bool lacks_space = has_more && !hooks_.has_plenty_of_space();
   const uint64_t moved = hooks_.moved_bytes();
   if (moved > freed_bytes_ && !std::exchange(is_moving_, true)) {
     LogInfo("migrating to format 2, which keeps large values apart from their keys");
   }
-  if (lacks_space && !lacks_space_ && is_moving_) {
-    LogWarning("the migration to format 2 waits until more of the disk is free");
+  // Looking for values takes no space, and a store that was never of format 1 has none to move.
+  const uint64_t needed = std::max(2 * reserve_bytes_, kFreeBytesMin);
+  const bool lacks_space = has_more && is_moving_ && hooks_.free_bytes() < needed;
+  if (!std::exchange(lacks_space_, lacks_space) && lacks_space) {
+    LogWarning("the migration to format 2 waits until {} MiB of the disk are free", needed >> 20);
   }
-  lacks_space_ = lacks_space;
-  if (has_more && !lacks_space) {
-    hooks_.move(kStepBytes);
-    return;
+  const bool goes_on = has_more && !lacks_space;
+  if (goes_on) hooks_.move(kStepBytes);
+  if (moved > freed_bytes_ + (goes_on ? kOldCopiesBytesMax : 0)) {
+    freed_bytes_ = moved;
+    hooks_.free_old_copies();
   }
-  if (std::exchange(freed_bytes_, moved) != moved) hooks_.free_old_copies();
-  if (!has_more && std::exchange(is_moving_, false)) {
+  if (!has_more && std::exchange(is_moving_, false) && hooks_.is_complete()) {
     LogInfo("the migration to format 2 has ended, moved_bytes={}", moved);
   }
 }

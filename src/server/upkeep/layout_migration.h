@@ -12,8 +12,9 @@ namespace raftkv::server {
 // All must be set.
 struct LayoutMigrationHooks {
   std::function<bool()> has_values_to_move;
+  std::function<bool()> is_complete;
   std::function<uint64_t()> moved_bytes;  // since the start
-  std::function<bool()> has_plenty_of_space;
+  std::function<uint64_t()> free_bytes;
   std::function<void(size_t bytes)> move;  // does not wait
   std::function<void()> free_old_copies;   // does not wait
 };
@@ -24,11 +25,14 @@ class LayoutMigration {
   // With ten steps a second, this makes 30 MiB/s.
   static constexpr size_t kStepBytes = 3 << 20;
 
-  explicit LayoutMigration(LayoutMigrationHooks hooks) : hooks_(std::move(hooks)) {}
+  // `reserve_bytes` is as --free-space-reserve-bytes.
+  LayoutMigration(uint64_t reserve_bytes, LayoutMigrationHooks hooks)
+      : reserve_bytes_(reserve_bytes), hooks_(std::move(hooks)) {}
 
   void Step();
 
  private:
+  const uint64_t reserve_bytes_;
   const LayoutMigrationHooks hooks_;
   uint64_t freed_bytes_ = 0;  // how much had been moved when the old copies were last freed
   bool is_moving_ = false;

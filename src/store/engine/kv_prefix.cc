@@ -9,9 +9,8 @@ namespace {
 
 class KvPrefixTransform : public rocksdb::SliceTransform {
  public:
-  // The name is stored with each filter: a change of what is extracted needs a new one. A new
-  // kind of record needs none, because older tables have no such records.
-  const char* Name() const override { return "raftkv.KvPrefix.1"; }
+  // The name is stored with each filter: a change of what is extracted needs a new one.
+  const char* Name() const override { return "raftkv.KvPrefix.2"; }
 
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override {
     return {key.data(), PrefixSize(key)};

@@ -69,13 +69,15 @@ std::optional<std::string> UserKeyAt(const std::string& key) {
 }
 
 // Which keys a lost table of the applied state may have held.
-Loss LostKeys(SstFile table) {
-  // The keys of a table with only large values are those of their versions.
-  if (table.smallest.starts_with(store::kValueKind)) {
+Loss LostKeys(SstFile table, bool has_values_apart) {
+  // The large values in a table belong to other keys than its versions.
+  const std::string values(1, store::kValueKind);
+  if (table.smallest.starts_with(values)) {
     table.smallest = store::DataKeyOf(table.smallest);
-    if (table.largest.starts_with(store::kValueKind)) {
-      table.largest = store::DataKeyOf(table.largest);
-    }
+    if (table.largest.starts_with(values)) table.largest = store::DataKeyOf(table.largest);
+  } else if (!table.smallest.empty() && table.smallest < values &&
+             (table.largest.starts_with(values) || (has_values_apart && table.largest > values))) {
+    table.smallest = store::AppliedKey();
   }
   Loss loss{table.name +
                 (table.bytes > 0 ? " is damaged (" + table.status.message() + ")" : " is missing"),
@@ -87,9 +89,7 @@ Loss LostKeys(SstFile table) {
   const std::string from = UserKeyAt(table.smallest).value_or("");
   const std::optional<std::string> to = UserKeyAt(table.largest);
   if (!UserKeyAt(table.smallest)) {
-    loss.what += ": it held no keys, only what comes after them (the revision index, sessions";
-    const std::string values(1, store::kValueKind);
-    loss.what += table.smallest < values && values < table.largest ? ", large values)" : ")";
+    loss.what += ": it held no keys, only what comes after them (the revision index, sessions)";
     return loss;
   }
   loss.what += ": keys from \"" + EscapeText(from) + "\" to " +
@@ -100,16 +100,16 @@ Loss LostKeys(SstFile table) {
   return loss;
 }
 
-// Of the applied record that is left, whatever else is.
-Index StoredIndex(const SalvagedDatabase& database) {
+// Returns the applied record that is left, whatever else is; or that of an empty store.
+store::AppliedRecord StoredApplied(const SalvagedDatabase& database) {
   rocksdb::ColumnFamilyHandle* const family = database.family(database.KvFamily());
   std::string record;
   if (family == nullptr ||
       !database.db()->Get(rocksdb::ReadOptions(), family, store::AppliedKey(), &record).ok()) {
-    return Index();
+    return {};
   }
   const StatusOr<store::AppliedRecord> applied = store::DecodeAppliedRecord(record);
-  return applied.ok() ? applied->position.index : Index();
+  return applied.ok() ? *applied : store::AppliedRecord();
 }
 
 }  // namespace
@@ -120,7 +120,7 @@ StatusOr<Extent> ExtentOf(const SalvagedDatabase& database, const TableList& tab
   return Extent{.log_cut = log.before_first().index,
                 .log_end = log_end,
                 .commit = log.commit(),
-                .applied = StoredIndex(database)};
+                .applied = StoredApplied(database).position.index};
 }
 
 class SalvagedState::Builder {
@@ -320,7 +320,8 @@ class SalvagedState::Builder {
     for (const SstFile& table : tables_.files) {
       if (table.status.ok() || !tables_.Counts(table)) continue;
       if (table.family.empty() || table.family == kv_name_) {
-        state_->losses_.push_back(LostKeys(table));
+        state_->losses_.push_back(
+            LostKeys(table, StoredApplied(database_).layout != store::ValueLayout::kInline));
         rights.AddLost(table);
       }
     }
