@@ -368,6 +368,17 @@ void Stream::Resume() {
 void Stream::Cancel() {
   if (connection_ == nullptr) return;
   nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
+  // If the socket is not read, the reset can't leave, so free the messages now. nghttp2 may have
+  // begun a frame, for which enough must stay. One byte more keeps that from looking like the end.
+  if (is_exempt_ && unsent_.size() > kFrameMax + 1) {
+    ByteQueue kept;
+    while (kept.size() <= kFrameMax) {
+      const std::string_view bytes = unsent_.Front().substr(0, kFrameMax + 1 - kept.size());
+      kept.Add(bytes);
+      unsent_.Pop(bytes.size());
+    }
+    unsent_ = std::move(kept);
+  }
   connection_->WantToSend();
 }
 

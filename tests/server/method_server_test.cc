@@ -14,6 +14,7 @@
 #include "common/worker_pool.h"
 #include "rpc.pb.h"
 #include "server/eventually.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -73,17 +74,29 @@ class StalledClientTest : public testing::Test {
     });
   }
   void ServeScan(ServerCall* call) {
-    *call->context.unsent_answer = {&is_freed_, [](std::atomic<bool>* freed) { *freed = true; }};
+    struct Counted final : UnsentAnswer {
+      explicit Counted(StalledClientTest* owner) : test(owner) {}
+      ~Counted() override { test->is_freed_ = true; }
+      void Release(size_t bytes) override { test->released_ += bytes; }
+      StalledClientTest* const test;
+    };
+    *call->context.unsent_answer = std::make_shared<Counted>(this);
+    const std::string value(1 << 20, 'x');
+    for (int i = 0; i < 8; ++i) {
+      store::KeyVersion version;
+      version.value = value;
+      call->context.encoded_keys->Add(version);
+    }
     etcdserverpb::RangeResponse answer;
-    answer.add_kvs()->set_value(std::string(3 << 20, 'x'));
     call->Finish(Status::Ok(), &answer);
   }
 
   std::atomic<bool> is_freed_{false};
   std::atomic<int> pieces_{0};
+  std::atomic<size_t> released_{0};
   const Methods methods_{
       {.path = "/a.B/Backup", .streams = true, .serve = [this](auto* call) { ServeBackup(call); }},
-      {.path = "/a.B/Scan", .serve = [this](auto* call) { ServeScan(call); }}};
+      {.path = "/etcdserverpb.KV/Range", .serve = [this](auto* call) { ServeScan(call); }}};
   WorkerPool backups_{1, "backup"};
   rpc::EventLoop loop_;
   MethodServer server_{methods_, &loop_, rpc::ByteStreams(nullptr), /*message_bytes_max=*/1000,
@@ -108,10 +121,15 @@ TEST_F(StalledClientTest, ABackupEndsIfItsSocketIsNotRead) {
 }
 
 TEST_F(StalledClientTest, TheAnswerOfAScanIsDroppedIfItsWindowStaysShut) {
-  Begin("/a.B/Scan");
+  Begin("/etcdserverpb.KV/Range");
   ASSERT_TRUE(ReadUntil([this] { return call_.is_closed && is_freed_; }));
   EXPECT_EQ(call_.messages, 0);
   EXPECT_EQ(call_.status, "");
+}
+
+TEST_F(StalledClientTest, TheAnswerOfAScanIsDroppedIfItsSocketIsNotRead) {
+  Begin("/etcdserverpb.KV/Range");
+  EXPECT_TRUE(Eventually([this] { return released_ >= 6 << 20; }));
 }
 
 }  // namespace

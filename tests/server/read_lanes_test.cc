@@ -160,15 +160,17 @@ TEST_F(ReadLanesTest, OnlyNewScansAreRefused) {
 }
 
 TEST_F(ReadLanesTest, AnUnsentAnswerHoldsBackTheScansOfItsConnection) {
-  std::shared_ptr<void> unsent;
+  std::shared_ptr<UnsentAnswer> unsent;
   const size_t bytes = ScanLimits().client_unsent_bytes_max;
   EXPECT_TRUE(Start({.connection = 1, .unsent_answer = &unsent}, 1, bytes).get().status.ok());
   std::future<Outcome> held = Start({.connection = 1}, kSliceKeys);
   EXPECT_TRUE(Start({.connection = 2}, kSliceKeys).get().status.ok());
   EXPECT_EQ(lanes_.stats().unsent_bytes, bytes);
   EXPECT_EQ(lanes_.stats().waiting, 1);
-  unsent.reset();
+  unsent->Release(1000);
   EXPECT_TRUE(held.get().status.ok());
+  unsent.reset();
+  EXPECT_EQ(lanes_.stats().unsent_bytes, 0);
 }
 
 TEST_F(ReadLanesTest, ASliceThatDoesNotEndIsNoticed) {

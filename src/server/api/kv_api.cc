@@ -41,9 +41,9 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
     return;
   }
   const auto shared = std::make_shared<const Request>(std::move(request));
-  // A write goes on when its client has gone, so only the connection is passed on.
+  // The check may wait long. If its client has given up by then, the delete must not surprise it.
   lanes_->Run(
-      {.connection = context.connection}, /*is_large=*/false,
+      {.connection = context.connection, .client_left = context.client_left}, /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         return store_->CheckDeletes(*shared, may_go_on);
       },

@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <string>
 
 #include "common/etcd_errors.h"
@@ -66,11 +67,6 @@ void ReadLanes::AddScan(Job job) {
     scans_[*id].job = std::move(job);
     GiveTurns();
     return;
-  }
-  // While nothing runs, nothing else notices that the clients of waiting scans have gone.
-  if (wanted.ok() && scheduler_.stats().running == 0) {
-    CancelUnwanted();
-    GiveTurns();
   }
   lock.unlock();
   job.done(id.status());
@@ -158,7 +154,7 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   std::unique_lock lock(mutex_);
   // The job points into its call, which `done` ends. So CancelUnwanted must not see it any more.
   const Job ended = std::exchange(scan->job, {});
-  std::shared_ptr<void> token =
+  std::shared_ptr<UnsentAnswer> token =
       CountAnswer(id, ended.origin.connection, wanted.ok() ? answer_bytes : 0);
   lock.unlock();
   if (ended.origin.unsent_answer != nullptr) ended.origin.unsent_answer->swap(token);
@@ -178,15 +174,35 @@ bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
   return true;
 }
 
-// Counts the answer's memory for as long as the result lives.
-std::shared_ptr<void> ReadLanes::CountAnswer(ScanId id, uint64_t connection, size_t bytes) {
+class ReadLanes::CountedAnswer final : public UnsentAnswer {
+ public:
+  CountedAnswer(ReadLanes* lanes, uint64_t connection, size_t bytes)
+      : lanes_(lanes), connection_(connection), bytes_(bytes) {}
+  ~CountedAnswer() override { CountedAnswer::Release(SIZE_MAX); }
+
+  void Release(size_t bytes) override {
+    const std::lock_guard lock(lanes_->mutex_);
+    const size_t released = std::min(bytes, bytes_);
+    bytes_ -= released;
+    lanes_->scheduler_.OnSent(connection_, released);
+    lanes_->GiveTurns();
+  }
+
+ private:
+  ReadLanes* const lanes_;
+  const uint64_t connection_;
+  size_t bytes_;  // that still count; guarded by the mutex of `lanes_`
+};
+
+std::shared_ptr<UnsentAnswer> ReadLanes::CountAnswer(ScanId id, uint64_t connection, size_t bytes) {
   scheduler_.OnAnswer(id, bytes);
-  return {this, [connection, bytes](ReadLanes* lanes) {
-            const std::lock_guard lock(lanes->mutex_);
-            lanes->scheduler_.OnSent(connection, bytes);
-            lanes->CancelUnwanted();
-            lanes->GiveTurns();
-          }};
+  return std::make_shared<CountedAnswer>(this, connection, bytes);
+}
+
+void ReadLanes::EndAbandonedScans() {
+  const std::lock_guard lock(mutex_);
+  CancelUnwanted();
+  GiveTurns();
 }
 
 Status ReadLanes::CheckProgress(Clock::time_point now) const {

@@ -36,7 +36,7 @@ namespace raftkv::server {
 struct ReadOrigin {
   uint64_t connection = 0;
   const std::atomic<bool>* client_left = nullptr;
-  std::shared_ptr<void>* unsent_answer = nullptr;
+  std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   bool continues_scan = false;
   const store::EncodedKeys* encoded_keys = nullptr;
 
@@ -81,6 +81,10 @@ class ReadLanes {
   template <typename Read, typename Then>
   void Run(const ReadOrigin& origin, bool is_large, Read read, Then done);
 
+  // Ends the scans whose clients have gone. Call it regularly, because while all scans wait for memory,
+  // nothing else notices.
+  void EndAbandonedScans();
+
   // Returns an error if scans are stuck, for example in the disk.
   Status CheckProgress(Clock::time_point now) const;
   ScanStats stats() const;
@@ -90,6 +94,7 @@ class ReadLanes {
 
  private:
   using ScanId = ScanScheduler::ScanId;
+  class CountedAnswer;
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
@@ -108,7 +113,7 @@ class ReadLanes {
   bool RunScan(ScanThread* self, ScanId id, Scan* scan);
   bool Pause(ScanThread* self, ScanId id, size_t gathered_bytes);
   // These four need the mutex.
-  std::shared_ptr<void> CountAnswer(ScanId id, uint64_t connection, size_t bytes);
+  std::shared_ptr<UnsentAnswer> CountAnswer(ScanId id, uint64_t connection, size_t bytes);
   void CancelUnwanted();
   void GiveTurns();
   ScanThread* TakeThread();

@@ -19,6 +19,14 @@ class EncodedKeys;
 
 namespace raftkv::server {
 
+// Counts the memory of a scan's answer until it is released, or this object is destroyed.
+class UnsentAnswer {
+ public:
+  virtual ~UnsentAnswer() = default;
+  // Says that so many more bytes have left. Thread-safe.
+  virtual void Release(size_t bytes) = 0;
+};
+
 struct RequestContext {
   // Makes a retried write safe (store/tables/session_table.h). Absent: a retry is a new write.
   store::SessionRef session;
@@ -35,7 +43,7 @@ struct RequestContext {
   uint64_t connection = 0;
   // A scan puts a token here that counts its answer's memory, and the front end drops it when the
   // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
-  std::shared_ptr<void>* unsent_answer = nullptr;
+  std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   // Only for a call of Range: may get the keys in place of the response. Valid until the call is
   // finished; may be null.
   store::EncodedKeys* encoded_keys = nullptr;

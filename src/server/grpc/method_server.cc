@@ -265,6 +265,7 @@ class MethodServer::UnaryCall final : public RequestCall {
       if (scan_token_ != nullptr) {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
         stream_->ExemptUnsent();
+        ReleaseEachPieceWhenSent();
         stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { stream_->Cancel(); });
       }
       stream_->Send(std::exchange(answer_, {}));
@@ -272,7 +273,14 @@ class MethodServer::UnaryCall final : public RequestCall {
     End(status_);
   }
 
-  std::shared_ptr<void> scan_token_;  // see RequestContext::unsent_answer
+  void ReleaseEachPieceWhenSent() {
+    for (std::shared_ptr<const std::string>& piece : answer_.rest) {
+      piece = {piece.get(),
+               [piece, token = scan_token_](const std::string*) { token->Release(piece->size()); }};
+    }
+  }
+
+  std::shared_ptr<UnsentAnswer> scan_token_;  // see RequestContext::unsent_answer
   store::EncodedKeys keys_;
   Status status_;
   EncodedMessage answer_;

@@ -227,7 +227,7 @@ class JsonCall final : public ServerCall {
  public:
   struct Result {
     Status status;
-    std::string text;
+    std::unique_ptr<Message> response;
   };
 
   explicit JsonCall(const std::string* body) : body_(body) {}
@@ -238,8 +238,12 @@ class JsonCall final : public ServerCall {
   }
   bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, Message* response) override {
-    Result result{malformed_.ok() ? status : malformed_, ""};
-    if (result.status.ok()) result.text = ToJson(*response);
+    Result result{malformed_.ok() ? status : malformed_, nullptr};
+    // Making JSON may take long, and this thread may have a scan's turn.
+    if (result.status.ok()) {
+      result.response.reset(response->New());
+      response->GetReflection()->Swap(response, result.response.get());
+    }
     result_.set_value(std::move(result));
     delete this;
   }
@@ -518,7 +522,7 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request, bool close) const {
   method->serve(call);
   const JsonCall::Result result = future.get();
   if (!result.status.ok()) return {ErrorReply(result.status, close)};
-  return {Reply(200, result.text, close)};
+  return {Reply(200, ToJson(*result.response), close)};
 }
 
 std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,

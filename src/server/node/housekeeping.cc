@@ -92,6 +92,7 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
   periodic_.Add([this](Time now) { defragmenter_.Step(now); });
   periodic_.Add([this](Time) { migration_.Step(); });
+  periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
   }

@@ -222,6 +222,7 @@ void Member::StopReceivingSnapshots() {
 }
 
 void Member::FailRequests() {
+  lanes_.Stop();
   lease_loop_.Stop();
   raft_loop_.Stop();
 }

@@ -64,7 +64,7 @@ class Member {
   void HandLeadershipOn(std::chrono::milliseconds timeout);
   // Stops the snapshot that is being received, and takes no other.
   void StopReceivingSnapshots();
-  // Stops Raft and leases, and fails every request that waits for them.
+  // Stops Raft, leases and scans, and fails every request that waits for them.
   void FailRequests();
   // Stops all threads. Idempotent.
   void Stop();

@@ -91,12 +91,13 @@ void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
         return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
       });
   AddPutArguments(put, &flags->put);
-  CLI::App* get =
-      commands->Add(app, "get", "Read a key, a range or a prefix",
-                    "raftkvctl get --prefix config/ --limit 10", [flags](const Context& c) {
-                      return WithRequest(c, ToRange(flags->get, c.words),
-                                         flags->get.stream ? RunStreamedGet : RunGet);
-                    });
+  CLI::App* get = commands->Add(
+      app, "get", "Read a key, a range or a prefix", "raftkvctl get --prefix config/ --limit 10",
+      [flags](const Context& c) {
+        return WithRequest(
+            c, ToRange(flags->get, c.words),
+            flags->get.stream && flags->write_out != "table" ? RunStreamedGet : RunGet);
+      });
   AddGetArguments(get, &flags->get);
   CLI::App* del = commands->Add(
       app, "del", "Delete a key, a range or a prefix", "raftkvctl del --prefix config/ --prev-kv",

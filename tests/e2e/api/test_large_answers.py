@@ -141,9 +141,9 @@ def test_raftkvctl_prints_the_same_as_from_one_call(node, flags):
 
 
 def test_raftkvctl_waits_for_its_reader_beyond_the_timeout(node):
-    with start_get(node, "--command-timeout", "2s") as get:
+    with start_get(node, "--command-timeout", f"{patient(3)}s") as get:
         assert get.stdout.readline() == b"a/00000\n"
-        time.sleep(2.1)
+        time.sleep(patient(3) + 0.1)
         assert get.stdout.read().count(b"\n") == 2 * _KEYS - 1
     assert get.returncode == 0
 

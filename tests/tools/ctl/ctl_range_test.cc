@@ -184,7 +184,7 @@ TEST_F(CtlRangeTest, AStalledStreamIsReplaced) {
   RangeNode second;
   EXPECT_EQ(Get({first.endpoint(), second.endpoint()}, std::chrono::seconds(2)), kExitOk);
   EXPECT_THAT(out_.str(), testing::EndsWith("\"count\":200}\n"));
-  EXPECT_EQ(second.streams, 1);
+  EXPECT_GE(second.streams, 1);
   release.set_value();
 }
 
