@@ -19,6 +19,13 @@ constexpr int kHashesMax = 64;
 // How long a backup waits for a majority: long enough for an election that is under way.
 constexpr int kBackupElectionTimeouts = 3;
 
+// etcd's storage version is its own version with the patch number 0, and tools compare the two. So
+// ours follows the API version. It says nothing about raftkv's files.
+std::string StorageVersion() {
+  const std::string_view api = kEtcdApiVersion;
+  return std::string(api.substr(0, api.rfind('.'))) + ".0";
+}
+
 raftkv::Status TooMany(const std::string& what) {
   return {Code::kResourceExhausted,
           "raftkv: too many " + what + " at once; try again when one has ended"};
@@ -41,6 +48,8 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   parts_.path->FillHeader(response.mutable_header());
   response.mutable_header()->set_revision(parts_.store->revision());
   response.set_version(kEtcdApiVersion);
+  response.set_storageversion(StorageVersion());
+  response.mutable_downgradeinfo();  // etcd sends it even if there is no downgrade
   const store::StateSize size = store::MeasureState(parts_.engine);
   response.set_dbsize(static_cast<int64_t>(size.Bytes()));
   response.set_dbsizeinuse(static_cast<int64_t>(size.BytesInUse()));
@@ -166,6 +175,7 @@ void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestCo
            response.mutable_header()->set_revision(parts_.store->revision());
            response.set_hash(hash.hash);
            response.set_compact_revision(hash.compact_revision);
+           response.set_hash_revision(hash.revision);
            done(std::move(status), std::move(response));
          });
 }
@@ -197,6 +207,7 @@ raftkv::Status MaintenanceApi::SendBackup(bool is_confirmed,
             "them again; take the backup from another member"};
   }
   etcdserverpb::SnapshotResponse response;
+  response.set_version(StorageVersion());
   if (!parts_.alarms->CheckRead().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");
   } else if (!is_confirmed) {

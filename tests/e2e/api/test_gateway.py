@@ -245,6 +245,18 @@ def test_maintenance(cluster, node, key):
     wait_until(lambda: cluster.agreed_leader() is node, "leadership has moved")
 
 
+@pytest.mark.raftkv_only
+def test_the_maintenance_fields_of_etcd_3_6(node, key):
+    first, second = (get(node, "/v3/kv/put", {"key": key})["header"]["revision"] for _ in range(2))
+    status = get(node, "/v3/maintenance/status")
+    assert (status["version"], status["storageVersion"], status["downgradeInfo"]) == ("3.5.13", "3.5.0", {})
+    assert get(node, "/v3/maintenance/hashkv", {"revision": first})["hash_revision"] == first
+    newest = get(node, "/v3/maintenance/hashkv")
+    assert int(second) <= int(newest["hash_revision"]) <= int(newest["header"]["revision"])
+    with Stream(node, "/v3/maintenance/snapshot", {}) as answers:
+        assert [answers.result()["version"] for _ in range(2)] == ["3.5.0", "3.5.0"]
+
+
 def test_other_paths(node):
     version = ask(node, "/version", method="GET").json()
     for name in ("etcdserver", "etcdcluster"):  # clients take these apart
