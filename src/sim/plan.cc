@@ -21,7 +21,7 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
 server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
   server::WatchHubOptions options;
   options.progress_interval = std::chrono::milliseconds(rng->Between(100, 3000));
-  options.reads_max = rng->Between(1, 2);
+  options.near_revisions_max = static_cast<int64_t>(rng->Between(1, 30));
   if (rng->Percent(50)) options.recent_bytes_max = rng->Below(5000);
   if (rng->Percent(50)) options.limits.stream_bytes_max = rng->Between(1, 2000);
   if (rng->Percent(20)) options.limits.events_bytes_max = rng->Between(1, 5000);

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "common/etcd_errors.h"
+#include "server/watch/hub_node.h"
 #include "store/random_requests.h"
 #include "store/store_harness.h"
 
@@ -24,106 +25,6 @@ using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 using etcdserverpb::WatchResponse;
 using store::CommandType;
-
-// A client that sends and reads when the test says so.
-class FakeClient : public WatchClient {
- public:
-  void ReadRequest() override { takes_request = true; }
-  void Write(EncodedMessage message) override {
-    ASSERT_FALSE(writing) << "two writes at once";
-    writing = true;
-    ASSERT_TRUE(responses.emplace_back().ParseFromString(Join(std::move(message))));
-  }
-  void Finish(const Status& status) override { finished = status; }
-
-  bool takes_request = false;
-  bool writing = false;
-  std::optional<Status> finished;
-  std::vector<WatchResponse> responses;
-};
-
-// Connects a hub with a store.
-class HubNode : public WatchIo, public store::ChangeObserver {
- public:
-  explicit HubNode(WatchHubOptions options = {})
-      : hub(options, node.store().revision(), this, Rng(1)) {
-    node.store().SetObserver(this);
-  }
-
-  int64_t Revision() override { return node.store().revision(); }
-  int64_t CompactRevision() override { return node.store().compact_revision(); }
-  void WantChanges(bool want) override { wants_changes = want; }
-  void FillHeader(etcdserverpb::ResponseHeader* header) override { header->set_member_id(7); }
-  bool UseVersionInMemory(std::string_view key, store::Revision revision,
-                          const std::function<void(const store::KeyVersion*)>& use) override {
-    return !disk_only && node.store().UseVersionInMemory(key, revision, use);
-  }
-  void ReadHistory(uint64_t read, store::HistoryRequest request) override {
-    request.entries_max = entries_max;
-    reads.emplace_back(read, std::move(request));
-  }
-
-  bool WantsChanges() const override { return wants_changes; }
-  void OnChanges(std::shared_ptr<const store::Changes> changes) override {
-    if (numbers_only) {
-      auto numbers = std::make_shared<store::Changes>(changes->first, changes->last, 0);
-      numbers->complete = false;
-      changes = std::move(numbers);
-    }
-    waiting.push_back(std::move(changes));
-  }
-
-  void Request(FakeClient* client, const WatchRequest& request) {
-    ASSERT_TRUE(client->takes_request) << "the hub takes no request now";
-    client->takes_request = false;
-    hub.OnRequest(client, request);
-    hub.Work();
-  }
-  void Create(FakeClient* client, std::string_view text) {
-    WatchRequest request;
-    *request.mutable_create_request() = store::Proto<WatchCreateRequest>(text);
-    Request(client, request);
-  }
-  void FinishRead() {
-    auto [read, request] = std::move(reads.front());
-    reads.pop_front();
-    hub.OnHistory(read, node.store().ReadHistory(request));
-    hub.Work();
-  }
-  void TakeChanges() {
-    if (waiting.empty()) return;
-    hub.OnChanges(std::move(waiting.front()));
-    waiting.pop_front();
-    hub.Work();
-  }
-  void Acknowledge(FakeClient* client) {
-    client->writing = false;
-    hub.OnWritten(client);
-    hub.Work();
-  }
-  // Lets everything happen that can, with clients that read all.
-  void Settle(const std::vector<FakeClient*>& clients) {
-    for (bool more = true; more;) {
-      more = !waiting.empty() || !reads.empty();
-      TakeChanges();
-      if (!reads.empty()) FinishRead();
-      for (FakeClient* client : clients) {
-        if (!client->writing) continue;
-        more = true;
-        Acknowledge(client);
-      }
-    }
-  }
-
-  store::TestNode node;
-  std::deque<std::shared_ptr<const store::Changes>> waiting;
-  std::deque<std::pair<uint64_t, store::HistoryRequest>> reads;
-  bool wants_changes = false;
-  bool numbers_only = false;
-  bool disk_only = false;
-  size_t entries_max = 10'000;
-  WatchHub hub;
-};
 
 class WatchHubTest : public testing::Test {
  protected:
@@ -227,7 +128,7 @@ TEST_F(WatchHubTest, CancelsWhatIsCompactedThoughTheHubRemembersIt) {
   Settle();
   EXPECT_EQ(News(),
             "0 @1 created\n"
-            "1 @4 created\n2 @4 created\n2 @4 a=2 a=3\n1 @0 canceled compacted 3\n");
+            "1 @4 created\n1 @0 canceled compacted 3\n2 @4 created\n2 @4 a=2 a=3\n");
 }
 
 TEST_F(WatchHubTest, ADeleteAtTheCompactRevisionIsSeen) {
@@ -392,7 +293,9 @@ class RandomRun {
     options.limits.stream_bytes_max = 200;
     options.limits.events_bytes_max = 1000;
     options.recent_bytes_max = 5000;
-    options.read_watches_max = 3;
+    options.limits.fragment_bytes = 60;
+    options.step_changes_max = 10;
+    options.near_revisions_max = 10;
     return options;
   }
 
@@ -412,6 +315,7 @@ class RandomRun {
         break;
       case 5:
         if (!node_.reads.empty()) node_.FinishRead();
+        node_.Pass(std::chrono::milliseconds(5));
         break;
       case 6:
       case 7:

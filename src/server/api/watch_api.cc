@@ -5,6 +5,7 @@
 
 #include "common/etcd_errors.h"
 #include "server/api/field_checks.h"
+#include "server/api/local_stream.h"
 
 namespace raftkv::server {
 
@@ -34,6 +35,7 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
   void ReadRequest() override { call_->StartRead(); }
   void Write(EncodedMessage message) override { call_->StartWrite(std::move(message)); }
   void Finish(const Status& status) override { call_->Finish(status); }
+  bool CopiesEvents() const override { return dynamic_cast<LocalStream*>(call_) != nullptr; }
 
  private:
   WatchApi* const api_;

@@ -1,9 +1,11 @@
 #include "server/watch/event_encoder.h"
 
+#include <algorithm>
 #include <bit>
+#include <iterator>
+#include <string_view>
 #include <utility>
 
-#include "common/check.h"
 #include "common/coding.h"
 
 namespace raftkv::server {
@@ -51,26 +53,17 @@ void AppendKeyValue(char tag, const store::KeyVersion& kv, std::string* out) {
   AppendNumber(Varint(6), kv.lease, out);
 }
 
-}  // namespace
+size_t NestedBytes(size_t bytes) { return 1 + VarintBytes(bytes) + bytes; }
 
-SharedEvents EventMemory::Keep(std::string events) {
-  const size_t bytes = events.size();
-  bytes_->fetch_add(bytes, std::memory_order_relaxed);
-  return {new std::string(std::move(events)), [counter = bytes_, bytes](const std::string* kept) {
-            counter->fetch_sub(bytes, std::memory_order_relaxed);
-            delete kept;
-          }};
+// mvccpb.Event. `replaced` may be null.
+size_t EventBytes(const store::Change& change, const store::KeyVersion* replaced) {
+  return (change.version.tombstone ? 2 : 0) + NestedBytes(KeyValueBytes(change.version)) +
+         (replaced != nullptr ? NestedBytes(KeyValueBytes(*replaced)) : 0);
 }
 
-// mvccpb.Event
 void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out) {
-  const size_t kv_bytes = KeyValueBytes(change.version);
-  size_t bytes = 1 + VarintBytes(kv_bytes) + kv_bytes + (change.version.tombstone ? 2 : 0);
-  if (replaced != nullptr) {
-    const size_t replaced_bytes = KeyValueBytes(*replaced);
-    bytes += 1 + VarintBytes(replaced_bytes) + replaced_bytes;
-  }
-  out->reserve(out->size() + bytes + 1 + kVarintBytesMax);
+  const size_t bytes = EventBytes(change, replaced);
+  out->reserve(out->size() + NestedBytes(bytes));
   out->push_back(kEvents);
   AppendVarint(out, bytes);
   if (change.version.tombstone) AppendNumber(Varint(1), 1, out);  // DELETE
@@ -78,50 +71,106 @@ void AppendEvent(const store::Change& change, const store::KeyVersion* replaced,
   if (replaced != nullptr) AppendKeyValue(Bytes(3), *replaced, out);
 }
 
-std::vector<std::string> SplitEvents(std::string_view events, size_t bytes_max) {
-  std::vector<std::string> parts(1);
-  while (!events.empty()) {
-    std::string_view rest = events.substr(1);
-    std::string_view event;
-    RAFTKV_CHECK(ConsumeLengthPrefixed(&rest, &event), "malformed events");
-    const std::string_view whole = events.substr(0, events.size() - rest.size());
-    if (!parts.back().empty() && parts.back().size() + whole.size() > bytes_max) {
-      parts.emplace_back();
+// Puts events into pieces. Once they have outgrown the memory, it only adds up their sizes.
+class PieceWriter {
+ public:
+  PieceWriter(const EventEncoder::Parts& parts, EncodedEvents* out) : parts_(parts), out_(out) {}
+
+  void AddShared(SharedEvents piece) {
+    open_bytes_ = 0;
+    ++out_->piece_count;
+    out_->bytes += piece->size();
+    if (!out_->is_too_large) out_->pieces.emplace_back().shared = std::move(piece);
+  }
+
+  // `change` points into the list of changes that is being encoded.
+  void AddEvent(const store::Change* const* change, const store::KeyVersion* replaced) {
+    const size_t bytes = NestedBytes(EventBytes(**change, replaced));
+    if (open_bytes_ == 0 || open_bytes_ + bytes > parts_.piece_bytes_max) OpenPiece();
+    open_bytes_ += bytes;
+    out_->bytes += bytes;
+    out_->fresh_bytes += bytes;
+    if (out_->is_too_large) return;
+    EncodedEvents::Piece& piece = out_->pieces.back();
+    piece.changes = {change - piece.changes.size(), change + 1};
+    AppendEvent(**change, replaced, &piece.fresh);
+  }
+
+ private:
+  void OpenPiece() {
+    open_bytes_ = 0;
+    ++out_->piece_count;
+    out_->fresh_bytes += EventMemory::kKeepOverhead;
+    if (parts_.memory->HalfFor(out_->fresh_bytes) == EventMemory::Half::kLarge &&
+        !parts_.memory->Fits(out_->fresh_bytes, /*is_idle=*/true)) {
+      out_->is_too_large = true;
+      out_->pieces.clear();
     }
-    parts.back().append(whole);
-    events = rest;
+    if (out_->is_too_large) return;
+    // Otherwise the spare capacity of all pieces would add up before Keep gives it back.
+    if (!out_->pieces.empty()) out_->pieces.back().fresh.shrink_to_fit();
+    out_->pieces.emplace_back();
   }
-  return parts;
+
+  const EventEncoder::Parts& parts_;
+  EncodedEvents* const out_;
+  size_t open_bytes_ = 0;  // the size of the piece that takes the next event; 0: there is none
+};
+
+}  // namespace
+
+EncodedEvents& EventEncoder::For(const Watch& watch) {
+  const size_t filter = watch.no_puts ? 2 : (watch.no_deletes ? 1 : 0);
+  EncodedEvents& events = encoded_[2 * filter + (watch.wants_replaced ? 1 : 0)];
+  if (events.piece_count == 0 && !events.needs_disk) {
+    events.with_replaced = watch.wants_replaced;
+    Encode(WantedBy(watch), &events);
+  }
+  return events;
 }
 
-const SharedEvents& EventEncoder::For(const Watch& watch, bool* missed) {
-  Encoded& encoded = encoded_[(watch.no_puts ? 1 : 0) + (watch.no_deletes ? 2 : 0) +
-                              (watch.wants_replaced ? 4 : 0)];
-  if (!encoded.done) {
-    encoded.done = true;
-    Encode(watch, &encoded);
+SharedPieces::Changes EventEncoder::WantedBy(const Watch& watch) {
+  if (!watch.no_puts && !watch.no_deletes) return changes_;
+  std::vector<const store::Change*>& wanted = filtered_[watch.no_puts ? 1 : 0];
+  if (wanted.empty()) {
+    std::ranges::copy_if(changes_, std::back_inserter(wanted), [&](const store::Change* change) {
+      return watch.Wants(change->version.tombstone);
+    });
   }
-  *missed = encoded.missed;
-  return encoded.events;
+  return wanted;
 }
 
-void EventEncoder::Encode(const Watch& watch, Encoded* out) const {
-  std::string events;
-  for (const store::Change* change : changes_) {
-    if (!watch.Wants(change->version.tombstone)) continue;
-    if (!watch.wants_replaced || change->previous.none()) {
-      AppendEvent(*change, nullptr, &events);
+void EventEncoder::Encode(SharedPieces::Changes changes, EncodedEvents* out) const {
+  PieceWriter writer(parts_, out);
+  while (!changes.empty()) {
+    SharedPieces::Found found = parts_.shared->Find(changes, out->with_replaced);
+    if (found.piece != nullptr) {
+      writer.AddShared(std::move(found.piece));
+      changes = changes.subspan(found.changes);
       continue;
     }
-    const bool found = find_replaced_(*change, [&](const store::KeyVersion* replaced) {
-      AppendEvent(*change, replaced, &events);
-    });
-    if (!found) {
-      out->missed = true;
+    const auto add = [&](const store::KeyVersion* replaced) {
+      writer.AddEvent(changes.data(), replaced);
+    };
+    if (!out->with_replaced || changes.front()->previous.none()) {
+      add(nullptr);
+    } else if (!parts_.find_replaced(*changes.front(), add)) {
+      out->needs_disk = true;
       return;
     }
+    changes = changes.subspan(1);
   }
-  if (!events.empty()) out->events = memory_->Keep(std::move(events));
+}
+
+void EventEncoder::Keep(EncodedEvents* events, EventMemory::Half half) const {
+  if (std::exchange(events->fresh_bytes, 0) == 0) return;
+  // Remembering every small event would cost more than it saves.
+  const bool is_worth_sharing = events->bytes >= parts_.piece_bytes_max;
+  for (EncodedEvents::Piece& piece : events->pieces) {
+    if (piece.shared != nullptr) continue;
+    piece.shared = parts_.memory->Keep(std::move(piece.fresh), half);
+    if (is_worth_sharing) parts_.shared->Add(piece.changes, events->with_replaced, piece.shared);
+  }
 }
 
 }  // namespace raftkv::server

@@ -2,39 +2,36 @@
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <cstddef>
 #include <functional>
-#include <memory>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
+#include "server/watch/event_memory.h"
+#include "server/watch/shared_pieces.h"
 #include "server/watch/watch.h"
 #include "store/mvcc/changes.h"
 
 namespace raftkv::server {
 
-// Holds encoded events that any number of streams share.
-using SharedEvents = std::shared_ptr<const std::string>;
+// Holds the events of one revision for one kind of watch, as elements of WatchResponse.events.
+struct EncodedEvents {
+  struct Piece {
+    SharedEvents shared;  // null until the piece is counted (EventEncoder::Keep)
+    std::string fresh;    // the events until then
+    SharedPieces::Changes changes;
+  };
 
-// Counts the memory that encoded events take until the last stream has sent them. Thread-safe.
-class EventMemory {
- public:
-  SharedEvents Keep(std::string events);
-  size_t bytes() const { return bytes_->load(std::memory_order_relaxed); }
-
- private:
-  // Streams may release events after the hub has gone.
-  std::shared_ptr<std::atomic<size_t>> bytes_ = std::make_shared<std::atomic<size_t>>(0);
+  std::vector<Piece> pieces;  // each with at least one event
+  size_t piece_count = 0;
+  size_t bytes = 0;
+  size_t fresh_bytes = 0;  // the memory that keeping the pieces would add
+  bool with_replaced = false;
+  // In these two cases `pieces` is incomplete.
+  bool needs_disk = false;    // a replaced version is not in memory
+  bool is_too_large = false;  // they don't fit into memory now, so they were only measured
 };
-
-// Appends a change as an element of WatchResponse.events. `replaced` may be null.
-void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out);
-
-// Cuts encoded events into parts of about `bytes_max`, each with at least one event.
-std::vector<std::string> SplitEvents(std::string_view events, size_t bytes_max);
 
 class EventEncoder {
  public:
@@ -43,27 +40,30 @@ class EventEncoder {
   using FindReplaced = std::function<bool(
       const store::Change&, const std::function<void(const store::KeyVersion*)>& use)>;
 
-  // Creates an encoder for `changes`. All arguments must outlive it.
-  EventEncoder(std::span<const store::Change* const> changes, const FindReplaced& find_replaced,
-               EventMemory* memory)
-      : changes_(changes), find_replaced_(find_replaced), memory_(memory) {}
+  struct Parts {
+    FindReplaced find_replaced;
+    EventMemory* memory = nullptr;
+    SharedPieces* shared = nullptr;
+    size_t piece_bytes_max = 0;  // only a piece with one event may be larger
+  };
 
-  // Returns the events that `watch` wants; null if it wants none of them. Sets `missed` if they
-  // can't be encoded without reading from disk.
-  const SharedEvents& For(const Watch& watch, bool* missed);
+  // Creates an encoder for `changes`. All arguments must outlive it.
+  EventEncoder(SharedPieces::Changes changes, const Parts& parts)
+      : changes_(changes), parts_(parts) {}
+
+  // Returns the events that `watch` wants, which must be at least one.
+  EncodedEvents& For(const Watch& watch);
+  // Counts the fresh pieces in `half` of the memory, and makes them shared.
+  void Keep(EncodedEvents* events, EventMemory::Half half) const;
 
  private:
-  struct Encoded {
-    bool done = false;
-    bool missed = false;
-    SharedEvents events;
-  };
-  void Encode(const Watch& watch, Encoded* out) const;
+  SharedPieces::Changes WantedBy(const Watch& watch);
+  void Encode(SharedPieces::Changes changes, EncodedEvents* out) const;
 
-  const std::span<const store::Change* const> changes_;
-  const FindReplaced& find_replaced_;
-  EventMemory* const memory_;
-  std::array<Encoded, 8> encoded_;
+  const SharedPieces::Changes changes_;
+  const Parts& parts_;
+  std::array<std::vector<const store::Change*>, 2> filtered_;  // only puts; only deletes
+  std::array<EncodedEvents, 6> encoded_;
 };
 
 }  // namespace raftkv::server

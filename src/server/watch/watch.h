@@ -1,6 +1,7 @@
 // Holds the state of one watch.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 
@@ -9,16 +10,16 @@
 namespace raftkv::server {
 
 class WatchStream;
-struct HistoryRead;
 
 // Keep this struct small, because there may be a million watches.
 struct Watch {
   // Says which container holds the watch, and so how it gets its events.
   enum class Place : uint8_t {
     kLive,     // in the index of watches that get events as they happen
-    kReading,  // its past events are being read, for `read`
-    kBehind,   // it waits for such a read
+    kWaiting,  // it waits for a pass over past changes to come to its revision
+    kJoined,   // it gets its events from that pass
     kBlocked,  // it waits until its stream has room
+    kStarved,  // it waits until `needed_bytes` fit into the memory for events
   };
 
   // Returns whether its filters let a delete, or a put, through.
@@ -27,17 +28,18 @@ struct Watch {
   WatchStream* stream = nullptr;  // null: cancelled during a read
   int64_t id = 0;
   // The first revision that the watch has not been sent yet. Earlier changes are not for this
-  // watch. For a live watch this is only a lower limit, because it has been served up to the hub's
-  // newest revision.
+  // watch. In an index this is only a lower limit, because the watch has been served up to the
+  // hub's newest revision, or as far as its pass has come.
   int64_t next = 0;
   // Set by the index that the watch is in.
   Watchers* watchers = nullptr;
   Watch* previous_alike = nullptr;
   Watch* next_alike = nullptr;
   std::unique_ptr<WatchedKeys> keys;  // while it is in no index
-  HistoryRead* read = nullptr;
+  size_t needed_bytes = 0;
   uint32_t weight = 1;  // how many watches it counts as; see WatchHubOptions::watches_max
   Place place = Place::kLive;
+  uint8_t lane = 0;                 // which of the hub's passes it waits for, or has joined
   bool wants_replaced : 1 = false;  // events carry what the key held before (prev_kv)
   bool wants_progress : 1 = false;
   bool may_fragment : 1 = false;
@@ -45,7 +47,6 @@ struct Watch {
   bool no_deletes : 1 = false;
   bool had_events : 1 = false;  // since the last report of progress was due
   bool held : 1 = false;        // it could not take an event and must leave its index
-  bool needs_disk : 1 = false;  // the events that it missed are not in memory
 };
 
 }  // namespace raftkv::server

@@ -1,33 +1,15 @@
 #include "server/watch/watch_hub.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
 
 namespace raftkv::server {
-
-// Past changes that are being read for some watches.
-struct HistoryRead {
-  explicit HistoryRead(uint64_t seed) : index(seed) {}
-
-  WatchIndex index;
-  std::vector<Watch*> watches;
-  // Watches that were cancelled meanwhile. The index still points to them.
-  std::vector<std::unordered_map<int64_t, Watch>::node_type> removed;
-};
-
 namespace {
 
 // Every so many bytes of a watch's keys count as one more watch.
 constexpr size_t kKeyBytesPerWatch = 512;
-
-bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> changes) {
-  return std::ranges::any_of(changes, [&watch](const store::Change* change) {
-    return watch.Wants(change->version.tombstone);
-  });
-}
 
 // Returns an error as Go's gRPC prints it. Clients recognize refused watches by this text.
 std::string AsGoPrints(const Status& status) {
@@ -52,9 +34,12 @@ WatchHub::WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io
     : options_(options),
       io_(io),
       rng_(rng),
+      memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max),
       live_(rng_.Next()),
       head_(revision),
-      recent_first_(revision + 1) {}
+      recent_first_(revision + 1) {
+  for (auto& pass : passes_) pass = std::make_unique<HistoryPass>(rng_.Next());
+}
 
 WatchHub::~WatchHub() = default;
 
@@ -198,7 +183,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   }
   response.set_watch_id(id);
   stream->Answer(std::move(response));
-  Resume({&watch});
+  Resume(&watch, Cause::kCreated);
 }
 
 void WatchHub::Cancel(WatchStream* stream, int64_t id, const std::string& reason) {
@@ -231,21 +216,16 @@ void WatchHub::Remove(Watch* watch) {
     case Watch::Place::kLive:
       live_.Remove(watch);
       break;
-    case Watch::Place::kBehind:
-      behind_.erase({watch->next, watch});
+    case Watch::Place::kWaiting:
+    case Watch::Place::kJoined:
+      passes_[watch->lane]->Remove(watch);
       break;
     case Watch::Place::kBlocked:
       blocked_ -= std::erase(watch->stream->blocked, watch);
       break;
-    case Watch::Place::kReading: {
-      // The thread that reads is using the index that the watch is in.
-      HistoryRead* const read = watch->read;
-      weight_ -= watch->weight;
-      auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
-      read->removed.push_back(std::move(node));
-      --watches_;
-      return;
-    }
+    case Watch::Place::kStarved:
+      starved_.erase({watch->needed_bytes, watch});
+      break;
   }
   Forget(watch);
 }
@@ -253,7 +233,10 @@ void WatchHub::Remove(Watch* watch) {
 void WatchHub::Forget(Watch* watch) {
   --watches_;
   weight_ -= watch->weight;
-  watch->stream->watches.erase(watch->id);
+  if (watch == retrying_) retrying_ = nullptr;
+  auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
+  // It is still in an index only if the thread that reads the store is using that.
+  if (watch->watchers != nullptr) passes_[watch->lane]->KeepUntilRead(std::move(node));
 }
 
 // --- Progress ---------------------------------------------------------------------------------
@@ -288,241 +271,6 @@ void WatchHub::ReportProgress(WatchStream* stream) {
   Touch(stream);
 }
 
-// --- Events -----------------------------------------------------------------------------------
-
-void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
-  if (changes->last <= head_) return;  // from before the first watch
-  if (!changes->complete) {
-    OnUnknownChanges(changes->last);
-    return;
-  }
-  if (changes->first > head_ + 1) OnUnknownChanges(changes->first - 1);
-  Distribute(*changes, live_);
-  head_ = changes->last;
-  KeepRecent(std::move(changes));
-  PlaceHeld(&live_);
-}
-
-// The live watches must read what happened. This is rare: a snapshot was installed, or the hub could
-// not keep up.
-void WatchHub::OnUnknownChanges(int64_t last) {
-  const int64_t first = std::exchange(head_, last) + 1;
-  recent_.clear();
-  recent_bytes_ = 0;
-  recent_first_ = last + 1;
-  if (live_.empty() || Mutated(Mutation::kWatchSilent)) return;
-  std::vector<Watch*> concerned;
-  for (WatchStream* stream : Streams()) {
-    for (auto& [id, watch] : stream->watches) {
-      if (watch.place != Watch::Place::kLive || watch.next > last) continue;
-      watch.keys = std::make_unique<WatchedKeys>(live_.Remove(&watch));
-      if (!Mutated(Mutation::kEventsAgain)) watch.next = std::max(watch.next, first);
-      concerned.push_back(&watch);
-    }
-  }
-  Resume(concerned);
-}
-
-void WatchHub::KeepRecent(std::shared_ptr<const store::Changes> changes) {
-  recent_bytes_ += changes->bytes();
-  recent_.push_back(std::move(changes));
-  while (recent_bytes_ > options_.recent_bytes_max) {
-    recent_bytes_ -= recent_.front()->bytes();
-    recent_first_ = recent_.front()->last + 1;
-    recent_.pop_front();
-  }
-}
-
-// Revision by revision, since the events of one revision for one watch must arrive together.
-void WatchHub::Distribute(const store::Changes& changes, const WatchIndex& index) {
-  const EventEncoder::FindReplaced find_replaced =
-      [&](const store::Change& change, const std::function<void(const store::KeyVersion*)>& use) {
-        if (!changes.has_replaced) {
-          return io_->UseVersionInMemory(change.version.key, change.previous, use);
-        }
-        use(change.replaced ? &*change.replaced : nullptr);
-        return true;
-      };
-  for (auto change = changes.list.begin(); change != changes.list.end();) {
-    const int64_t revision = change->version.mod.main;
-    matches_.clear();
-    for (; change != changes.list.end() && change->version.mod.main == revision; ++change) {
-      index.Match(change->version.key, [&](const Watchers& watchers) {
-        matches_.push_back({&watchers, &*change});
-      });
-    }
-    std::ranges::stable_sort(matches_, {},
-                             [](const Match& match) { return match.watchers->number; });
-    for (size_t begin = 0; begin < matches_.size();) {
-      const Watchers* const watchers = matches_[begin].watchers;
-      changes_.clear();
-      for (; begin < matches_.size() && matches_[begin].watchers == watchers; ++begin) {
-        changes_.push_back(matches_[begin].change);
-      }
-      Deliver(*watchers, changes_, find_replaced);
-    }
-  }
-}
-
-void WatchHub::Deliver(const Watchers& watchers, std::span<const store::Change* const> changes,
-                       const EventEncoder::FindReplaced& find_replaced) {
-  const int64_t revision = changes.front()->version.mod.main;
-  EventEncoder encoder(changes, find_replaced, &memory_);
-  for (Watch* watch = watchers.first; watch != nullptr; watch = watch->next_alike) {
-    if (watch->stream == nullptr || watch->held || watch->next > revision) continue;
-    if (!WantsAnyOf(*watch, changes)) continue;
-    // Room is checked before encoding, because a full stream may watch thousands of ranges.
-    if (!watch->stream->HasRoom()) {
-      Hold(watch, revision, /*needs_disk=*/false);
-      continue;
-    }
-    bool missed = false;
-    const SharedEvents& events = encoder.For(*watch, &missed);
-    if (missed) {
-      Hold(watch, revision, /*needs_disk=*/true);
-    } else {
-      watch->stream->AddEvents(*watch, revision, events);
-      watch->had_events = true;
-      events_ += changes.size();
-      Touch(watch->stream);
-    }
-  }
-}
-
-void WatchHub::Hold(Watch* watch, int64_t revision, bool needs_disk) {
-  watch->held = true;
-  watch->next = revision;
-  watch->needs_disk = needs_disk;
-  held_.push_back(watch);
-}
-
-// Takes the watches that could not be served out of `index`, where they are.
-void WatchHub::PlaceHeld(WatchIndex* index) {
-  for (Watch* watch : std::exchange(held_, {})) {
-    watch->held = false;
-    watch->keys = std::make_unique<WatchedKeys>(index->Remove(watch));
-    if (watch->needs_disk) {
-      WaitForRead(watch);
-      continue;
-    }
-    watch->place = Watch::Place::kBlocked;
-    watch->stream->blocked.push_back(watch);
-    ++blocked_;
-  }
-}
-
-// --- Watches that are behind ------------------------------------------------------------------
-
-void WatchHub::MakeLive(Watch* watch) {
-  watch->place = Watch::Place::kLive;
-  live_.Add(std::move(*std::exchange(watch->keys, nullptr)), watch);
-}
-
-void WatchHub::WaitForRead(Watch* watch) {
-  watch->place = Watch::Place::kBehind;
-  behind_.emplace(watch->next, watch);
-}
-
-// Makes watches live that have missed nothing, or only what the recent changes hold. The others
-// wait for a read.
-void WatchHub::Resume(const std::vector<Watch*>& watches) {
-  WatchIndex index(rng_.Next());
-  std::vector<Watch*> joining;
-  // What is compacted may still be in memory, but not the versions that it replaced.
-  const int64_t remembered = std::max(recent_first_, io_->CompactRevision());
-  int64_t first = head_ + 1;
-  for (Watch* watch : watches) {
-    if (watch->next > head_) {
-      MakeLive(watch);
-    } else if (watch->needs_disk || watch->next < remembered) {
-      WaitForRead(watch);
-    } else {
-      first = std::min(first, watch->next);
-      index.Add(std::move(*std::exchange(watch->keys, nullptr)), watch);
-      joining.push_back(watch);
-    }
-  }
-  if (joining.empty()) return;
-  const auto begin = std::ranges::partition_point(
-      recent_, [first](const auto& changes) { return changes->last < first; });
-  for (auto changes = begin; changes != recent_.end(); ++changes) Distribute(**changes, index);
-  for (Watch* watch : joining) {
-    if (watch->held) continue;
-    watch->keys = std::make_unique<WatchedKeys>(index.Remove(watch));
-    watch->next = head_ + 1;
-    MakeLive(watch);
-  }
-  PlaceHeld(&index);
-}
-
-void WatchHub::BeginReads() {
-  while (!behind_.empty() && reads_.size() < options_.reads_max) {
-    auto read = std::make_unique<HistoryRead>(rng_.Next());
-    store::HistoryRequest request;
-    request.from = behind_.begin()->first;
-    // One read serves all watches that it may come to, since it goes through every change.
-    const int64_t end = request.from + static_cast<int64_t>(request.entries_max);
-    while (!behind_.empty() && behind_.begin()->first < end &&
-           read->watches.size() < options_.read_watches_max) {
-      Watch* const watch = behind_.extract(behind_.begin()).value().second;
-      watch->place = Watch::Place::kReading;
-      watch->read = read.get();
-      read->index.Add(std::move(*std::exchange(watch->keys, nullptr)), watch);
-      read->watches.push_back(watch);
-    }
-    request.wanted = [index = &read->index](std::string_view key) {
-      auto wanted = store::Wanted::kNothing;
-      index->Match(key, [&](const Watchers& watchers) {
-        wanted = std::max(wanted, watchers.want_replaced ? store::Wanted::kChangeAndReplaced
-                                                         : store::Wanted::kChange);
-      });
-      return wanted;
-    };
-    const uint64_t id = next_read_++;
-    reads_[id] = std::move(read);
-    io_->ReadHistory(id, std::move(request));
-  }
-}
-
-void WatchHub::OnHistory(uint64_t id, StatusOr<store::KvStore::History> history) {
-  const std::unique_ptr<HistoryRead> read = std::move(reads_.extract(id).mapped());
-  if (!history.ok()) {
-    for (Watch* watch : read->watches) {
-      if (watch->stream != nullptr) Finish(watch->stream, history.status());
-    }
-    return;
-  }
-  if (history->changes != nullptr) Distribute(*history->changes, read->index);
-  std::vector<Watch*> served;
-  for (Watch* watch : read->watches) {
-    if (watch->stream == nullptr || watch->held) continue;
-    watch->keys = std::make_unique<WatchedKeys>(read->index.Remove(watch));
-    if (watch->next < history->compacted && Mutated(Mutation::kCompactionSkipped)) {
-      watch->next = history->compacted;
-    } else if (watch->next < history->compacted) {
-      CancelCompacted(watch, history->compacted);
-      continue;
-    }
-    if (history->changes != nullptr) {
-      watch->next = std::max(watch->next, history->changes->last + 1);
-      watch->needs_disk = false;
-    }
-    served.push_back(watch);
-  }
-  PlaceHeld(&read->index);
-  Resume(served);
-}
-
-void WatchHub::CancelCompacted(Watch* watch, int64_t compact_revision) {
-  etcdserverpb::WatchResponse response;
-  response.set_watch_id(watch->id);
-  response.set_canceled(true);
-  response.set_compact_revision(compact_revision);
-  watch->stream->Answer(std::move(response));
-  Touch(watch->stream);
-  Forget(watch);
-}
-
 // --- Time -------------------------------------------------------------------------------------
 
 void WatchHub::Work() {
@@ -532,32 +280,43 @@ void WatchHub::Work() {
     stream->progress_due = now_ + stream->progress_interval;
     progress_.emplace(stream->progress_due, stream);
   }
-  // Streams may be touched again meanwhile.
-  for (size_t i = 0; i < touched_.size(); ++i) {
-    WatchStream* const stream = touched_[i];
+  // Resume touches no stream but that of its watch, so the list does not grow meanwhile.
+  for (WatchStream* stream : touched_) {
+    if (stream->blocked.empty() || !stream->IsDrained()) continue;
+    blocked_ -= stream->blocked.size();
+    for (Watch* watch : std::exchange(stream->blocked, {})) Resume(watch, Cause::kFellBehind);
+  }
+  ResumeStarved();
+  StepPasses();
+  for (WatchStream* stream : touched_) {
     stream->touched = false;
     if (stream->closed) continue;
-    if (!stream->blocked.empty() && stream->IsDrained()) {
-      blocked_ -= stream->blocked.size();
-      Resume(std::exchange(stream->blocked, {}));
-    }
-    stream->SendNext([this](auto* header) { io_->FillHeader(header); });
+    stream->SendNext([this](auto* header) { io_->FillHeader(header); },
+                     memory_.BacklogRoom() / streams_.size());
     stream->ReadNext();
   }
   touched_.clear();
   closed_.clear();
-  BeginReads();
   if (watches_ == 0) io_->WantChanges(false);
 }
 
 WatchHub::Clock::time_point WatchHub::NextDeadline() const {
-  return progress_.empty() ? Clock::time_point::max() : progress_.begin()->first;
+  return progress_.empty() ? NextStep() : std::min(NextStep(), progress_.begin()->first);
 }
 
 WatchStats WatchHub::stats() const {
-  size_t behind = behind_.size() + blocked_;
-  for (const auto& [id, read] : reads_) behind += read->watches.size();
-  return {streams_.size(), watches_, behind, events_, memory_.bytes()};
+  WatchStats stats;
+  stats.streams = streams_.size();
+  stats.watches = watches_;
+  stats.behind = blocked_ + starved_.size();
+  stats.events = events_;
+  stats.event_bytes = memory_.bytes();
+  stats.changes_replayed = changes_replayed_;
+  for (const auto& pass : passes_) {
+    stats.behind += pass->size();
+    stats.event_bytes += pass->unfinished_bytes();
+  }
+  return stats;
 }
 
 }  // namespace raftkv::server

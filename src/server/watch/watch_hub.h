@@ -7,12 +7,15 @@
 //
 // The store reports its changes in order. The hub gives each to the live watches that want it. A
 // watch that starts in the past, or whose client reads too slowly, stops being live and only
-// remembers the first revision that it has not been served. Once its stream has room, it gets the
-// missed events from memory or from the store. One read of the store serves as many such watches as
-// possible. The watch is live again when nothing is missing. So memory does not grow with the
-// number of slow clients.
+// remembers the first revision that it has not been served. Once its stream has room, it joins a
+// pass over the past changes (history_pass.h), which come from memory or from the store. The watch
+// is live again when nothing is missing. So memory does not grow with the number of slow clients.
+//
+// watch_hub.cc handles streams, requests and progress; watch_hub_events.cc hands out changes; and
+// watch_hub_catch_up.cc serves the watches that are behind.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -30,6 +33,9 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/watch/event_encoder.h"
+#include "server/watch/event_memory.h"
+#include "server/watch/history_pass.h"
+#include "server/watch/shared_pieces.h"
 #include "server/watch/watch_index.h"
 #include "server/watch/watch_stream.h"
 #include "store/kv_store.h"
@@ -53,7 +59,8 @@ class WatchIo {
   // store::KvStore::UseVersionInMemory).
   virtual bool UseVersionInMemory(std::string_view key, store::Revision revision,
                                   const std::function<void(const store::KeyVersion*)>& use) = 0;
-  // Reads past changes (store::KvStore::ReadHistory). WatchHub::OnHistory follows.
+  // Reads past changes (store::KvStore::ReadHistory). WatchHub::OnHistory follows, and the hub
+  // begins no other read until then.
   virtual void ReadHistory(uint64_t read, store::HistoryRequest request) = 0;
 };
 
@@ -65,9 +72,16 @@ struct WatchHubOptions {
   std::chrono::milliseconds progress_interval{600'000};
   // How much of the newest changes is kept for watches that fall a little behind.
   size_t recent_bytes_max = 16 << 20;
-  // How many reads of past changes run at the same time, and how many watches share one at most.
-  size_t reads_max = 2;
-  size_t read_watches_max = 65536;
+  // The limits of one step through past changes. They keep it short, because a read of the store
+  // takes a thread from small requests, and a step through memory delays live events.
+  size_t step_changes_max = 1024;
+  size_t step_bytes_max = 256 << 10;
+  // Watches that miss more revisions than this are kept apart from those that miss few.
+  int64_t near_revisions_max = 1000;
+  // Watches that start far in the past come in crowds, as when their member has stopped. So their
+  // pass begins only when none has come for `gather_pause`, or after `gather_max`.
+  std::chrono::milliseconds gather_pause{20};
+  std::chrono::milliseconds gather_max{250};
 };
 
 struct WatchStats {
@@ -75,7 +89,8 @@ struct WatchStats {
   size_t watches = 0;
   size_t behind = 0;  // watches that wait for past events, or for room on their stream
   uint64_t events = 0;
-  size_t event_bytes = 0;  // events that wait to be sent
+  size_t event_bytes = 0;         // the memory for events that wait to be sent
+  uint64_t changes_replayed = 0;  // recent changes that passes have gone through
 };
 
 class WatchHub {
@@ -119,22 +134,29 @@ class WatchHub {
   WatchStats stats() const;
 
  private:
-  // Orders streams, and watches, that have the same `first`.
-  struct ByNumber {
-    template <typename Key, typename T>
-    bool operator()(const std::pair<Key, T*>& a, const std::pair<Key, T*>& b) const {
-      return a.first != b.first ? a.first < b.first : NumberOf(*a.second) < NumberOf(*b.second);
-    }
-    static uint64_t NumberOf(const WatchStream& stream) { return stream.number(); }
-    static std::pair<uint64_t, int64_t> NumberOf(const Watch& watch) {
-      return {watch.stream->number(), watch.id};
-    }
-  };
-  using Progress = std::set<std::pair<Clock::time_point, WatchStream*>, ByNumber>;
+  using Progress = std::set<std::pair<Clock::time_point, WatchStream*>, ByKeyAndNumber>;
   struct Match {
     const Watchers* watchers;
     const store::Change* change;
   };
+  // A watch that could not take the events of `revision`.
+  struct Held {
+    enum class Needs : uint8_t { kRoom, kMemory, kDisk };
+    Watch* watch;
+    int64_t revision;
+    Needs needs;
+    size_t bytes = 0;  // of memory
+  };
+  // Each lane has a pass of its own, so that a short way does not wait behind a long one.
+  enum Lane : uint8_t {
+    kReplacedLane,  // near the newest revision, but the replaced versions are on disk
+    kNearLane,      // near the newest revision
+    kLaggingLane,   // has fallen far behind
+    kResumingLane,  // was created far behind
+    kLanes,
+  };
+  // Says why a watch is not live.
+  enum class Cause : uint8_t { kCreated, kFellBehind, kNeedsDisk };
 
   WatchStream* Find(WatchClient* client);
   std::vector<WatchStream*> Streams() const;
@@ -154,26 +176,36 @@ class WatchHub {
   void Forget(Watch* watch);
 
   // Events.
-  void Distribute(const store::Changes& changes, const WatchIndex& index);
+  // Gives changes to the watches in `index`. A revision may go on in the next run. `has_replaced`
+  // is as in store::Changes. Call PlaceHeld afterwards.
+  void Distribute(std::span<const ChangeRun> runs, bool has_replaced, const WatchIndex& index);
+  void DeliverMatches(const EventEncoder::Parts& encoding);
   void Deliver(const Watchers& watchers, std::span<const store::Change* const> changes,
-               const EventEncoder::FindReplaced& find_replaced);
-  void Hold(Watch* watch, int64_t revision, bool needs_disk);
-  void PlaceHeld(WatchIndex* index);
+               const EventEncoder::Parts& encoding);
+  // Queues the events for one watch, or holds the watch.
+  void Offer(Watch* watch, int64_t revision, size_t changes, EventEncoder* encoder);
+  void Hold(const Held& held);
+  void PlaceHeld();
   void KeepRecent(std::shared_ptr<const store::Changes> changes);
   void OnUnknownChanges(int64_t last);
 
   // These functions handle watches that are behind. Such a watch must be in no index.
-  void Resume(const std::vector<Watch*>& watches);
-  void MakeLive(Watch* watch);
-  void WaitForRead(Watch* watch);
+  void Resume(Watch* watch, Cause cause);
   void CancelCompacted(Watch* watch, int64_t compact_revision);
-  void BeginReads();
+  void ResumeStarved();
+  void StepPasses();
+  bool IsInMemory(const HistoryPass& pass) const;
+  void Replay(HistoryPass* pass);
+  void BeginRead();
+  void EndPass(HistoryPass* pass);
+  Clock::time_point NextStep() const;
 
   const WatchHubOptions options_;
   WatchIo* const io_;
   Rng rng_;
   Clock::time_point now_;
   EventMemory memory_;
+  SharedPieces shared_pieces_;
   std::unordered_map<WatchClient*, std::unique_ptr<WatchStream>> streams_;
   uint64_t last_stream_ = 0;
   std::vector<std::unique_ptr<WatchStream>> closed_;  // until the end of the turn
@@ -190,10 +222,14 @@ class WatchHub {
   int64_t recent_first_;                                      // the first revision in it
   size_t recent_bytes_ = 0;
 
-  std::vector<Watch*> held_;  // found by Distribute, to be placed elsewhere
-  std::set<std::pair<int64_t, Watch*>, ByNumber> behind_;  // by the revision that they need next
-  std::unordered_map<uint64_t, std::unique_ptr<HistoryRead>> reads_;
-  uint64_t next_read_ = 0;
+  std::vector<Held> held_;  // found by Distribute, to be placed elsewhere
+  std::array<std::unique_ptr<HistoryPass>, kLanes> passes_;
+  size_t read_lane_ = 0;  // the lane that reads the store, or did so last
+  size_t live_work_ = 0;  // changes taken and events sent live since the passes' last step
+  uint64_t changes_replayed_ = 0;
+  std::set<std::pair<size_t, Watch*>, ByKeyAndNumber> starved_;  // by the memory that they need
+  const Watch* retrying_ =
+      nullptr;  // was starved of a large amount, and is on its way to try again
 
   std::vector<Match> matches_;                 // scratch
   std::vector<const store::Change*> changes_;  // scratch

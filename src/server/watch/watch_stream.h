@@ -1,19 +1,22 @@
 // Holds the watches of one client stream, and the responses that wait to be sent on it.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <string>
+#include <memory>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "common/encoded_message.h"
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/watch/event_encoder.h"
+#include "server/watch/event_memory.h"
 #include "server/watch/watch.h"
 
 namespace raftkv::server {
@@ -28,12 +31,14 @@ class WatchClient {
   virtual void Write(EncodedMessage message) = 0;
   // Ends the stream. The hub does not use the client any more.
   virtual void Finish(const Status& status) = 0;
+  // Returns whether Write turns a message into JSON of its own, instead of sharing its bytes.
+  virtual bool CopiesEvents() const { return false; }
 };
 
 struct WatchLimits {
   // A stream takes no more events while so many bytes wait to be sent on it.
   size_t stream_bytes_max = 1 << 20;
-  // As long as all waiting events take more than this, only streams where nothing waits get more.
+  // The memory for the events that wait on all streams together; see EventMemory.
   size_t events_bytes_max = 256 << 20;
   // A stream takes no more requests while so many answers wait.
   size_t answers_max = 1000;
@@ -47,23 +52,32 @@ class WatchStream {
 
   // Creates a stream. `number` must grow from stream to stream. The other arguments must outlive
   // the stream.
-  WatchStream(uint64_t number, WatchClient* client, const WatchLimits* limits,
-              const EventMemory* memory)
-      : number_(number), client_(client), limits_(limits), memory_(memory) {}
+  WatchStream(uint64_t number, WatchClient* client, const WatchLimits* limits, EventMemory* memory)
+      : number_(number),
+        client_(client),
+        copies_events_(client->CopiesEvents()),
+        limits_(limits),
+        memory_(memory) {}
+  ~WatchStream();
 
-  // Returns whether the stream takes more events. Always true when nothing waits, however large the
-  // events are.
+  // Returns whether no events wait to be sent.
+  bool IsIdle() const { return queue_bytes_ == 0; }
+  // Returns whether the stream takes more events, provided that they fit into the memory.
   bool HasRoom() const;
   // Returns whether enough has been sent to go on with watches that found no room.
-  bool IsDrained() const { return queue_bytes_ <= limits_->stream_bytes_max / 2; }
+  bool IsDrained() const;
   // Returns whether responses without events wait to be sent.
   bool HasUnsentAnswers() const { return answers_ > 0; }
-  // Queues events of `revision`.
-  void AddEvents(const Watch& watch, int64_t revision, const SharedEvents& events);
+  // Returns how much memory the stream needs for `events`, besides the pieces that it shares.
+  size_t OwnBytes(const Watch& watch, const EncodedEvents& events) const;
+  // Queues the events of `revision`, which must have been kept. Counts OwnBytes in `half`.
+  void AddEvents(const Watch& watch, int64_t revision, const EncodedEvents& events,
+                 EventMemory::Half half);
   // Queues a response without events. Its order among the events is kept.
   void Answer(etcdserverpb::WatchResponse response);
-  // Begins to send the next response, if there is one and none is on its way.
-  void SendNext(const FillHeader& fill_header);
+  // Begins to send the next response, if there is one and none is on its way. It holds several
+  // revisions only as long as the connection has to copy at most `copied_bytes_max` of them.
+  void SendNext(const FillHeader& fill_header, size_t copied_bytes_max);
   // Takes the client's next request, unless one is being taken or many answers wait.
   void ReadNext();
 
@@ -85,22 +99,57 @@ class WatchStream {
   std::chrono::steady_clock::time_point progress_due;
 
  private:
-  struct Response {
-    etcdserverpb::WatchResponse message;  // without the events
-    std::vector<SharedEvents> events;
-    size_t bytes = 0;  // of the events
+  // Holds a response without events, or a piece of the events of one revision.
+  struct Item {
+    enum class Ends : uint8_t { kNothing, kFragment, kRevision };
+
+    std::unique_ptr<etcdserverpb::WatchResponse> answer;
+    SharedEvents piece;
+    int64_t watch_id = 0;
+    int64_t revision = 0;
+    size_t charge = 0;  // counted in `half` until the piece is written
+    EventMemory::Half half = EventMemory::Half::kSmall;
+    Ends ends = Ends::kNothing;
   };
+
+  bool GetsFragments(const Watch& watch, const EncodedEvents& events) const {
+    return watch.may_fragment && events.bytes >= limits_->fragment_bytes;
+  }
+  // Moves the next response's events from the queue into `pieces`, and returns the rest of it.
+  etcdserverpb::WatchResponse TakeEvents(size_t copied_bytes_max,
+                                         std::vector<SharedEvents>* pieces);
 
   const uint64_t number_;
   WatchClient* const client_;
+  const bool copies_events_;
   const WatchLimits* const limits_;
-  const EventMemory* const memory_;
-  std::deque<Response> queue_;
+  EventMemory* const memory_;
+  std::deque<Item> queue_;
   size_t queue_bytes_ = 0;  // bytes of events, including those being sent
   size_t answers_ = 0;      // responses without events in the queue
   size_t writing_bytes_ = 0;
+  std::array<size_t, 2> writing_charges_{};  // for each half of the memory
   bool writing_ = false;
   bool reading_ = false;
+};
+
+// Orders pairs of a key and a stream or watch. Equal keys are ordered by the numbers of the streams
+// and watches, because their addresses differ from run to run.
+struct ByKeyAndNumber {
+  using is_transparent = void;
+
+  template <typename Key, typename T>
+  bool operator()(const std::pair<Key, T*>& a, const std::pair<Key, T*>& b) const {
+    return a.first != b.first ? a.first < b.first : NumberOf(*a.second) < NumberOf(*b.second);
+  }
+  template <typename Key, typename T>
+  bool operator()(const std::pair<Key, T*>& a, const Key& key) const {
+    return a.first < key;
+  }
+  static uint64_t NumberOf(const WatchStream& stream) { return stream.number(); }
+  static std::pair<uint64_t, int64_t> NumberOf(const Watch& watch) {
+    return {watch.stream->number(), watch.id};
+  }
 };
 
 }  // namespace raftkv::server

@@ -1,0 +1,153 @@
+// The part of WatchHub that serves the watches that are behind, until they are live again.
+#include <algorithm>
+#include <utility>
+
+#include "common/mutation.h"
+#include "server/watch/watch_hub.h"
+
+namespace raftkv::server {
+namespace {
+
+// Connections drop events without telling the hub, so it looks this often whether memory is free.
+constexpr std::chrono::milliseconds kStarvedRetryInterval{50};
+
+}  // namespace
+
+// Makes a watch live if it has missed nothing. Otherwise it waits for the pass of its lane.
+void WatchHub::Resume(Watch* watch, Cause cause) {
+  // Even if the changes are still in memory, the versions that they replaced are not.
+  if (const int64_t compacted = io_->CompactRevision(); watch->next < compacted) {
+    if (Mutated(Mutation::kCompactionSkipped)) {
+      watch->next = compacted;
+    } else if (watch->next <= head_) {
+      return CancelCompacted(watch, compacted);
+    }
+  }
+  if (watch->next > head_) {
+    if (watch == retrying_) retrying_ = nullptr;
+    watch->place = Watch::Place::kLive;
+    live_.Add(std::move(*std::exchange(watch->keys, nullptr)), watch);
+    return;
+  }
+  if (head_ - watch->next < options_.near_revisions_max) {
+    watch->lane = cause == Cause::kNeedsDisk ? kReplacedLane : kNearLane;
+  } else {
+    watch->lane = cause == Cause::kCreated ? kResumingLane : kLaggingLane;
+  }
+  HistoryPass& pass = *passes_[watch->lane];
+  pass.Add(watch);
+  if (cause == Cause::kNeedsDisk) pass.UseStoreUpTo(head_);
+  if (watch->lane == kResumingLane) pass.Gather(now_, options_.gather_pause, options_.gather_max);
+}
+
+void WatchHub::CancelCompacted(Watch* watch, int64_t compact_revision) {
+  etcdserverpb::WatchResponse response;
+  response.set_watch_id(watch->id);
+  response.set_canceled(true);
+  response.set_compact_revision(compact_revision);
+  watch->stream->Answer(std::move(response));
+  Touch(watch->stream);
+  Forget(watch);
+}
+
+void WatchHub::ResumeStarved() {
+  const size_t small_max = options_.limits.stream_bytes_max;
+  // A few in each turn, because the memory may be enough for only some.
+  for (size_t resumed = 0; !starved_.empty() && resumed < small_max;) {
+    const auto [bytes, watch] = *starved_.begin();
+    if (bytes > small_max || !memory_.Fits(bytes, /*is_idle=*/true)) break;
+    starved_.erase(starved_.begin());
+    resumed += bytes;
+    Resume(watch, Cause::kFellBehind);
+  }
+
+  // One large revision at a time, because it may be read from the store in vain if another takes
+  // the memory first. All watches that wait for that revision share the try.
+  auto large = starved_.lower_bound(small_max + 1);
+  if (retrying_ != nullptr || large == starved_.end()) return;
+  if (!memory_.Fits(large->first, /*is_idle=*/true)) return;
+  retrying_ = large->second;
+  const int64_t revision = retrying_->next;
+  while (large != starved_.end()) {
+    const auto entry = large++;
+    if (entry->second->next != revision) continue;
+    Resume(starved_.extract(entry).value().second, Cause::kFellBehind);
+  }
+}
+
+// Takes one step in each pass that goes through memory, and in one of those that read the store.
+void WatchHub::StepPasses() {
+  for (const auto& pass : passes_) {
+    if (pass->NextStep(now_) <= now_ && IsInMemory(*pass)) Replay(pass.get());
+  }
+  live_work_ = 0;
+  if (!passes_[read_lane_]->is_reading()) BeginRead();
+}
+
+bool WatchHub::IsInMemory(const HistoryPass& pass) const {
+  return !pass.NeedsStore() &&
+         pass.NextRevision() >= std::max(recent_first_, io_->CompactRevision());
+}
+
+void WatchHub::Replay(HistoryPass* pass) {
+  pass->BeginStep(head_);
+  const int64_t from = pass->NextRevision();
+  // A pass must be faster than the live watches, or it would never reach them.
+  const uint64_t work_max = options_.step_changes_max + live_work_;
+  const uint64_t work_before = changes_replayed_ + events_;
+  auto changes = std::ranges::partition_point(
+      recent_, [from](const auto& recent) { return recent->last < from; });
+  for (; changes != recent_.end(); ++changes) {
+    const ChangeRun run = pass->GoThrough(*changes);
+    Distribute({&run, 1}, run.owner->has_replaced, pass->index());
+    changes_replayed_ += run.list.size();
+    PlaceHeld();
+    if (pass->index().empty() || changes_replayed_ + events_ - work_before >= work_max) break;
+  }
+  if (pass->IsAtEnd()) EndPass(pass);
+}
+
+// The lanes take turns, with one read at a time, so that the other reader thread stays free.
+void WatchHub::BeginRead() {
+  for (size_t i = 1; i <= kLanes; ++i) {
+    const size_t lane = (read_lane_ + i) % kLanes;
+    HistoryPass& pass = *passes_[lane];
+    if (pass.NextStep(now_) > now_ || IsInMemory(pass)) continue;
+    read_lane_ = lane;
+    pass.BeginStep(head_);
+    io_->ReadHistory(lane, pass.BeginRead(options_.step_changes_max, options_.step_bytes_max));
+    return;
+  }
+}
+
+void WatchHub::OnHistory(uint64_t read, StatusOr<store::KvStore::History> history) {
+  HistoryPass& pass = *passes_[read];
+  pass.EndRead();
+  if (!history.ok()) {
+    for (WatchStream* stream : pass.JoinedStreams()) {
+      if (!stream->closed) Finish(stream, history.status());
+    }
+  } else if (history->changes == nullptr) {
+    EndPass(&pass);  // Resume cancels the watches whose revisions are compacted
+  } else {
+    Distribute(pass.TakeRead(history->changes), history->changes->has_replaced, pass.index());
+    PlaceHeld();
+    if (pass.IsAtEnd()) EndPass(&pass);
+  }
+}
+
+void WatchHub::EndPass(HistoryPass* pass) {
+  for (Watch* watch : pass->End()) Resume(watch, Cause::kFellBehind);
+}
+
+WatchHub::Clock::time_point WatchHub::NextStep() const {
+  auto next = starved_.empty() ? Clock::time_point::max() : now_ + kStarvedRetryInterval;
+  const bool is_reading = passes_[read_lane_]->is_reading();
+  for (const auto& pass : passes_) {
+    const Clock::time_point step = pass->NextStep(now_);
+    if (step < next && (!is_reading || IsInMemory(*pass))) next = step;
+  }
+  return next;
+}
+
+}  // namespace raftkv::server
