@@ -10,8 +10,12 @@ class WatchService::Client final : public server::WatchClient {
   Client(WatchService* service, uint64_t stream) : service_(service), stream_(stream) {}
 
   void Request(etcdserverpb::WatchRequest request) {
+    // Some requests for progress wait for the next input. If that is a change, they reach the hub
+    // when the store is ahead of it, which would be rare otherwise.
+    const bool waits =
+        request.has_progress_request() && requests_.empty() && service_->rng_.Percent(50);
     requests_.push_back(std::move(request));
-    PassRequest();
+    if (!waits) PassRequest();
   }
   bool finished() const { return finished_; }
 
@@ -32,7 +36,6 @@ class WatchService::Client final : public server::WatchClient {
     service_->output_.push_back({stream_, status});
   }
 
- private:
   void PassRequest() {
     if (!reading_ || requests_.empty()) return;
     reading_ = false;
@@ -42,6 +45,7 @@ class WatchService::Client final : public server::WatchClient {
     requests_.pop_front();
   }
 
+ private:
   WatchService* const service_;
   const uint64_t stream_;
   std::deque<etcdserverpb::WatchRequest> requests_;  // that the hub has not asked for yet
@@ -95,6 +99,7 @@ void WatchService::Work(Time now) {
 }
 
 void WatchService::OnChanges(std::shared_ptr<const store::Changes> changes) {
+  for (const auto& [stream, client] : clients_) client->PassRequest();
   // As when more changes wait for the hub than memory may hold.
   if (rng_.Percent(2)) {
     auto revisions = std::make_shared<store::Changes>(changes->first, changes->last, 0);
