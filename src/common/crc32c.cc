@@ -30,13 +30,49 @@ uint32_t ExtendPortable(uint32_t state, const char* p, size_t n) {
 }
 
 #if defined(__x86_64__)
+// The instruction takes three cycles, but another can begin in each. So long data is checked in three
+// lanes at once, whose states are then joined.
+constexpr size_t kLaneBytes = 256;
+
+// Says for each byte of a state what it becomes after a lane of zeros.
+constexpr std::array<std::array<uint32_t, 256>, 4> MakeLaneTables() {
+  std::array<std::array<uint32_t, 256>, 4> tables{};
+  for (uint32_t bit = 0; bit < 32; ++bit) {
+    uint32_t state = uint32_t{1} << bit;
+    for (size_t i = 0; i < kLaneBytes; ++i) state = (state >> 8) ^ kTable[state & 0xff];
+    for (uint32_t byte = 0; byte < 256; ++byte) {
+      if ((byte >> (bit % 8) & 1) != 0) tables[bit / 8][byte] ^= state;
+    }
+  }
+  return tables;
+}
+
+constexpr auto kLaneTables = MakeLaneTables();
+
+uint64_t PassLane(uint64_t state) {
+  return kLaneTables[0][state & 0xff] ^ kLaneTables[1][state >> 8 & 0xff] ^
+         kLaneTables[2][state >> 16 & 0xff] ^ kLaneTables[3][state >> 24];
+}
+
+uint64_t WordAt(const char* p) {
+  uint64_t word;
+  std::memcpy(&word, p, sizeof(word));
+  return word;
+}
+
 __attribute__((target("sse4.2"))) uint32_t ExtendSse42(uint32_t state, const char* p, size_t n) {
   uint64_t wide = state;
-  for (; n >= 8; p += 8, n -= 8) {
-    uint64_t word;
-    std::memcpy(&word, p, sizeof(word));
-    wide = _mm_crc32_u64(wide, word);
+  for (; n >= 3 * kLaneBytes; p += 3 * kLaneBytes, n -= 3 * kLaneBytes) {
+    uint64_t second = 0;
+    uint64_t third = 0;
+    for (size_t i = 0; i < kLaneBytes; i += 8) {
+      wide = _mm_crc32_u64(wide, WordAt(p + i));
+      second = _mm_crc32_u64(second, WordAt(p + kLaneBytes + i));
+      third = _mm_crc32_u64(third, WordAt(p + 2 * kLaneBytes + i));
+    }
+    wide = PassLane(PassLane(wide) ^ second) ^ third;
   }
+  for (; n >= 8; p += 8, n -= 8) wide = _mm_crc32_u64(wide, WordAt(p));
   state = static_cast<uint32_t>(wide);
   for (; n > 0; ++p, --n) state = _mm_crc32_u8(state, static_cast<uint8_t>(*p));
   return state;

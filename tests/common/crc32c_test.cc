@@ -25,5 +25,15 @@ TEST(Crc32c, ExtendingInPiecesIsTheSameAsAtOnce) {
   }
 }
 
+TEST(Crc32c, LongDataGivesTheSameAsByteByByte) {
+  std::string data;
+  uint32_t expected = 0;
+  for (int i = 0; i < 2500; ++i) {
+    data.push_back(static_cast<char>(i * i / 7));
+    expected = ExtendCrc32c(expected, std::string_view(data).substr(data.size() - 1));
+    ASSERT_EQ(Crc32c(data), expected) << data.size();
+  }
+}
+
 }  // namespace
 }  // namespace raftkv
