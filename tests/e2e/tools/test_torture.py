@@ -43,16 +43,17 @@ exec RAFTKVD "$@"
 
 # Stands in for raftkvd. It answers the calls with which a run begins, and then acts as the variable THEN says.
 _STAND_IN = """#!/usr/bin/python3
-import concurrent.futures, os, signal, sys, grpc
+import concurrent.futures, os, pathlib, signal, sys, grpc
 flags = dict(flag.split("=", 1) for flag in sys.argv[1:] if "=" in flag)
-then, is_set_up = os.environ["THEN"], False
+# A file, because threads share this state, and it must outlast a restart.
+then, set_up = os.environ["THEN"], pathlib.Path(sys.argv[0] + ".set-up")
 
 def answer(method, request, context):
-    global is_set_up
-    if "Auth/" in method and (is_set_up or then == "times out"):
+    if "Auth/" in method and (set_up.exists() or then == "times out"):
         context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out")
     if method.endswith("/Status") or request == b"\\n\\7torture" or "Auth/" in method:
-        is_set_up = is_set_up or method.endswith("/AuthEnable")
+        if method.endswith("/AuthEnable"):
+            set_up.touch()
         return b""
     if then == "gives up":
         print("none of the other members in --initial-cluster answers", flush=True)
