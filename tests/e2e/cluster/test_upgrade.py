@@ -34,9 +34,9 @@ def raftkvd_of(commit):
         return pytest.skip(str(error))
 
 
-def restart_each(cluster, binary, workload, rng):
+def restart_each(nodes, binary, workload, rng):
     """Stops each member in turn and starts it as `binary`, while clients go on."""
-    for node in rng.sample(cluster.nodes, len(cluster.nodes)):
+    for node in rng.sample(nodes, len(nodes)):
         code, _ = node.stop()
         assert code == 0, f"{node} ended with {code}"
         workload.wait_acked(50)  # the other two serve, whichever versions they are
@@ -56,15 +56,17 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
     for node in cluster.nodes:
         node.binary = previous
     cluster.start()
-    for number, binary in enumerate((new, previous, new)):
+    # Once all members are upgraded they migrate to format 2, so the way back begins before that.
+    most = cluster.nodes[1:]
+    for number, (nodes, binary) in enumerate(((most, new), (most, previous), (cluster.nodes, new))):
         with Workload(cluster, number, prefix=b"step%d" % number) as workload:
             workload.wait_acked(100)
-            restart_each(cluster, binary, workload, rng)
+            restart_each(nodes, binary, workload, rng)
         workload.check_cluster(cluster, rng)
-        # All of a cluster know what the members have in common.
-        for node in cluster.nodes if binary == new else ():
-            wait_until(lambda node=node: node.metric("raftkv_feature_level") == LEVEL,
-                       lambda node=node: f"{node} has level {LEVEL}", 10)
+    # All of a cluster know what the members have in common.
+    for node in cluster.nodes:
+        wait_until(lambda node=node: node.metric("raftkv_feature_level") == LEVEL,
+                   lambda node=node: f"{node} has level {LEVEL}", 10)
 
 
 @pytest.mark.deadline(1500)
@@ -122,10 +124,13 @@ def test_a_migration_waits_until_all_members_can_raise_the_revision(make_cluster
 
 
 @pytest.mark.deadline(1500)
-def test_an_older_member_refuses_a_directory_whose_revision_it_can_not_raise(make_cluster):
+def test_an_older_member_refuses_a_directory_whose_revision_it_can_not_raise(make_cluster, tmp_path):
+    (source,) = make_cluster(1).start().nodes
+    source.client.put(b"k", b"small, so that the directory keeps format 1")
+    raftkvctl([source], "snapshot", "save", tmp_path / "backup.db")
     (node,) = make_cluster(1).nodes
     node.binary = raftkvd_of(BEFORE_RAISES)
-    restore(node, releases.DATA_DIR / BEFORE_RAISES / "backup.db")
+    restore(node, tmp_path / "backup.db")
     assert node.start().process.wait(30) == 1
     node.wait_for_log("format version 5")
     node.binary = None
