@@ -58,6 +58,14 @@ void LeaseMember::OnEvents(const std::vector<store::LeaseEvent>& events) {
   try_again_ = true;
 }
 
+void LeaseMember::OnRevocationCommitted(int64_t id) {
+  constexpr size_t kRememberedMax = 1000;
+  // A new leader applies all that is committed before it answers.
+  if (leads_in_.none()) return;
+  revoked_at_[id] = now_;
+  if (revoked_at_.size() > kRememberedMax) wants_quorum_ = true;
+}
+
 void LeaseMember::Ask(LeaseQuestion question) {
   if (leads_in_.none()) {
     relay_.Add(std::move(question), now_);
@@ -154,6 +162,10 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
   // Asked for in time, so that a steady stream of renewals never has to wait for a quorum.
   if (now_ >= quorum_asked_ + options_.election_timeout / 2) wants_quorum_ = true;
   if (keeper_.term().none() || !keeper_.HasQuorum(now_)) return false;
+  if (revoked_at_.contains(question.id)) {
+    wants_quorum_ = true;
+    return false;
+  }
   std::optional<LeaseStanding> standing = keeper_.Find(question.id, now_);
   if (!standing) {
     // It may have been granted a moment ago, and not be applied here.
@@ -235,6 +247,7 @@ void LeaseMember::OnQuorum(Term term, Time asked, const Status& status) {
     loaded_to_.reset();
   }
   quorum_asked_ = asked;
+  std::erase_if(revoked_at_, [asked](const auto& revoked) { return revoked.second < asked; });
   keeper_.OnQuorum(asked);
   try_again_ = true;
 }

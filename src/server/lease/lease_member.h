@@ -80,6 +80,9 @@ class LeaseMember {
   // is none unless this node leads.
   void OnRole(Term leads_in, NodeId leader);
   void OnEvents(const std::vector<store::LeaseEvent>& events);
+  // Reports that a revocation is committed. Another member may apply and acknowledge it before this
+  // one, so the lease is not renewed until it is applied here.
+  void OnRevocationCommitted(int64_t id);
   // Handles a question from another member. OnAnswer handles the leader's answer.
   void OnQuestion(NodeId from, const LeaseRelay::Sent& question);
   void OnAnswer(const LeaseAnswer& answer);
@@ -132,6 +135,8 @@ class LeaseMember {
   bool wants_quorum_ = false;
   bool asking_quorum_ = false;
   Time quorum_asked_{};  // when the last quorum check that succeeded began
+  // When revocations were committed that no quorum check has waited for yet, by lease.
+  std::map<int64_t, Time> revoked_at_;
   Time next_tick_{};
   Time next_expiry_{};  // when to look for questions whose time is up
   std::map<NodeId, std::vector<LeaseAnswer>> answers_;  // to send at the end of the turn

@@ -52,6 +52,14 @@ void LeaseLoop::OnRoleChange(const raft::RoleChange& change) {
   Post([this, leads_in, leader = change.leader] { member_.OnRole(leads_in, leader); });
 }
 
+void LeaseLoop::OnRevocationCommitted(const Entry& entry) {
+  const StatusOr<store::Command> command = store::DecodeCommand(entry.bytes());
+  etcdserverpb::LeaseRevokeRequest request;
+  // The apply thread ends the process if it can't be decoded.
+  if (!command.ok() || !request.ParseFromString(std::string(command->body))) return;
+  Post([this, id = request.id()] { member_.OnRevocationCommitted(id); });
+}
+
 void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
   Post([this, from, frame = std::move(frame)] {
     for (const auto& question : frame.lease_questions().questions()) {

@@ -302,7 +302,13 @@ void RaftLoop::SendSnapshot(NodeId to, Term term, Index first_index) {
 
 void RaftLoop::Apply(store::ApplyBatch batch) {
   uint64_t bytes = 0;
-  for (const Entry& entry : batch.entries) bytes += entry.bytes().size();
+  for (const Entry& entry : batch.entries) {
+    bytes += entry.bytes().size();
+    if (entry.kind == EntryKind::kCommand && hooks_.revocation_committed &&
+        store::HasCommandType(entry.bytes(), store::CommandType::kLeaseRevoke)) {
+      hooks_.revocation_committed(entry);
+    }
+  }
   bytes_applied_.fetch_add(bytes, std::memory_order_relaxed);
   apply_loop_->Submit(std::move(batch));
 }

@@ -57,6 +57,8 @@ struct RaftLoopHooks {
   std::function<void()> removed;
   // Receives another member's questions or answers about leases.
   std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
+  // Receives each committed revocation of a lease, before it is applied.
+  std::function<void(const Entry&)> revocation_committed;
 };
 
 // Public methods are thread-safe and never block, except Stop.

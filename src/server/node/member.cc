@@ -137,6 +137,9 @@ RaftLoopHooks Member::HooksForRaft() {
   hooks.lease_frame = [this](NodeId from, peer::v1::Frame&& frame) {
     lease_loop_.OnFrame(from, std::move(frame));
   };
+  hooks.revocation_committed = [this](const Entry& entry) {
+    lease_loop_.OnRevocationCommitted(entry);
+  };
   return hooks;
 }
 
