@@ -212,8 +212,12 @@ StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_
 }
 
 StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn& may_go_on) const {
+  const auto after_key = [&may_go_on](size_t keys, size_t bytes) {
+    return !may_go_on || may_go_on({.keys = keys, .kept = bytes}) ? Status::Ok()
+                                                                  : ErrReadCancelled();
+  };
   RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, ReadLeaseKeys(engine_->db(), Serve()->kv, id,
-                                                            kReadAnswerBytesMax, may_go_on));
+                                                            kReadAnswerBytesMax, after_key));
   if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
   return std::move(read.keys);
 }

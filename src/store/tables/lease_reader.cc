@@ -46,7 +46,8 @@ BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* k
 }
 
 StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
-                                      size_t bytes_max, const MayGoOn& may_go_on) {
+                                      size_t bytes_max,
+                                      const std::function<Status(size_t, size_t)>& after_key) {
   const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
   LeaseKeysRead read;
   size_t bytes = 0;
@@ -62,8 +63,7 @@ StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, i
       return read;
     }
     read.keys.emplace_back(user_key);
-    if (may_go_on && !may_go_on({.keys = read.keys.size(), .kept = bytes}))
-      return ErrReadCancelled();
+    if (after_key) RAFTKV_RETURN_IF_ERROR(after_key(read.keys.size(), bytes));
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
   return read;

@@ -13,7 +13,6 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
-#include "store/mvcc/mvcc_view.h"
 #include "store/records/lease.h"
 #include "store/rights/key_set.h"
 #include "store/tables/bounded_iterator.h"
@@ -38,8 +37,10 @@ struct LeaseKeysRead {
   bool more = false;  // the lease has more keys after these
 };
 // Returns the keys attached to a lease, in byte order, until they take `bytes_max` in memory.
-StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
-                                      size_t bytes_max, const MayGoOn& may_go_on = nullptr);
+// `after_key` may end the read with an error.
+StatusOr<LeaseKeysRead> ReadLeaseKeys(
+    rocksdb::DB* db, const FamilyHandle& kv, int64_t id, size_t bytes_max,
+    const std::function<Status(size_t keys, size_t bytes)>& after_key = nullptr);
 
 // Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
 StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
