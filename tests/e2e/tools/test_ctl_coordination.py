@@ -162,7 +162,7 @@ def test_a_lost_lock_is_noticed_while_a_renewal_hangs(make_cluster):
 def test_elections(cluster):
     with Ctl(cluster.nodes, "elect", "--listen", "office") as listener:
         with Ctl(cluster.nodes, "elect", "office", "a") as first:
-            wait_until(lambda: first.out, "a leads")
+            wait_until(lambda: first.out and listener.out, "a leads, and the listener has seen it")
             with Ctl(cluster.nodes, "elect", "office", "b") as second:
                 client = cluster.leader().client
                 wait_until(lambda: client.prefix(b"office/").count == 2, "b waits")
