@@ -14,7 +14,7 @@ from harness.tools import raftkvctl, run_raftkvctl
 pytestmark = pytest.mark.raftkv_only
 
 _SPLIT_TABLES = BIN_DIR.parent / "tests/e2e/split_tables"
-_KEYS = 220
+_KEYS = 320
 
 
 class Victim:
@@ -24,7 +24,7 @@ class Victim:
         self.node = cluster.nodes[0]
         rng = random.Random(1)
         for i in range(_KEYS):
-            self.node.client.put(b"k/%04d" % i, rng.randbytes(900))
+            self.node.client.put(b"k/%04d" % i, rng.randbytes(500 if i % 5 else 900))  # the larger are kept apart
         self.contents = cluster.contents(self.node)
         self.hash = self.node.client.hash_kv()
         self.node.stop()
@@ -82,6 +82,7 @@ def test_a_node_answers_whole_or_with_data_loss(victim, tmp_path):
         assert doctor.returncode == 1 and b"has damaged data" in doctor.stdout, where
         assert ".sst" in raftkvctl([node], "defrag", code=1) and node.running, where
         failed_counts += whole_or_data_loss(lambda: client.prefix(b"k/", count_only=True).count, _KEYS, where)
+        whole_or_data_loss(lambda: node.cluster.contents(node), victim.contents, where)
         whole_or_data_loss(lambda: client.delete(b"k/", b"k0").deleted, _KEYS, where)
         node.kill()
     assert failed_counts >= 3

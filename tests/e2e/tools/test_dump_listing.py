@@ -126,7 +126,10 @@ def test_ldb_finds_the_same(make_cluster, tmp_path):
         assert digest(found) == digest(entries)
 
         kv = ldb_scan(copy, "kv")
-        versions = [version(*record) for record in kv if record[0][:1] == b"d"]
+        apart = {key[1:]: record for key, record in kv if key[:1] == b"v"}
+        versions = [version(key, apart.pop(key[1:]) if record[0] == 2 else record)
+                    for key, record in kv if key[:1] == b"d"]
+        assert not apart, "values without a stub"
         listed = [dumped_version(r)
                   for r in dumped("keys", node.data_dir, "--history")["version"]]
         assert len(versions) == len(listed) > 10

@@ -3,6 +3,7 @@
 
 #include "store/records/value_record.h"
 #include "tools/dump/dump_verify_fixture.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -23,8 +24,9 @@ class DumpValuesTest : public DumpVerifyTest {
 TEST_F(DumpValuesTest, CommandsShowWholeValues) {
   node_->Close();
   ExpectWhole({"verify", "--deep"});
-  EXPECT_THAT(Dump({"export"}).out, testing::HasSubstr(value_));
-  EXPECT_THAT(Dump({"export", "--to", "revision:2"}).out, testing::HasSubstr(old_value_));
+  const std::string versions = Dump({"keys", "--history", "-o", "jsonl"}).out;
+  EXPECT_THAT(versions, testing::HasSubstr(Base64(value_)));
+  EXPECT_THAT(versions, testing::HasSubstr(Base64(old_value_)));
   EXPECT_EQ(Lines(Dump({"meta", "-o", "jsonl"}).out).at(0)["format_version"], 2);
 }
 
@@ -33,8 +35,8 @@ TEST_F(DumpValuesTest, AMissingValueIsFoundAndHidesOnlyItsKey) {
   ExpectProblem("versions", "its value is missing");
   const ProgramResult keys = Dump({"keys", "-o", "jsonl"});
   EXPECT_EQ(keys.exit_code, kExitProblems);
-  EXPECT_THAT(keys.out, testing::HasSubstr("\"z\""));
-  EXPECT_THAT(keys.out, testing::Not(testing::HasSubstr("oooo")));
+  EXPECT_THAT(keys.out, testing::HasSubstr(Base64("z")));
+  EXPECT_THAT(keys.out, testing::Not(testing::HasSubstr(Base64(old_value_))));
 }
 
 TEST_F(DumpValuesTest, AValueWithoutAVersionIsFound) {
