@@ -151,8 +151,10 @@ def test_probes_say_which_check_failed(make_cluster):
     cluster = make_cluster(2).start()
     node = cluster.nodes[0]
     all_well = "".join(f"[+]{name} ok\n" for name in READY) + "ok\n"
-    assert node.http_get("/readyz") == (200, b"ok\n")
-    assert node.http_get("/readyz?verbose") == (200, all_well.encode())
+    # A probe fails while either node is held up for an election timeout.
+    for path, body in (("/readyz", b"ok\n"), ("/readyz?verbose", all_well.encode())):
+        wait_until(lambda: node.http_get(path) == (200, body),
+                   lambda: f"{path} says {body}; it says {node.http_get(path)}")
     assert node.http_get("/livez?verbose") == (200, b"[+]serializable_read ok\nok\n")
     assert node.http_get("/readyz/nothing")[0] == 404
 

@@ -3,6 +3,8 @@
 RAFTKV_E2E_ETCD=/usr/bin/etcd runs the same against etcd 3.4.
 """
 
+import contextlib
+import http.client
 import itertools
 import json
 import subprocess
@@ -185,9 +187,13 @@ def test_watch(node, key):
 def test_locks_end_with_their_connection(node):
     name = b64(b"lock%d" % next(_unique))
     held = get(node, "/v3/lock/lock", {"name": name})["key"]
-    with pytest.raises(TimeoutError):
-        ask(node, "/v3/lock/lock", {"name": name}, timeout_s=0.3)  # and hangs up
     waiting = {"key": name, "range_end": b64(b"lock\xff"), "count_only": True}
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client_port)) as leaving:
+        leaving.request("POST", "/v3/lock/lock", json.dumps({"name": name}))
+        wait_until(lambda: get(node, "/v3/kv/range", waiting)["count"] == "2", "the second client waits")
+        leaving.sock.settimeout(0.3)
+        with pytest.raises(TimeoutError):
+            leaving.getresponse()
     wait_until(lambda: get(node, "/v3/kv/range", waiting)["count"] == "1",
                "the client that left waits no longer")
     assert body_of(get(node, "/v3/lock/unlock", {"key": held})) == {}

@@ -55,7 +55,7 @@ def test_all_are_there_after_a_kill_of_all(make_cluster):
         node.start()
     for node in cluster.nodes:
         node.wait_ready()
-        assert list((node.data_dir / "db").glob("*.blob")), "they lie in blob files"
+        wait_until(lambda: list((node.data_dir / "db").glob("*.blob")), "they lie in blob files")
     cluster.assert_same_contents()
     for node in cluster.nodes:
         filler.check(cluster, node)

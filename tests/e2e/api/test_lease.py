@@ -10,7 +10,7 @@ import time
 import etcd3
 import grpc
 import pytest
-from harness.client import error_of, op_put
+from harness.client import RpcFailed, error_of, op_put
 from harness.cluster import Cluster
 from harness.lease import Leases, Renewals
 from harness.wait import wait_until
@@ -127,11 +127,12 @@ def test_a_lease_is_known_everywhere_at_once(cluster):
 def test_time_to_live(cluster, prefix):
     for node in cluster.nodes:
         leases = Leases(node.client)
+        asked = time.monotonic()
         lease = leases.grant(100).ID
         leases.client.put(prefix + b"k", b"", lease=lease)
         answer = leases.time_to_live(lease)
         assert (answer.ID, answer.grantedTTL, answer.keys) == (lease, 100, [])
-        assert 97 <= answer.TTL <= 100
+        assert 98 - (time.monotonic() - asked) <= answer.TTL <= 100
         assert leases.time_to_live(lease, keys=True).keys == [prefix + b"k"]
         leases.revoke(lease)
         answer = leases.time_to_live(lease, keys=True)
@@ -154,6 +155,7 @@ def test_python_etcd3(node, prefix):
 # Expiry.
 
 
+@pytest.mark.quiet  # the lease may end at most 1.5 s late
 def test_a_lease_ends_with_its_keys(leases, prefix):
     granted = time.monotonic()
     lease = leases.grant(2).ID
@@ -173,9 +175,15 @@ def test_renewed_leases_stay(cluster, prefix):
 
     def renew(number):
         leases = Leases(cluster.nodes[number % 3].client)
+        asked = time.monotonic()
         lease = leases.grant(1).ID
         key = prefix + b"%d" % number
-        leases.client.put(key, b"", lease=lease)
+        try:
+            leases.client.put(key, b"", lease=lease)
+        except RpcFailed as error:
+            if (error.code, error.text) == NOT_FOUND and time.monotonic() >= asked + 1:
+                return  # too late, as a renewal may be
+            raise
         with Renewals(leases) as renewals:
             for i in range(3):
                 time.sleep(0.8 + 0.15 * (number % 5))  # from in time to too late
@@ -215,10 +223,13 @@ def test_a_leader_that_was_stopped_ends_nothing(make_cluster, prefix):
     cluster = make_cluster(3).start()
     leader = cluster.leader()
     leases = Leases(cluster.others(leader)[0].client)
-    ids = [leases.grant(2).ID for _ in range(5)]
-    for lease in ids:
-        leases.client.put(prefix + b"%d" % lease, b"", lease=lease)
+    ids = []
     with Renewals(leases) as renewals:
+        for _ in range(5):
+            ids.append(leases.grant(2).ID)
+            leases.client.put(prefix + b"%d" % ids[-1], b"", lease=ids[-1])
+            for lease in ids:  # on a busy disk, the ten writes may take longer than the TTL
+                assert renewals.renew(lease).TTL == 2
         leader.pause()
         end = time.monotonic() + 5
         while time.monotonic() < end:

@@ -74,7 +74,7 @@ def test_idle_clients_end_no_node(make_cluster, many_connections):
     restarted.kill()
     restarted.start().wait_ready()
     for node in cluster.nodes:
-        assert node.running and node.ready()
+        node.wait_ready()
     flooded = cluster.others(restarted)[0]
     assert 'raftkv_connections_refused_total{from="client"}' in flooded.http_get(
         "/metrics")[1].decode()

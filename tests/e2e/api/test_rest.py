@@ -365,5 +365,6 @@ def test_a_refused_write_leaves_no_lease(cluster, node, prefix):
     refused(curl(node, "POST", path + "?ttl=600", b"v", session), 400, "invalid_argument")
     for ttl in ("0", "-1", "x", ""):
         refused(curl(node, "POST", f"{path}?ttl={ttl}", b"v"), 400, "invalid_argument")
-    assert leader.metric("raftkv_leases") <= before
+    # The follower may have applied the revocation before the leader.
+    wait_until(lambda: leader.metric("raftkv_leases") <= before, "the leader has dropped the lease")
     assert curl(node, "GET", path).status == 404

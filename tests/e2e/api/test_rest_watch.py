@@ -9,6 +9,7 @@ from harness.client import op_delete, op_put
 from harness.events import EventStream
 from harness.http import call, curl, key_path
 from harness.raw_http import RawConnection
+from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
 _unique = itertools.count(1)
@@ -146,12 +147,16 @@ def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_
 
 def test_watches_leave_room_for_others(node, prefix):
     connections = []
+
+    def watch_is_taken():
+        connections.append(RawConnection(node))
+        connections[-1].send(b"GET /v1/watch?prefix=%s HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                             % prefix.encode())
+        return connections[-1].socket.recv(15) == b"HTTP/1.1 200 OK"
+
     try:
         for _ in range(WATCHES_MAX):
-            connections.append(RawConnection(node))
-            connections[-1].send(b"GET /v1/watch?prefix=%s HTTP/1.1\r\nHost: localhost\r\n\r\n"
-                                 % prefix.encode())
-            assert connections[-1].socket.recv(15) == b"HTTP/1.1 200 OK"
+            assert watch_is_taken()
         for _ in range(3):
             reply = curl(node, "GET", f"/v1/watch?prefix={prefix}")
             assert (reply.status, reply.error_code) == (503, "too_many_watches")
@@ -167,8 +172,7 @@ def test_watches_leave_room_for_others(node, prefix):
                 assert data, "the watch has ended"
                 seen += data
         connections.pop(0).close()
-        with EventStream(node, f"prefix={prefix}"):
-            pass
+        wait_until(watch_is_taken, "the place of the closed watch is free", 5)
     finally:
         for connection in connections:
             connection.close()

@@ -462,15 +462,18 @@ def test_periodic_progress(client, stream, prefix):
     # One that starts in the past, and finds nothing there.
     old = stream.create(prefix + b"quiet", progress_notify=True, start_revision=first).watch_id
     revision = put(client, b"elsewhere")
-    responses = [stream.next(2 * _PROGRESS_S) for _ in range(2)]
+    # Ticks may come while a put waits for the disk.
+    *early, report = stream.until(lambda response: response.header.revision >= revision)
+    assert all(response.watch_id in (0, old) and not response.events for response in early)
+    responses = [report, stream.next()]
     assert {response.watch_id for response in responses} == {0, old}
     for response in responses:
         assert response.header.revision == revision and not response.events
     # After an event there is none at the next tick.
     put(client, prefix)
-    event, *ticks, _ = stream.until(
-        lambda response: response.watch_id == 0 and not response.events)
-    assert event.events and {response.watch_id for response in ticks} == {old}
+    stream.until(lambda response: response.events)
+    *ticks, _ = stream.until(lambda response: response.watch_id == 0 and not response.events)
+    assert {response.watch_id for response in ticks} == {old}
 
 
 # Ends.

@@ -112,7 +112,7 @@ def test_a_client_that_resumes_elsewhere_misses_nothing(make_cluster):
     held = check_events(events)
     assert writers.acked <= {event.kv.mod_revision for event in events}
     assert {key: (kv.value, kv.mod_revision) for key, kv in held.items()} == {
-        key: (value, mod) for key, value, _, mod, _ in cluster.contents(cluster.nodes[1], b"k/")}
+        key: (value, mod) for key, value, _, mod, _ in cluster.contents(cluster.nodes[1], b"k/", last)}
     for node in cluster.nodes:
         assert history(node, b"k/", first, last) == events
 
@@ -186,6 +186,7 @@ def test_a_snapshot_fills_the_gap(make_cluster):
         compacted = cluster.wait_converged(rest)
         rest[0].client.compact(compacted, physical=True)
         rest[0].client.put(b"k/last", b"")
+        cluster.wait_converged(rest)  # the snapshot may come from the other one
         cluster.network.heal()
         canceled = live.next(30)
         assert (canceled.canceled, canceled.compact_revision) == (True, compacted)

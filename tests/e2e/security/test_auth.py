@@ -9,7 +9,8 @@ import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
 from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, add_users,
-                          enable, log_in, log_in_root, outcome, remove_users, token_of)
+                          enable, log_in, log_in_root, outcome, remove_users, token_of,
+                          wait_until_all_know)
 from harness.background import Background
 from harness.client import op_delete, op_put, op_range, op_txn
 from harness.cluster import STEADY, Cluster
@@ -344,6 +345,7 @@ def test_what_only_root_may_do_here(cluster, u):
         "add a member": (lambda: u.member_add("http://127.0.0.1:1"), DENIED),
         "remove a member": (lambda: u.member_remove(1), DENIED),
     })
+    wait_until_all_know(cluster)
     strangers = cluster.nodes[0].client.members().members
     assert [(member.name, list(member.peerURLs)) for member in strangers] == [("", [])] * 3
     assert {url for member in strangers for url in member.clientURLs} == {

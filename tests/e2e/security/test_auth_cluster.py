@@ -273,6 +273,7 @@ def test_a_snapshot_brings_users_and_rights(make_cluster):
     (identity,) = (m.ID for m in leader.client.members().members if new.peer_url in m.peerURLs)
     wait_until(lambda: outcome(leader.client.invoke, "Cluster/MemberPromote", ID=identity) == OK,
                "it votes", poll_s=0.1)
+    wait_until(lambda: new.metric("raftkv_raft_is_learner") == 0, "it knows that it votes")
     assert state_of(new) == expected
 
 

@@ -115,6 +115,10 @@ def test_no_secret_is_written_down(make_cluster):
     shown = {"ps": subprocess.run(["ps", "ww", "-p", pids], capture_output=True, check=True).stdout}
     for node in cluster.nodes:
         shown[f"metrics of {node}"] = node.http_get("/metrics")[1]
+        # A thread of its own writes the audit log, and the kill would lose what it has yet to write.
+        wait_until(lambda: any(all(word in line for word in (b'"user0"', b"KV/Put", b"permission_denied"))
+                               for line in (cluster.dir / f"{node.name}.audit").read_bytes().splitlines()),
+                   f"{node} has noted the refused put")
     # What a killed node leaves is not compressed yet.
     cluster.kill()
     kept = {path: path.read_bytes() for node in cluster.nodes

@@ -137,7 +137,7 @@ def test_options_that_contradict_each_other_prevent_the_start(make_cluster, keys
 
 def test_a_public_key_that_is_not_used_gets_a_warning(make_cluster, keys):
     flag = f"jwt,sign-method=HS256,priv-key={keys}/secret,pub-key={keys}/public"
-    assert "pub-key is not used" in make_cluster(1, auth_token=flag).start().nodes[0].log_text()
+    make_cluster(1, auth_token=flag).start().nodes[0].wait_for_log("pub-key is not used")
 
 
 def test_a_very_long_ttl_does_not_overflow(make_cluster, keys):
