@@ -6,7 +6,7 @@ import time
 
 import pytest
 from harness.cluster import RESTLESS
-from harness.tools import id_text, member_id, raftkvctl
+from harness.tools import id_text, member_by_url, member_id, raftkvctl
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -31,6 +31,8 @@ def add_anew(node, others):
     shutil.rmtree(node.data_dir, ignore_errors=True)
     node.own_flags["initial-cluster-state"] = "existing"
     node.start().wait_ready(30)
+    # It is ready as a learner already, but the next member can only go once this one votes.
+    wait_until(lambda: not member_by_url(others, node.peer_url).get("isLearner"), f"{node} is promoted", 30)
 
 
 @pytest.mark.deadline(100)

@@ -382,7 +382,13 @@ def newest(directory, pattern):
 
 def logged_bytes(wal):
     """Of a WAL file, without the zeros that are written ahead of the log."""
-    return len(wal.read_bytes().rstrip(b"\0"))
+    block, header = 32768, 7  # src/store/files/wal_format.h
+    data, end = wal.read_bytes().rstrip(b"\0"), 0
+    # The last chunk may end with zeros of its own.
+    while end < len(data):
+        room = block - end % block
+        end += room if room < header else header + int.from_bytes(data[end + 4:end + 6], "little")
+    return end
 
 
 def test_damaged_files_are_refused_every_time(single):
@@ -429,7 +435,8 @@ def test_a_tail_that_was_synced_is_missed(single):
     single.kill()
     wal = newest(single.db_dir, "*.log")
     with open(wal, "r+b") as file:
-        file.truncate(logged_bytes(wal) - 7)
+        # Inside the put, which is not the last record if the node had time to store its commit index.
+        file.truncate(wal.read_bytes().rindex(b"x" * 500) + 250)
     refuses(single, "this node acknowledged entries up to index")
 
 

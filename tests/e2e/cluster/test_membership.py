@@ -16,12 +16,13 @@ pytestmark = pytest.mark.raftkv_only
 
 
 def wait_voter(nodes, node, timeout_s=30):
-    """Waits until `node` is listed as a started voter."""
+    """Waits until `node` is listed as a started voter, and knows that it votes."""
     def voter():
         member = member_by_url(nodes, node.peer_url)
         return member and member.get("name") and not member.get("isLearner")
 
     wait_until(voter, lambda: f"{node} becomes a voter; {members(nodes)}", timeout_s, poll_s=0.1)
+    wait_until(lambda: node.metric("raftkv_raft_is_learner") == 0, f"{node} hears of its promotion", timeout_s)
 
 
 def add_and_start(cluster, name):

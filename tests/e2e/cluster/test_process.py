@@ -230,14 +230,14 @@ def test_a_healthy_cluster_stops_cleanly_and_soon(three):
 def test_every_thread_has_a_name(make_cluster):
     node = make_cluster(1).start().nodes[0]
 
-    def unnamed():
+    def all_are_named():
         names = {}
         for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir():
             with contextlib.suppress(OSError):  # it has just ended
                 names[task.name] = (task / "comm").read_text()
         process_name = names.pop(str(node.process.pid))
-        assert len(names) > 40
-        return [thread for thread, name in names.items() if name == process_name]
+        # RocksDB gives its timer no name.
+        return len(names) > 40 and list(names.values()).count(process_name) <= 1
 
-    # RocksDB gives its timer no name.
-    wait_until(lambda: len(unnamed()) <= 1, "every thread has named itself", 10)
+    # Some threads start after the node is ready.
+    wait_until(all_are_named, "more than 40 threads run, and each has named itself", 10)

@@ -79,7 +79,7 @@ def test_a_member_with_other_data_is_named_and_replaced(make_cluster):
     # Compared, and equal, while writes go on: what is found later is not the load.
     load = Writer(leader)
     try:
-        wait_until(lambda: "compared members=3" in leader.log_text(),
+        wait_until(lambda: any("compared members=3" in node.log_text() for node in cluster.nodes),
                    "all members are compared under load", 20, poll_s=0.2)
         assert load.refusal is None, load.refusal
         bad.stop()

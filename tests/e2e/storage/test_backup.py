@@ -9,7 +9,7 @@ import time
 
 import grpc
 import pytest
-from harness.client import Client, RpcFailed
+from harness.client import Client, RpcFailed, attempt
 from harness.cluster import BIN_DIR
 from harness.tools import id_text, member_id, raftkvctl, restore
 from harness.wait import wait_until
@@ -193,9 +193,9 @@ def test_defrag_outlives_a_client_that_gives_up(make_cluster):
     node.wait_for_log("defragmented pieces=")
     assert node.log_text().count("defragmented pieces=") == 1
     wait_until(lambda: node.log_text().count("defragmented pieces=") == 2, "it goes on", 30)
-    # A stop does not wait for it.
-    with pytest.raises(RpcFailed):
-        node.client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout_s=0.2)
+    # A stop does not wait for it. A call that comes just after that line still joins the run that logged it.
+    wait_until(lambda: attempt(node.client.raw, "/etcdserverpb.Maintenance/Defragment", b"", timeout_s=0.2) is None,
+               "a third one is under way", 5)
     code, took_s = node.stop()
     assert code == 0 and took_s < 4, f"{code}, {took_s:.1f} s"
 
@@ -220,8 +220,10 @@ def test_a_member_that_lacks_a_write_is_named_though_nobody_writes(make_cluster,
     bad = target.nodes[0]
     for node in target.nodes:
         restore(node, backups[0] if node is bad else backups[1], "--bump-revision", _BUMP)
-    target.start()
-    good = target.others(bad)
+    for node in target.nodes:
+        node.start()
+    # The bad one is ready only until the alarm, which may come before anybody has asked.
+    good = [node.wait_ready() for node in target.others(bad)]
     wait_until(lambda: raftkvctl(good, "alarm", "list"), "an alarm is raised", 30, poll_s=0.2)
     alarms = raftkvctl(good, "alarm", "list").splitlines()
     assert alarms == [f"memberID:{id_text(member_id(good, bad))} alarm:CORRUPT"]

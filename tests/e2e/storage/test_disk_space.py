@@ -140,14 +140,20 @@ def test_a_new_node_fits_a_volume_of_400_mb_with_default_flags(on_volume):
 def test_sizes_mean_what_etcds_mean(make_cluster, value_bytes):
     node = make_cluster(1).start().nodes[0]
     fill(node, value_bytes, 20 * _MIB)
+
+    def metrics_match_status():
+        status = status_of(node)
+        return (node.metric("etcd_mvcc_db_total_size_in_bytes") == status["dbSize"]
+                and node.metric("etcd_mvcc_db_total_size_in_use_in_bytes") == status["dbSizeInUse"])
+
     for defragmented in (False, True):
         if defragmented:
             raftkvctl([node], "defrag")
         status = status_of(node)
         assert 20 * _MIB <= status["dbSizeInUse"] <= status["dbSize"] < 26 * _MIB, defragmented
         assert status["dbSizeInUse"] > 0.99 * status["dbSize"] and status["dbSizeQuota"] > status["dbSize"]
-        assert node.metric("etcd_mvcc_db_total_size_in_bytes") == status["dbSize"]
-        assert node.metric("etcd_mvcc_db_total_size_in_use_in_bytes") == status["dbSizeInUse"]
+        # The walk that follows the first large value writes the applied record, perhaps between two looks.
+        wait_until(metrics_match_status, "the metrics have the sizes of the status", 10)
         assert node.metric("etcd_server_quota_backend_bytes") > status["dbSize"]
     # History is in use until it is compacted.
     revision = node.client.delete(b"0", b"8").header.revision

@@ -68,8 +68,8 @@ def test_an_idle_member_remembers_what_is_committed(make_cluster):
     write(cluster.leader())
     cluster.wait_converged()
     for node in cluster.nodes:
-        commit = node.status().raftIndex
-        wait_until(lambda: f"commit {commit}" in dump("meta", node.data_dir, "--live").stdout,
+        # The index may still grow: a member publishes its name, or a leader is elected.
+        wait_until(lambda: f"commit {node.status().raftIndex}" in dump("meta", node.data_dir, "--live").stdout,
                    f"{node} stores its commit index")
     cluster.kill()
     for node in cluster.nodes:
