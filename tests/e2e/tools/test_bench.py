@@ -125,7 +125,8 @@ def test_text_and_csv(node):
     out = run(node.address, "get", "--seconds=1", "--interval=0.2", "--format=csv").stdout
     *intervals, last = csv.DictReader(out.splitlines())
     assert last["stretch"] == "total"
-    assert 1 <= len(intervals) <= 5  # fewer if this machine stood still
+    # Five, unless this machine stood still: then fewer, or more while the last answer was awaited.
+    assert 1 <= len(intervals) <= round(float(last["seconds"]) / 0.2)
     assert sum(int(row["ops"]) for row in intervals) <= int(last["ops"])
     assert int(last["ops"]) > 0
 

@@ -170,7 +170,8 @@ def test_a_page_of_another_site_neither_writes_nor_reads(node, tmp_path):
     node.client.put(b"secret", b"the secret")
     node.client.put(b"script", b"window.secret = 'the secret'")
     site = Site(node)
-    with serving(site), browser(tmp_path, site.url, **QUIET):
+    # The script goes on after the page is loaded, and the debugger's port keeps the browser running.
+    with serving(site), browser(tmp_path, site.url, "--remote-debugging-port=0", **QUIET):
         seen = site.reports.get(timeout=40)
     assert len(seen) == 9, seen
     assert not [what for what in seen if "the secret" in what[1] + what[2]], seen

@@ -42,9 +42,14 @@ def test_a_cluster_with_certificates_made_by_one_command(make_cluster, tmp_path)
     # And its line to try.
     words = shlex.split(trying[trying.index("raftkvctl") + len("raftkvctl"):])
     words[words.index("--endpoints") + 1] = "https://" + cluster.nodes[0].address
-    members = raftkvctl(*words)
-    assert members.returncode == 0, members.stderr
-    assert members.stdout.count("https://") == 6
+
+    def lists_all_urls():
+        members = raftkvctl(*words)
+        assert members.returncode == 0, members.stderr
+        return members.stdout.count("https://") == 6
+
+    # A member may be ready before it has published its client URL.
+    wait_until(lists_all_urls, lambda: f"six URLs are listed: {raftkvctl(*words).stdout}")
     tls = words[2:-2]
     assert raftkvctl("status", "--cluster", *words[:2], *tls).returncode == 0
 

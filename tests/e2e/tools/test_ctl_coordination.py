@@ -74,6 +74,7 @@ def test_watch_runs_a_command(cluster):
     client = cluster.leader().client
     first = client.put(b"run", b"x y").header.revision
     client.put(b"run", b"2")
+    cluster.wait_converged()  # a node that lags would send the two events one by one
     script = ('echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY "$ETCD_WATCH_VALUE"; '
               f"test $ETCD_WATCH_REVISION = {first}")
     code, out = run(cluster.nodes, "watch", f"--rev={first}", "run", "--", "sh", "-c", script)

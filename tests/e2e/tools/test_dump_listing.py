@@ -59,8 +59,10 @@ def test_listings_of_a_killed_node_agree_with_what_it_then_serves(make_cluster):
     assert in_tables | in_wal >= set(indexes)
 
     # What a start would do is what the start then says it did.
+    logged = len(node.log_text())
     node.start().wait_ready()
-    recovered = re.findall(r"recovered .*", node.log_text())[-1]
+    recovered = wait_until(lambda: re.findall(r"recovered .*\n", node.log_text()[logged:]),
+                           "this start has logged what it recovered")[-1]
     assert f"applied={applied['index']} " in recovered
     assert f"revision={applied['revision']} " in recovered
     assert f"replay={seen['start']['entries_to_replay']}" in recovered

@@ -124,6 +124,7 @@ def test_a_large_folder_costs_one_page_of_names(page, node):
                   return {writable, readable: readable.pipeThrough(new TransformStream({transform}))};
                 };""")
     page.click("All keys")
+    page.lists("large/")  # first, because the folder's watch may also have written to `watched`
     page.wait(lambda: page.run("return watched"), "the page watches")
     node.client.put(b"new", b"v" * 100_000)
     page.lists("large/", "new")
