@@ -190,6 +190,8 @@ class Node:
     def pause(self):
         self.signal(signal.SIGSTOP)
         self.paused = True
+        # On a busy machine, some threads run on for a while after the signal was sent.
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self.signal(signal.SIGCONT)

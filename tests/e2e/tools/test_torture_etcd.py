@@ -22,6 +22,7 @@ def run(directory, *args):
     return done
 
 
+@pytest.mark.quiet
 def test_a_sound_system_is_not_blamed(tmp_path):
     command = (f"{BIN_DIR}/raftkvd" " --name={name} --data-dir={data} --listen-client-urls={client_url}"
                " --advertise-client-urls={client_url} --listen-peer-urls={listen_peer_url}"
@@ -41,6 +42,7 @@ def test_etcd_on_a_disk_that_lies_is_found_out(tmp_path):
     assert json.loads((tmp_path / "report.json").read_text())["power"]["taken_back"] > 0
 
 
+@pytest.mark.quiet
 def test_two_systems_get_the_same_faults(tmp_path):
     done = run(tmp_path, "--system", "etcd", "--compare", "--seconds", 8, "--faults", "cut,delay",
                "--lease-holders", 0)
