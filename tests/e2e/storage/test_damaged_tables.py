@@ -14,7 +14,7 @@ from harness.tools import raftkvctl, run_raftkvctl
 pytestmark = pytest.mark.raftkv_only
 
 _SPLIT_TABLES = BIN_DIR.parent / "tests/e2e/split_tables"
-_KEYS = 320
+_KEYS = 420
 
 
 class Victim:
@@ -24,7 +24,7 @@ class Victim:
         self.node = cluster.nodes[0]
         rng = random.Random(1)
         for i in range(_KEYS):
-            self.node.client.put(b"k/%04d" % i, rng.randbytes(500 if i % 5 else 900))  # the larger are kept apart
+            self.node.client.put(b"k/%04d" % i, rng.randbytes(500 if i % 20 else 900))  # the larger are kept apart
         self.contents = cluster.contents(self.node)
         self.hash = self.node.client.hash_kv()
         self.node.stop()

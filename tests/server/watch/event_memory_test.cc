@@ -66,7 +66,8 @@ class EventMemoryTest : public testing::Test {
     node_.Acknowledge(client);
   }
   void ExpectWithinLimit(int64_t heap_before) {
-    constexpr int64_t kOtherBytes = 200 << 10;  // the watches themselves, and the store's
+    // For the watches themselves, the store and its threads. One copy too many would be twice this.
+    constexpr int64_t kOtherBytes = kFolderBytes / 2;
     const auto reported = static_cast<int64_t>(node_.hub.stats().event_bytes);
     EXPECT_LE(reported, kLimit);
     EXPECT_LE(Heap() - heap_before, reported + kOtherBytes);

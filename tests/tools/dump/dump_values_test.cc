@@ -24,7 +24,7 @@ class DumpValuesTest : public DumpVerifyTest {
 TEST_F(DumpValuesTest, CommandsShowWholeValues) {
   node_->Close();
   ExpectWhole({"verify", "--deep"});
-  const std::string versions = Dump({"keys", "--history", "-o", "jsonl"}).out;
+  const std::string versions = Dump({"keys", "--history", "--values", "-o", "jsonl"}).out;
   EXPECT_THAT(versions, testing::HasSubstr(Base64(value_)));
   EXPECT_THAT(versions, testing::HasSubstr(Base64(old_value_)));
   EXPECT_EQ(Lines(Dump({"meta", "-o", "jsonl"}).out).at(0)["format_version"], 2);
@@ -33,7 +33,7 @@ TEST_F(DumpValuesTest, CommandsShowWholeValues) {
 TEST_F(DumpValuesTest, AMissingValueIsFoundAndHidesOnlyItsKey) {
   node_->Remove(Kv(), store::ValueKeyOf(stub_key_));
   ExpectProblem("versions", "its value is missing");
-  const ProgramResult keys = Dump({"keys", "-o", "jsonl"});
+  const ProgramResult keys = Dump({"keys", "--values", "-o", "jsonl"});
   EXPECT_EQ(keys.exit_code, kExitProblems);
   EXPECT_THAT(keys.out, testing::HasSubstr(Base64("z")));
   EXPECT_THAT(keys.out, testing::Not(testing::HasSubstr(Base64(old_value_))));
