@@ -7,6 +7,7 @@
 #include "common/etcd_errors.h"
 #include "common/membership_codec.h"
 #include "store/records/command.h"
+#include "store/records/lease.h"
 
 namespace raftkv::sim {
 namespace {
@@ -363,6 +364,14 @@ void Checker::CheckRights(const SimNode& node, const Entry& entry,
 
 void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::ApplyResult& result) {
   Learn(node, entry);
+  // A new leader may have renewed the leases. Clients seldom notice, so the log itself is checked.
+  if (entry.kind == EntryKind::kCommand &&
+      store::HasCommandType(entry.bytes(), store::CommandType::kLeaseExpire)) {
+    const store::Command command = store::DecodeCommand(entry.bytes()).value();
+    if (store::DecodeLeaseExpiry(command.body).value().term != entry.term) {
+      Fail(node, "the entry " + Text(entry.position()) + " ends leases by another term's clock");
+    }
+  }
   GhostEntry& ghost = ghost_[entry.index.value() - 1];
   const std::string text = Describe(result);
   if (ghost.result) {

@@ -23,6 +23,7 @@ void LeaseService::Ask(int64_t id, bool renew, Time now,
 }
 
 void LeaseService::OnRole(Term leads_in, NodeId leader) {
+  if (leads_in != leads_in_) ended_term_ = std::exchange(leads_in_, leads_in);
   inbox_.push_back([this, leads_in, leader] { member_.OnRole(leads_in, leader); });
 }
 
@@ -44,6 +45,20 @@ void LeaseService::Work(Time now) {
     run();
   }
   next_ = member_.Work();
+  if (!ended_term_.none()) ProposeLateExpiry(std::exchange(ended_term_, Term()));
+}
+
+// The lease thread may propose an expiry just before it hears that its term is over. That hardly
+// ever happens by chance, so it is done after every term. The replica must refuse it.
+void LeaseService::ProposeLateExpiry(Term term) {
+  server::ReplicaWrite write;
+  write.id = term.value();
+  write.command = store::EncodeCommand(store::CommandType::kLeaseExpire, write.id, {},
+                                       store::EncodeLeaseExpiry({term, {{1, Index(1)}}}));
+  write.done = [](const store::ApplyResult&) {};
+  write.deadline = now_ + options_.request_timeout;
+  write.only_in = term;
+  replica_->Write(std::move(write));
 }
 
 void LeaseService::AskQuorum(std::function<void(const Status&)> done) {

@@ -58,6 +58,8 @@ class LeaseService final : private server::LeaseIo {
   std::chrono::microseconds LastExpiryCost() override;
   bool IsReadOnly() override { return false; }
 
+  void ProposeLateExpiry(Term term);
+
   const server::LeaseMemberOptions options_;
   store::KvStore* const store_;
   server::Replica* const replica_;
@@ -66,6 +68,8 @@ class LeaseService final : private server::LeaseIo {
   std::vector<std::pair<NodeId, LeaseFrame>> output_;
   Time now_{};
   Time next_{};
+  Term leads_in_;
+  Term ended_term_;  // in which this node has led, until ProposeLateExpiry
   server::LeaseMember member_;
 };
 
