@@ -142,9 +142,11 @@ Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   const auto range_served = std::make_shared<std::promise<void>>();
   const std::future<void> served[] = {key_served->get_future(), range_served->get_future()};
   readers_->Post([key_served] { key_served->set_value(); });
-  // A connection of its own keeps the probe from waiting behind all ranges of the HTTP clients.
+  // The probe takes its own turn, so that it does not wait behind one client's reads. gRPC numbers
+  // its connections up from 1, and HTTP down from the largest number.
+  constexpr uint64_t kProbeConnection = UINT64_MAX / 2;
   lanes_->Run(
-      {.connection = UINT64_MAX}, /*is_large=*/false,
+      {.connection = kProbeConnection}, /*is_large=*/false,
       [](const store::MayGoOn&) { return Status::Ok(); },
       [range_served](const Status&) { range_served->set_value(); });
   for (const std::future<void>& each : served) {
