@@ -160,7 +160,7 @@ void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const Reques
       after = page.back().id;
       const auto listed = static_cast<size_t>(response.leases_size());
       if (!may_go_on({.keys = listed, .kept = listed * sizeof(etcdserverpb::LeaseStatus)})) {
-        return Status(Code::kCancelled, "raftkv: the read was cancelled");
+        return store::ErrReadCancelled();
       }
     }
   };

@@ -21,8 +21,7 @@ Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
   if (!store::IsInKeyOrder(request)) {
     return {Code::kUnimplemented, "RangeStream does not support custom sort orders"};
   }
-  if (request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
-      request.min_create_revision() != 0 || request.max_create_revision() != 0) {
+  if (store::HasRevisionFilter(request)) {
     return {Code::kUnimplemented, "RangeStream does not support revision filters"};
   }
   return Status::Ok();

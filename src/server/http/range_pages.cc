@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "server/api/read_lanes.h"
+#include "store/mvcc/range_read.h"
 
 namespace raftkv::server {
 namespace {
@@ -12,20 +14,16 @@ namespace {
 using etcdserverpb::RangeRequest;
 
 // A read that asks for larger pages than this waits behind large reads, even if its range is small.
-constexpr size_t kHttpFirstPageBytes = 128 << 10;
+constexpr size_t kHttpFirstPageBytes = ReadLanes::kSmallBytesMax;
 constexpr size_t kHttpPageBytes = 1 << 20;
 
 bool CanBeReadInPages(const RangeRequest& request) {
-  return !request.range_end().empty() && !request.count_only() &&
-         request.sort_order() != RangeRequest::DESCEND &&
-         request.sort_target() == RangeRequest::KEY;
+  return !request.range_end().empty() && !request.count_only() && store::IsInKeyOrder(request);
 }
 
 // Returns whether the answer holds all keys of the range, so that they need not be counted apart.
 bool ReturnsEveryKey(const RangeRequest& request) {
-  return request.limit() <= 0 && request.min_mod_revision() == 0 &&
-         request.max_mod_revision() == 0 && request.min_create_revision() == 0 &&
-         request.max_create_revision() == 0;
+  return request.limit() <= 0 && !store::HasRevisionFilter(request);
 }
 
 // A call of KV.Range that, unlike Ask, also tells whom the gate has identified. Deletes itself.
@@ -101,8 +99,8 @@ StatusOr<RangePages::Page> RangePages::ReadBeginning() {
 
 StatusOr<RangePages::Page> RangePages::Next() {
   context_.continues_scan = true;  // a client can't retry a part of an answer
-  StatusOr<Page> page = AskFor(kHttpPageBytes);
-  if (page.ok()) RAFTKV_RETURN_IF_ERROR(Advance(&*page));
+  RAFTKV_ASSIGN_OR_RETURN(Page page, AskFor(kHttpPageBytes));
+  RAFTKV_RETURN_IF_ERROR(Advance(&page));
   return page;
 }
 

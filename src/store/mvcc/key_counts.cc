@@ -222,9 +222,4 @@ void KeyCounts::KeepWithinMemory() {
   bytes_ = 0;
 }
 
-size_t KeyCounts::bytes() const {
-  std::lock_guard lock(mutex_);
-  return bytes_;
-}
-
 }  // namespace raftkv::store

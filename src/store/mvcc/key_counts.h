@@ -68,9 +68,6 @@ class KeyCounts {
   // Moves `key` ahead over the spans that have no key at revision `at`. Returns whether it did.
   bool SkipEmptySpans(int64_t at, std::string* key) const;
 
-  // Returns about how much memory the spans take.
-  size_t bytes() const;
-
  private:
   struct Step {
     int64_t revision;

@@ -30,11 +30,6 @@ int CompareBy(RangeRequest::SortTarget target, const KeyValue& a, const KeyValue
   }
 }
 
-bool HasRevisionFilter(const RangeRequest& request) {
-  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
-         request.min_create_revision() != 0 || request.max_create_revision() != 0;
-}
-
 // Zero means no bound. Note that a negative maximum excludes everything, as in etcd.
 bool PassesFilters(const RangeRequest& request, const KeyVersion& version) {
   auto within = [](int64_t value, int64_t min, int64_t max) {
@@ -218,6 +213,11 @@ void ToKeyValue(const KeyVersion& version, KeyValue* out) {
 bool IsInKeyOrder(const RangeRequest& request) {
   return request.sort_order() != RangeRequest::DESCEND &&
          request.sort_target() == RangeRequest::KEY;
+}
+
+bool HasRevisionFilter(const RangeRequest& request) {
+  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
+         request.min_create_revision() != 0 || request.max_create_revision() != 0;
 }
 
 Status CheckReadRevision(int64_t revision, const ReadBounds& bounds) {

@@ -24,6 +24,8 @@ Status CheckReadRevision(int64_t revision, const ReadBounds& bounds);
 
 // Returns whether the answer is in the order of the keys, so that nothing has to be sorted.
 bool IsInKeyOrder(const etcdserverpb::RangeRequest& request);
+// Returns whether the request sets a bound on the revisions of the keys that it returns.
+bool HasRevisionFilter(const etcdserverpb::RangeRequest& request);
 
 // Says how a client's read may save work. Commands must use none of this, because members of all
 // versions have to compute the same answer.
