@@ -69,8 +69,8 @@ class ApplyLoop {
   // `revision` are gone (etcd's physical compaction). `compacted` is false if the loop stops first.
   void WhenCompacted(int64_t revision, std::function<void(bool compacted)> done);
 
-  // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. Replaces what is
-  // left of the last such call, less what that has overdrawn. Any thread.
+  // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. The unused part
+  // of the previous budget expires; bytes read beyond it count against this one. Any thread.
   void MoveValues(size_t bytes);
 
   // Applies what was submitted, then ends the thread. Callbacks that still wait are called with

@@ -41,7 +41,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
     return;
   }
   const auto shared = std::make_shared<const Request>(std::move(request));
-  // The check may wait long. If its client has given up by then, the delete must not surprise it.
+  // The check may wait for a long time. If the client has left by then, nothing is deleted.
   lanes_->Run(
       {.connection = context.connection, .client_left = context.client_left}, /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {

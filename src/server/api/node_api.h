@@ -99,7 +99,7 @@ class NodeApi {
   WorkerPool* const readers_;
   ReadLanes* const lanes_;
   CallMetrics calls_;
-  WorkerPool history_{2, "history"};  // reads past changes for watches, about 1 MiB at a time
+  WorkerPool history_{2, "history"};  // reads past changes for watches, in short steps
   WorkerPool local_events_{1, "local-events"};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
   Alarms alarms_;

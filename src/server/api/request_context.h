@@ -49,7 +49,7 @@ struct RequestContext {
   store::EncodedKeys* encoded_keys = nullptr;
   // Whether a read continues a scan that was accepted. If so, it is never refused for load.
   bool continues_scan = false;
-  // For the pages of a RangeStream: a Range ends its answer once that has this many bytes; 0: never.
+  // For a range that is read in pages: a Range ends its answer at this many bytes; 0: never.
   size_t page_bytes = 0;
   // What the client has sent to say who it is. For calls with one request,
   // ServerCall::ReadCredentials fills it in.

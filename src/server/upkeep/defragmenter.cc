@@ -101,7 +101,7 @@ void Defragmenter::Step(Clock::time_point now) {
   if (store_->damaged_reads() > 0) return;
   Plan(now);
   if (WouldFailAgain(now)) return;
-  // A full disk can't wait until the rest is over.
+  // If the disk is full, a merge skips the pause that follows the previous one.
   if (!due_ || now < *due_ || (now < rest_until_ && !planned_for_.disk_is_full)) return;
   due_.reset();
   began_ = now;

@@ -22,7 +22,7 @@ std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& si
                                                       bool disk_is_full);
 
 // Returns whether scans have spent as long on passing removed records as a merge would take to drop
-// them. So whatever the pattern of deletes, they cost at most about twice what they must.
+// them. Waiting until then keeps the cost of merges in proportion to the time that scans lose.
 bool ScansAreWorthAMerge(const store::StateSize& size, uint64_t records_passed);
 
 }  // namespace raftkv::server

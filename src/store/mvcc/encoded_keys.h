@@ -1,7 +1,6 @@
 // Writes the keys of a range's answer straight in protobuf's wire format.
 //
-// Building the messages first would copy each value once more, and need the memory twice. For a large
-// answer, getting that memory from the system costs more than reading the values.
+// Building the messages first would copy each value once more, and need the memory twice.
 #pragma once
 
 #include <cstddef>

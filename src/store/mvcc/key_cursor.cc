@@ -115,7 +115,7 @@ void MvccView::Cursor::Pause(std::string_view user_key) {
 }
 
 void MvccView::Cursor::EndDeadRun() {
-  // A run that is known already takes a pause to find it, and may take one more behind it.
+  // A scan pauses up to twice even for a run of deleted keys that the counts already know.
   constexpr size_t kPausesWorthNoting = 3;
   dead_keys_ = 0;
   if (std::exchange(pauses_, 0) < kPausesWorthNoting || view_->counts_ == nullptr) return;

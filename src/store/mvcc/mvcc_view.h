@@ -44,7 +44,7 @@ struct ScanWork {
 using MayGoOn = std::function<bool(const ScanWork&)>;
 inline Status ErrReadCancelled() { return {Code::kCancelled, "raftkv: the read was cancelled"}; }
 
-// Holds what the scans of a view have found in their way, so that it can be cleared for later ones.
+// Records the deleted data that the scans of a view had to pass, so that later scans can avoid it.
 struct ScanFindings {
   // Records that a compaction has removed, but RocksDB has not dropped yet. Counts only long runs.
   uint64_t removed_records = 0;

@@ -1,7 +1,7 @@
 // Reads the applied state as format 1 has it: each version is one record, with its value.
 //
-// Where a member keeps its values (records/value_record.h) is its own business. Snapshots, backups
-// and raftkv-dump read through this class, and so don't depend on it.
+// Members may differ in where they keep values (records/value_record.h). Snapshots, backups and
+// raftkv-dump read through this class, so they see the same records in either layout.
 #pragma once
 
 #include <memory>

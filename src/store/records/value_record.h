@@ -8,7 +8,7 @@
 //   "v" key revision   the whole version, byte for byte as it would be under the "d" key, which is
 //                      also the key that its checksum covers
 //
-// Snapshots and backups have only whole versions (mvcc/whole_records.h), so every release can read them.
+// Snapshots and backups have only whole versions (mvcc/whole_records.h), so they keep format 1.
 #pragma once
 
 #include <cstddef>

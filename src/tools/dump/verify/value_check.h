@@ -7,8 +7,8 @@
 
 namespace raftkv::tools::dump {
 
-// Finds what the other checks can't, because they see only whole versions: a value without a stub,
-// and a stub that is damaged or says something else than its value.
+// Reports values that have no stub, and stubs that are damaged or don't match their value. The other
+// checks see only whole versions, and would miss these.
 void CheckValuesKeptApart(store::Engine* engine, store::ValueLayout layout, Findings* findings);
 
 }  // namespace raftkv::tools::dump
