@@ -42,6 +42,7 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_
   engine.kv_memtable_bytes = options.memtable_bytes;
   engine.wal_bytes_max = options.wal_bytes_max;
   engine.open_tables_max = tables_max;
+  engine.reserve_bytes = options.free_space_reserve_bytes;
   return engine;
 }
 

@@ -13,10 +13,12 @@
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
 #include "store/engine/info_log.h"
+#include "store/engine/merge_guard.h"
 #include "store/engine/small_tables.h"
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
+#include "store/files/reserve_file_system.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -39,6 +41,7 @@ class BackgroundErrorLog : public rocksdb::EventListener {
       *status = rocksdb::Status::OK();
       return;
     }
+    if (status->ok()) return;  // MergeGuard has dealt with it
     LogCritical("RocksDB stopped writing after an error in the background, reason={} error={}",
                 static_cast<int>(reason), status->ToString());
   }
@@ -47,7 +50,7 @@ class BackgroundErrorLog : public rocksdb::EventListener {
   void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
     const rocksdb::Status& status = info.status;
     if (status.ok() || status.IsShutdownInProgress() || status.IsColumnFamilyDropped()) return;
-    if (status.IsManualCompactionPaused()) return;
+    if (status.IsManualCompactionPaused() || IsReserveReached(status)) return;
     LogError("a compaction failed, family={} error={}", info.cf_name, status.ToString());
   }
 
@@ -217,13 +220,19 @@ Status Engine::Bootstrap(const EngineOptions& options, const NodeIdentity& ident
 
 StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckLooksLikeDatabase(options.path, EnvOf(options)));
-  const rocksdb::DBOptions db_options = DatabaseOptions(options);
+  rocksdb::DBOptions db_options = DatabaseOptions(options);
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> kv_families,
                           FindKvFamilies(options, db_options));
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
   engine->newest_versions_bytes_ = NewestVersionsBytes(options);
+  if (options.reserve_bytes != 0) {
+    engine->merge_guard_ = std::make_shared<MergeGuard>(options.reserve_bytes);
+    db_options.listeners.push_back(engine->merge_guard_);
+  }
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, Access::kWrite));
+  // Before the first write, which could wait for a merge that has no room.
+  if (engine->merge_guard_) engine->merge_guard_->Start(engine.get());
   RAFTKV_ASSIGN_OR_RETURN(engine->identity_,
                           ReadIdentity(engine->db(), engine->raft_meta(), options.path));
   RAFTKV_RETURN_IF_ERROR(engine->DropUnusedKv());
@@ -342,6 +351,7 @@ Engine::~Engine() {
 
 Status Engine::Close() {
   if (!db_) return Status::Ok();
+  if (merge_guard_) merge_guard_->Stop();
   kv_.reset();
   staged_.clear();
   for (rocksdb::ColumnFamilyHandle** handle : {&raft_meta_, &raft_log_}) {

@@ -26,6 +26,8 @@
 
 namespace raftkv::store {
 
+class MergeGuard;
+
 // The directory's format. A directory with a higher number is refused.
 inline constexpr uint32_t kFormatVersion = 1;
 
@@ -58,6 +60,8 @@ struct EngineOptions {
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
+  // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
+  uint64_t reserve_bytes = 0;
   bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
   // The place where OpenReadOnly may write its own info log while a node runs on the database.
@@ -188,6 +192,7 @@ class Engine {
   std::string path_;
   uint64_t newest_versions_bytes_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
+  std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* raft_meta_ = nullptr;
   rocksdb::ColumnFamilyHandle* raft_log_ = nullptr;

@@ -1,7 +1,7 @@
 // Makes RocksDB's merges of the applied state smaller as the disk fills up.
 //
 // A merge writes its output before it deletes its input, and with the usual settings that can take
-// 1.6 GiB. If the disk has less room, the merge fails and the node ends. It would also fail to free
+// 1.6 GiB. If the disk has less room, the merge is stopped (merge_guard.h). It would also fail to free
 // the space of deleted data just when that is needed most. Smaller merges write more in total, so
 // the usual settings stay while there is room for them.
 #pragma once

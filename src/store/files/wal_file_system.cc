@@ -8,6 +8,7 @@
 
 #include "store/files/blob_file_system.h"
 #include "store/files/engine_files.h"
+#include "store/files/reserve_file_system.h"
 #include "store/files/table_file_system.h"
 #include "store/files/wal_format.h"
 
@@ -295,7 +296,8 @@ rocksdb::Env* DefaultEnv(WalReading reading) {
   const auto make = [](WalReading wanted) {
     // RocksDB's own is never destroyed either: background threads outlive main.
     const auto wal = NewWalFileSystem(rocksdb::FileSystem::Default(), kWalFillBytes, wanted);
-    return rocksdb::NewCompositeEnv(NewBlobFileSystem(NewTableFileSystem(wal))).release();
+    const auto files = NewReserveFileSystem(NewBlobFileSystem(NewTableFileSystem(wal)));
+    return rocksdb::NewCompositeEnv(files).release();
   };
   if (reading == WalReading::kWhileWritten) {
     static rocksdb::Env* const live = make(WalReading::kWhileWritten);

@@ -33,8 +33,8 @@ std::shared_ptr<rocksdb::FileSystem> NewWalFileSystem(std::shared_ptr<rocksdb::F
                                                       uint64_t fill_bytes, WalReading reading);
 
 // Returns the default environment, which accesses the machine's files through this file system and
-// those of table_file_system.h and blob_file_system.h. An engine uses it if its options have no
-// environment.
+// those of table_file_system.h, blob_file_system.h and reserve_file_system.h. An engine uses it if
+// its options have no environment.
 rocksdb::Env* DefaultEnv(WalReading reading = WalReading::kAtRest);
 
 }  // namespace raftkv::store

@@ -123,6 +123,30 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
 
 
 @pytest.mark.deadline(90)
+def test_a_merge_without_room_does_not_end_the_node(on_volume):
+    # On so large a volume, tables are merged twenty at a time. These values make about eight.
+    node = on_volume(8192, free_space_reserve_bytes=32 * _MIB, replay_entries_max=100)
+    fill(node, 2000, 200 * _MIB)
+    kept = last_group(node)
+    node.stop()
+    used_mib = 8192 - free_bytes(node.data_dir) // _MIB
+    subprocess.run(["mount", "-o", f"remount,size={used_mib + 70}m", node.data_dir], check=True)
+    node.start().wait_ready()
+
+    def write_a_table():
+        for _ in range(101):
+            attempt(node.client.put, b"small", b"v")
+        assert node.process.poll() is None
+        return "pausing merges" in node.log_text()
+
+    wait_until(write_a_table, "a merge is stopped", 60)
+    assert last_group(node).kvs == kept.kvs
+    subprocess.run(["mount", "-o", "remount,size=8192m", node.data_dir], check=True)
+    node.wait_for_log("resuming merges")
+    wait_until(lambda: attempt(node.client.put, b"new", b"v"), "puts are taken", 20)
+
+
+@pytest.mark.deadline(90)
 def test_a_new_node_fits_a_volume_of_400_mb_with_default_flags(on_volume):
     node = on_volume(381)
     node.client.put(b"k", b"v")

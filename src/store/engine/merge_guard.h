@@ -1,0 +1,53 @@
+// Keeps RocksDB's automatic merges of the applied state out of the disk's reserve.
+//
+// A merge writes its output before it deletes its input. The NOSPACE alarm stops only puts, so a
+// merge that runs meanwhile could fill the disk and end the node. Such a merge is stopped instead,
+// which frees what it wrote. Automatic merges then pause until there is room. The defragmenter's
+// merges may use the reserve, because they are how a full disk gets its space back.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include <rocksdb/listener.h>
+
+namespace raftkv::store {
+
+class Engine;
+
+// Works only on a file system of reserve_file_system.h.
+class MergeGuard : public rocksdb::EventListener {
+ public:
+  explicit MergeGuard(uint64_t reserve_bytes) : reserve_bytes_(reserve_bytes) {}
+
+  // Starts the thread that pauses and resumes merges. `engine` must stay open until Stop.
+  void Start(Engine* engine);
+  void Stop();
+
+  // RocksDB calls these on the merge's thread.
+  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
+  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& info) override;
+  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override;
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
+
+ private:
+  struct StoppedMerge {
+    std::string family;
+    uint64_t input_bytes = 0;  // its output is at most about as large
+  };
+
+  void PauseUntilRoom(Engine* engine, const StoppedMerge& merge, const std::stop_token& stop);
+
+  const uint64_t reserve_bytes_;
+  std::mutex mutex_;  // guards stopped_
+  std::condition_variable_any changed_;
+  std::optional<StoppedMerge> stopped_;  // the merge that waits for room
+  std::jthread thread_;
+};
+
+}  // namespace raftkv::store

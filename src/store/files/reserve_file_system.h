@@ -1,0 +1,21 @@
+// Lets a thread's writes fail before the disk is full, by wrapping RocksDB's file system.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include <rocksdb/file_system.h>
+
+namespace raftkv::store {
+
+// Writes to the files that this thread creates from now on fail if they would leave less than
+// `bytes` of the disk free. 0 ends that.
+void SetReserveOfThread(uint64_t bytes);
+
+// Returns whether `status` is the error of such a write.
+bool IsReserveReached(const rocksdb::Status& status);
+
+std::shared_ptr<rocksdb::FileSystem> NewReserveFileSystem(
+    std::shared_ptr<rocksdb::FileSystem> base);
+
+}  // namespace raftkv::store

@@ -1,0 +1,158 @@
+// A merge that does not fit the disk is stopped, and the database goes on.
+#include "store/engine/merge_guard.h"
+
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <functional>
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "common/rng.h"
+#include "store/engine/engine.h"
+#include "store/files/reserve_file_system.h"
+#include "wal/hooked_fs.h"
+#include "wal/wal_testing.h"
+
+namespace raftkv::wal {
+namespace {
+
+constexpr uint64_t kGuardReserveBytes = 1 << 20;
+constexpr int kTablesForAMerge = 20;
+constexpr int kTablesThatStopWrites = 60;
+
+// A disk that only tables and blob files fill.
+class SmallDisk : public HookedFileSystem {
+ public:
+  explicit SmallDisk(std::string directory) : directory_(std::move(directory)) {
+    SetHook([this](FileOp op, const std::string&) {
+      const bool fails = op == FileOp::kAppend && used() >= size;
+      return fails ? rocksdb::IOStatus::NoSpace("the test's disk") : rocksdb::IOStatus::OK();
+    });
+  }
+
+  rocksdb::IOStatus GetFreeSpace(const std::string&, const rocksdb::IOOptions&, uint64_t* bytes,
+                                 rocksdb::IODebugContext*) override {
+    *bytes = size - std::min<uint64_t>(size, used());
+    return rocksdb::IOStatus::OK();
+  }
+
+  uint64_t used() const {
+    uint64_t bytes = 0;
+    std::error_code gone;
+    for (const auto& file : std::filesystem::directory_iterator(directory_, gone)) {
+      if (file.path().extension() != ".sst" && file.path().extension() != ".blob") continue;
+      const uint64_t file_bytes = file.file_size(gone);
+      if (!gone) bytes += file_bytes;
+    }
+    return bytes;
+  }
+
+  std::atomic<uint64_t> size{uint64_t{1} << 40};
+
+ private:
+  const std::string directory_;
+};
+
+class MergeGuardTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(BootstrapNode(path_).ok());
+    Open();
+    for (int i = 1; i < kTablesForAMerge; ++i) AddTable(100);
+    // The merge gets a third of the room that it needs.
+    disk_->size = disk_->used() * 4 / 3 + kGuardReserveBytes;
+    AddTable(100);
+    ASSERT_TRUE(Eventually([&] { return IsPaused(); }));
+  }
+
+  void Open() {
+    engine_.reset();
+    store::EngineOptions options = TestOptions(path_);
+    options.env = env_.get();
+    options.kv_memtable_bytes = 8 << 20;
+    options.reserve_bytes = kGuardReserveBytes;
+    auto engine = store::Engine::Open(options);
+    ASSERT_TRUE(engine.ok()) << engine.status();
+    engine_ = std::move(*engine);
+  }
+
+  // The tables' keys overlap, and their values do not compress.
+  void AddTable(int keys) {
+    for (int i = 0; i < keys; ++i) {
+      std::string value(2000, '\0');
+      for (char& byte : value) byte = static_cast<char>(rng_.Below(256));
+      const std::string key = std::to_string(rng_.Below(1000)) + "/" + std::to_string(keys_++);
+      const rocksdb::Status put = engine_->db()->Put(NoWal(), engine_->kv().get(), key, value);
+      ASSERT_TRUE(put.ok()) << put.ToString();
+    }
+    const Status flushed = engine_->FlushKv();
+    ASSERT_TRUE(flushed.ok()) << flushed;
+  }
+
+  bool IsPaused() {
+    return engine_->db()->GetOptions(engine_->kv().get()).disable_auto_compactions;
+  }
+
+  size_t Level0Tables() {
+    rocksdb::ColumnFamilyMetaData data;
+    engine_->db()->GetColumnFamilyMetaData(engine_->kv().get(), &data);
+    return data.levels[0].files.size();
+  }
+
+  int KeysFound() {
+    const std::unique_ptr<rocksdb::Iterator> it(
+        engine_->db()->NewIterator({}, engine_->kv().get()));
+    int found = 0;
+    for (it->SeekToFirst(); it->Valid(); it->Next()) ++found;
+    return found;
+  }
+
+  // RocksDB merges on threads of its own.
+  static bool Eventually(const std::function<bool()>& condition) {
+    for (int looks = 0; looks < 3000 && !condition(); ++looks) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return condition();
+  }
+
+  TempDir dir_{TempDir::kMemory};
+  const std::string path_ = dir_.Sub("db");
+  const std::shared_ptr<SmallDisk> disk_ = std::make_shared<SmallDisk>(path_);
+  const std::unique_ptr<rocksdb::Env> env_ =
+      rocksdb::NewCompositeEnv(store::NewReserveFileSystem(disk_));
+  std::unique_ptr<store::Engine> engine_;
+  Rng rng_{1};
+  int keys_ = 0;
+};
+
+TEST_F(MergeGuardTest, AStoppedMergeGivesItsRoomBackAndGoesOnWhenTheDiskGrows) {
+  EXPECT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  EXPECT_EQ(Level0Tables(), kTablesForAMerge);
+  disk_->size = disk_->size * 2;
+  EXPECT_TRUE(Eventually([&] { return Level0Tables() == 0; }));
+  EXPECT_FALSE(IsPaused());
+  EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, WritesDoNotWaitForPausedMergesEvenAfterARestart) {
+  for (int i = 0; i < kTablesThatStopWrites; ++i) AddTable(1);
+  Open();
+  AddTable(1);
+  EXPECT_GT(Level0Tables(), kTablesThatStopWrites);
+  EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, ADefragmentationMayUseTheReserveAndEndsThePause) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  disk_->size = 2 * disk_->used() + kGuardReserveBytes / 2;
+  const rocksdb::Status merged =
+      engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr);
+  ASSERT_TRUE(merged.ok()) << merged.ToString();
+  EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
+  EXPECT_EQ(KeysFound(), keys_);
+}
+
+}  // namespace
+}  // namespace raftkv::wal
