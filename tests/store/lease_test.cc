@@ -92,6 +92,17 @@ TEST_F(LeaseTest, DoesNotStepOverTheKeysOfLeasesThatHaveEnded) {
   EXPECT_EQ(rocksdb::get_perf_context()->internal_delete_skipped_count, 0u);
 }
 
+TEST_F(LeaseTest, ManyPutsReadTheirLeaseOnceAndStillNoticeItsEnd) {
+  Grant(1);
+  ASSERT_TRUE(Put("first", 1).status.ok());
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(Put(std::to_string(i), 1).status.ok());
+  EXPECT_EQ(rocksdb::get_perf_context()->get_from_memtable_count, 0u);
+  Revoke(1);
+  EXPECT_EQ(Put("late", 1).status, ErrLeaseNotFound());
+}
+
 TEST_F(LeaseTest, FindsTheKeysOfTheLastIdsOfEachSign) {
   for (const int64_t id : {int64_t{-1}, std::numeric_limits<int64_t>::max()}) {
     Grant(id);

@@ -21,8 +21,12 @@ void CheckWritten(const rocksdb::Status& status) {
 
 std::optional<Lease> LeaseTable::Find(int64_t id) const {
   if (auto it = changed_.find(id); it != changed_.end()) return it->second;
+  if (auto it = recent_.find(id); it != recent_.end()) return it->second;
   const StatusOr<std::optional<Lease>> lease = ReadLease(db_, kv_, id);
   RAFTKV_CHECK(lease.ok(), lease.status().ToString());
+  constexpr size_t kRecentMax = 4096;
+  if (recent_.size() >= kRecentMax) recent_.clear();
+  if (lease->has_value()) recent_.emplace(id, **lease);
   return *lease;
 }
 
@@ -88,6 +92,7 @@ bool LeaseTable::HasKeyOutside(int64_t id, const KeySet& keys) const {
 
 void LeaseTable::Flush(rocksdb::WriteBatch* batch) {
   for (const auto& [id, lease] : changed_) {
+    recent_.erase(id);
     const std::string key = LeaseKey(id);
     CheckWritten(lease ? batch->Put(kv_.get(), key, EncodeLeaseRecord(key, *lease))
                        : batch->Delete(kv_.get(), key));

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 
 #include <rocksdb/db.h>
@@ -52,6 +53,9 @@ class LeaseTable {
   rocksdb::DB* db_;
   FamilyHandle kv_;
 
+  // Leases that were read lately, as they are on disk. Kubernetes puts a thousand keys in a row on
+  // one lease, and each read of it would search every table of level 0.
+  mutable std::unordered_map<int64_t, Lease> recent_;
   // Changes in the current batch: leases (none: removed), and attachments (false: removed).
   std::map<int64_t, std::optional<Lease>> changed_;
   std::map<Attachment, bool> changed_keys_;
