@@ -143,6 +143,9 @@ TEST_F(WalFileSystemTest, AWriteThatWasCutOffIsTornWithZerosBehindIt) {
   }
   WriteRecords(values);
   for (uint64_t cut = 0; cut < bytes_.size(); ++cut) {
+    const bool asks = cut % 1009 == 0 || cut < 150 || bytes_.size() - cut < 100 ||
+                      (cut + 20) % store::kWalBlockBytes < 40;
+    if (!asks && cut % 7 != 0) continue;
     const std::string torn = bytes_.substr(0, cut) + std::string(70'000, '\0');
     // A record may end in a zero.
     size_t whole = 0;
@@ -151,9 +154,6 @@ TEST_F(WalFileSystemTest, AWriteThatWasCutOffIsTornWithZerosBehindIt) {
     }
     const uint64_t last_end = whole == 0 ? 0 : ends_[whole - 1];
     const bool at_end = torn.find_first_not_of('\0', last_end) == std::string::npos;
-    const bool asks = cut % 1009 == 0 || cut < 150 || bytes_.size() - cut < 100 ||
-                      (cut + 20) % store::kWalBlockBytes < 40;
-    if (!asks && cut % 7 != 0) continue;
     WriteFileBytes(newest_, torn);
     const auto scan = store::ScanWalFiles(db_);
     ASSERT_TRUE(scan.ok()) << "cut to " << cut << ": " << scan.status();
