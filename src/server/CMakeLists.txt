@@ -3,7 +3,7 @@ pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
 # The flags. In one unit with hot code, CLI11 would use up the compiler's budget for inlining.
 raftkv_library(raftkv_server_flags
   SOURCES config/auth_flags.cc config/default_urls.cc config/duration.cc config/environment.cc
-          config/etcd_flags.cc config/options.cc config/tls_flags.cc
+          config/etcd_flags.cc config/memory_defaults.cc config/options.cc config/tls_flags.cc
   DEPENDS raftkv_common CLI11::CLI11)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
@@ -45,7 +45,7 @@ raftkv_library(raftkv_server
     peer/caller_check.cc peer/first_start_wait.cc peer/join.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
     peer/transport.cc
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/marker_file.cc process/systemd.cc process/stderr_relay.cc
-    process/stop_signals.cc
+    process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc

@@ -11,6 +11,7 @@
 #include "common/standard_streams.h"
 #include "server/config/options.h"
 #include "server/process/logging.h"
+#include "server/process/memory_limit.h"
 #include "server/process/stderr_relay.h"
 #include "server/process/stop_signals.h"
 #include "server/run_node.h"
@@ -22,7 +23,7 @@ namespace {
 constexpr auto kLogPatience = std::chrono::seconds(1);
 
 int Main(int argc, char** argv, StopSignals* signals) {
-  const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ);
+  const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ, MemoryLimitBytes());
   if (!parsed.ok()) {
     std::fprintf(stderr, "raftkvd: %s\n", parsed.status().message().c_str());
     return 2;

@@ -18,6 +18,7 @@
 #include "server/config/duration.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
+#include "server/config/memory_defaults.h"
 #include "server/config/tls_flags.h"
 
 namespace raftkv::server {
@@ -453,7 +454,8 @@ std::vector<std::string> WithTwoDashes(std::vector<std::string> arguments) {
 }  // namespace
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
-                                     const char* const* variables) {
+                                     const char* const* variables,
+                                     std::optional<uint64_t> memory_limit_bytes) {
   ParsedOptions parsed;
   RawOptions raw;
   EtcdFlags etcd_flags;
@@ -503,6 +505,7 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   }
   if (status.ok()) status = Resolve(raw, &parsed.options, &parsed.warnings);
   if (!status.ok()) return Status(status.code(), status.message() + SaidBy(environment));
+  if (memory_limit_bytes) FitDefaultsToMemory(*memory_limit_bytes, app, &parsed);
   if (app.count("--listen-http-urls") == 0) {
     parsed.options.default_http_url = DefaultHttpUrl(parsed.options);
   }

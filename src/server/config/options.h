@@ -60,6 +60,7 @@ struct ServerOptions {
   uint32_t max_watches = 2'000'000;
   uint64_t block_cache_bytes = 256ull << 20;
   uint64_t memtable_bytes = 64ull << 20;
+  uint64_t log_memtable_bytes = 128ull << 20;  // has no flag
   uint64_t wal_bytes_max = 256ull << 20;
   // The session limits that this node requests from the cluster, if any: see
   // session_limits_request.h.
@@ -106,8 +107,10 @@ struct ParsedOptions {
 // Reads the flags from the command line, and from --config-file or, if there is none, from the
 // environment. The command line overrides both. For `variables`, see ReadEnvironment. Returns
 // kInvalidArgument if a flag, key or value is wrong, with a message that says what to do.
+// Some defaults follow `memory_limit_bytes` (memory_defaults.h).
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
-                                     const char* const* variables = nullptr);
+                                     const char* const* variables = nullptr,
+                                     std::optional<uint64_t> memory_limit_bytes = std::nullopt);
 
 // Returns the version of this binary, e.g. "0.1.0".
 std::string Version();

@@ -1,0 +1,28 @@
+#include "server/config/memory_defaults.h"
+
+#include <algorithm>
+#include <string>
+
+namespace raftkv::server {
+
+void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
+  // The usual sizes take half of this. The rest is for requests, watches and the kernel's cache.
+  constexpr uint64_t kUsualLimitMib = 1536;
+  // Smaller memtables would be flushed all the time, and save little beside the program itself.
+  constexpr uint64_t kLimitMibMin = 96;
+  const uint64_t limit_mib = limit_bytes >> 20;
+  if (limit_mib >= kUsualLimitMib) return;
+  const auto shrink = [share = std::max(limit_mib, kLimitMibMin)](uint64_t* bytes) {
+    *bytes = ((*bytes >> 20) * share / kUsualLimitMib) << 20;
+  };
+  ServerOptions& options = parsed->options;
+  if (app.count("--block-cache-bytes") == 0) shrink(&options.block_cache_bytes);
+  if (app.count("--memtable-bytes") == 0) shrink(&options.memtable_bytes);
+  shrink(&options.log_memtable_bytes);
+  parsed->notes.push_back("the memory limit is " + std::to_string(limit_mib) +
+                          " MiB, so the defaults are smaller; using --block-cache-bytes=" +
+                          std::to_string(options.block_cache_bytes) +
+                          " --memtable-bytes=" + std::to_string(options.memtable_bytes));
+}
+
+}  // namespace raftkv::server
