@@ -158,6 +158,19 @@ TEST_F(ReadCostTest, TheFirstPageAfterAStartReadsOnlyItsOwnValues) {
   EXPECT_LT(work.bytes, 10 * 6000 + 500 * 20);
 }
 
+TEST_F(ReadCostTest, AListOfLargeValuesLeavesTheCacheToOtherReads) {
+  PutMany("p/", 500, std::string(8000, 'v'));
+  node_.Restart();
+  const auto cached = [this] {
+    return node_.engine().IntProperty(node_.engine().kv().get(), "rocksdb.block-cache-usage");
+  };
+  const uint64_t before = cached();
+  const etcdserverpb::RangeResponse all = Read(PageFrom("p/", 0));
+  ASSERT_EQ(all.kvs_size(), 500);
+  for (const auto& kv : all.kvs()) ASSERT_EQ(kv.value(), std::string(8000, 'v'));
+  EXPECT_LT(cached(), before + 500 * 8000 / 10);
+}
+
 TEST_F(ReadCostTest, ASortedRangeReadsOnlyTheValuesThatItReturns) {
   PutMany("p/", 100, std::string(6000, 'v'));
   node_.Put(Numbered("p/", 7), std::string(7000, 'w'));
