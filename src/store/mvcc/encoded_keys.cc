@@ -1,5 +1,7 @@
 #include "store/mvcc/encoded_keys.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <utility>
@@ -34,6 +36,16 @@ void AppendBytesField(std::string* out, int field, std::string_view bytes) {
   AppendLengthPrefixed(out, bytes);
 }
 
+// A page fault for each 4 KiB would take a third of the time of a huge answer. This is only advice:
+// where the kernel has no huge pages, nothing changes.
+void AskForHugePages(std::string* buffer) {
+  constexpr size_t kHugePageBytes = 2 << 20;
+  void* begin = buffer->data();
+  size_t bytes = buffer->capacity();
+  if (std::align(kHugePageBytes, kHugePageBytes, begin, bytes) == nullptr) return;
+  madvise(begin, bytes - bytes % kHugePageBytes, MADV_HUGEPAGE);
+}
+
 }  // namespace
 
 void EncodedKeys::Add(const KeyVersion& version) {
@@ -60,11 +72,17 @@ void EncodedKeys::Add(const KeyVersion& version) {
 void EncodedKeys::MakeRoom(size_t bytes) {
   constexpr size_t kPieceBytesMin = 1 << 10;
   constexpr size_t kPieceBytesMax = 1 << 20;
+  constexpr size_t kHugeAnswerBytes = 128 << 20;
+  constexpr size_t kHugePieceBytes = 32 << 20;
   bytes_ += bytes;
   if (last_.size() + bytes <= last_.capacity()) return;
   if (!last_.empty())
     full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
-  last_.reserve(std::max(bytes, std::clamp(bytes_, kPieceBytesMin, kPieceBytesMax)));
+  // Smaller answers mostly reuse memory that the allocator has kept.
+  const bool is_huge = bytes_ >= kHugeAnswerBytes;
+  last_.reserve(std::max(
+      bytes, is_huge ? kHugePieceBytes : std::clamp(bytes_, kPieceBytesMin, kPieceBytesMax)));
+  if (is_huge) AskForHugePages(&last_);
 }
 
 EncodedMessage EncodedKeys::TakeAnswer(const etcdserverpb::RangeResponse& rest) {
