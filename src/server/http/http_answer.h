@@ -22,10 +22,11 @@ struct HttpAnswer {
 };
 
 // Returns one chunk of the transfer encoding `chunked`. An empty one ends the body.
-inline std::string Chunk(const std::string& bytes) {
+inline std::string Chunk(std::string bytes) {
   std::ostringstream size;
   size << std::hex << bytes.size();
-  return size.str() + "\r\n" + bytes + "\r\n";
+  bytes.insert(0, size.str() + "\r\n").append("\r\n");
+  return bytes;
 }
 
 }  // namespace raftkv::server

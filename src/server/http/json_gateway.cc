@@ -100,10 +100,12 @@ std::string_view CallOf(std::string_view path) {
 
 // --- JSON ---------------------------------------------------------------------------------------
 
-std::string ToJson(const Message& message) {
+// `expected_bytes` saves the copies of a text that grows.
+std::string ToJson(const Message& message, size_t expected_bytes = 0) {
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string text;
+  text.reserve(expected_bytes);
   const auto status = google::protobuf::util::MessageToJsonString(message, &text, options);
   RAFTKV_CHECK(status.ok(), "an answer has no JSON form: " + status.ToString());
   return text;
@@ -280,8 +282,9 @@ HttpAnswer AnswerRange(const HttpRequest& request, bool close, RangePages pages)
 // --- Streams ------------------------------------------------------------------------------------
 
 // Each message is a line, and a chunk of its own: some clients read until a chunk ends with a line.
-std::string Line(std::string_view field, const std::string& text) {
-  return Chunk("{\"" + std::string(field) + "\":" + text + "}\n");
+std::string Line(std::string_view field, std::string text) {
+  text.insert(0, "{\"" + std::string(field) + "\":").append("}\n");
+  return Chunk(std::move(text));
 }
 
 constexpr char kStreamHead[] =
@@ -298,9 +301,10 @@ class GatewayAnswers : public std::enable_shared_from_this<GatewayAnswers> {
 
   void Add(std::function<std::string()> to_json) {
     Push([this, to_json = std::move(to_json)]() -> HttpStream::Piece {
-      const std::string text = to_json();
+      std::string text = to_json();
       if (!in_lines_) return {Reply(200, text, /*close=*/true), /*is_last=*/true};
-      return {(std::exchange(has_head_, true) ? "" : kStreamHead) + Line("result", text)};
+      return {(std::exchange(has_head_, true) ? "" : kStreamHead) +
+              Line("result", std::move(text))};
     });
   }
   void End(const Status& status) {
@@ -392,10 +396,12 @@ class StreamAnswer final : public HttpStream {
     call_ = LocalStream::Start(
         api->local_events(), method, *std::move(context),
         [answers = answers_, type = described->output_type()](std::string message) {
-          answers->Add([type, message = std::move(message)] {
+          answers->Add([type, message = std::move(message)]() mutable {
             const std::unique_ptr<Message> response(New(type));
             RAFTKV_CHECK(response->ParseFromString(message), "an answer of another type");
-            return ToJson(*response);
+            // Base64 takes a third more. Many watchers may be here at once, so free the bytes now.
+            const size_t expected_bytes = std::exchange(message, {}).size() / 8 * 11 + 256;
+            return ToJson(*response, expected_bytes);
           });
         },
         [answers = answers_, in_lines = described->server_streaming()](const Status& end) {
