@@ -13,6 +13,7 @@ from k8s.data import Objects, Span, Writer
 from k8s.server import Server
 
 _PAGE = 500
+_ROUNDS = 3
 _REWRITES_PER_S = 500
 _SURVIVORS = 100  # of the deletes, in each of the two lists
 
@@ -92,7 +93,12 @@ class Run:
         yield Figure("CPU: a later first page of 500", self._cpu_ms(lists.first_page, self._pods, _PAGE))
 
     def small_pages(self) -> Iterator[Figure]:
-        yield Figure("CPU: all, in pages of 500", self._cpu_ms(lists.in_pages, self._pods, _PAGE))
+        """Takes turns between the two sizes, because a shared machine's speed drifts by more than they differ."""
+        spans = (self._pods, self._objects.pods.span(0, self._pods.keys // 10))
+        rounds = [[self._cpu_ms(lists.in_pages, span, _PAGE) for span in spans] for _ in range(_ROUNDS)]
+        whole, tenth = map(statistics.median, zip(*rounds))
+        yield Figure("CPU: all, in pages of 500", whole)
+        yield Figure("CPU: the first tenth, in pages of 500", tenth)
 
     def stream(self) -> Iterator[Figure]:
         before_mib = systems.rss_bytes(self._server.pid) / (1 << 20)
@@ -108,7 +114,10 @@ class Run:
         yield Figure("CPU: all, in pages of 10,000", self._cpu_ms(lists.in_pages, self._pods, 10_000))
 
     def at_once(self) -> Iterator[Figure]:
-        yield Figure("CPU: all, in one answer", self._cpu_ms(lists.at_once, self._pods))
+        """Takes a median, because on a virtual machine the first use of so much memory can cost twice as much."""
+        rounds = [self._cpu_ms(lists.at_once, self._pods) for _ in range(_ROUNDS)]
+        yield Figure("CPU: all, in one answer, the first time", rounds[0])
+        yield Figure("CPU: all, in one answer", statistics.median(rounds))
 
     def keys_only(self) -> Iterator[Figure]:
         yield Figure("CPU: all, with `keys_only`", self._cpu_ms(lists.at_once, self._pods, True))

@@ -278,7 +278,7 @@ def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     out = script("kubernetes", "--scale=0.001", "--dir", tmp_path)
     assert "150 pods, 1,000 events and 5 node keys" in out
     header, *rows = [line[1:-1].split("|") for line in out.splitlines() if line.startswith("| ")]
-    assert header[1].strip() == "raftkv" and len(rows) == 17
+    assert header[1].strip() == "raftkv" and len(rows) == 19
     for title, *cells in rows:
         if "RangeStream" in title:  # Only some versions offer it.
             assert all(re.fullmatch(r" (not offered|[\d,.]+ (ms|MiB)) ", cell) for cell in cells[:2]), out
