@@ -26,7 +26,8 @@ constexpr int kTablesThatStopWrites = 60;
 class SmallDisk : public HookedFileSystem {
  public:
   explicit SmallDisk(std::string directory) : directory_(std::move(directory)) {
-    SetHook([this](FileOp op, const std::string&) {
+    SetHook([this](FileOp op, const std::string& path) {
+      if (op == FileOp::kAppend && path.ends_with(".sst")) holds_tables.wait(true);
       const bool fails = op == FileOp::kAppend && used() >= size;
       return fails ? rocksdb::IOStatus::NoSpace("the test's disk") : rocksdb::IOStatus::OK();
     });
@@ -50,6 +51,7 @@ class SmallDisk : public HookedFileSystem {
   }
 
   std::atomic<uint64_t> size{uint64_t{1} << 40};
+  std::atomic<bool> holds_tables{false};  // writes to tables wait
 
  private:
   const std::string directory_;
@@ -142,6 +144,22 @@ TEST_F(MergeGuardTest, WritesDoNotWaitForPausedMergesEvenAfterARestart) {
   AddTable(1);
   EXPECT_GT(Level0Tables(), kTablesThatStopWrites);
   EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, WritesDoNotWaitWhileAResumedMergeCatchesUp) {
+  for (int i = 0; i < kTablesThatStopWrites; ++i) AddTable(1);
+  disk_->holds_tables = true;
+  disk_->size = disk_->size * 2;
+  EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
+  rocksdb::WriteOptions at_once;
+  at_once.no_slowdown = true;
+  EXPECT_TRUE(engine_->db()->Put(at_once, engine_->raft_log(), "key", "value").ok());
+  disk_->holds_tables = false;
+  disk_->holds_tables.notify_all();
+  EXPECT_TRUE(Eventually([&] {
+    const rocksdb::Options options = engine_->db()->GetOptions(engine_->kv().get());
+    return Level0Tables() == 0 && options.level0_stop_writes_trigger == kTablesThatStopWrites;
+  }));
 }
 
 TEST_F(MergeGuardTest, ADefragmentationMayUseTheReserveAndEndsThePause) {

@@ -2,7 +2,7 @@
 //
 // A merge writes its output before it deletes its input. The NOSPACE alarm stops only puts, so a
 // merge that runs meanwhile could fill the disk and end the node. Such a merge is stopped instead,
-// which frees what it wrote. Automatic merges then pause until there is room. The defragmenter's
+// and what it wrote is deleted. Automatic merges then pause until there is room. The defragmenter's
 // merges may use the reserve, because they are how a full disk gets its space back.
 #pragma once
 
@@ -41,12 +41,14 @@ class MergeGuard : public rocksdb::EventListener {
     uint64_t input_bytes = 0;  // its output is at most about as large
   };
 
-  void PauseUntilRoom(Engine* engine, const StoppedMerge& merge, const std::stop_token& stop);
+  std::optional<StoppedMerge> TakeStopped();
+  // Pauses and resumes merges, as often as it takes, until they have caught up.
+  void Recover(Engine* engine, StoppedMerge merge, const std::stop_token& stop);
 
   const uint64_t reserve_bytes_;
   std::mutex mutex_;  // guards stopped_
   std::condition_variable_any changed_;
-  std::optional<StoppedMerge> stopped_;  // the merge that waits for room
+  std::optional<StoppedMerge> stopped_;  // the thread has not seen it yet
   std::jthread thread_;
 };
 
