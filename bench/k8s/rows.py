@@ -96,7 +96,7 @@ class Run:
         """Takes turns between the two sizes, because a shared machine's speed drifts by more than they differ."""
         spans = (self._pods, self._objects.pods.span(0, self._pods.keys // 10))
         rounds = [[self._cpu_ms(lists.in_pages, span, _PAGE) for span in spans] for _ in range(_ROUNDS)]
-        whole, tenth = map(statistics.median, zip(*rounds))
+        whole, tenth = (statistics.median(times) for times in zip(*rounds))
         yield Figure("CPU: all, in pages of 500", whole)
         yield Figure("CPU: the first tenth, in pages of 500", tenth)
 
