@@ -165,9 +165,11 @@ TEST_F(ReadCostTest, AListOfLargeValuesLeavesTheCacheToOtherReads) {
     return node_.engine().IntProperty(node_.engine().kv().get(), "rocksdb.block-cache-usage");
   };
   const uint64_t before = cached();
-  const etcdserverpb::RangeResponse all = Read(PageFrom("p/", 0));
-  ASSERT_EQ(all.kvs_size(), 500);
-  for (const auto& kv : all.kvs()) ASSERT_EQ(kv.value(), std::string(8000, 'v'));
+  for (int first = 0; first < 500; first += 20) {
+    const etcdserverpb::RangeResponse page = Read(PageFrom(Numbered("p/", first), 20));
+    ASSERT_EQ(page.kvs_size(), 20);
+    for (const auto& kv : page.kvs()) ASSERT_EQ(kv.value(), std::string(8000, 'v'));
+  }
   EXPECT_LT(cached(), before + 500 * 8000 / 10);
 }
 

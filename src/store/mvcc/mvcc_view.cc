@@ -13,8 +13,6 @@
 namespace raftkv::store {
 namespace {
 
-constexpr size_t kLargeScanBytes = 64 << 10;
-
 // With the prefix extractor (kv_prefix.h) a seek may skip memtables and files whose bloom filter
 // says that they hold no version of the key. Without one these options mean nothing.
 rocksdb::ReadOptions PointOptions() {
@@ -116,6 +114,7 @@ rocksdb::Iterator* MvccView::ScanIterator() {
 rocksdb::Iterator* MvccView::ValueIterator() {
   if (!scan_) return PointIterator();
   // A list of more than the cache holds would push out everything else, and then its own beginning.
+  constexpr size_t kLargeScanBytes = 64 << 10;
   if (work_.bytes >= kLargeScanBytes && !std::exchange(is_large_, true) && IsCacheFull()) {
     fills_cache_ = false;
     values_.reset();
@@ -161,10 +160,9 @@ Status MvccView::LoadValue(KeyVersion* version) {
   AppendDataPrefix(&target_, version->key);
   AppendInvertedRevision(&target_, version->mod);
   target_.front() = kValueKind;
-  // The kernel caches blob files. Keeping a list's values here too would cost the first list more
+  // The kernel caches blob files. Keeping a range's values here too would cost the first list more
   // than it saves the second.
-  if (scan_ && work_.bytes >= kLargeScanBytes && version->apart_bytes >= kLargeValueBytes &&
-      std::exchange(fills_cache_, false)) {
+  if (scan_ && version->apart_bytes >= kLargeValueBytes && std::exchange(fills_cache_, false)) {
     values_.reset();
   }
   rocksdb::Iterator* const it = ValueIterator();
