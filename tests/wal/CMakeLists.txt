@@ -12,7 +12,7 @@ target_compile_definitions(wal_test PRIVATE RAFTKV_FAST=$<BOOL:${RAFTKV_FAST}>)
 
 # The parts that have threads.
 raftkv_test(wal_threads_test
-  SOURCES fence_test.cc log_writer_test.cc merge_guard_test.cc
+  SOURCES fence_test.cc log_writer_test.cc
   DEPENDS wal_testing)
 
 raftkv_test(wal_crash_test

@@ -1,4 +1,5 @@
-// A merge that does not fit the disk is stopped, and the database goes on.
+// A merge that does not fit the disk is stopped, and the database goes on. This runs RocksDB's
+// threads and the guard's, as a node does.
 #include "store/engine/merge_guard.h"
 
 #include <atomic>
