@@ -145,6 +145,10 @@ TEST_F(WalFileSystemTest, AWriteThatWasCutOffIsTornWithZerosBehindIt) {
   for (uint64_t cut = 0; cut < bytes_.size(); ++cut) {
     const bool asks = cut % 1009 == 0 || cut < 150 || bytes_.size() - cut < 100 ||
                       (cut + 20) % store::kWalBlockBytes < 40;
+#ifdef __SANITIZE_ADDRESS__
+    // The cuts at the edges are enough to find a read out of bounds. All would take two minutes.
+    if (!asks) continue;
+#endif
     if (!asks && cut % 7 != 0) continue;
     const std::string torn = bytes_.substr(0, cut) + std::string(70'000, '\0');
     // A record may end in a zero.
