@@ -20,7 +20,6 @@
 #include "server/directory_fixture.h"
 #include "server/parse_flags.h"
 #include "store/engine/engine.h"
-#include "store/files/wal_file_system.h"
 #include "store/records/mvcc.h"
 #include "wal/fence.h"
 
@@ -350,11 +349,10 @@ TEST_F(AppTest, ARefusalDropsNoTornTail) {
     }
   }
   const std::string whole = ReadFile(newest);
-  // Zeros follow that were written ahead.
-  uint64_t log_bytes = 0;
-  ASSERT_TRUE(store::DefaultEnv()->GetFileSize(newest, &log_bytes).ok());
-  ASSERT_LT(log_bytes, whole.size());
-  std::string torn = whole.substr(0, log_bytes - 3);
+  // Tear the put itself. An idle node may have written its commit index behind it, whose loss is none.
+  const size_t put_key = whole.rfind("\x0a\x01k");
+  ASSERT_NE(put_key, std::string::npos);
+  std::string torn = whole.substr(0, put_key);
   torn.resize(whole.size());
   WriteFile(newest, torn);
   const auto before = Contents();

@@ -43,7 +43,7 @@ exec RAFTKVD "$@"
 
 # Stands in for raftkvd. It answers the calls with which a run begins, and then acts as the variable THEN says.
 _STAND_IN = """#!/usr/bin/python3
-import concurrent.futures, os, pathlib, signal, sys, grpc
+import concurrent.futures, os, pathlib, signal, sys, time, grpc
 flags = dict(flag.split("=", 1) for flag in sys.argv[1:] if "=" in flag)
 # A file, because threads share this state, and it must outlast a restart.
 then, set_up = os.environ["THEN"], pathlib.Path(sys.argv[0] + ".set-up")
@@ -56,6 +56,7 @@ def answer(method, request, context):
             set_up.touch()
         return b""
     if then == "gives up":
+        time.sleep(1)  # so that the run has stood still at least once
         print("none of the other members in --initial-cluster answers", flush=True)
         os._exit(1)
     os.kill(os.getpid(), signal.SIGKILL)
