@@ -245,11 +245,12 @@ class Core {
   // Reports that the state machine has applied the entries up to `index`.
   void OnApplied(Index index);
 
-  // OwesCommit returns whether some follower was sent entries that are now committed, and has not
-  // been told of that commit. TellCommit tells those followers. Both are for a leader with
-  // Options::defer_commit.
-  bool OwesCommit() const;
+  // Tells the followers that were sent entries which are now committed, unless they know already.
+  // For a leader with Options::defer_commit.
   void TellCommit();
+
+  // Returns whether OnAppended could decide an election or a commit now.
+  bool WaitsForOwnDisk() const;
 
   bool HasOutput() const;
   // Returns everything to do since the last call. Tasks must be carried out in order.

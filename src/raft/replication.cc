@@ -92,13 +92,16 @@ void Core::Replicate(NodeId to, Progress& progress) {
   }
 }
 
-bool Core::OwesCommit() const {
-  return std::ranges::any_of(
-      peers_, [this](const auto& peer) { return peer.second.OwesCommit(log_.commit()); });
-}
-
 void Core::TellCommit() {
   for (auto& [peer, progress] : peers_) TellCommitTo(peer, progress);
+}
+
+bool Core::WaitsForOwnDisk() const {
+  if (role_ != Role::kLeader) return role_ != Role::kFollower;
+  return HasQuorum(membership(), [this](NodeId voter) {
+    const auto peer = peers_.find(voter);
+    return voter == id() || (peer != peers_.end() && peer->second.match() > log_.commit());
+  });
 }
 
 void Core::TellCommitTo(NodeId to, Progress& progress) {

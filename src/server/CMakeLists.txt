@@ -17,7 +17,7 @@ raftkv_library(raftkv_server_decoders
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
-          replica/replica_members.cc replica/replica_reads.cc
+          replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
@@ -47,9 +47,9 @@ raftkv_library(raftkv_server
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/marker_file.cc process/systemd.cc process/stderr_relay.cc
     process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
-    snapshot/token_bucket.cc
+ snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
-    upkeep/layout_migration.cc upkeep/token_use_sync.cc
+ upkeep/layout_migration.cc upkeep/token_use_sync.cc
     upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

@@ -65,6 +65,9 @@ class ApplyLoop {
   // Returns AppliedRecord::time_ms of the state at applied(), or of a later state. Any thread.
   uint64_t time_ms() const { return time_ms_.load(); }
 
+  // Returns whether anything watches the changes that are applied. Any thread.
+  bool is_watched() const { return store_->is_observed(); }
+
   // Calls `done` on the apply thread once the versions made unreachable by compaction up to
   // `revision` are gone (etcd's physical compaction). `compacted` is false if the loop stops first.
   void WhenCompacted(int64_t revision, std::function<void(bool compacted)> done);

@@ -190,8 +190,7 @@ StatusOr<AppliedRecord> KvStore::DurableApplied() const {
 size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
                           const std::vector<bool>& awaited, std::vector<ApplyResult>* results) {
   StopCountingOnThisThread();
-  const ChangeObserver* const observer = observer_.load();
-  const bool observed = observer != nullptr && observer->WantsChanges();
+  const bool observed = is_observed();
   changes_.clear();
   BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, newest_.get(), current_, auth(),
                        &batch_, observed ? &changes_ : nullptr);

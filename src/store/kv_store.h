@@ -104,6 +104,11 @@ class KvStore {
   // Reports all changes to `observer` from now on. The observer must outlive the store's last
   // Apply.
   void SetObserver(ChangeObserver* observer) { observer_ = observer; }
+  // Returns whether there is an observer that wants changes now.
+  bool is_observed() const {
+    const ChangeObserver* const observer = observer_.load();
+    return observer != nullptr && observer->WantsChanges();
+  }
 
   // Holds past changes, or says that some of them are gone.
   struct History {

@@ -402,18 +402,19 @@ TEST_F(CoreTest, NewsOfACommitCanWaitForTheNextAppend) {
   Step(2, 1, AppendResponse{.match = Index(1)});
   EXPECT_EQ(core().commit(), Index(1));
   EXPECT_THAT(Sent(), IsEmpty());
-  EXPECT_TRUE(core().OwesCommit());
   // 3 has not answered yet: it is sent nothing that would have to be sent again.
   const std::vector<Payload> one{Bytes(1)};
   ASSERT_TRUE(core().Propose(one).ok());
   EXPECT_THAT(Sent(), ElementsAre(HasSubstr("1->2 t1 Append prev=(1,1) commit=1")));
-  EXPECT_FALSE(core().OwesCommit());
+  core().TellCommit();
+  EXPECT_THAT(Sent(), IsEmpty());
 
   Step(2, 1, AppendResponse{.match = Index(2)});
   EXPECT_THAT(Sent(), IsEmpty());
   core().TellCommit();
   EXPECT_THAT(Sent(), ElementsAre(HasSubstr("1->2 t1 Append prev=(2,1) commit=2")));
-  EXPECT_FALSE(core().OwesCommit());
+  core().TellCommit();
+  EXPECT_THAT(Sent(), IsEmpty());
 }
 
 TEST_F(CoreTest, AReaderElsewhereIsToldOfTheCommitThatItWaitsFor) {

@@ -86,8 +86,8 @@ bool RaftLoop::Post(Mail&& mail) {
 
 // The flag is read after the push, and TakeTurn looks into the mailbox after it has set the flag.
 // So one of the two sees the other.
-void RaftLoop::PostCompletion(Mail&& mail) {
-  if (!mailbox_.TryPush(std::move(mail)) || !awaits_completions_) return;
+void RaftLoop::PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited) {
+  if (!mailbox_.TryPush(std::move(mail)) || !is_awaited) return;
   if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
 }
 
@@ -176,9 +176,9 @@ void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
   Post(PeerInput{from, std::move(batch)});
 }
 
-void RaftLoop::OnAppended(raft::AppendSeq seq) { PostCompletion(Appended{seq}); }
+void RaftLoop::OnAppended(raft::AppendSeq seq) { PostCompletion(Appended{seq}, awaits_appended_); }
 
-void RaftLoop::OnApplied(Index index) { PostCompletion(Applied{index}); }
+void RaftLoop::OnApplied(Index index) { PostCompletion(Applied{index}, awaits_applied_); }
 
 RaftStatus RaftLoop::status() const {
   std::lock_guard lock(status_mutex_);
@@ -197,7 +197,8 @@ RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
     for (Mail& item : mail_) Handle(std::move(item));
     mail_.clear();
     replica_.Work(now, WallClockMs());
-    awaits_completions_ = replica_.AwaitsCompletions();
+    awaits_appended_ = replica_.AwaitsAppended();
+    awaits_applied_ = replica_.AwaitsApplied();
     PublishStatus();
   }
   // What the turn itself has put there woke nobody.
@@ -233,10 +234,8 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
   for (auto& frame : *input.batch.mutable_frames()) {
     if (frame.has_forward()) {
       auto& payloads = *frame.mutable_forward()->mutable_payloads();
-      replica_.OnForward(
-          input.from,
-          {std::make_move_iterator(payloads.begin()), std::make_move_iterator(payloads.end())},
-          Clock::now(), WallClockMs());
+      replica_.OnForward(input.from, {std::make_move_iterator(payloads.begin()),
+                                      std::make_move_iterator(payloads.end())});
       continue;
     }
     if (frame.has_forward_refused()) {

@@ -177,7 +177,7 @@ class RaftLoop final : private ReplicaIo {
   // stopped. Thread-safe.
   bool Post(Mail&& mail);
   // Queues an Appended or Applied, and wakes the loop only if it waits for one.
-  void PostCompletion(Mail&& mail);
+  void PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited);
   // Counts a new request, or returns false if too many are in progress. Each admitted request must
   // end with Depart.
   bool Admit(size_t bytes, bool internal);
@@ -201,6 +201,7 @@ class RaftLoop final : private ReplicaIo {
   void Install(const raft::SnapshotMeta& snapshot) override;
   Index applied() const override { return apply_loop_->applied(); }
   uint64_t applied_time_ms() const override { return apply_loop_->time_ms(); }
+  bool is_watched() const override { return apply_loop_->is_watched(); }
   void OnRoleChange(const raft::RoleChange& change) override;
   void OnMembershipChange(const Membership& membership) override;
   void OnMembershipCommitted(const Membership& membership) override;
@@ -218,7 +219,9 @@ class RaftLoop final : private ReplicaIo {
   Mailbox<Mail> mailbox_;
   std::atomic<uint64_t> term_{0};
   std::atomic<bool> has_leader_{false};
-  std::atomic<bool> awaits_completions_{true};  // Replica::AwaitsCompletions after the last turn
+  // Replica::AwaitsAppended and AwaitsApplied after the last turn.
+  std::atomic<bool> awaits_appended_{true};
+  std::atomic<bool> awaits_applied_{true};
   std::atomic<uint64_t> bytes_applied_{0};
   std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<size_t> inflight_{0};

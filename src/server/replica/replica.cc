@@ -7,6 +7,7 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/mutation.h"
+#include "server/replica/batch_limits.h"
 #include "store/records/command.h"
 #include "store/validate.h"
 
@@ -20,7 +21,12 @@ constexpr size_t kProposeBytesMax = 1u << 20;
 }  // namespace
 
 Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core, ReplicaIo* io)
-    : options_(options), core_(std::move(core)), io_(io), member_changes_(core_.get()) {}
+    : options_(options),
+      core_(std::move(core)),
+      io_(io),
+      rounds_(options.round_spacing_max),
+      pacer_(core_->id(), options.batch_delay),
+      member_changes_(core_.get()) {}
 
 void Replica::Start(Time now) {
   next_tick_ = now + options_.tick;
@@ -30,7 +36,13 @@ void Replica::Start(Time now) {
   if (core_->membership().voters.size() == 1 && core_->membership().IsVoter(core_->id())) {
     core_->Campaign();
   }
-  CarryOutAll();
+  CarryOutAll(now);
+  ApplyNow();
+}
+
+void Replica::Step(raft::Message message) {
+  pacer_.OnReceived(message);
+  core_->Step(std::move(message));
 }
 
 void Replica::OnApplied(Index index, Time now) {
@@ -43,18 +55,28 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   CatchUpTicks(now);
   DispatchWrites(now, wall_ms);
   DispatchReads();
-  CarryOutAll();
+  CarryOutAll(now);
   member_changes_.OnTurn();
   NoticeCommittedMembership();
-  TellCommitIfDue(now);
-  CarryOutAll();
+  core_->TellCommit();
+  CarryOutAll(now);
+  SendIfDue(now);
+  ApplyIfDue(now);
   AnswerReads();
 }
 
-bool Replica::AwaitsCompletions() const {
-  return core_->role() != raft::Role::kFollower || core_->log().applying() < core_->commit() ||
-         core_->log().Installing() || !confirmed_reads_.empty() || !member_changes_.idle();
+Replica::Time Replica::NextDeadline() const {
+  return std::min({next_tick_, round_due_, pacer_.NextDeadline(), apply_due_});
 }
+
+bool Replica::AwaitsAnyCompletion() const {
+  return core_->log().applying() < core_->commit() || core_->log().Installing() ||
+         !confirmed_reads_.empty() || !member_changes_.idle();
+}
+
+bool Replica::AwaitsAppended() const { return AwaitsAnyCompletion() || core_->WaitsForOwnDisk(); }
+
+bool Replica::AwaitsApplied() const { return AwaitsAnyCompletion() || !cluster_clock_.known(); }
 
 void Replica::CatchUpTicks(Time now) {
   if (now < next_tick_) return;
@@ -67,21 +89,6 @@ void Replica::CatchUpTicks(Time now) {
   ExpireRequests(now);
   member_changes_.OnTick(now);
   NoticeRemoval();
-}
-
-// Followers mostly hear of a commit with the next append; a message of its own for each would
-// double what is sent. But a write that came from a follower is answered there, once it is applied
-// there.
-void Replica::TellCommitIfDue(Time now) {
-  if (!core_->OwesCommit()) {
-    commit_news_due_.reset();
-    return;
-  }
-  if (!commit_news_due_) commit_news_due_ = now + options_.commit_news_delay;
-  if (forwarded_last_.none() && now < *commit_news_due_) return;
-  if (forwarded_last_ <= core_->commit()) forwarded_last_ = Index();
-  core_->TellCommit();
-  commit_news_due_.reset();
 }
 
 // --- Writes -----------------------------------------------------------------------------------
@@ -119,15 +126,43 @@ void Replica::RefuseOfOtherTerms() {
 
 void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
   RefuseOfOtherTerms();
-  if (waiting_writes_.empty()) return;
-  if (core_->role() == raft::Role::kLeader) {
-    const std::optional<uint64_t> time_ms = Stamp(now, wall_ms);
-    if (time_ms) ProposeWrites(*time_ms);
-  } else if (!core_->leader().none()) {
+  if (WaitsForRound(now) || (waiting_writes_.empty() && forwarded_here_.empty())) return;
+  const bool leads = core_->role() == raft::Role::kLeader;
+  const std::optional<uint64_t> time_ms = leads ? Stamp(now, wall_ms) : std::nullopt;
+  const Index before = core_->last_index();
+  for (ForwardedHere& forwarded : forwarded_here_) ProposeForwarded(std::move(forwarded), time_ms);
+  forwarded_here_.clear();
+  if (time_ms) {
+    ProposeWrites(*time_ms);
+    const Index last = core_->last_index();
+    if (last > before) rounds_.OnRound(last - before, last, now);
+  } else if (!leads && !core_->leader().none()) {
     ForwardWrites(core_->leader());
   }
   // Without a leader nothing was promised and nothing sent: the write waits for one.
   MoveAll(&waiting_writes_, &parked_writes_);
+}
+
+// A sole voter's rounds are cheap, and its log writer gathers what arrives during a sync.
+bool Replica::WaitsForRound(Time now) {
+  round_due_ = Time::max();
+  if (core_->role() != raft::Role::kLeader || core_->membership().voters.size() < 2) return false;
+  size_t waiting = waiting_writes_.size();
+  for (const ForwardedHere& forwarded : forwarded_here_) waiting += forwarded.commands.size();
+  rounds_.OnCommit(core_->commit(), waiting, now);
+  const Time due = rounds_.NextRound(waiting);
+  if (waiting == 0 || now >= due) return false;
+  SmallBatch batch;
+  for (const ReplicaWrite& write : waiting_writes_) {
+    if (!batch.Add(write.command)) return false;
+  }
+  for (const ForwardedHere& forwarded : forwarded_here_) {
+    for (const std::string& command : forwarded.commands) {
+      if (!batch.Add(command)) return false;
+    }
+  }
+  round_due_ = due;
+  return true;
 }
 
 void Replica::ProposeWrites(uint64_t time_ms) {
@@ -189,14 +224,13 @@ void Replica::ForwardWrites(NodeId leader) {
   }
 }
 
-// They are proposed at once, not parked: the follower holds the deadline, and a refusal lets it
-// look for the leader again.
-void Replica::OnForward(NodeId from, std::vector<std::string> commands, Time now,
-                        uint64_t wall_ms) {
+// They are never parked: the follower holds the deadline, and a refusal lets it look for the leader
+// again.
+void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms) {
+  auto& [from, commands] = forwarded;
   std::vector<Payload> payloads;
   std::vector<uint64_t> ids;
   std::vector<uint64_t> invalid;
-  const std::optional<uint64_t> time_ms = Stamp(now, wall_ms);
   for (std::string& command : commands) {
     const uint64_t id = store::CommandRequestId(command);
     // One that can't be applied would stop every replica; none may enter the log.
@@ -222,7 +256,7 @@ void Replica::OnForward(NodeId from, std::vector<std::string> commands, Time now
                        overloaded ? ForwardRefusal::kOverloaded : ForwardRefusal::kNotLeader);
     return;
   }
-  forwarded_last_ = first->index + (payloads.size() - 1);
+  pacer_.OnForwarded(from, first->index + (payloads.size() - 1));
   proposals_ += payloads.size();
 }
 
@@ -287,11 +321,11 @@ void Replica::FailDropped(const std::vector<LogPosition>& dropped) {
 
 // --- What the core wants done -----------------------------------------------------------------
 
-void Replica::CarryOutAll() {
-  while (core_->HasOutput()) CarryOut(core_->TakeOutput());
+void Replica::CarryOutAll(Time now) {
+  while (core_->HasOutput()) CarryOut(core_->TakeOutput(), now);
 }
 
-void Replica::CarryOut(raft::Output output) {
+void Replica::CarryOut(raft::Output output, Time now) {
   io_->OnOutput(output);
   if (output.contradiction) {
     LogError(
@@ -304,25 +338,39 @@ void Replica::CarryOut(raft::Output output) {
   }
   if (output.role) CarryOutRole(*output.role);
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
-  if (!output.send.empty()) io_->Send(output.send);
+  for (raft::Message& message : output.send) pacer_.Add(std::move(message), now);
+  SendIfDue(now);
   if (output.append) {
+    for (const raft::Message& message : output.append->after_sync) pacer_.OnPromised(message);
     if (output.append->cut) ++log_cuts_;
     io_->Append(*std::move(output.append));
   }
   if (output.membership) CarryOutMembership(*output.membership);
   if (!output.dropped.empty()) FailDropped(output.dropped);
   if (output.install) CarryOutInstall(*output.install);
-  if (output.apply) CarryOutApply(*std::move(output.apply));
+  if (output.apply) CarryOutApply(*std::move(output.apply), now);
   CarryOutReads(output);
   for (const NodeId to : output.snapshots_wanted) {
     io_->SendSnapshot(to, core_->term(), core_->first_index());
   }
 }
 
-void Replica::CarryOutApply(raft::ApplyTask task) {
-  store::ApplyBatch batch;
-  for (size_t i = 0; i < task.entries.size(); ++i) {
-    const Entry& entry = task.entries[i];
+void Replica::SendIfDue(Time now) {
+  const std::vector<raft::Message> due = pacer_.Take(core_->membership(), core_->commit(), now);
+  if (!due.empty()) io_->Send(due);
+}
+
+void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
+  store::ApplyBatch& batch = to_apply_;
+  const size_t first = batch.entries.size();
+  if (first == 0) {
+    batch.entries = std::move(task.entries);
+    apply_due_ = now + options_.batch_delay;
+  } else {
+    MoveAll(&task.entries, &batch.entries);
+  }
+  for (size_t i = first; i < batch.entries.size(); ++i) {
+    const Entry& entry = batch.entries[i];
     while (!proposed_.empty() && proposed_.front().position.index < entry.index) {
       // Answered before, by timeout; an unanswered one would have been applied or dropped.
       RAFTKV_CHECK(!proposed_.front().done, "a waiting write was passed over");
@@ -336,8 +384,21 @@ void Replica::CarryOutApply(raft::ApplyTask task) {
       if (!node.empty()) batch.waiters.emplace_back(i, std::move(node.mapped().done));
     }
   }
-  batch.entries = std::move(task.entries);
-  io_->Apply(std::move(batch));
+  ApplyIfDue(now);
+}
+
+// Waking the apply thread costs more than applying a put, so entries wait while no client does.
+void Replica::ApplyIfDue(Time now) {
+  if (to_apply_.entries.empty()) return;
+  if (now >= apply_due_ || !to_apply_.waiters.empty() || !confirmed_reads_.empty() ||
+      io_->is_watched() || !IsSmallBatch(to_apply_.entries)) {
+    ApplyNow();
+  }
+}
+
+void Replica::ApplyNow() {
+  apply_due_ = Time::max();
+  if (!to_apply_.entries.empty()) io_->Apply(std::exchange(to_apply_, {}));
 }
 
 // --- Standing and end -------------------------------------------------------------------------
@@ -368,6 +429,7 @@ ReplicaStatus Replica::status() const {
 }
 
 void Replica::FailEverything() {
+  ApplyNow();  // so that a clean stop leaves nothing to replay
   MoveAll(&parked_writes_, &waiting_writes_);
   for (ReplicaWrite& write : waiting_writes_) FailWrite(write.done, ErrStopped());
   for (Proposed& proposed : proposed_) FailWrite(proposed.done, OutcomeUnknown(ErrStopped()));

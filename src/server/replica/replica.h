@@ -21,6 +21,8 @@
 #include "raft/core.h"
 #include "server/replica/member_changes.h"
 #include "server/replica/replica_io.h"
+#include "server/replica/round_pacer.h"
+#include "server/replica/send_pacer.h"
 #include "store/apply_loop.h"
 #include "store/tables/cluster_clock.h"
 
@@ -28,8 +30,11 @@ namespace raftkv::server {
 
 struct ReplicaOptions {
   std::chrono::milliseconds tick{100};
-  // The longest time until followers learn of a commit when no new entries are sent to them.
-  std::chrono::milliseconds commit_news_delay{2};
+  // How long work that no client waits for is put off, so that more of it can be done at once:
+  // messages (send_pacer.h), and applying entries.
+  std::chrono::milliseconds batch_delay{2};
+  // The longest time between two rounds of replication while writes wait (round_pacer.h).
+  std::chrono::milliseconds round_spacing_max{3};
 };
 
 // Holds a replica's current state, and counters since its start.
@@ -104,10 +109,11 @@ class Replica {
   void CutLog(Index index) { core_->CutLog(index); }
 
   // --- The other members. ---
-  void Step(raft::Message message) { core_->Step(std::move(message)); }
-  // Proposes writes that the node `from` forwarded for its clients. `now` and `wall_ms` are as for
-  // Work.
-  void OnForward(NodeId from, std::vector<std::string> commands, Time now, uint64_t wall_ms);
+  void Step(raft::Message message);
+  // Takes writes that the node `from` forwarded for its clients.
+  void OnForward(NodeId from, std::vector<std::string> commands) {
+    forwarded_here_.push_back({from, std::move(commands)});
+  }
   void OnForwardRefused(const std::vector<uint64_t>& request_ids, ForwardRefusal reason);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. Returns
   // whether the core accepts the snapshot. If not, the data may be deleted.
@@ -123,12 +129,13 @@ class Replica {
   // clock in milliseconds since 1970; it may jump.
   void Work(Time now, uint64_t wall_ms);
   // Returns the time at which Work must be called at the latest.
-  Time NextDeadline() const { return std::min(next_tick_, commit_news_due_.value_or(next_tick_)); }
+  Time NextDeadline() const;
 
-  // Returns whether anything waits for OnAppended or OnApplied. If not, those calls may be put off
-  // until the next input. This is the usual case on a follower, whose log writer acknowledges by
-  // itself.
-  bool AwaitsCompletions() const;
+  // Return whether anything waits for OnAppended, or for OnApplied. If not, that call may be put off
+  // until the next input. A follower's log writer acknowledges by itself, a leader's commit mostly
+  // waits for a follower, and the apply thread answers clients by itself.
+  bool AwaitsAppended() const;
+  bool AwaitsApplied() const;
 
   // Fails all waiting requests because the process is stopping: with ErrStopped, or with
   // kOutcomeUnknown for writes that may be in a log.
@@ -153,6 +160,12 @@ class Replica {
     std::string command;  // kept until the outcome is known, to retry after a refusal
   };
 
+  // Holds writes that a follower has forwarded to this node, until they are proposed.
+  struct ForwardedHere {
+    NodeId from;
+    std::vector<std::string> commands;
+  };
+
   template <typename Queue>
   static void MoveAll(Queue* from, Queue* to) {
     to->insert(to->end(), std::make_move_iterator(from->begin()),
@@ -161,15 +174,20 @@ class Replica {
   }
 
   // In replica.cc: writes, and the order in which everything is done.
-  void CarryOutAll();
-  void CarryOut(raft::Output output);
-  void CarryOutApply(raft::ApplyTask task);
+  void CarryOutAll(Time now);
+  void CarryOut(raft::Output output, Time now);
+  void SendIfDue(Time now);
+  void CarryOutApply(raft::ApplyTask task, Time now);
+  void ApplyIfDue(Time now);
+  void ApplyNow();
+  bool AwaitsAnyCompletion() const;
   void CatchUpTicks(Time now);
-  void TellCommitIfDue(Time now);
   void Unpark();
   std::optional<uint64_t> Stamp(Time now, uint64_t wall_ms);
   void DispatchWrites(Time now, uint64_t wall_ms);
   void RefuseOfOtherTerms();
+  bool WaitsForRound(Time now);
+  void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms);
   void ProposeWrites(uint64_t time_ms);
   void ForwardWrites(NodeId leader);
   void ExpireRequests(Time now);
@@ -194,15 +212,19 @@ class Replica {
   ReplicaIo* const io_;
 
   Time next_tick_;
-  // When to tell followers of the last commit, unless new entries tell them before.
-  std::optional<Time> commit_news_due_;
-  Index forwarded_last_;  // last entry proposed for other nodes' clients; none once committed
+  RoundPacer rounds_;
+  Time round_due_ = Time::max();  // while writes wait for the next round
+  SendPacer pacer_;
+  // Committed entries that wait for more to join them, and until when.
+  store::ApplyBatch to_apply_;
+  Time apply_due_ = Time::max();
   NodeId leader_;
   store::ClusterClock cluster_clock_;
   // Writes that were not proposed yet. The next call of Work tries the waiting ones. The parked
   // ones wait for the next tick or a new leader.
   std::deque<ReplicaWrite> waiting_writes_;
   std::deque<ReplicaWrite> parked_writes_;
+  std::vector<ForwardedHere> forwarded_here_;
   std::deque<Proposed> proposed_;
   std::map<uint64_t, Forwarded> forwarded_;
   std::vector<ReplicaRead> waiting_reads_;

@@ -48,6 +48,8 @@ class ReplicaIo {
   virtual uint64_t applied_time_ms() const = 0;
   // Returns the feature level that all members have (store/records/command.h).
   virtual uint32_t feature_level() const = 0;
+  // Returns whether a client of this member watches any key.
+  virtual bool is_watched() const = 0;
 
   // --- Events. ---
   // Reports that the role, the term or the known leader has changed.

@@ -19,6 +19,8 @@ void Replica::CarryOutRole(const raft::RoleChange& change) {
           change.leader.value());
   if (change.leader != leader_ && !change.leader.none()) ++leader_changes_;
   leader_ = change.leader;
+  rounds_ = RoundPacer(options_.round_spacing_max);
+  pacer_.OnRoleChange();
   std::erase_if(transfers_, [&](const LeadershipTransfer& transfer) {
     const bool moved = !change.leader.none() && change.leader != core_->id() &&
                        (transfer.target.none() || change.leader == transfer.target);
@@ -66,6 +68,7 @@ void Replica::CarryOutInstall(const raft::SnapshotMeta& snapshot) {
   std::erase_if(proposed_, [](const Proposed& proposed) { return !proposed.done; });
   for (auto& [id, forwarded] : forwarded_) FailWrite(forwarded.done, unknown);
   forwarded_.clear();
+  ApplyNow();
   io_->Install(snapshot);
 }
 

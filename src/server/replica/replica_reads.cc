@@ -18,8 +18,8 @@ void Replica::DispatchReads() {
   }
 }
 
-// Here and not by the state machine, which would be held up. Each batch that was applied is
-// followed by a call of Work.
+// Here and not by the state machine, which would be held up. While a read waits, each batch
+// that was applied is followed by a call of Work.
 void Replica::AnswerReads() {
   const Index applied = Mutated(Mutation::kReadBeforeApply) ? Index(UINT64_MAX) : io_->applied();
   while (!confirmed_reads_.empty() && confirmed_reads_.begin()->first <= applied) {

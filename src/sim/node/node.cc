@@ -252,7 +252,7 @@ void SimNode::Receive(Packet packet) {
   if (auto* message = std::get_if<raft::Message>(&packet.body)) {
     replica.Step(std::move(*message));
   } else if (auto* writes = std::get_if<ForwardedWrites>(&packet.body)) {
-    replica.OnForward(packet.from, std::move(writes->commands), SteadyNow(), clock_.micros / 1000);
+    replica.OnForward(packet.from, std::move(writes->commands));
   } else if (auto* refused = std::get_if<RefusedWrites>(&packet.body)) {
     replica.OnForwardRefused(refused->request_ids, refused->reason);
   } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {

@@ -262,6 +262,7 @@ class SimNode : private server::ReplicaIo {
   }
   Index applied() const override { return store().applied().position.index; }
   uint32_t feature_level() const override { return store::kFeatureLevel; }
+  bool is_watched() const override { return store().is_observed(); }
   uint64_t applied_time_ms() const override { return store().applied().time_ms; }
   void OnRoleChange(const raft::RoleChange& change) override {
     process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
