@@ -92,6 +92,9 @@ rocksdb::Iterator* MvccView::PointIterator() {
     rocksdb::ReadOptions options = in_memory_ ? InMemoryPointOptions() : PointOptions();
     if (!in_memory_) options.max_skippable_internal_keys = kRemovedRunMax;
     if (snapshot_) options.snapshot = snapshot_->snapshot();
+    // A write looks for the version that it replaces, which nobody will want again. The index on the
+    // way there is worth caching only if many writes must look.
+    if (newest_ != nullptr && newest_->mostly_finds()) options.fill_cache = false;
     point_ = OpenIterator(db_, kv_.get(), options);
   }
   return point_.get();

@@ -23,10 +23,12 @@ NewestVersions::Slot* NewestVersions::SetOf(std::string_view key) const {
 }
 
 bool NewestVersions::Find(std::string_view key, KeyVersion* version) const {
+  constexpr uint32_t kCallsAveraged = 1024;
   const Slot* set = SetOf(key);
-  if (set == nullptr) return false;
-  const Slot* slot = std::find_if(set, set + kWays, [key](const Slot& s) { return s.Holds(key); });
-  if (slot == set + kWays) return false;
+  const Slot* end = set == nullptr ? set : set + kWays;
+  const Slot* slot = std::find_if(set, end, [key](const Slot& s) { return s.Holds(key); });
+  misses_ = misses_ - misses_ / kCallsAveraged + (slot == end ? kMissesMax / kCallsAveraged : 0);
+  if (slot == end) return false;
   version->key = key;
   version->mod = {slot->mod, slot->sub};
   version->tombstone = slot->tombstone;

@@ -32,6 +32,8 @@ class NewestVersions {
   // Returns whether `key` is in the table, and if so sets all of `version` except its value. The
   // version may be a tombstone. `version->key` is the `key` passed in.
   bool Find(std::string_view key, KeyVersion* version) const;
+  // Returns whether most recent calls of Find have found their key.
+  bool mostly_finds() const { return misses_ < kMissesMax / 4; }
   // Finds the revision of the version stored last for `key`, which may be ahead of what is
   // published. Also returns false if that version is being stored right now. Any thread.
   bool FindRevision(std::string_view key, Revision* mod, bool* tombstone) const;
@@ -57,6 +59,7 @@ class NewestVersions {
   static_assert(sizeof(Slot) == 128, "two cache lines");
   static constexpr size_t kSlotWords = sizeof(Slot) / sizeof(uint64_t);
   static constexpr size_t kWays = 2;
+  static constexpr uint32_t kMissesMax = 1 << 20;
 
   struct Free {
     void operator()(Slot* slots) const { std::free(slots); }
@@ -70,6 +73,7 @@ class NewestVersions {
 
   size_t sets_;  // a power of two, or 0
   std::unique_ptr<Slot[], Free> slots_;
+  mutable uint32_t misses_ = kMissesMax;  // a moving average; kMissesMax if Find always fails
 };
 
 }  // namespace raftkv::store
