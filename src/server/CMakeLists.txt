@@ -47,9 +47,9 @@ raftkv_library(raftkv_server
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/marker_file.cc process/systemd.cc process/stderr_relay.cc
     process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
- snapshot/token_bucket.cc
+    snapshot/backup_transfers.cc snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
- upkeep/layout_migration.cc upkeep/token_use_sync.cc
+    upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
     upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

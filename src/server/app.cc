@@ -104,11 +104,10 @@ MaintenanceWork App::MakeMaintenanceWork() {
   work.defragment = [this](const std::function<bool()>& give_up) {
     return housekeeping_->defragmenter().Run(give_up);
   };
-  work.backup = [this](BackupScope scope, const WriteBackupPiece& write) {
+  work.backup = [this](const BackupRequest& request, const WriteBackupPiece& write) {
     if (stopping_) return ErrStopped();
-    return WriteBackup(member_->engine(), options_.data_dir, scope, [&](std::string_view piece) {
-      return stopping_ ? ErrStopped() : write(piece);
-    });
+    return housekeeping_->backups().Send(
+        request, [&](std::string_view piece) { return stopping_ ? ErrStopped() : write(piece); });
   };
   work.room_bytes = [this] { return housekeeping_->space().room_bytes(); };
   return work;

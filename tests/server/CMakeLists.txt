@@ -5,7 +5,7 @@ raftkv_test(server_test
           lease_keeper_test.cc lease_relay_test.cc
           snapshot_transfer_test.cc http_request_test.cc http_server_test.cc site_guard_test.cc
           client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc memory_limit_test.cc
-          merge_guard_test.cc replica/round_pacer_test.cc
+          merge_guard_test.cc replica/catch_up_hold_test.cc replica/round_pacer_test.cc
           replica/send_pacer_test.cc
   DEPENDS raftkv_server raftkv_grpc wal_testing)
 raftkv_test(server_auth_test

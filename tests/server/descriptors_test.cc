@@ -17,7 +17,15 @@ TEST(DescriptorsTest, MostOfALargeLimitIsForClients) {
   EXPECT_GT(ShareDescriptors(20'000).clients_end, 18'000);
   const DescriptorShares unlimited = ShareDescriptors(RLIM_INFINITY);
   EXPECT_GT(unlimited.clients_end, 1'000'000'000);
-  EXPECT_EQ(unlimited.tables_max, 1024);
+  EXPECT_EQ(unlimited.tables_max, 4096);
+}
+
+TEST(DescriptorsTest, BackupsAndSnapshotsHaveRoomForTheirTables) {
+  for (const int limit : {1024, 20'000, 65'536, 262'144}) {
+    const DescriptorShares shares = ShareDescriptors(limit);
+    EXPECT_GT(limit - shares.peers_end,
+              shares.tables_max + 3 * CheckpointTablesMax(shares.tables_max));
+  }
 }
 
 TEST(DescriptorsTest, ConnectionsPastTheirShareAreRefusedAndCounted) {

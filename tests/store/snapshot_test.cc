@@ -205,6 +205,36 @@ TEST_F(SnapshotFile, TellsWhatItHolds) {
   EXPECT_EQ(info->header.applied, AsInASnapshot(node.store().applied()));
 }
 
+TEST_F(SnapshotFile, ATransferGoesOnWhereverItBroke) {
+  TestNode node;
+  for (const char* key : {"a", "b", "c"}) node.Put(key, std::string(700'000, *key));
+  Write(&node);
+  // Inside the chunks, at the trailer, and in the zeros and the digest.
+  for (const size_t missing : {2'000'000, 900'000, 600, 520, 100, 33, 1}) {
+    const std::string checkpoint = dir_.path() + "/" + std::to_string(missing);
+    const auto source = SnapshotSource::Open(CheckpointOf(&node, checkpoint), {}, kId).value();
+    SnapshotFileWriter writer(source.get());
+    std::string sent;
+    // The writer gets further than the reader, as with a network between them.
+    (void)writer.WriteFrom(0, [&](std::string_view piece) {
+      sent += piece;
+      return sent.size() < bytes_.size() - missing / 4 ? Status::Ok() : ErrReadCancelled();
+    });
+    std::string received = sent.substr(0, bytes_.size() - missing);
+    SnapshotFileReader reader("file", nullptr);
+    ASSERT_TRUE(reader.Add(received).ok());
+    EXPECT_FALSE(reader.Finish().ok());
+    received.resize(reader.DropPartialChunk());
+    const Status rest = writer.WriteFrom(reader.check().next_chunk(), [&](std::string_view piece) {
+      received += piece;
+      return reader.Add(piece);
+    });
+    ASSERT_TRUE(rest.ok()) << missing << ": " << rest.ToString();
+    EXPECT_TRUE(reader.Finish().ok()) << missing;
+    EXPECT_TRUE(received == bytes_) << missing;
+  }
+}
+
 TEST_F(SnapshotFile, AnyFlippedByteAndAnyCutIsFound) {
   TestNode node;
   node.Put("a", "1");

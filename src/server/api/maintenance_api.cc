@@ -13,7 +13,6 @@ namespace {
 
 // Backups and defragmentations take as long as a client or a disk likes, so most of the
 // administrative threads are kept for other calls.
-constexpr int kBackupsMax = 2;
 constexpr int kDefragmentationsMax = 2;
 constexpr int kHashesMax = 64;
 // How long a backup waits for a majority: long enough for an election that is under way.
@@ -180,14 +179,16 @@ void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestCo
          });
 }
 
-void MaintenanceApi::Snapshot(WriteSnapshotResponse write,
+void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request,
+                              WriteSnapshotResponse write,
                               std::function<void(raftkv::Status)> done) {
   if (!backups_.Enter()) {
     done(TooMany("backups"));
     return;
   }
-  const auto send = [this, write = std::move(write), done = std::move(done)](bool is_confirmed) {
-    raftkv::Status status = parts_.store->NoteDamage(SendBackup(is_confirmed, write));
+  const auto send = [this, request, write = std::move(write),
+                     done = std::move(done)](bool is_confirmed) {
+    raftkv::Status status = parts_.store->NoteDamage(SendBackup(request, is_confirmed, write));
     backups_.Leave();
     if (!status.ok()) LogWarning("a backup was not finished: {}", status.message());
     done(std::move(status));
@@ -199,7 +200,8 @@ void MaintenanceApi::Snapshot(WriteSnapshotResponse write,
       kBackupElectionTimeouts * ready_timeout_, /*internal=*/true);
 }
 
-raftkv::Status MaintenanceApi::SendBackup(bool is_confirmed,
+raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& request,
+                                          bool is_confirmed,
                                           const WriteSnapshotResponse& write) const {
   if (!is_confirmed && parts_.raft_loop->status().lost_acknowledged) {
     return {Code::kFailedPrecondition,
@@ -208,6 +210,7 @@ raftkv::Status MaintenanceApi::SendBackup(bool is_confirmed,
   }
   etcdserverpb::SnapshotResponse response;
   response.set_version(StorageVersion());
+  response.set_resumable(request.resumable());
   if (!parts_.alarms->CheckRead().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");
   } else if (!is_confirmed) {
@@ -215,14 +218,16 @@ raftkv::Status MaintenanceApi::SendBackup(bool is_confirmed,
         "no majority confirmed that this member is up to date. The backup has every write in its "
         "log, also any that was never acknowledged; other members may have newer ones");
   }
-  const BackupScope scope = is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog;
-  return work_.backup(scope, [&](std::string_view piece) -> raftkv::Status {
+  const BackupRequest backup{is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog,
+                             request.resumable(), request.resume_id(), request.resume_chunk()};
+  return work_.backup(backup, [&](std::string_view piece) -> raftkv::Status {
     // gRPC's and its clients' messages are limited to 4 MiB.
-    constexpr size_t kPieceMax = 64 << 10;
+    constexpr size_t kPieceMax = 256 << 10;
     for (size_t at = 0; at < piece.size(); at += kPieceMax) {
       response.set_blob(std::string(piece.substr(at, kPieceMax)));
       if (!write(response)) return {Code::kCancelled, "the client has gone away"};
       response.clear_warning();
+      response.clear_resumable();
     }
     return raftkv::Status::Ok();
   });

@@ -10,7 +10,7 @@
 #include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
-#include "server/snapshot/backup.h"
+#include "server/snapshot/backup_transfers.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "store/records/session_limits.h"
@@ -22,7 +22,7 @@ struct MaintenanceWork {
   // Defragments the database (Defragmenter::Run).
   std::function<Status(const std::function<bool()>& give_up)> defragment;
   // Writes a backup to `write`, piece by piece, until that fails.
-  std::function<Status(BackupScope scope, const WriteBackupPiece& write)> backup;
+  std::function<Status(const BackupRequest& request, const WriteBackupPiece& write)> backup;
   // Returns how many more bytes may be stored before the NOSPACE alarm (SpaceWatch::room_bytes).
   std::function<uint64_t()> room_bytes;
 };
@@ -81,7 +81,8 @@ class MaintenanceApi {
   // The backup has every write that was acknowledged before the call. If no majority confirms
   // that, it has all that this member's log holds, and its first piece carries a warning.
   using WriteSnapshotResponse = std::function<bool(const etcdserverpb::SnapshotResponse&)>;
-  void Snapshot(WriteSnapshotResponse write, std::function<void(raftkv::Status)> done);
+  void Snapshot(const etcdserverpb::SnapshotRequest& request, WriteSnapshotResponse write,
+                std::function<void(raftkv::Status)> done);
 
   // Hashes the live keys as of `revision`; 0: the newest.
   void HashAt(int64_t revision, Done<store::KvStore::Hash> done);
@@ -110,7 +111,8 @@ class MaintenanceApi {
   etcdserverpb::StatusResponse NodeStatus() const;
 
  private:
-  raftkv::Status SendBackup(bool is_confirmed, const WriteSnapshotResponse& write) const;
+  raftkv::Status SendBackup(const etcdserverpb::SnapshotRequest& request, bool is_confirmed,
+                            const WriteSnapshotResponse& write) const;
 
   const Parts parts_;
   const MaintenanceWork work_;

@@ -257,6 +257,7 @@ void NodeApi::Snapshot(ServerCall* call) {
       return;
     }
     maintenance_.Snapshot(
+        *request,
         [=, this](const etcdserverpb::SnapshotResponse& piece) {
           return gate_.Decide(&call->context, *request).ok() && call->Write(piece);
         },

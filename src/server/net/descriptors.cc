@@ -10,21 +10,27 @@
 namespace raftkv::server {
 namespace {
 
-// Beside the tables that it keeps open the database needs some for its log and for what it writes;
-// two backups and a snapshot for another member open tables of their own (snapshot_store.cc). The
-// rest of the process, with its own files and its connections to other members, is in this too.
-constexpr int kOtherFiles = 384;
+// Beside the tables that it keeps open the database needs some for its log and for what it writes.
+// The rest of the process, with its own files and its connections to other members, is in this too.
+constexpr int kOtherFiles = 192;
+// Two backups and a snapshot for another member open tables of their own (snapshot_store.cc).
+constexpr int kCheckpoints = 3;
+constexpr int kUsualTablesMax = 1024;
 // From other members: a stream, a snapshot and a question each, and some that are new or going.
 constexpr int kPeerConnections = 64;
 
 }  // namespace
 
+int CheckpointTablesMax(int tables_max) { return tables_max > kUsualTablesMax ? tables_max : 64; }
+
 DescriptorShares ShareDescriptors(rlim_t limit) {
   const int all = static_cast<int>(std::min<rlim_t>(limit, INT_MAX));
   DescriptorShares shares;
-  // More open tables than this save little: the blocks that are read often are in the cache.
-  shares.tables_max = std::min(all / 8, 1024);
-  shares.peers_end = all - shares.tables_max - kOtherFiles;
+  // A read in key order takes large values from all blob files in turn, so it is much faster if they
+  // all stay open. There are about 25 for each GB.
+  shares.tables_max = std::max(std::min(all / 8, kUsualTablesMax), std::min(all / 32, 4096));
+  shares.peers_end =
+      all - shares.tables_max - kCheckpoints * CheckpointTablesMax(shares.tables_max) - kOtherFiles;
   shares.clients_end =
       shares.peers_end - kPeerConnections - kHttpConnectionsMax - kMonitorConnectionsMax;
   return shares;

@@ -32,6 +32,10 @@ struct DescriptorShares {
   int tables_max = 0;   // tables that the database keeps open
 };
 
+// Returns how many tables a backup or an outgoing snapshot may keep open, if the database keeps
+// `tables_max`.
+int CheckpointTablesMax(int tables_max);
+
 // Divides up `limit` descriptors, which must be at least kDescriptorsMin.
 DescriptorShares ShareDescriptors(rlim_t limit);
 

@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "server/metrics/part_metrics.h"
 #include "server/peer/peer_hash.h"
+#include "server/upkeep/catch_up_hold.h"
 #include "store/engine/merge_limiter.h"
 #include "wal/cut_entries.h"
 
@@ -44,6 +45,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       api_(api),
       peers_(peers),
       metrics_(metrics),
+      backups_(member->engine(), options.data_dir),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
       defragmenter_(member->engine(), member->state(),
@@ -93,9 +95,17 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time now) { defragmenter_.Step(now); });
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
+  periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
   }
+}
+
+// A backup keeps old files from being deleted, so none is kept while the disk is nearly full.
+void Housekeeping::RemoveBrokenBackups(PeriodicJobs::Clock::time_point now) {
+  const auto time = space_.level() == DiskSpace::kPlenty ? now - BackupTransfers::kKeepTime : now;
+  if (!backups_.HasBrokenBefore(time)) return;
+  member_->background().Post([this, time] { backups_.RemoveBrokenBefore(time); });
 }
 
 SpaceWatchHooks Housekeeping::HooksForSpace() {
@@ -200,7 +210,13 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
   hooks.cut = [this](Index index) { member_->raft_loop().CutLog(index); };
   hooks.deleted_to = [this] { return member_->log_writer().deleted_to(); };
   // A member that is getting a snapshot will need the entries that follow it.
-  hooks.hold_cut = [this] { return member_->snapshot_sender().sending(); };
+  hooks.hold_cut = [this, hold = CatchUpHold()]() mutable {
+    const bool is_sending = member_->snapshot_sender().sending();
+    const uint64_t delivered = member_->snapshot_sender().stats().completed;
+    const RaftStatus raft = member_->raft_loop().status();
+    const bool catches_up = hold.Step(delivered, raft.peers, raft.commit, Upkeep::Clock::now());
+    return is_sending || (catches_up && space_.level() == DiskSpace::kPlenty);
+  };
   hooks.space = [this] { return space_.level(); };
   hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
     return limiter.FitTo(space_.free_bytes());

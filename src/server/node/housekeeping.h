@@ -12,6 +12,7 @@
 #include "server/metrics/metrics.h"
 #include "server/net/dialer.h"
 #include "server/node/member.h"
+#include "server/snapshot/backup_transfers.h"
 #include "server/upkeep/auto_compactor.h"
 #include "server/upkeep/defragmenter.h"
 #include "server/upkeep/layout_migration.h"
@@ -43,6 +44,7 @@ class Housekeeping {
   // Runs on the apply thread after each batch.
   void OnApplied();
 
+  BackupTransfers& backups() { return backups_; }
   Defragmenter& defragmenter() { return defragmenter_; }
   const SpaceWatch& space() const { return space_; }
 
@@ -56,6 +58,7 @@ class Housekeeping {
   UpkeepHooks HooksForUpkeep();
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
+  void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
 
   const ServerOptions& options_;
   Member* const member_;
@@ -64,6 +67,7 @@ class Housekeeping {
   Metrics* const metrics_;
   std::atomic<bool> stopping_{false};
 
+  BackupTransfers backups_;
   SpaceWatch space_;
   Upkeep upkeep_;
   Defragmenter defragmenter_;

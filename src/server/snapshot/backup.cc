@@ -25,10 +25,10 @@ Status CheckMayApplyUnconfirmed(std::string_view payload) {
           "roles; ask another member, or stop this one and use 'raftkv-dump replay --to last'"};
 }
 
-// Checks the commands in the log of the checkpoint at `path` that it has not applied, and returns
-// their size in bytes.
-StatusOr<uint64_t> CheckUnappliedEntries(const std::string& path) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::OpenReadOnly(CheckpointOptions(path)));
+// Checks the commands in the log of a checkpoint that it has not applied, and returns their size in
+// bytes.
+StatusOr<uint64_t> CheckUnappliedEntries(const store::EngineOptions& checkpoint) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::OpenReadOnly(checkpoint));
   RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(engine.get()));
   const Index applied = state->applied().position.index;
   uint64_t bytes = 0;
@@ -54,9 +54,9 @@ Status CheckRoomToApply(store::Engine* engine, const std::string& path, uint64_t
               " MiB of free disk space to back up the end of its log; make room"};
 }
 
-// Applies all entries of the log in the database at `path`, and flushes the result.
-Status ApplyWholeLog(const std::string& path) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::Open(CheckpointOptions(path)));
+// Applies all entries of a database's log, and flushes the result.
+Status ApplyWholeLog(const store::EngineOptions& database) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::Open(database));
   RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(engine.get()));
   wal::LogStore log(engine.get());
   RAFTKV_ASSIGN_OR_RETURN(const wal::RecoveredLog found, log.Recover());
@@ -69,40 +69,50 @@ Status ApplyWholeLog(const std::string& path) {
   return engine->FlushAll();
 }
 
-Status WriteState(const std::string& path, uint64_t id, const WriteBackupPiece& write) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto source, OpenCheckpointSource(path, id));
-  return store::WriteSnapshotFile(source.get(), write);
+Status ReadAllData(const store::EngineOptions& checkpoint) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, OpenCheckpointSource(checkpoint, RandomId()));
+  return store::WriteSnapshotFile(source.get(), [](std::string_view) { return Status::Ok(); });
 }
 
-Status WriteWholeLog(store::Engine* engine, const std::string& path, uint64_t id,
-                     const WriteBackupPiece& write) {
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t entry_bytes, CheckUnappliedEntries(path));
-  if (entry_bytes == 0) return WriteState(path, id, write);
-  RAFTKV_RETURN_IF_ERROR(CheckRoomToApply(engine, path, entry_bytes));
+// Returns a database that has applied the whole log of `checkpoint`.
+StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
+                                            const store::EngineOptions& checkpoint) {
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t entry_bytes, CheckUnappliedEntries(checkpoint));
+  if (entry_bytes == 0) return checkpoint;
+  RAFTKV_RETURN_IF_ERROR(CheckRoomToApply(engine, checkpoint.path, entry_bytes));
   // Applying an entry to damaged data would end the process, so read all of the data first. A
   // member that has never applied anything has none.
-  Status intact = WriteState(path, id, [](std::string_view) { return Status::Ok(); });
+  Status intact = ReadAllData(checkpoint);
   if (!intact.ok() && intact.code() != Code::kFailedPrecondition) return intact;
   // The checkpoint shares WAL files with the running node, so it must never be opened to write.
-  const std::string copy = path + "/whole-log";
-  RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(path, copy));
+  store::EngineOptions copy = CheckpointOptions(*engine, checkpoint.path + "/whole-log");
+  RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(checkpoint.path, copy.path));
   RAFTKV_RETURN_IF_ERROR(ApplyWholeLog(copy));
-  return WriteState(copy, id, write);
+  return copy;
 }
 
 }  // namespace
 
-Status WriteBackup(store::Engine* engine, const std::string& data_dir, BackupScope scope,
-                   const WriteBackupPiece& write) {
+StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std::string& data_dir,
+                                               BackupScope scope) {
   const uint64_t id = RandomId();
-  const std::string path =
-      data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id);
-  RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(path));
-  Status status = scope == BackupScope::kApplied ? WriteState(path, id, write)
-                                                 : WriteWholeLog(engine, path, id, write);
-  const Status removed = store::RemoveTree(path);
+  std::unique_ptr<Backup> backup(
+      new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id)));
+  RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(backup->path_));
+  store::EngineOptions database = CheckpointOptions(*engine, backup->path_);
+  if (scope == BackupScope::kWholeLog) {
+    RAFTKV_ASSIGN_OR_RETURN(database, WithWholeLog(engine, database));
+  }
+  RAFTKV_ASSIGN_OR_RETURN(backup->source_, OpenCheckpointSource(database, id));
+  backup->writer_.emplace(backup->source_.get());
+  return backup;
+}
+
+Backup::~Backup() {
+  writer_.reset();
+  source_.reset();
+  const Status removed = store::RemoveTree(path_);
   if (!removed.ok()) LogError("{}", removed.message());
-  return status;
 }
 
 }  // namespace raftkv::server

@@ -1,12 +1,16 @@
-// Writes a backup of a running member, while reads and writes go on.
+// Takes a backup of a running member, while reads and writes go on.
 #pragma once
 
-#include <functional>
+#include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "common/status.h"
 #include "store/engine/engine.h"
+#include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::server {
 
@@ -21,12 +25,30 @@ enum class BackupScope {
   kWholeLog,
 };
 
-using WriteBackupPiece = std::function<Status(std::string_view)>;
+using WriteBackupPiece = store::WritePiece;
 
-// Gives a backup to `write` piece by piece, until that fails. Works in a directory of its own below
-// `data_dir`, and removes that afterwards. Returns kFailedPrecondition if the later entries change
-// users or roles, because the caller's rights were checked without them.
-Status WriteBackup(store::Engine* engine, const std::string& data_dir, BackupScope scope,
-                   const WriteBackupPiece& write);
+// Holds one backup, in a directory of its own that is removed with it. Not thread-safe.
+class Backup {
+ public:
+  // Takes a backup, below `data_dir`. Returns kFailedPrecondition if the later entries change users
+  // or roles, because the caller's rights were checked without them.
+  static StatusOr<std::unique_ptr<Backup>> Take(store::Engine* engine, const std::string& data_dir,
+                                                BackupScope scope);
+  ~Backup();
+
+  uint64_t id() const { return id_; }
+  // Gives the backup to `write` piece by piece, as SnapshotFileWriter::WriteFrom does.
+  Status WriteFrom(uint64_t chunk, const WriteBackupPiece& write) {
+    return writer_->WriteFrom(chunk, write);
+  }
+
+ private:
+  Backup(uint64_t id, std::string path) : id_(id), path_(std::move(path)) {}
+
+  const uint64_t id_;
+  const std::string path_;
+  std::unique_ptr<store::SnapshotSource> source_;
+  std::optional<store::SnapshotFileWriter> writer_;
+};
 
 }  // namespace raftkv::server

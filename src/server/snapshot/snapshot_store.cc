@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/random_id.h"
+#include "server/net/descriptors.h"
 #include "store/files/engine_files.h"
 #include "store/mvcc/value_mover.h"
 #include "store/snapshot/snapshot_sink.h"
@@ -66,17 +67,18 @@ class Sink : public ChunkSink {
 StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const std::string& path) {
   RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path));
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(path));
-  RAFTKV_ASSIGN_OR_RETURN(auto source, OpenCheckpointSource(path, RandomId()));
+  RAFTKV_ASSIGN_OR_RETURN(auto source,
+                          OpenCheckpointSource(CheckpointOptions(*engine, path), RandomId()));
   return std::unique_ptr<ChunkSource>(std::make_unique<Source>(path, std::move(source)));
 }
 
 }  // namespace
 
-store::EngineOptions CheckpointOptions(const std::string& path) {
+store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::string& path) {
   store::EngineOptions options;
   options.path = path;
   options.block_cache_bytes = 8 << 20;  // it is read once, in order
-  options.open_tables_max = 64;
+  options.open_tables_max = CheckpointTablesMax(engine.open_tables_max());
   options.merges_tables = false;
   // The log may have been written to while its file was linked: a cut-off write at its end is no
   // damage here, and what the applied state holds does not depend on it.
@@ -84,9 +86,9 @@ store::EngineOptions CheckpointOptions(const std::string& path) {
   return options;
 }
 
-StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std::string& path,
-                                                                      uint64_t id) {
-  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(CheckpointOptions(path)));
+StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(
+    const store::EngineOptions& options, uint64_t id) {
+  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
   // In force where no configuration entry was ever applied: then none was cut off the log either,
   // and its start still has the first configuration.
   RAFTKV_ASSIGN_OR_RETURN(const Membership base, wal::LogStore(checkpoint.get()).BaseMembership());

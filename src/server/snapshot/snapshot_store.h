@@ -10,13 +10,13 @@
 
 namespace raftkv::server {
 
-// Returns the options for opening a checkpoint in `path`, or a copy of one.
-store::EngineOptions CheckpointOptions(const std::string& path);
+// Returns the options for opening a checkpoint of `engine` in `path`, or a copy of one.
+store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::string& path);
 
-// Opens the checkpoint that Engine::MakeCheckpoint made in `path` as the snapshot `id`. A snapshot
-// contains only the applied state, so the checkpoint's Raft log is ignored.
-StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(const std::string& path,
-                                                                      uint64_t id);
+// Opens a checkpoint that Engine::MakeCheckpoint made as the snapshot `id`. A snapshot contains only
+// the applied state, so the checkpoint's Raft log is ignored.
+StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(
+    const store::EngineOptions& options, uint64_t id);
 
 // Returns a function that makes a checkpoint of `engine` below `directory`, which must have no
 // other use. The checkpoint is removed with its source. The first call removes what an earlier

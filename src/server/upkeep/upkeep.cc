@@ -116,7 +116,7 @@ void Upkeep::CutIfDue() {
   state.step_max = std::max(kCutStepMax, state.step_min);
   const Index target = CutTarget(state);
   // One that was asked for and does not show yet is on its way.
-  if (target.none() || target <= cut_asked_ || hooks_.hold_cut()) return;
+  if (hooks_.hold_cut() || target.none() || target <= cut_asked_) return;
   hooks_.cut(target);
   cut_asked_ = target;
 }

@@ -48,7 +48,8 @@ struct UpkeepHooks {
   std::function<Status()> flush_log;  // may take long
   std::function<void(Index)> cut;
   std::function<Index()> deleted_to;  // entries below it are deleted, after a cut
-  std::function<bool()> hold_cut;     // true while the log's oldest entries are still needed
+  // Returns true while the log's oldest entries are still needed. Called in every step.
+  std::function<bool()> hold_cut;
   std::function<DiskSpace()> space;
   std::function<Status()> fit_merges;               // store::MergeLimiter::FitTo
   std::function<void(Index first)> merge_away_cut;  // starts wal::MergeAwayCutEntries

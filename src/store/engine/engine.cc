@@ -226,6 +226,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
   engine->newest_versions_bytes_ = NewestVersionsBytes(options);
+  engine->open_tables_max_ = options.open_tables_max;
   if (options.reserve_bytes != 0) {
     engine->merge_guard_ = std::make_shared<MergeGuard>(options.reserve_bytes);
     db_options.listeners.push_back(engine->merge_guard_);
@@ -256,6 +257,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
   engine->newest_versions_bytes_ = NewestVersionsBytes(options);
+  engine->open_tables_max_ = options.open_tables_max;
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, access));
   if (access == Access::kReadWhileRunning) {
     // Between its reading of the MANIFEST and of the WAL a file of the WAL may have been flushed

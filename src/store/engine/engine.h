@@ -116,6 +116,7 @@ class Engine {
   const NodeIdentity& identity() const { return identity_; }
   // Returns how much memory the newest versions of keys may take (newest_versions.h).
   uint64_t newest_versions_bytes() const { return newest_versions_bytes_; }
+  int open_tables_max() const { return open_tables_max_; }
 
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
   Status FlushKv();
@@ -191,6 +192,7 @@ class Engine {
 
   std::string path_;
   uint64_t newest_versions_bytes_ = 0;
+  int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve
   std::unique_ptr<rocksdb::DB> db_;

@@ -73,10 +73,13 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // -1 would keep a descriptor and a table reader for every table there is. RocksDB takes ten off
   // for other files.
   db->max_open_files = options.open_tables_max + 10;
+  // The limit holds for each shard. With the usual 64, files are closed long before it is reached.
+  db->table_cache_numshardbits = options.open_tables_max > 64 ? 2 : 0;
   // Write tables out as they are made, not in one burst that would delay the log's syncs.
   db->bytes_per_sync = 1 << 20;
-  // Compactions read in large pieces; the default of 7.8 is to read block by block.
-  db->compaction_readahead_size = 2 << 20;
+  // Compactions read in large pieces; the default of 7.8 is to read block by block. A merge of level
+  // 0 has twenty such buffers.
+  db->compaction_readahead_size = 512 << 10;
   // Whoever lets go of a family that was replaced last, a reader perhaps, does not delete its files
   // itself: a background thread does.
   db->avoid_unnecessary_blocking_io = true;
@@ -86,6 +89,16 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // The manifest is read twice at each start; RocksDB starts a new one past this size. That holds
   // more than the tables of a terabyte need: no change of the tables may pass it by itself.
   db->max_manifest_file_size = 16 << 20;
+}
+
+// A table of small records has a filter of several MiB. If that does not fit one shard of the cache, it
+// is read again for every key. RocksDB would make shards as small as 512 KiB.
+int CacheShardBits(uint64_t cache_bytes) {
+  constexpr uint64_t kShardBytesMin = 16 << 20;
+  constexpr int kBitsMax = 6;
+  int bits = 0;
+  while (bits < kBitsMax && cache_bytes >> (bits + 1) >= kShardBytesMin) ++bits;
+  return bits;
 }
 
 // Common to the three. The values of small families are overridden by the callers.
@@ -221,8 +234,9 @@ uint64_t NewestVersionsBytes(const EngineOptions& options) { return options.bloc
 std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
     const EngineOptions& options, const std::vector<std::string>& kv_families) {
   // Half of the cache is kept for indexes and filters: scans do not push them out.
-  const std::shared_ptr<rocksdb::Cache> cache = rocksdb::NewLRUCache(
-      options.block_cache_bytes - NewestVersionsBytes(options), -1, false, 0.5);
+  const uint64_t cache_bytes = options.block_cache_bytes - NewestVersionsBytes(options);
+  const std::shared_ptr<rocksdb::Cache> cache =
+      rocksdb::NewLRUCache(cache_bytes, CacheShardBits(cache_bytes), false, 0.5);
   rocksdb::ColumnFamilyOptions unused;
   rocksdb::BlockBasedTableOptions no_cache;
   no_cache.no_block_cache = true;  // or it would get a cache of its own
@@ -236,12 +250,15 @@ std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
   return families;
 }
 
-rocksdb::Options StagedTableOptions(rocksdb::Env* env) {
+rocksdb::Options StagedTableOptions(rocksdb::Env* env, bool has_large_values) {
   EngineOptions unused;
   unused.env = env;
   // The writer of a table reads none: a cache of no size is all it needs.
-  return rocksdb::Options(DatabaseOptions(unused),
-                          KvFamilyOptions(unused, rocksdb::NewLRUCache(0)));
+  rocksdb::Options options(DatabaseOptions(unused),
+                           KvFamilyOptions(unused, rocksdb::NewLRUCache(0)));
+  // They come from blob files, and return there at their first merge.
+  if (has_large_values) options.bottommost_compression = options.blob_compression_type;
+  return options;
 }
 
 }  // namespace raftkv::store

@@ -28,7 +28,7 @@ std::string KvFamilyName(uint64_t id);
 std::optional<uint64_t> ParseKvFamilyName(std::string_view name);
 
 // Values of kv that have this size or more lie in blob files, outside the tables.
-inline constexpr uint64_t kLargeValueBytes = 4 << 10;
+inline constexpr uint64_t kLargeValueBytes = 2 << 10;
 
 // Returns the options for the whole database. They never create a database; only Bootstrap turns
 // that on.
@@ -48,7 +48,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
 
 // Returns the options with which rocksdb::SstFileWriter makes tables for Engine::StageKv. The
 // tables have the same form as those that kv's own compactions make at the bottom level. `env` is
-// as in EngineOptions.
-rocksdb::Options StagedTableOptions(rocksdb::Env* env = nullptr);
+// as in EngineOptions. A table that `has_large_values` is compressed as blob files are, which is faster.
+rocksdb::Options StagedTableOptions(rocksdb::Env* env = nullptr, bool has_large_values = false);
 
 }  // namespace raftkv::store

@@ -117,9 +117,12 @@ int64_t RestoredRevision(int64_t revision, const RestoreOptions& options) {
 
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
-  RAFTKV_ASSIGN_OR_RETURN(const SnapshotFileInfo info, ReadSnapshotFile(file, nullptr));
-  RAFTKV_RETURN_IF_ERROR(Build(info.header.applied, options, [&file](SnapshotSink* sink) {
-    return ReadSnapshotFile(file, sink).status();
+  RAFTKV_ASSIGN_OR_RETURN(const SnapshotHeader header, ReadSnapshotFileHeader(file));
+  SnapshotFileInfo info;
+  RAFTKV_RETURN_IF_ERROR(Build(header.applied, options, [&](SnapshotSink* sink) -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(info, ReadSnapshotFile(file, sink));
+    if (info.header.id == header.id) return Status::Ok();
+    return {Code::kIoError, file + " was replaced while it was read; try again"};
   }));
   return info;
 }

@@ -41,9 +41,9 @@ struct RestoreOptions {
 // Returns the revision of the restored directory, for a backup of `revision`.
 int64_t RestoredRevision(int64_t revision, const RestoreOptions& options);
 
-// Restores the backup `file`. Reads and checks all of it first, so that a damaged file leaves
-// nothing behind. Leaves out the former cluster's configuration, members and alarms. Needs disk
-// space for the tables in the directory `engine.path` + ".restore", which is removed at the end.
+// Restores the backup `file`. The database is made only once all of the file has been checked. Leaves
+// out the former cluster's configuration, members and alarms. Needs disk space for the tables in the
+// directory `engine.path` + ".restore", which is removed at the end, also after a failure.
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options);
 
 // Restores from a database that was opened read-only. Everything to be restored must have been

@@ -22,10 +22,11 @@ void Sha256::Update(std::string_view bytes) {
                "SHA-256: update");
 }
 
-std::string Sha256::Digest() const {
+std::string Sha256::Digest(std::string_view more) const {
   const Context copy = NewContext();
   std::string digest(kSha256Bytes, '\0');
   RAFTKV_CHECK(EVP_MD_CTX_copy_ex(copy.get(), context_.get()) == 1 &&
+                   EVP_DigestUpdate(copy.get(), more.data(), more.size()) == 1 &&
                    EVP_DigestFinal_ex(copy.get(), reinterpret_cast<unsigned char*>(digest.data()),
                                       nullptr) == 1,
                "SHA-256: final");

@@ -17,8 +17,8 @@ class Sha256 {
   Sha256();
 
   void Update(std::string_view bytes);
-  // Returns the digest of everything so far, as raw bytes. Update may still be called afterwards.
-  std::string Digest() const;
+  // Returns the digest of everything so far and of `more`, as raw bytes. Does not change the object.
+  std::string Digest(std::string_view more = {}) const;
 
  private:
   using Context = std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)>;

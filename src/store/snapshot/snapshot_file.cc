@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <utility>
 
 #include "common/coding.h"
 #include "store/snapshot/sha256.h"
@@ -13,124 +14,169 @@ namespace {
 
 constexpr std::string_view kMagic = "RAFTKVSN";
 constexpr uint64_t kAlignment = 512;
+constexpr size_t kLengthBytes = 4;
+constexpr char kForeignFile[] = "it does not start as a snapshot of raftkv does";
 
-uint64_t PaddingAt(uint64_t offset) { return (kAlignment - offset % kAlignment) % kAlignment; }
+// Returns the length 0 and the padding, for a file whose chunks end at `offset`.
+std::string ZerosAt(uint64_t offset) {
+  const uint64_t padding = (kAlignment - (offset + kLengthBytes) % kAlignment) % kAlignment;
+  return std::string(kLengthBytes + padding, '\0');
+}
 
-// Reads a file from its start, and digests what it read.
-class Reader {
- public:
-  Reader(const std::string& path, uint64_t size)
-      : path_(path), size_(size), in_(path, std::ios::binary) {}
+uint32_t DecodeLength(std::string_view bytes) {
+  uint32_t length = 0;
+  ConsumeLittleEndian32(&bytes, &length);
+  return length;
+}
 
-  Status Read(uint64_t bytes, std::string* out) {
-    if (bytes > size_ - offset_) return Damaged("it ends too early");
-    out->resize(bytes);
-    if (!in_.read(out->data(), static_cast<std::streamsize>(bytes))) {
-      return {Code::kIoError, "reading " + path_ + " at offset " + std::to_string(offset_)};
+// Gives the file to `reader`, in pieces of `piece_bytes`, until it ends or `is_enough` returns true.
+Status Feed(const std::string& path, size_t piece_bytes, SnapshotFileReader* reader,
+            const std::function<bool()>& is_enough) {
+  std::error_code error;
+  const uint64_t size = std::filesystem::file_size(path, error);
+  if (error) return {Code::kIoError, "opening " + path + ": " + error.message()};
+  std::ifstream in(path, std::ios::binary);
+  if (!in.is_open()) return {Code::kIoError, "opening " + path + " failed"};
+  std::string piece;
+  for (uint64_t offset = 0; offset < size && !is_enough(); offset += piece.size()) {
+    piece.resize(std::min<uint64_t>(piece_bytes, size - offset));
+    if (!in.read(piece.data(), static_cast<std::streamsize>(piece.size()))) {
+      return {Code::kIoError, "reading " + path + " at offset " + std::to_string(offset)};
     }
-    offset_ += bytes;
-    digest_.Update(*out);
-    return Status::Ok();
+    RAFTKV_RETURN_IF_ERROR(reader->Add(piece));
   }
-
-  StatusOr<uint32_t> ReadLength() {
-    std::string bytes;
-    RAFTKV_RETURN_IF_ERROR(Read(4, &bytes));
-    std::string_view in = bytes;
-    uint32_t length = 0;
-    ConsumeLittleEndian32(&in, &length);
-    return length;
-  }
-
-  Status Damaged(const std::string& what) const { return DamagedAt(offset_, what); }
-  Status DamagedAt(uint64_t offset, const std::string& what) const {
-    return {Code::kCorruption, "the snapshot file " + path_ + " is damaged at offset " +
-                                   std::to_string(offset) + ": " + what};
-  }
-  bool is_open() const { return in_.is_open(); }
-  uint64_t offset() const { return offset_; }
-  std::string Digest() const { return digest_.Digest(); }
-
- private:
-  const std::string path_;
-  const uint64_t size_;
-  std::ifstream in_;
-  uint64_t offset_ = 0;
-  Sha256 digest_;
-};
-
-// From behind the last chunk to the end.
-Status ReadEnd(Reader* reader, uint64_t size, std::string* digest) {
-  std::string bytes;
-  RAFTKV_RETURN_IF_ERROR(reader->Read(PaddingAt(reader->offset()), &bytes));
-  if (bytes.find_first_not_of('\0') != std::string::npos) {
-    return reader->Damaged("there is something between its last chunk and its digest");
-  }
-  *digest = reader->Digest();
-  RAFTKV_RETURN_IF_ERROR(reader->Read(kSha256Bytes, &bytes));
-  if (bytes != *digest) return reader->Damaged("its contents do not have the digest at its end");
-  if (reader->offset() != size) return reader->Damaged("there is something behind its digest");
   return Status::Ok();
 }
 
 }  // namespace
 
-Status WriteSnapshotFile(SnapshotSource* source,
-                         const std::function<Status(std::string_view)>& write) {
-  Sha256 digest;
-  uint64_t offset = 0;
-  const auto put = [&](std::string_view bytes) {
-    digest.Update(bytes);
-    offset += bytes.size();
-    return write(bytes);
-  };
-  RAFTKV_RETURN_IF_ERROR(put(kMagic));
+void SnapshotFileWriter::Count(std::string_view bytes) {
+  digest_.Update(bytes);
+  bytes_ += bytes.size();
+}
+
+Status SnapshotFileWriter::WriteFrom(uint64_t first, const WritePiece& write) {
+  RAFTKV_RETURN_IF_ERROR(source_->Rewind(first));
+  if (bytes_ == 0) Count(kMagic);
+  if (first == 0) RAFTKV_RETURN_IF_ERROR(write(kMagic));
   std::string chunk;
-  for (;;) {
-    RAFTKV_ASSIGN_OR_RETURN(const bool more, source->Next(&chunk));
+  for (uint64_t number = first;; ++number) {
+    RAFTKV_ASSIGN_OR_RETURN(const bool more, source_->Next(&chunk));
     if (!more) break;
     std::string length;
     AppendLittleEndian32(&length, static_cast<uint32_t>(chunk.size()));
-    RAFTKV_RETURN_IF_ERROR(put(length));
-    RAFTKV_RETURN_IF_ERROR(put(chunk));
+    if (number == chunks_) {
+      Count(length);
+      Count(chunk);
+      ++chunks_;
+    }
+    RAFTKV_RETURN_IF_ERROR(write(length));
+    RAFTKV_RETURN_IF_ERROR(write(chunk));
   }
-  std::string end;
-  AppendLittleEndian32(&end, 0);
-  end.append(PaddingAt(offset + end.size()), '\0');
-  RAFTKV_RETURN_IF_ERROR(put(end));
-  return write(digest.Digest());
+  if (end_.empty()) {
+    end_ = ZerosAt(bytes_);
+    Count(end_);
+  }
+  RAFTKV_RETURN_IF_ERROR(write(end_));
+  return write(digest_.Digest());
+}
+
+Status WriteSnapshotFile(SnapshotSource* source, const WritePiece& write) {
+  return SnapshotFileWriter(source).WriteFrom(0, write);
+}
+
+SnapshotFileReader::SnapshotFileReader(std::string name, SnapshotSink* sink)
+    : name_(std::move(name)), sink_(sink) {}
+
+Status SnapshotFileReader::Damaged(uint64_t offset, const std::string& what) const {
+  return {Code::kCorruption, "the snapshot file " + name_ + " is damaged at offset " +
+                                 std::to_string(offset) + ": " + what};
+}
+
+// Returns the size of the next part. The file's end stays in partial_ for Finish, so one byte more
+// than it has is wanted.
+size_t SnapshotFileReader::BytesWanted() const {
+  if (offset_ == 0) return kMagic.size();
+  if (length_.empty()) return kLengthBytes;
+  const uint32_t length = DecodeLength(length_);
+  return length != 0 ? length : ZerosAt(offset_).size() - kLengthBytes + kSha256Bytes + 1;
+}
+
+Status SnapshotFileReader::Add(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const size_t wanted = BytesWanted();
+    const std::string_view piece = bytes.substr(0, wanted - partial_.size());
+    bytes.remove_prefix(piece.size());
+    partial_.append(piece);
+    if (partial_.size() < wanted) break;
+    RAFTKV_RETURN_IF_ERROR(Take(partial_));
+    partial_.clear();
+  }
+  return Status::Ok();
+}
+
+Status SnapshotFileReader::Take(std::string_view part) {
+  if (offset_ == 0) {
+    if (part != kMagic) return Damaged(0, kForeignFile);
+  } else if (length_.empty()) {
+    length_ = part;
+    const bool fits = DecodeLength(length_) <= kSnapshotChunkBytesMax;
+    return fits ? Status::Ok() : Damaged(offset_, "a chunk is too large");
+  } else if (DecodeLength(length_) == 0) {
+    return Finish().status();
+  } else {
+    RAFTKV_RETURN_IF_ERROR(TakeChunk(part));
+  }
+  digest_.Update(length_);
+  digest_.Update(part);
+  offset_ += std::exchange(length_, {}).size() + part.size();
+  return Status::Ok();
+}
+
+Status SnapshotFileReader::TakeChunk(std::string_view chunk) {
+  Status status = sink_ != nullptr ? sink_->Add(chunk) : own_check_.Add(chunk, nullptr);
+  return status.code() == Code::kInvalidArgument ? Damaged(offset_, status.message()) : status;
+}
+
+uint64_t SnapshotFileReader::DropPartialChunk() {
+  length_.clear();
+  partial_.clear();
+  return offset_;
+}
+
+StatusOr<SnapshotFileInfo> SnapshotFileReader::Finish() const {
+  if (offset_ == 0) return Damaged(0, kForeignFile);
+  const uint64_t next = offset_ + length_.size();
+  if (length_.empty() || DecodeLength(length_) != 0) return Damaged(next, "it ends too early");
+  if (const Status status = check().Finish(); !status.ok()) return Damaged(next, status.message());
+  const std::string zeros = ZerosAt(offset_);
+  const std::string end = length_ + partial_;
+  const uint64_t size = offset_ + zeros.size() + kSha256Bytes;
+  if (offset_ + end.size() < size) return Damaged(next, "it ends too early");
+  if (!end.starts_with(zeros)) {
+    return Damaged(next, "there is something between its last chunk and its digest");
+  }
+  SnapshotFileInfo info{check().header(), check().records(), check().keys(), size,
+                        digest_.Digest(zeros)};
+  if (end.substr(zeros.size(), kSha256Bytes) != info.digest) {
+    return Damaged(size, "its contents do not have the digest at its end");
+  }
+  if (offset_ + end.size() > size) return Damaged(size, "there is something behind its digest");
+  return info;
 }
 
 StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink) {
-  std::error_code error;
-  const uint64_t size = std::filesystem::file_size(path, error);
-  if (error) return Status(Code::kIoError, "opening " + path + ": " + error.message());
-  Reader reader(path, size);
-  if (!reader.is_open()) return Status(Code::kIoError, "opening " + path + " failed");
-  std::string bytes;
-  RAFTKV_RETURN_IF_ERROR(reader.Read(std::min<uint64_t>(kMagic.size(), size), &bytes));
-  if (bytes != kMagic) return reader.DamagedAt(0, "it does not start as a snapshot of raftkv does");
-  SnapshotCheck check(std::nullopt);
-  for (;;) {
-    const uint64_t at = reader.offset();
-    RAFTKV_ASSIGN_OR_RETURN(const uint32_t length, reader.ReadLength());
-    if (length == 0) break;
-    if (length > kSnapshotChunkBytesMax) return reader.DamagedAt(at, "a chunk is too large");
-    RAFTKV_RETURN_IF_ERROR(reader.Read(length, &bytes));
-    if (const Status status = check.Add(bytes, nullptr); !status.ok()) {
-      if (status.code() == Code::kFailedPrecondition) return status;
-      return reader.DamagedAt(at, status.message());
-    }
-    if (sink != nullptr) RAFTKV_RETURN_IF_ERROR(sink->Add(bytes));
-  }
-  if (const Status status = check.Finish(); !status.ok()) return reader.Damaged(status.message());
-  SnapshotFileInfo info;
-  RAFTKV_RETURN_IF_ERROR(ReadEnd(&reader, size, &info.digest));
-  info.header = check.header();
-  info.records = check.records();
-  info.keys = check.keys();
-  info.bytes = size;
-  return info;
+  SnapshotFileReader reader(path, sink);
+  RAFTKV_RETURN_IF_ERROR(Feed(path, 256 << 10, &reader, [] { return false; }));
+  return reader.Finish();
+}
+
+StatusOr<SnapshotHeader> ReadSnapshotFileHeader(const std::string& path) {
+  SnapshotFileReader reader(path, nullptr);
+  const auto has_header = [&reader] { return reader.check().next_chunk() > 0; };
+  RAFTKV_RETURN_IF_ERROR(Feed(path, 4 << 10, &reader, has_header));
+  if (!has_header()) return reader.Finish().status();
+  return reader.check().header();
 }
 
 }  // namespace raftkv::store

@@ -20,10 +20,32 @@
 
 namespace raftkv::store {
 
-// Writes the whole file in pieces, by calls to `write`. An error from `write` ends the writing and
-// is returned.
-Status WriteSnapshotFile(SnapshotSource* source,
-                         const std::function<Status(std::string_view)>& write);
+// Takes the next piece of a file. An error ends the writing.
+using WritePiece = std::function<Status(std::string_view)>;
+
+// Writes a file in pieces, and can go on where a transfer broke. Not thread-safe.
+class SnapshotFileWriter {
+ public:
+  // `source` must outlive the writer.
+  explicit SnapshotFileWriter(SnapshotSource* source) : source_(source) {}
+
+  // Writes the file from the chunk `first` on; from its very beginning if that is 0. Earlier calls
+  // must have read all chunks before `first`. Returns the error of `write`, if any.
+  Status WriteFrom(uint64_t first, const WritePiece& write);
+
+ private:
+  void Count(std::string_view bytes);
+
+  SnapshotSource* const source_;
+  // These cover what has been written at least once.
+  uint64_t chunks_ = 0;
+  uint64_t bytes_ = 0;
+  Sha256 digest_;
+  std::string end_;  // what follows the last chunk, once that is known
+};
+
+// Writes the whole file.
+Status WriteSnapshotFile(SnapshotSource* source, const WritePiece& write);
 
 struct SnapshotFileInfo {
   SnapshotHeader header;
@@ -33,8 +55,43 @@ struct SnapshotFileInfo {
   std::string digest;  // SHA-256, raw bytes
 };
 
-// Reads and checks a whole file. If `sink` is given, passes the chunks to it; the caller must call
-// its Finish. Returns kCorruption, with the offset, when the file is damaged or cut off.
+// Checks a file as its bytes arrive. Errors are kCorruption, with the offset, if the file is damaged
+// or cut off; the reader must not be used after one. Not thread-safe.
+class SnapshotFileReader {
+ public:
+  // `name` is for error messages. If `sink` is given, it gets the chunks, and the caller must call
+  // its Finish.
+  SnapshotFileReader(std::string name, SnapshotSink* sink);
+
+  Status Add(std::string_view bytes);
+  // Checks that the file is whole.
+  StatusOr<SnapshotFileInfo> Finish() const;
+
+  // Forgets what came after the last whole chunk, and returns the size of the rest. The file can then
+  // go on with the chunk check().next_chunk().
+  uint64_t DropPartialChunk();
+  const SnapshotCheck& check() const { return sink_ != nullptr ? sink_->check() : own_check_; }
+
+ private:
+  size_t BytesWanted() const;
+  Status Take(std::string_view part);
+  Status TakeChunk(std::string_view chunk);
+  Status Damaged(uint64_t offset, const std::string& what) const;
+
+  const std::string name_;
+  SnapshotSink* const sink_;
+  SnapshotCheck own_check_{std::nullopt};  // a sink has its own
+  // These cover the beginning of the file and its whole chunks.
+  uint64_t offset_ = 0;
+  Sha256 digest_;
+  std::string length_;   // the next chunk's length, once it is whole
+  std::string partial_;  // what has arrived of the next part
+};
+
+// Reads and checks a whole file with a SnapshotFileReader.
 StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink);
+
+// Reads and checks a file only as far as its header.
+StatusOr<SnapshotHeader> ReadSnapshotFileHeader(const std::string& path);
 
 }  // namespace raftkv::store

@@ -16,11 +16,7 @@ constexpr uint64_t kTableBytes = 64 << 20;
 
 SnapshotSink::SnapshotSink(std::string directory, std::optional<uint64_t> id, Filter filter,
                            rocksdb::Env* env)
-    : directory_(std::move(directory)),
-      filter_(std::move(filter)),
-      env_(env),
-      table_options_(StagedTableOptions(env)),
-      check_(id) {}
+    : directory_(std::move(directory)), filter_(std::move(filter)), env_(env), check_(id) {}
 
 Status SnapshotSink::Add(std::string_view chunk) {
   if (!broken_.ok()) return broken_;
@@ -81,7 +77,9 @@ Status SnapshotSink::WriteApplied() {
 
 Status SnapshotSink::Put(std::string_view key, std::string_view record, Table* table) {
   if (!*table) {
-    *table = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), table_options_);
+    // Neighbouring keys mostly have values of a similar size.
+    const rocksdb::Options options = StagedTableOptions(env_, record.size() >= kLargeValueBytes);
+    *table = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(options), options);
     const std::string path = directory_ + "/" + std::to_string(tables_.size()) + ".sst";
     RAFTKV_RETURN_IF_ERROR(FromRocksDb((*table)->Open(path), "making the table " + path));
     tables_.push_back(path);

@@ -48,6 +48,7 @@ class SnapshotSink {
   // Returns the header, which is valid once chunk 0 was taken. Its applied record is the one
   // received, whatever the filter makes of it.
   const SnapshotHeader& header() const { return check_.header(); }
+  const SnapshotCheck& check() const { return check_; }
   uint64_t bytes() const { return bytes_; }
 
   // Checks that everything has arrived and agrees with the trailer, and fails with kCorruption
@@ -66,7 +67,6 @@ class SnapshotSink {
   const std::string directory_;
   const Filter filter_;
   rocksdb::Env* const env_;
-  const rocksdb::Options table_options_;
   SnapshotCheck check_;
   bool may_keep_apart_ = true;
   Table table_;

@@ -47,6 +47,7 @@ StatusOr<std::string> SnapshotSource::ReadBody(bool first_time, uint64_t* record
     it_->Seek(next_key_);
   }
   std::string body;
+  body.reserve(kSnapshotChunkBytes + kSnapshotChunkBytes / 8);  // the last record passes the limit
   for (; it_->Valid() && body.size() < kSnapshotChunkBytes; it_->Next()) {
     RAFTKV_RETURN_IF_ERROR(CheckRecord(it_->key(), it_->value()));
     AppendLengthPrefixed(&body, it_->key());

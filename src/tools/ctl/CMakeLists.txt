@@ -4,7 +4,7 @@ raftkv_library(raftkv_ctl
   SOURCES admin_cli.cc auth_cli.cc auth_commands.cc call.cc certificate_directory.cc certs_cli.cc child_process.cc
           commands.cc coordination_cli.cc lease_commands.cc maintenance_commands.cc member_commands.cc
           printer_json.cc printer_text.cc raise_revision.cc requests.cc snapshot_commands.cc subcommands.cc
-          txn_parser.cc watch_command.cc
+          backup_download.cc txn_parser.cc watch_command.cc
           locks/contender.cc locks/lock_commands.cc locks/session.cc
           ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
           ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc

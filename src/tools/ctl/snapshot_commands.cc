@@ -3,58 +3,18 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <cstdio>
 #include <filesystem>
-#include <string_view>
 
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
+#include "tools/ctl/backup_download.h"
 #include "tools/ctl/call.h"
 #include "tools/support/output_file.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
-
-using etcdserverpb::Maintenance;
-
-// A file being written. Closed with it.
-class OutputFile {
- public:
-  explicit OutputFile(std::string path) : path_(std::move(path)) {
-    fd_ = open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd_ < 0) status_ = SystemError("make " + path_);
-  }
-  ~OutputFile() {
-    if (fd_ >= 0) close(fd_);
-  }
-  OutputFile(const OutputFile&) = delete;
-  OutputFile& operator=(const OutputFile&) = delete;
-
-  const Status& status() const { return status_; }
-
-  void Write(std::string_view bytes) {
-    while (status_.ok() && !bytes.empty()) {
-      const ssize_t written = write(fd_, bytes.data(), bytes.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) {
-        status_ = SystemError("write " + path_);
-      } else {
-        bytes.remove_prefix(static_cast<size_t>(written));
-      }
-    }
-  }
-
-  void Sync() {
-    if (status_.ok() && fsync(fd_) != 0) status_ = SystemError("sync " + path_);
-  }
-
- private:
-  const std::string path_;
-  int fd_ = -1;
-  Status status_;
-};
 
 Status SyncDirectoryOf(const std::string& path) {
   const std::filesystem::path parent = std::filesystem::path(path).parent_path();
@@ -64,31 +24,6 @@ Status SyncDirectoryOf(const std::string& path) {
   const Status status = fsync(fd) == 0 ? Status::Ok() : SystemError("sync " + directory);
   close(fd);
   return status;
-}
-
-// Writes an endpoint's snapshot to `path` and syncs it. Errors of the file go to `disk`, and what
-// the member says about the snapshot to `warning`. If it says anything, the transfer ends at once,
-// unless `accepts_warning`.
-CallResult Fetch(Client* client, const std::string& endpoint, const std::string& path,
-                 bool accepts_warning, Status* disk, std::string* warning) {
-  warning->clear();
-  return client->Stream(
-      endpoint, [&](const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
-        Maintenance::Stub stub(channel);
-        const auto reader = stub.Snapshot(context, etcdserverpb::SnapshotRequest());
-        OutputFile file(path);
-        etcdserverpb::SnapshotResponse part;
-        while (file.status().ok() && reader->Read(&part)) {
-          if (!part.warning().empty()) *warning = part.warning();
-          if (!warning->empty() && !accepts_warning) break;
-          file.Write(part.blob());
-        }
-        if (!file.status().ok() || (!warning->empty() && !accepts_warning)) context->TryCancel();
-        const grpc::Status status = reader->Finish();
-        if (status.ok()) file.Sync();
-        *disk = file.status();
-        return status;
-      });
 }
 
 SnapshotSummary Summarize(const store::SnapshotFileInfo& info) {
@@ -109,16 +44,15 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   if (!file.ok()) return Fail(output, "snapshot save", file.status().message());
   const std::string& part = file->part;
   const RemovedOnSignal removed_on_signal(part);
-  CallResult result;
-  Status disk;
-  std::string warning;
+  Download download;
+  const auto& [result, disk, warning, info] = download;
   // An endpoint that warns of its snapshot is asked again only after all others.
   std::vector<std::string> endpoints = client->options().endpoints;
   const size_t first_tries = endpoints.size();
   for (size_t i = 0; i < endpoints.size(); ++i) {
     const std::string endpoint = endpoints[i];
     const bool accepts_warning = i >= first_tries || endpoints.size() == i + 1;
-    result = Fetch(client, endpoint, part, accepts_warning, &disk, &warning);
+    download = DownloadBackup(client, endpoint, part, accepts_warning, output.err);
     if (!warning.empty() && !accepts_warning && disk.ok()) {
       endpoints.push_back(endpoint);
       continue;
@@ -132,7 +66,6 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   };
   if (!disk.ok()) return give_up(disk.message());
   if (result.verdict != Verdict::kDone) return give_up("no endpoint gave a snapshot");
-  const StatusOr<store::SnapshotFileInfo> info = store::ReadSnapshotFile(part, nullptr);
   if (!info.ok()) {
     return give_up("what " + result.endpoint +
                    " sent is not a whole snapshot: " + info.status().message());
@@ -166,18 +99,19 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   if (const Status status = CheckNewDirectory(data_dir); !status.ok()) {
     return Fail(output, kCommand, status.message());
   }
-  StatusOr<store::SnapshotFileInfo> info = store::ReadSnapshotFile(flags.path, nullptr);
-  if (!info.ok()) return Fail(output, kCommand, info.status().message());
-  Status status = CheckNewCluster(info->header.cluster, options->identity.cluster, "the snapshot");
+  const StatusOr<store::SnapshotHeader> header = store::ReadSnapshotFileHeader(flags.path);
+  if (!header.ok()) return Fail(output, kCommand, header.status().message());
+  Status status = CheckNewCluster(header->cluster, options->identity.cluster, "the snapshot");
+  store::SnapshotFileInfo info;
   if (status.ok()) {
-    status = MakeNewDirectory(data_dir, [&] {
-      info = store::RestoreSnapshot(flags.path, *options);
-      return info.status();
+    status = MakeNewDirectory(data_dir, [&]() -> Status {
+      RAFTKV_ASSIGN_OR_RETURN(info, store::RestoreSnapshot(flags.path, *options));
+      return Status::Ok();
     });
   }
   if (!status.ok()) return Fail(output, kCommand, status.message());
-  *output.err << "raftkvctl: restored revision " << info->header.applied.revision << " ("
-              << info->keys << " keys) into " << data_dir << " for member "
+  *output.err << "raftkvctl: restored revision " << info.header.applied.revision << " ("
+              << info.keys << " keys) into " << data_dir << " for member "
               << IdText(options->identity.node.value()) << " of cluster "
               << IdText(options->identity.cluster.value()) << "; " << HowToStart(flags, data_dir)
               << "\n";

@@ -50,6 +50,39 @@ def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
 
 
 @pytest.mark.deadline(110)
+def test_one_snapshot_is_enough_however_much_is_written_meanwhile(make_cluster):
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, snapshot_rate_bytes=4 << 20,
+                           **_SMALL_LOG).start()
+    follower = cluster.follower()
+    rest = cluster.others(follower)
+    follower.kill()
+    leader = cluster.leader(rest)
+
+    def write(count, value_bytes):
+        for i in range(count):
+            leader.client.put(b"%d" % i, random.randbytes(value_bytes))
+
+    def past_a_flush():
+        target = leader.metric("raftkv_kv_flushes_total") + 1
+        while leader.metric("raftkv_kv_flushes_total") < target:
+            write(100, 10)
+
+    write(12, 1 << 20)
+    past_a_flush()
+    wait_cut_beyond(100, rest)
+    follower.start()
+    follower.wait_for_log("receiving a snapshot")
+    follower.pause()  # A large snapshot would take as long as this pause.
+    for _ in range(2):
+        write(20, 1 << 20)  # more than a leader sends ahead
+        past_a_flush()
+    follower.resume()
+    leader.wait_for_log("snapshot delivered")
+    cluster.wait_converged(timeout_s=60)
+    assert leader.log_text().count("sending a snapshot") == 1
+
+
+@pytest.mark.deadline(110)
 def test_kills_in_the_middle_of_a_snapshot(make_cluster):
     # A slow transfer, so that there is a middle.
     cluster = make_cluster(3, **RESTLESS, **_SMALL_LOG, snapshot_rate_bytes=3 << 20).start()

@@ -9,6 +9,7 @@ import time
 
 import grpc
 import pytest
+from harness.breaking_proxy import BreakingProxy
 from harness.client import Client, RpcFailed, attempt
 from harness.cluster import BIN_DIR
 from harness.tools import id_text, member_id, raftkvctl, restore
@@ -67,6 +68,48 @@ def test_save_and_restore(size, make_cluster, tmp_path):
     target.stop()
     target.start()
     assert len(target.assert_same_contents()) == len(expected) + 1
+
+
+def save_through(port, path):
+    return subprocess.Popen([BIN_DIR / "raftkvctl", f"--endpoints=127.0.0.1:{port}", "snapshot", "save", path],
+                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+
+
+def test_a_backup_goes_on_where_its_connection_broke(make_cluster, tmp_path):
+    node = make_cluster(1).start().nodes[0]
+    for i in range(30):
+        node.client.put(b"%d" % i, random.randbytes(1 << 20))
+    revision = node.client.range(b"0").header.revision
+
+    def write_more():
+        node.client.put(b"later", b"")
+
+    with BreakingProxy(node.client_port, after_bytes=12 << 20, on_break=write_more) as proxy:
+        save = save_through(proxy.port, tmp_path / "backup")
+        errors = save.communicate(timeout=60)[1]
+    assert save.returncode == 0 and errors.count("trying to go on") == 2, errors
+    status = status_of(tmp_path / "backup")
+    assert (status["revision"], status["totalKey"]) == (revision, 30)
+    assert proxy.bytes < 35 << 20
+    wait_until(lambda: not list(node.data_dir.glob("backup.*")), "the backup's directory is removed")
+
+
+def test_a_backup_begins_again_if_its_member_was_restarted(make_cluster, tmp_path):
+    node = make_cluster(1).start().nodes[0]
+    for i in range(30):
+        node.client.put(b"%d" % i, random.randbytes(1 << 20))
+
+    def restart_once():
+        if node.process is first_process:
+            node.kill()
+            node.start().wait_ready()
+
+    first_process = node.process
+    with BreakingProxy(node.client_port, after_bytes=12 << 20, on_break=restart_once) as proxy:
+        save = save_through(proxy.port, tmp_path / "backup")
+        errors = save.communicate(timeout=60)[1]
+    assert save.returncode == 0 and "no longer has that backup; beginning again" in errors, errors
+    assert status_of(tmp_path / "backup")["totalKey"] == 30
 
 
 def test_restore_without_a_bump(make_cluster, tmp_path):
@@ -184,8 +227,8 @@ def test_defrag_gives_space_back_while_writes_go_on(make_cluster):
 def test_defrag_outlives_a_client_that_gives_up(make_cluster):
     cluster = make_cluster(1, defrag_rate_bytes=1 << 20, memtable_bytes=1 << 20).start()
     node = cluster.nodes[0]
-    for i in range(1500):  # small ones: only tables are paced
-        node.client.put(b"k/%04d" % i, random.Random(i).randbytes(4000))
+    for i in range(3000):  # small ones: only tables are paced
+        node.client.put(b"k/%04d" % i, random.Random(i).randbytes(2000))
     raftkvctl([node], "defrag")  # what is in memory goes to the lowest level, for the next to pace
     with pytest.raises(RpcFailed) as caught:
         node.client.raw("/etcdserverpb.Maintenance/Defragment", b"", timeout_s=1.5)

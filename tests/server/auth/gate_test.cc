@@ -117,7 +117,9 @@ class WholeApiTest : public RaftLoopTest {
     MaintenanceWork work;
     work.defragment = [](const std::function<bool()>&) { return Status::Ok(); };
     work.room_bytes = [] { return 0; };
-    work.backup = [](BackupScope, const WriteBackupPiece& write) { return write("a backup"); };
+    work.backup = [](const BackupRequest&, const WriteBackupPiece& write) {
+      return write("a backup");
+    };
     return work;
   }
 

@@ -1,0 +1,184 @@
+#include "tools/ctl/backup_download.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+#include "rpc.grpc.pb.h"
+#include "tools/support/output_file.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+// Resuming is tried for as long as the transfer has run so far, within these bounds. The upper one is
+// more than a member needs to notice a dead connection (server/grpc/stall_timer.h).
+constexpr auto kResumePatienceMin = std::chrono::seconds(5);
+constexpr auto kResumePatienceMax = std::chrono::seconds(60);
+constexpr auto kResumePause = std::chrono::milliseconds(500);
+
+// A file being written. Closed with it.
+class OutputFile {
+ public:
+  explicit OutputFile(std::string path)
+      : path_(std::move(path)),
+        fd_(open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)) {
+    if (fd_ < 0) status_ = SystemError("make " + path_);
+  }
+  ~OutputFile() {
+    if (fd_ >= 0) close(fd_);
+  }
+  OutputFile(const OutputFile&) = delete;
+  OutputFile& operator=(const OutputFile&) = delete;
+
+  const Status& status() const { return status_; }
+
+  void Write(std::string_view bytes) {
+    while (status_.ok() && !bytes.empty()) {
+      const ssize_t written = pwrite(fd_, bytes.data(), bytes.size(), size_);
+      if (written < 0 && errno == EINTR) continue;
+      if (written < 0) {
+        status_ = SystemError("write " + path_);
+      } else {
+        bytes.remove_prefix(static_cast<size_t>(written));
+        size_ += written;
+      }
+    }
+    // Let the disk work during the transfer. Sync reports any error.
+    constexpr off_t kUnsyncedMax = 8 << 20;
+    if (size_ - started_ < kUnsyncedMax) return;
+    sync_file_range(fd_, started_, size_ - started_, SYNC_FILE_RANGE_WRITE);
+    started_ = size_;
+  }
+
+  void Truncate(uint64_t size) {
+    started_ = size_ = static_cast<off_t>(size);
+    if (status_.ok() && ftruncate(fd_, size_) != 0) status_ = SystemError("truncate " + path_);
+  }
+
+  void Sync() {
+    if (status_.ok() && fsync(fd_) != 0) status_ = SystemError("sync " + path_);
+  }
+
+ private:
+  const std::string path_;
+  const int fd_;
+  Status status_;
+  off_t size_ = 0;
+  off_t started_ = 0;  // the disk has been asked to write everything before this offset
+};
+
+class Downloader {
+ public:
+  Downloader(const std::string& path, bool accepts_warning)
+      : path_(path), accepts_warning_(accepts_warning), file_(path) {
+    Forget();
+  }
+
+  // Makes the next call ask for a new backup.
+  void Forget() {
+    reader_ = std::make_unique<store::SnapshotFileReader>(path_, nullptr);
+    warning_.clear();
+    is_resumable_ = false;
+  }
+
+  // Makes one call, which asks for everything after the last whole chunk if the member can do that.
+  grpc::Status Fetch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
+    etcdserverpb::SnapshotRequest request;
+    request.set_resumable(true);
+    const bool is_new = !is_resumable_ || chunks() == 0;
+    if (is_new) {
+      Forget();
+    } else {
+      request.set_resume_id(reader_->check().header().id);
+      request.set_resume_chunk(chunks());
+    }
+    file_.Truncate(reader_->DropPartialChunk());
+    etcdserverpb::Maintenance::Stub stub(channel);
+    const auto stream = stub.Snapshot(context, request);
+    etcdserverpb::SnapshotResponse part;
+    while (GoesOn() && stream->Read(&part)) {
+      is_resumable_ = is_resumable_ || part.resumable();
+      // A later call's warning is about the member's state then, not about this backup.
+      if (is_new && !part.warning().empty()) warning_ = part.warning();
+      if (!GoesOn()) break;
+      file_.Write(part.blob());
+      damage_ = reader_->Add(part.blob());
+    }
+    if (!GoesOn()) context->TryCancel();
+    const grpc::Status status = stream->Finish();
+    return damage_.ok() ? status : grpc::Status::OK;
+  }
+
+  uint64_t chunks() const { return reader_->check().next_chunk(); }
+
+  bool CanResumeAfter(const CallResult& call) const {
+    // A member is busy while it has not noticed that the former call is dead, and ends a call that
+    // has stalled.
+    const bool may_pass = call.code == grpc::StatusCode::UNAVAILABLE ||
+                          call.code == grpc::StatusCode::RESOURCE_EXHAUSTED ||
+                          call.code == grpc::StatusCode::DEADLINE_EXCEEDED;
+    return may_pass && is_resumable_ && chunks() > 1 && GoesOn();
+  }
+
+  Download Finish(CallResult call) {
+    if (call.verdict == Verdict::kDone) file_.Sync();
+    return {std::move(call), file_.status(), warning_,
+            damage_.ok() ? reader_->Finish() : StatusOr<store::SnapshotFileInfo>(damage_)};
+  }
+
+ private:
+  bool GoesOn() const {
+    return file_.status().ok() && damage_.ok() && (accepts_warning_ || warning_.empty());
+  }
+
+  const std::string path_;
+  const bool accepts_warning_;
+  OutputFile file_;
+  std::unique_ptr<store::SnapshotFileReader> reader_;
+  Status damage_;
+  std::string warning_;
+  bool is_resumable_ = false;
+};
+
+}  // namespace
+
+Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
+                        bool accepts_warning, std::ostream* err) {
+  using std::chrono::steady_clock;
+  Downloader downloader(path, accepts_warning);
+  const steady_clock::time_point start = steady_clock::now();
+  steady_clock::time_point give_up_at;
+  bool has_begun_again = false;
+  for (;;) {
+    const uint64_t before = downloader.chunks();
+    CallResult call = client->Stream(endpoint, std::bind_front(&Downloader::Fetch, &downloader));
+    const auto say = [&](const char* next) {
+      *err << "raftkvctl: snapshot save: " << endpoint << ": " << call.error << next << "\n";
+    };
+    if (call.code == grpc::StatusCode::NOT_FOUND && !std::exchange(has_begun_again, true)) {
+      say("; beginning again");
+      downloader.Forget();
+      continue;
+    }
+    if (!downloader.CanResumeAfter(call)) return downloader.Finish(std::move(call));
+    const steady_clock::time_point now = steady_clock::now();
+    if (downloader.chunks() > before) {
+      say("; trying to go on where it broke");
+      give_up_at = now + std::clamp<steady_clock::duration>(now - start, kResumePatienceMin,
+                                                            kResumePatienceMax);
+    }
+    if (now >= give_up_at) return downloader.Finish(std::move(call));
+    std::this_thread::sleep_for(kResumePause);
+  }
+}
+
+}  // namespace raftkv::tools::ctl

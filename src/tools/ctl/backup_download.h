@@ -1,0 +1,27 @@
+// Fetches a backup from one member into a file, checks it as it arrives, and goes on where it was if
+// the connection breaks.
+#pragma once
+
+#include <ostream>
+#include <string>
+
+#include "common/status.h"
+#include "store/snapshot/snapshot_file.h"
+#include "tools/client/client.h"
+
+namespace raftkv::tools::ctl {
+
+struct Download {
+  CallResult call;
+  Status disk;          // what went wrong with the file
+  std::string warning;  // what the member says about the backup
+  // What the file holds, or why it is no whole backup. Only meaningful if the call is done.
+  StatusOr<store::SnapshotFileInfo> info = Status(Code::kUnavailable, "nothing was received");
+};
+
+// Writes the backup of `endpoint` to `path`, and syncs it. If the member warns of its backup, the
+// transfer ends at once, unless `accepts_warning`. Says on `err` when it goes on after a break.
+Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
+                        bool accepts_warning, std::ostream* err);
+
+}  // namespace raftkv::tools::ctl
