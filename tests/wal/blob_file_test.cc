@@ -195,6 +195,29 @@ TEST_F(BlobFileTest, MovingAllLeavesOnlyWhatIsInUse) {
   EXPECT_EQ(Get("9"), LargeValue(9));
 }
 
+TEST_F(BlobFileTest, GarbageAboveTheLimitIsCollectedFromTheOldestFiles) {
+  // Four files, with 40%, 40%, 30% and 10% of garbage.
+  const int deleted[] = {4, 4, 3, 1};
+  for (int file = 0; file < 4; ++file) {
+    for (int i = 0; i < 10; ++i) Put(std::to_string(4 * i + file), LargeValue(4 * i + file));
+    ASSERT_TRUE(engine_->FlushKv().ok());
+  }
+  for (int file = 0; file < 4; ++file) {
+    for (int i = 0; i < deleted[file]; ++i) Delete(std::to_string(4 * i + file));
+  }
+  ASSERT_TRUE(engine_->FlushKv().ok());
+  ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
+  const auto values_on_disk = [this] { return BlobBytes() / (store::kLargeValueBytes + 35); };
+  std::atomic<bool> canceled{false};
+  store::BlobCollector below(engine_.get(), {.garbage_share_max = 0.35});
+  ASSERT_TRUE(below.Collect(0.5, &canceled).ok());
+  EXPECT_EQ(values_on_disk(), 40u);
+  store::BlobCollector above(engine_.get(), {.garbage_share_max = 0.25});
+  ASSERT_TRUE(above.Collect(0.5, &canceled).ok());
+  EXPECT_EQ(values_on_disk(), 32u) << "the two oldest files are enough";
+  EXPECT_EQ(Get("36"), LargeValue(36));
+}
+
 TEST_F(BlobFileTest, ADeletedFileIsClosedSoThatItsSpaceIsFree) {
   // The small values make the tables overlap. Otherwise RocksDB would not merge them.
   Put("a", "small");

@@ -17,6 +17,8 @@ namespace {
 constexpr auto kGiveUpPoll = std::chrono::milliseconds(100);
 // Short, because a fast disk takes several megabytes in this time.
 constexpr auto kSupervisePoll = std::chrono::milliseconds(5);
+// Between two automatic runs.
+constexpr auto kRestMin = std::chrono::seconds(5);
 
 bool IsRunning(const std::shared_future<Status>& run) {
   return run.valid() && run.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
@@ -55,7 +57,8 @@ Defragmenter::Defragmenter(store::Engine* engine, const store::KvStore* store,
       options_(options),
       hooks_(std::move(hooks)),
       collector_(engine, {.reserve_bytes = options.reserve_bytes,
-                          .floor_bytes = FloorBytes(options.reserve_bytes)}) {}
+                          .floor_bytes = FloorBytes(options.reserve_bytes),
+                          .garbage_share_max = kGarbageShareMax}) {}
 
 Defragmenter::~Defragmenter() { Stop(); }
 
@@ -124,13 +127,15 @@ void Defragmenter::Plan(Clock::time_point now) {
   const Situation situation{engine_->kv()->GetName(), store_->applied().compacted_to,
                             hooks_.disk_is_full()};
   if (std::exchange(planned_for_, situation) == situation) return;
-  const auto delay = ReclaimDelay(store::MeasureState(engine_), situation.disk_is_full);
+  const store::StateSize size = store::MeasureState(engine_);
+  // A large store would rest for an hour, and its garbage would grow without bound meanwhile.
+  if (HasMuchGarbage(size)) rest_until_ = std::min(rest_until_, now + kRestMin);
+  const auto delay = ReclaimDelay(size, situation.disk_is_full);
   if (delay) due_ = std::min(due_.value_or(now + *delay), now + *delay);
 }
 
 void Defragmenter::FinishAutomaticRun(Clock::time_point now) {
   constexpr int kRestFactor = 10;
-  constexpr auto kRestMin = std::chrono::seconds(5);
   const Status status = std::exchange(automatic_run_, {}).get();
   if (status.code() == Code::kCancelled) {
     planned_for_ = {};  // the requested run that took its place may have failed
@@ -230,7 +235,12 @@ StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough) {
     return store::FromRocksDb(status, "defragmenting");
   };
   Clock::time_point next_piece = Clock::now();
-  const std::map<std::string, uint64_t> pieces = LowestTables(engine_, kv);
+  // Under load, each piece merges level 0 anew, which delays the collection of large values by minutes.
+  // Where those are most of the data, the tables are few enough to be merged at once.
+  const store::StateSize size = store::MeasureState(engine_);
+  const bool is_one_piece =
+      !is_thorough && size.table_bytes <= std::min(size.blob_bytes / 8, FreeBytesNow() / 4);
+  const auto pieces = is_one_piece ? std::map<std::string, uint64_t>() : LowestTables(engine_, kv);
   for (const auto& [last_key, bytes] : pieces) {
     const rocksdb::Slice last(last_key);
     RAFTKV_RETURN_IF_ERROR(merge_up_to(&last));

@@ -9,6 +9,11 @@ constexpr uint64_t kMergedBytesPerMs = 32 << 10;
 
 }  // namespace
 
+bool HasMuchGarbage(const store::StateSize& size) {
+  return static_cast<double>(size.Bytes() - size.BytesInUse()) >
+         kGarbageShareMax * static_cast<double>(size.Bytes());
+}
+
 std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& size,
                                                       bool disk_is_full) {
   constexpr uint64_t kBytesWorthIt = 4 << 20;
@@ -17,10 +22,7 @@ std::optional<std::chrono::milliseconds> ReclaimDelay(const store::StateSize& si
   if (size.deletions == 0 && size.blob_garbage_bytes == 0) return std::nullopt;
   if (disk_is_full) return kAtOnce;
   if (size.Bytes() < kBytesWorthIt) return std::nullopt;
-  if (static_cast<double>(size.Bytes() - size.BytesInUse()) >=
-      kUsualGarbageShare * static_cast<double>(size.Bytes())) {
-    return kAtOnce;
-  }
+  if (HasMuchGarbage(size)) return kAtOnce;
   if (size.deletions == 0) return std::nullopt;
   // A few deletions may hide most of the large values, and the merge that shows it is cheap.
   if (size.blob_bytes >= size.table_bytes) return kAtOnce;

@@ -9,11 +9,17 @@
 
 namespace raftkv::server {
 
-// Blob files are emptied once this share of them is garbage. So they take at most 1.5 times the
-// size of the values in use, and freeing a byte costs at most two written ones.
-inline constexpr double kUsualGarbageShare = 1.0 / 3;
+// With more garbage than this share, the applied state would take over 1.5 times the size of its
+// keys and values, because their records have some overhead too.
+inline constexpr double kGarbageShareMax = 0.28;
+// Below that, blob files are emptied once this share of them is garbage, so that freeing a byte costs
+// at most one written byte.
+inline constexpr double kUsualGarbageShare = 0.5;
 // The share on request, and while the disk is full.
 inline constexpr double kThoroughGarbageShare = 0.02;
+
+// Returns whether more than kGarbageShareMax of the applied state seems to be garbage.
+bool HasMuchGarbage(const store::StateSize& size);
 
 // Returns how long to wait before merging the applied state, or nothing if that would free no
 // space. There is no wait if much is to be gained, or if the disk is full. Otherwise the wait is a

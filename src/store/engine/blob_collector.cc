@@ -53,6 +53,29 @@ uint64_t LastFileToEmpty(const rocksdb::ColumnFamilyMetaData& kv, double garbage
   return chosen;
 }
 
+// Returns the number of the newest blob file that must be emptied together with all older ones to
+// meet BlobCollectorOptions::garbage_share_max, or 0.
+uint64_t LastFileOverLimit(const rocksdb::ColumnFamilyMetaData& kv, double garbage_share_max) {
+  uint64_t garbage_bytes = 0;
+  uint64_t blob_bytes = 0;
+  for (const rocksdb::BlobMetaData& file : kv.blob_files) {
+    garbage_bytes += file.garbage_blob_bytes;
+    blob_bytes += file.total_blob_bytes;
+  }
+  const uint64_t table_bytes = BytesOfReferringTables(kv);
+  const auto exceeds = [&](double share) {
+    return static_cast<double>(garbage_bytes) >
+           share * static_cast<double>(std::max(blob_bytes, table_bytes));
+  };
+  if (!exceeds(garbage_share_max)) return 0;
+  for (const rocksdb::BlobMetaData& file : kv.blob_files) {
+    garbage_bytes -= file.garbage_blob_bytes;
+    blob_bytes -= file.garbage_blob_bytes;
+    if (!exceeds(garbage_share_max * 0.8)) return file.blob_file_number;
+  }
+  return 0;
+}
+
 // Returns the free bytes of the disk, or plenty if the disk does not say. RocksDB deletes a merge's
 // old files after the merge has returned, so this waits a moment if fewer than `needed` are free.
 uint64_t WaitForFreeBytes(Engine* engine, uint64_t needed) {
@@ -98,7 +121,8 @@ Status BlobCollector::Collect(double garbage_share, std::atomic<bool>* canceled)
   const FamilyHandle kv = engine_->kv();
   const uint64_t before = BlobBytes(kv);
   rocksdb::ColumnFamilyMetaData metadata = MetadataOf(engine_, kv);
-  const uint64_t last = LastFileToEmpty(metadata, garbage_share);
+  const uint64_t last = std::max(LastFileToEmpty(metadata, garbage_share),
+                                 LastFileOverLimit(metadata, options_.garbage_share_max));
   const auto oldest = [&metadata] {
     return metadata.blob_files.empty() ? UINT64_MAX : metadata.blob_files.front().blob_file_number;
   };
@@ -128,8 +152,9 @@ StatusOr<size_t> BlobCollector::FilesThatFit(const rocksdb::ColumnFamilyMetaData
   constexpr uint64_t kPlentyBytes = 256 << 20;
   const bool is_plenty = free_bytes - std::min(free_bytes, options_.reserve_bytes) >= kPlentyBytes;
   // Half, because tables are rewritten too, and clients go on writing.
-  const uint64_t room =
-      (free_bytes - (is_plenty ? options_.reserve_bytes : options_.floor_bytes)) / 2;
+  uint64_t room = (free_bytes - (is_plenty ? options_.reserve_bytes : options_.floor_bytes)) / 2;
+  // Nothing is freed before a step ends, so take small ones. But each rewrites the tables too.
+  room = std::min(room, std::max(kPlentyBytes, 4 * BytesOfReferringTables(kv)));
   size_t files = 1;
   for (uint64_t bytes = in_use(kv.blob_files.front()); files < kv.blob_files.size(); ++files) {
     bytes += in_use(kv.blob_files[files]);

@@ -28,6 +28,9 @@ struct BlobCollectorOptions {
   // the NOSPACE alarm. Otherwise they use it: that is what it is reserved for.
   uint64_t reserve_bytes = 0;
   uint64_t floor_bytes = 0;  // no move is begun that would leave less of the disk free
+  // Once more than this share of all blob files is garbage, a collection empties old files until the
+  // share is 80% of this, whatever that costs.
+  double garbage_share_max = 1;
 };
 
 // Returns the error of a defragmentation that needs so much more free space.
