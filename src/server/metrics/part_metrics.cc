@@ -25,10 +25,15 @@ const char* TaskName(UpkeepTask task) {
   return "";
 }
 
-// Returns the bytes written by flushes, and by compactions. RocksDB counts by level, in GiB. Level 0
+struct TableBytes {
+  double flushed = 0;
+  double compacted = 0;
+  double last_level = 0;  // the tables among `compacted` that went to the last level
+};
+
+// Returns the bytes written by flushes and by compactions. RocksDB counts by level, in GiB. Level 0
 // has what flushes write, and what is merged within that level.
-std::pair<double, double> TableBytesWritten(store::Engine* engine,
-                                            rocksdb::ColumnFamilyHandle* family) {
+TableBytes TableBytesWritten(store::Engine* engine, rocksdb::ColumnFamilyHandle* family) {
   std::map<std::string, std::string> stats;
   if (!engine->db()->GetMapProperty(family, rocksdb::DB::Properties::kCFStats, &stats)) return {};
   const auto bytes = [&stats](const std::string& name) {
@@ -41,7 +46,9 @@ std::pair<double, double> TableBytesWritten(store::Engine* engine,
     return bytes("compaction." + level + ".WriteGB") + bytes("compaction." + level + ".WblobGB");
   };
   const double flushed = written("L0");
-  return {flushed, std::max(written("Sum") - flushed, 0.0)};
+  const std::string last = std::to_string(engine->db()->NumberLevels(family) - 1);
+  return {flushed, std::max(written("Sum") - flushed, 0.0),
+          bytes("compaction.L" + last + ".WriteGB")};
 }
 
 void SetQueueDepth(Metrics* out, const std::string& queue, size_t depth) {
@@ -245,13 +252,16 @@ void AddMetrics(Metrics* metrics, store::Engine* engine) {
       size("live", "rocksdb.estimate-live-data-size");
       size("pending_compaction", "rocksdb.estimate-pending-compaction-bytes");
       size("table_readers", "rocksdb.estimate-table-readers-mem");
-      const auto [flushed, compacted] = TableBytesWritten(engine, family);
+      const auto [flushed, compacted, last_level] = TableBytesWritten(engine, family);
       const std::string written = "raftkv_rocksdb_written_bytes_total";
       const std::string help =
           "Bytes of tables and blob files written to disk since the start, by cause";
       out->SetCounter(written, help, flushed, {{"family", family->GetName()}, {"cause", "flush"}});
       out->SetCounter(written, help, compacted,
                       {{"family", family->GetName()}, {"cause", "compaction"}});
+      out->SetCounter("raftkv_rocksdb_last_level_bytes_total",
+                      "Bytes of tables that compactions have written to the last level", last_level,
+                      {{"family", family->GetName()}});
     }
     out->SetGauge("raftkv_rocksdb_block_cache_bytes", "Block cache in use",
                   engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage"));

@@ -288,6 +288,21 @@ def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+def test_large_measures_every_part_and_removes_its_data(tmp_path):
+    out = script("large", "--keys=1000", "--only", "transfers", "writes", "restart", "--dir", tmp_path)
+    figures = dict(line[2:-2].split(" | ") for line in out.splitlines() if line[:2] == "| " and line != "| | |")
+    assert "1,000 values of 3,000 bytes" in out and len(figures) >= 15, out
+    assert all(re.match(r"\d", figure) for figure in figures.values()), out
+    assert not list(tmp_path.iterdir())
+
+
+def test_large_refuses_a_size_that_does_not_fit(tmp_path):
+    done = subprocess.run([REPO / "bench/large", "--keys=4000000000", "--value-bytes=1000000", "--bin", BIN_DIR,
+                           "--dir", tmp_path], capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 1 and "GB free, and the run needs" in done.stderr, done.stderr
+    assert not list(tmp_path.iterdir())
+
+
 def raw_results(rates, p99_us=(100, 200), cpu_us=(50, 150)):
     """A round of made-up results: {(stage, work): (raftkv's rate, etcd's)}."""
     runs = []
