@@ -221,10 +221,10 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
   const BackupRequest backup{is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog,
                              request.resumable(), request.resume_id(), request.resume_chunk()};
   return work_.backup(backup, [&](std::string_view piece) -> raftkv::Status {
-    // gRPC's and its clients' messages are limited to 4 MiB.
-    constexpr size_t kPieceMax = 256 << 10;
-    for (size_t at = 0; at < piece.size(); at += kPieceMax) {
-      response.set_blob(std::string(piece.substr(at, kPieceMax)));
+    // Larger messages are faster, but only raftkvctl is known to accept them.
+    const size_t piece_max = request.resumable() ? 256 << 10 : 64 << 10;
+    for (size_t at = 0; at < piece.size(); at += piece_max) {
+      response.set_blob(std::string(piece.substr(at, piece_max)));
       if (!write(response)) return {Code::kCancelled, "the client has gone away"};
       response.clear_warning();
       response.clear_resumable();
