@@ -128,7 +128,7 @@ void Defragmenter::Plan(Clock::time_point now) {
                             hooks_.disk_is_full()};
   if (std::exchange(planned_for_, situation) == situation) return;
   const store::StateSize size = store::MeasureState(engine_);
-  // A large store would rest for an hour, and its garbage would grow without bound meanwhile.
+  // Shorten the rest, which can last an hour in a large store while its garbage keeps growing.
   if (HasMuchGarbage(size)) rest_until_ = std::min(rest_until_, now + kRestMin);
   const auto delay = ReclaimDelay(size, situation.disk_is_full);
   if (delay) due_ = std::min(due_.value_or(now + *delay), now + *delay);
