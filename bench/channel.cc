@@ -38,7 +38,7 @@ void Channel::Connect() {
 
 std::string Channel::TryConnect() {
   const Url& server = options_.server;
-  if (addresses_.empty()) addresses_ = rpc::LookUpName(server.host, server.port);
+  if (addresses_.empty()) addresses_ = rpc::LookUp(server);
   if (addresses_.empty()) return "no address is known for this host";
   socket_ = rpc::BeginConnect(addresses_[attempts_++ % addresses_.size()]);
   if (socket_ < 0) return std::strerror(errno);

@@ -253,13 +253,12 @@ class ServedWork : public StoreWork, public bench::UnaryCall::Caller {
   explicit ServedWork(std::string_view path)
       : methods_{{.path = path, .is_frequent = true, .serve = [this](auto* call) { Serve(call); }}},
         server_(std::make_unique<server::MethodServer>(methods_, &loop_,
-                                                       rpc::ByteStreams(/*certificates=*/nullptr),
                                                        /*message_bytes_max=*/1 << 20)) {
     int sockets[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, sockets) != 0)
       std::abort();
     loop_.Start();
-    server_->Take(sockets[0], /*is_tls=*/false);
+    server_->Take(rpc::Accepted::Plain(sockets[0]));
     socket_ = sockets[1];
     connection_.emplace(rpc::ByteStreams(nullptr).Make(socket_, /*is_tls=*/false),
                         rpc::Connection::Options{.side = rpc::Connection::Side::kClient});

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <map>
 
+#include "common/formats/quantities.h"
+
 namespace raftkv::bench {
 namespace {
 
@@ -56,12 +58,15 @@ void AddLoop(CLI::App* app, BenchOptions* o) {
                   "Open loop: most requests in flight; more that fall due are not sent but counted")
       ->check(CLI::Range(1, 100'000));
   app->add_option("--seconds", o->seconds, "Measured time, after the warm-up")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(kSecondsMin, kSecondsMax));
   app->add_option("--warmup", o->warmup_seconds, "Seconds before measuring")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(0, kSecondsMax));
   app->add_option("--operations", o->operations,
                   "Requests to send, with no bound in time; 0: as many as --seconds allows");
   app->add_option("--timeout", o->timeout_seconds, "Seconds after which a request has failed")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(kSecondsMin, kSecondsMax));
 }
 
@@ -74,7 +79,9 @@ void AddData(CLI::App* app, BenchOptions* o) {
                                        {"zipf", Distribution::kZipf}}));
   app->add_option("--theta", o->theta, "Of zipf: the larger, the more skewed")
       ->check(Number(0.01, 0.999));
-  app->add_option("--value-bytes", o->value_bytes)->check(CLI::Range(0, 1 << 20));
+  app->add_option("--value-bytes", o->value_bytes)
+      ->transform(CLI::Validator(AsBytes, ""))
+      ->check(CLI::Range(0, 1 << 20));
   app->add_flag("--random-values", o->random_values,
                 "Values that do not compress (without: one letter, repeated)");
   app->add_option("--seed", o->seed);
@@ -96,6 +103,7 @@ void AddOutput(CLI::App* app, BenchOptions* o) {
           OneOf<Format>({{"text", Format::kText}, {"json", Format::kJson}, {"csv", Format::kCsv}}));
   app->add_option("--interval", o->interval_seconds,
                   "Also print a line each so many seconds; 0: only at the end")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(0, kSecondsMax));
   app->add_flag("--failures-ok", o->failures_ok, "End with 0 even if requests failed");
   app->add_option("--cpu-of", o->cpu_of,

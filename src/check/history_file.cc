@@ -6,6 +6,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/formats/saved_text.h"
+
 namespace raftkv::check {
 namespace {
 
@@ -349,7 +351,8 @@ StatusOr<Operation> ParseOperation(std::string_view line) {
 StatusOr<History> ReadHistory(std::istream& in) {
   History history;
   std::string line;
-  for (size_t number = 1; std::getline(in, line); ++number) {
+  LineReader lines(&in);
+  for (size_t number = 1; lines.Next(&line); ++number) {
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
     StatusOr<Operation> op = ParseOperation(line);
     if (!op.ok()) {

@@ -3,6 +3,9 @@
 
 #include <chrono>
 #include <mutex>
+#include <set>
+#include <string>
+#include <utility>
 
 namespace raftkv {
 
@@ -21,6 +24,28 @@ class LogPause {
  private:
   std::mutex mutex_;
   std::chrono::steady_clock::time_point until_;
+};
+
+// Limits lines that have different causes, so that a frequent cause does not hide the others.
+class LogPauses {
+ public:
+  // Returns whether a line for `cause` may be logged now: once a minute, for at most 60 causes.
+  // Thread-safe.
+  bool Over(std::string cause,
+            std::chrono::steady_clock::time_point now = std::chrono::steady_clock::now()) {
+    constexpr size_t kCausesMax = 60;
+    std::lock_guard lock(mutex_);
+    if (now >= until_) {
+      logged_.clear();
+      until_ = now + std::chrono::minutes(1);
+    }
+    return logged_.size() < kCausesMax && logged_.insert(std::move(cause)).second;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::chrono::steady_clock::time_point until_;
+  std::set<std::string> logged_;
 };
 
 }  // namespace raftkv

@@ -1,20 +1,52 @@
 #include "common/url.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <charconv>
 #include <string_view>
 
+#include "common/utf8.h"
+
 namespace raftkv {
+namespace {
+
+constexpr char kNoPort[] = "the port is not a number from 1 to 65535";
+
+Status BadUrl(const std::string& text, const std::string& why) {
+  return InvalidArgument(
+      "'" + text + "' is not a URL of the form http://host:port or https://host:port: " + why);
+}
+
+// `path` is what follows the scheme and its colon.
+StatusOr<Url> ParseUnixUrl(const std::string& text, std::string path, bool is_tls) {
+  constexpr size_t kPathBytesMax = 107;  // of sockaddr_un
+  if (path.starts_with("//")) path.erase(0, 2);
+  const bool is_text = IsUtf8(path) && std::ranges::none_of(path, absl::ascii_iscntrl);
+  if (path.empty() || path.size() > kPathBytesMax || !is_text) {
+    return InvalidArgument("'" + text + "' needs the path of a socket, of at most " +
+                           std::to_string(kPathBytesMax) + " bytes, such as unix:///run/kv.sock");
+  }
+  const std::string name = path.substr(path.rfind('/') + 1);
+  return Url{.host = name.substr(0, name.rfind(':')), .is_https = is_tls, .socket_path = path};
+}
+
+}  // namespace
 
 std::string Url::HostPort() const {
+  if (is_unix()) return socket_path;
   const bool v6 = host.find(':') != std::string::npos;
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
-std::string Url::ToString() const { return (is_https ? "https://" : "http://") + HostPort(); }
+std::string Url::ToString() const {
+  return std::string(is_unix() ? "unix" : "http") + (is_https ? "s://" : "://") + HostPort();
+}
 
 // However it is written: "0" and "00.0" are 0.0.0.0, too.
 bool Url::IsUnspecified() const {
+  if (is_unix()) return false;
   std::string_view address = host;
   for (const std::string_view mapped : {"::ffff:", "::FFFF:"}) {
     if (address.starts_with(mapped)) address.remove_prefix(mapped.size());
@@ -24,19 +56,22 @@ bool Url::IsUnspecified() const {
 }
 
 StatusOr<Url> ParseUrl(const std::string& text) {
-  const auto bad = [&text](const std::string& why) {
-    return Status(
-        Code::kInvalidArgument,
-        "'" + text + "' is not a URL of the form http://host:port or https://host:port: " + why);
-  };
-  constexpr std::string_view kHttp = "http://";
-  constexpr std::string_view kHttps = "https://";
+  StatusOr<Url> url = ParseListenUrl(text);
+  if (url.ok() && !url->is_unix() && url->port == 0) return BadUrl(text, kNoPort);
+  return url;
+}
+
+StatusOr<Url> ParseListenUrl(const std::string& text) {
+  const auto bad = [&text](const std::string& why) { return BadUrl(text, why); };
+  const std::string scheme = absl::AsciiStrToLower(text.substr(0, text.find(':')));
+  std::string rest = text.substr(std::min(scheme.size() + 1, text.size()));
+  if (scheme == "unix" || scheme == "unixs") return ParseUnixUrl(text, rest, scheme == "unixs");
   Url url;
-  url.is_https = text.starts_with(kHttps);
-  if (!url.is_https && !text.starts_with(kHttp)) {
+  url.is_https = scheme == "https";
+  if ((!url.is_https && scheme != "http") || !rest.starts_with("//")) {
     return bad("it starts with neither http:// nor https://");
   }
-  std::string rest = text.substr(url.is_https ? kHttps.size() : kHttp.size());
+  rest.erase(0, 2);
   if (rest.ends_with('/')) rest.pop_back();
   const size_t colon = rest.rfind(':');
   if (colon == std::string::npos) return bad("the port is missing");
@@ -59,15 +94,13 @@ StatusOr<Url> ParseUrl(const std::string& text) {
   const char* first = rest.data() + colon + 1;
   const char* last = rest.data() + rest.size();
   const auto [end, error] = std::from_chars(first, last, url.port);
-  if (error != std::errc() || end != last || url.port == 0) {
-    return bad("the port is not a number from 1 to 65535");
-  }
+  if (error != std::errc() || end != last) return bad(kNoPort);
   return url;
 }
 
 bool Url::IsLoopback() const {
   const bool is_ipv4 = host.find_first_not_of("0123456789.") == std::string::npos;
-  return host == "localhost" || host == "::1" || (is_ipv4 && host.starts_with("127."));
+  return is_unix() || host == "localhost" || host == "::1" || (is_ipv4 && host.starts_with("127."));
 }
 
 StatusOr<Url> ParseReachableUrl(const std::string& text) {
@@ -81,11 +114,8 @@ StatusOr<Url> ParseReachableUrl(const std::string& text) {
 
 std::vector<std::string> SplitCommas(const std::string& text) {
   std::vector<std::string> parts;
-  size_t start = 0;
-  while (start <= text.size()) {
-    const size_t comma = std::min(text.find(',', start), text.size());
-    if (comma > start) parts.push_back(text.substr(start, comma - start));
-    start = comma + 1;
+  for (const absl::string_view part : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+    parts.emplace_back(absl::StripAsciiWhitespace(part));
   }
   return parts;
 }

@@ -8,5 +8,7 @@ namespace raftkv::datadir {
 inline constexpr char kMemberMarker[] = "member";
 // Marks the directory of a member that was removed from its cluster. It contains the reason.
 inline constexpr char kRemovedMarker[] = "removed";
+// Holds the certificates of --auto-tls and --peer-auto-tls.
+inline constexpr char kSelfSignedFolder[] = "fixtures";
 
 }  // namespace raftkv::datadir

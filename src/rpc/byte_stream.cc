@@ -6,11 +6,12 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <limits>
 
 #include "common/log.h"
-#include "common/log_pause.h"
+#include "rpc/connect.h"
 
 namespace raftkv::rpc {
 namespace {
@@ -51,8 +52,34 @@ class PlainStream final : public ByteStream {
 class TlsStream final : public ByteStream {
  public:
   TlsStream(int socket, SSL* ssl, std::string host)
-      : socket_(socket), host_(std::move(host)), ssl_(ssl) {
-    if (!host_.empty()) tls::SetServerHost(ssl, &host_);
+      : socket_(socket), handshake_{std::move(host)}, ssl_(ssl) {
+    tls::SetHandshake(ssl, &handshake_);
+  }
+
+  bool Handshake() override {
+    if (has_refused_) {
+      std::array<char, 4096> unread;
+      return ReadNothing(unread.data(), unread.size()).has_value();
+    }
+    if (address_.empty()) address_ = AddressOf(socket_);  // a reset makes the system forget it
+    ERR_clear_error();
+    const int result = SSL_do_handshake(ssl_.get());
+    to_read_ = POLLIN;
+    if (result == 1 || WaitFor(result, &to_read_)) return true;
+    if (SSL_get_error(ssl_.get(), result) != SSL_ERROR_SSL) return false;
+    Refuse();
+    return true;
+  }
+
+  std::optional<bool> SpeaksHttp2() override {
+    // What ALPN has chosen can't be relied on. A proxy may speak HTTP/2 without offering it, and
+    // HAProxy's health checks choose HTTP/2 and then speak HTTP/1.
+    std::array<char, kHttp2Start.size()> start{};
+    size_t read = 0;
+    ERR_clear_error();
+    const int result = SSL_peek_ex(ssl_.get(), start.data(), start.size(), &read);
+    if (result != 1 && WaitFor(result, &to_read_)) return std::nullopt;
+    return std::string_view(start.data(), read) == kHttp2Start;
   }
 
   bool is_open() const override { return SSL_is_init_finished(ssl_.get()) == 1; }
@@ -105,10 +132,9 @@ class TlsStream final : public ByteStream {
   // socket stays open for reading, because closing it with unread bytes would reset the
   // connection, and the client might not see the reason.
   void Refuse() {
-    static LogPause log_pause;
-    const std::string reason = tls::LastOpensslError();
-    if (log_pause.Over())
-      LogWarning("a connection failed, because the two sides could not agree on TLS: {}", reason);
+    const std::string error = tls::LastOpensslError();
+    tls::LogRefusal(address_.empty() ? AddressOf(socket_) : address_, handshake_.subject,
+                    handshake_.refusal.ok() ? error : handshake_.refusal.message());
     has_refused_ = true;
     shutdown(socket_, SHUT_WR);
   }
@@ -139,7 +165,8 @@ class TlsStream final : public ByteStream {
   }
 
   const int socket_;
-  const std::string host_;  // that a client has connected to
+  tls::Handshake handshake_;
+  std::string address_;  // of a server's client
   const std::unique_ptr<SSL, tls::Freer<SSL, SSL_free>> ssl_;
   short to_read_ = POLLIN;
   short to_write_ = POLLOUT;
@@ -153,6 +180,8 @@ std::string ByteStream::PeerName() const {
   const X509* certificate = PeerCertificate();
   return certificate == nullptr ? "" : tls::CommonName(certificate);
 }
+
+Accepted Accepted::Plain(int socket) { return {socket, std::make_unique<PlainStream>(socket)}; }
 
 std::unique_ptr<ByteStream> ByteStreams::Make(int socket, bool is_tls, const std::string& host) {
   if (!is_tls) return std::make_unique<PlainStream>(socket);
@@ -182,8 +211,7 @@ Status ByteStreams::Refresh() {
   if (is_client()) {
     RAFTKV_ASSIGN_OR_RETURN(context_, tls::MakeClientContext(certificates_, client_protocols_));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(context_, tls::MakeServerContext(certificates_, protocol_));
-    if (needs_tls_1_3_) SSL_CTX_set_min_proto_version(context_.get(), TLS1_3_VERSION);
+    RAFTKV_ASSIGN_OR_RETURN(context_, tls::MakeServerContext(certificates_));
   }
   current_ = std::move(now);
   return Status::Ok();

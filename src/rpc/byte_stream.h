@@ -13,6 +13,9 @@
 
 namespace raftkv::rpc {
 
+// HTTP/2 begins so (RFC 9113, 3.4), and no request of HTTP/1 does.
+inline constexpr std::string_view kHttp2Start = "PRI ";
+
 class ByteStream {
  public:
   // The minimum size of the buffer for Read. With a smaller one, OpenSSL could keep bytes that
@@ -24,6 +27,12 @@ class ByteStream {
   // Returns whether the TLS handshake is complete. Always true without TLS. Read makes the
   // handshake.
   virtual bool is_open() const = 0;
+  // Goes on with a server's TLS handshake, and reads nothing behind it. Returns false if the
+  // connection is over. Wait for EventsToRead before the next call.
+  virtual bool Handshake() { return true; }
+  // Returns whether the client of a complete TLS handshake speaks HTTP/2, or nothing if it has sent
+  // nothing yet. Afterwards, bytes may wait that poll does not report.
+  virtual std::optional<bool> SpeaksHttp2() { return false; }
   // Returns the certificate that the other side has shown, or null. The certificate is valid as
   // long as the stream. Call this only once is_open() is true.
   virtual X509* PeerCertificate() const = 0;
@@ -42,14 +51,23 @@ class ByteStream {
   virtual short EventsToWrite() const = 0;  // NOLINT: poll's type
 };
 
+// Holds a connection that a server has accepted, after its TLS handshake, if it has one.
+struct Accepted {
+  // Makes one without TLS.
+  static Accepted Plain(int socket);
+
+  int socket;  // whoever gets this object has to close it
+  std::unique_ptr<ByteStream> bytes;
+  bool is_tls = false;
+  bool is_crowded = false;  // its port has few descriptors left, so an idle connection should go
+};
+
 // Creates streams for new connections, with the certificates that are in force. Not thread-safe.
 class ByteStreams {
  public:
   // Prepares for a server's connections. `certificates` may be null if no connection uses TLS.
   // Otherwise they must outlive this object and all streams.
-  explicit ByteStreams(const tls::CertificateFiles* certificates, bool needs_tls_1_3 = false,
-                       tls::Protocol protocol = tls::Protocol::kHttp1)
-      : certificates_(certificates), needs_tls_1_3_(needs_tls_1_3), protocol_(protocol) {}
+  explicit ByteStreams(const tls::CertificateFiles* certificates) : certificates_(certificates) {}
   // Prepares for a client's connections, which offer `protocols` with ALPN. `certificates` are as
   // in tls::MakeClientContext.
   ByteStreams(const tls::CertificateFiles* certificates, std::vector<std::string> protocols)
@@ -64,8 +82,6 @@ class ByteStreams {
   Status Refresh();
 
   const tls::CertificateFiles* const certificates_;
-  const bool needs_tls_1_3_ = false;
-  const tls::Protocol protocol_ = tls::Protocol::kHttp2;
   const std::vector<std::string> client_protocols_;
   std::shared_ptr<const tls::Certificates> current_;  // the certificates in context_
   tls::SslContextPtr context_;

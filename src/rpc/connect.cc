@@ -3,6 +3,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,7 +15,7 @@ namespace {
 
 constexpr auto kSilenceMax = std::chrono::seconds(5);
 
-std::vector<Address> LookUp(const std::string& host, uint16_t port, int flags) {
+std::vector<Address> GetAddresses(const std::string& host, uint16_t port, int flags) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags | AI_NUMERICSERV;
@@ -38,17 +39,25 @@ void Set(int socket, int level, int option, int value) {
 
 }  // namespace
 
-std::vector<Address> ParseAddress(const std::string& host, uint16_t port) {
-  return LookUp(host, port, AI_NUMERICHOST);
+std::vector<Address> ParseAddress(const Url& url) {
+  if (!url.is_unix()) return GetAddresses(url.host, url.port, AI_NUMERICHOST);
+  Address address{};
+  auto* const name = reinterpret_cast<sockaddr_un*>(&address.bytes);
+  name->sun_family = AF_UNIX;
+  url.socket_path.copy(name->sun_path, sizeof(name->sun_path) - 1);
+  address.size = sizeof(*name);
+  return {address};
 }
 
-std::vector<Address> LookUpName(const std::string& host, uint16_t port) {
-  return LookUp(host, port, AI_ADDRCONFIG);
+std::vector<Address> LookUp(const Url& url) {
+  std::vector<Address> addresses = ParseAddress(url);
+  if (addresses.empty()) addresses = GetAddresses(url.host, url.port, AI_ADDRCONFIG);
+  // On a machine without a network, that flag hides even localhost.
+  return addresses.empty() ? GetAddresses(url.host, url.port, 0) : addresses;
 }
 
 int BeginConnect(const Address& address) {
-  const int fd =
-      socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
+  const int fd = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return -1;
   Set(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   NoticeSilence(fd, kSilenceMax);
@@ -70,17 +79,23 @@ void NoticeSilence(int socket, std::chrono::seconds longest) {
   Set(socket, IPPROTO_TCP, TCP_KEEPINTVL, std::max(seconds / 4, 1));
 }
 
-std::string AddressOf(int socket) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof(address);
+std::string ToString(const Address& address) {
+  if (address.bytes.ss_family == AF_UNIX) return "unix";
   char host[NI_MAXHOST];
   char port[NI_MAXSERV];
-  const bool is_known = getpeername(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0 &&
-                        getnameinfo(reinterpret_cast<sockaddr*>(&address), size, host, sizeof(host),
-                                    port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) == 0;
-  if (!is_known) return "";
-  const bool is_v6 = address.ss_family == AF_INET6;
+  if (getnameinfo(reinterpret_cast<const sockaddr*>(&address.bytes), address.size, host,
+                  sizeof(host), port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
+    return "";
+  }
+  const bool is_v6 = address.bytes.ss_family == AF_INET6;
   return (is_v6 ? "[" + std::string(host) + "]" : std::string(host)) + ":" + port;
+}
+
+std::string AddressOf(int socket) {
+  Address address{.size = sizeof(sockaddr_storage)};
+  const int failed =
+      getpeername(socket, reinterpret_cast<sockaddr*>(&address.bytes), &address.size);
+  return failed != 0 ? "" : ToString(address);
 }
 
 std::string SocketError(int socket) {

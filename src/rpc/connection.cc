@@ -1,8 +1,5 @@
 #include "rpc/connection.h"
 
-#include <poll.h>
-#include <sys/epoll.h>
-
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -10,15 +7,13 @@
 #include "common/check.h"
 #include "common/log.h"
 #include "common/log_pause.h"
-#include "rpc/unpack.h"
+#include "rpc/event_loop.h"
 
 namespace raftkv::rpc {
 namespace {
 
-constexpr size_t kPrefixBytes = 5;  // whether the message is compressed, and its size
-// What is prepared for the socket at a time, and how large a DATA frame may be.
+// What is prepared for the socket at a time.
 constexpr size_t kOutputMax = 256 << 10;
-constexpr uint32_t kFrameMax = 256 << 10;
 // After sending so much, a server turns to other connections, even if the client reads as fast.
 constexpr size_t kSentAtOnceMax = 1 << 20;
 // How much the other side may send ahead, for one call and for all.
@@ -30,9 +25,6 @@ constexpr uint64_t kResetsAtOnce = 10'000;
 constexpr uint64_t kResetsPerSecond = 1'000;
 // Into how many more frames the headers of a call may be split.
 constexpr size_t kContinuationsMax = 32;
-// A message's buffer grows in large steps, since each step copies it. But the announced size may be a
-// lie, so at most this many times what has arrived is reserved.
-constexpr size_t kReserveFactor = 4;
 
 nghttp2_nv Field(std::string_view name, std::string_view value, bool is_kept = false) {
   const uint8_t flags =
@@ -175,7 +167,7 @@ struct Connection::Callbacks {
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (unsent <= size && stream->is_ended_) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
-      if (Of(self)->options_.side == Side::kServer) {
+      if (Of(self)->options_.side == Side::kServer && !stream->is_plain_) {
         *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
         Of(self)->SubmitTrailers(*stream, /*has_headers=*/true);
       }
@@ -228,166 +220,6 @@ struct Connection::Callbacks {
     return options;
   }
 };
-
-// --- Streams ----------------------------------------------------------------------------------
-
-void Stream::BeginCall() {
-  // Other clients than gRPC's would take the usual status, 200, for a success.
-  if (!headers_.has_grpc_content_type) {
-    http_status_ = 415;
-    Finish(kInvalidArgumentCode, "HTTP/2 is for gRPC here: content-type must be application/grpc");
-  } else if (!headers_.is_post) {
-    http_status_ = 405;
-    Finish(kInternalCode, "the method of a gRPC call must be POST", {{"allow", "POST"}});
-  } else if (headers_.encoding == Encoding::kUnknown) {
-    Finish(kUnimplementedCode, "this grpc-encoding is not supported; use gzip, deflate or none");
-  } else {
-    OnHeaders();
-  }
-}
-
-void Stream::Read(std::string_view data) {
-  while (!data.empty() && !is_finished()) {
-    if (prefix_bytes_ < kPrefixBytes) {
-      const size_t taken = std::min(kPrefixBytes - prefix_bytes_, data.size());
-      std::memcpy(prefix_ + prefix_bytes_, data.data(), taken);
-      prefix_bytes_ += taken;
-      data.remove_prefix(taken);
-      if (prefix_bytes_ < kPrefixBytes) return;
-      message_bytes_ =
-          static_cast<uint32_t>(prefix_[1]) << 24 | prefix_[2] << 16 | prefix_[3] << 8 | prefix_[4];
-      const size_t max = connection_->options_.message_bytes_max;
-      if (message_bytes_ > max) {
-        Refuse(kResourceExhaustedCode, "received message larger than max (" +
-                                           std::to_string(message_bytes_) + " vs. " +
-                                           std::to_string(max) + ")");
-        return;
-      }
-    }
-    // The message itself does not count here, so that one of any allowed size can arrive.
-    if (connection_->received_bytes_ - arriving_.size() >
-        connection_->options_.buffered_bytes_max) {
-      Refuse(kResourceExhaustedCode, "the messages on this connection take too much memory");
-      return;
-    }
-    const size_t taken = std::min(message_bytes_ - arriving_.size(), data.size());
-    if (const size_t arrived = arriving_.size() + taken; arrived > arriving_.capacity()) {
-      arriving_.reserve(std::min<size_t>(message_bytes_, arrived * kReserveFactor));
-    }
-    arriving_ += data.substr(0, taken);
-    connection_->received_bytes_ += taken;
-    data.remove_prefix(taken);
-    if (arriving_.size() < message_bytes_) return;
-    connection_->received_bytes_ -= message_bytes_;
-    prefix_bytes_ = 0;
-    if (prefix_[0] == 0) {
-      OnMessage(std::exchange(arriving_, std::string()));
-    } else if (prefix_[0] == 1) {
-      ReadCompressed(std::exchange(arriving_, std::string()));
-    } else {
-      arriving_ = std::string();
-      Refuse(kInternalCode, "the compressed flag of a message is neither 0 nor 1");
-    }
-  }
-}
-
-void Stream::ReadCompressed(std::string_view packed) {
-  const size_t max = std::min(connection_->options_.message_bytes_max, connection_->unpack_budget_);
-  StatusOr<std::string> message = Unpack(packed, headers_.encoding, max);
-  connection_->unpack_budget_ -= message.ok() ? message->size() : max;
-  if (message.ok()) {
-    OnMessage(*std::move(message));
-    return;
-  }
-  const bool is_too_large = message.status().code() == Code::kResourceExhausted;
-  Refuse(is_too_large ? kResourceExhaustedCode : kInternalCode, message.status().message());
-}
-
-void Stream::CountKept(ptrdiff_t bytes) {
-  if (connection_ == nullptr) return;
-  kept_bytes_ += bytes;
-  connection_->received_bytes_ += bytes;
-}
-
-bool Stream::is_finished() const {
-  return is_ended_ && connection_->options_.side == Connection::Side::kServer;
-}
-
-void Stream::Refuse(int code, const std::string& message) {
-  if (connection_->options_.side == Connection::Side::kServer) {
-    Finish(code, message);
-  } else {
-    Cancel();
-  }
-}
-
-void Stream::Send(const EncodedMessage& message) {
-  if (connection_ == nullptr || is_ended_) return;
-  const size_t unsent = unsent_.size();
-  size_t size = message.head.size();
-  for (const auto& bytes : message.rest) size += bytes->size();
-  const char prefix[kPrefixBytes] = {0, static_cast<char>(size >> 24),
-                                     static_cast<char>(size >> 16), static_cast<char>(size >> 8),
-                                     static_cast<char>(size)};
-  unsent_.Add({prefix, kPrefixBytes});
-  unsent_.Add(message.head);
-  for (const auto& bytes : message.rest) {
-    const size_t others_share = is_exempt_ ? 0 : bytes->size() - bytes->size() / bytes.use_count();
-    others_share_ += others_share;
-    connection_->others_share_ += others_share;
-    unsent_.Add(bytes);
-  }
-  if (!is_exempt_) connection_->unsent_bytes_ += unsent_.size() - unsent;
-  Resume();
-}
-
-void Stream::Finish(int code, std::string_view message, const Fields& trailers) {
-  if (connection_ == nullptr || is_ended_) return;
-  code_ = code;
-  code_message_ = message;
-  trailers_ = trailers;
-  EndMessages();
-}
-
-void Stream::EndMessages() {
-  if (connection_ == nullptr || is_ended_) return;
-  is_ended_ = true;
-  Resume();
-}
-
-void Stream::Resume() {
-  if (connection_->options_.side == Connection::Side::kServer && !has_headers_) {
-    has_headers_ = true;
-    connection_->Respond(this);
-  } else if (std::exchange(is_deferred_, false)) {
-    nghttp2_session_resume_data(connection_->session_, id_);
-  }
-  connection_->WantToSend();
-}
-
-void Stream::Cancel() {
-  if (connection_ == nullptr) return;
-  nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
-  // If the socket is not read, the reset can't leave, so free the messages now. nghttp2 may have
-  // begun a frame, for which enough must stay. One byte more keeps that from looking like the end.
-  if (is_exempt_ && unsent_.size() > kFrameMax + 1) {
-    ByteQueue kept;
-    while (kept.size() <= kFrameMax) {
-      const std::string_view bytes = unsent_.Front().substr(0, kFrameMax + 1 - kept.size());
-      kept.Add(bytes);
-      unsent_.Pop(bytes.size());
-    }
-    unsent_ = std::move(kept);
-  }
-  connection_->WantToSend();
-}
-
-void Stream::HoldMessages(bool hold) {
-  is_held_ = hold;
-  if (hold || held_bytes_ == 0 || connection_ == nullptr) return;
-  nghttp2_session_consume_stream(connection_->session_, id_, std::exchange(held_bytes_, 0));
-  connection_->WantToSend();
-}
 
 // --- Connections ------------------------------------------------------------------------------
 
@@ -505,8 +337,7 @@ bool Connection::Send() {
 
 uint32_t Connection::events() const {
   // With TLS, it may be necessary to read before more can be written, and the other way round.
-  const int events = bytes_->EventsToRead() | (is_blocked_ ? bytes_->EventsToWrite() : 0);
-  return ((events & POLLIN) != 0 ? EPOLLIN : 0U) | ((events & POLLOUT) != 0 ? EPOLLOUT : 0U);
+  return ToEpoll(bytes_->EventsToRead() | (is_blocked_ ? bytes_->EventsToWrite() : 0));
 }
 
 bool Connection::Call(Stream* stream, std::string_view path, std::string_view host,
@@ -543,6 +374,19 @@ void Connection::Respond(Stream* stream) {
   // Only a client that compresses needs to be told the encodings.
   const size_t count = std::size(headers) - (stream->headers_.encoding == Encoding::kIdentity);
   nghttp2_submit_response(session_, stream->id_, headers, count, &messages);
+}
+
+void Connection::RespondToContinue(const Stream& stream) {
+  static const nghttp2_nv status = Field(":status", "100", true);
+  nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id_, nullptr, &status, 1, nullptr);
+}
+
+void Connection::RespondPlainly(Stream* stream, int http_status, const Fields& fields) {
+  const std::string status = std::to_string(http_status);
+  std::vector<nghttp2_nv> all = {Field(":status", status)};
+  for (const auto& [name, value] : fields) all.push_back(Field(name, value));
+  const nghttp2_data_provider body{{.ptr = stream}, Callbacks::HasMessages};
+  nghttp2_submit_response(session_, stream->id_, all.data(), all.size(), &body);
 }
 
 // Ends the answer. If no header fields have been sent, because there is no message, they come with

@@ -51,10 +51,17 @@ class Stream {
   // Ends the call after the messages that wait to be sent; servers only. `message` explains an
   // error; `trailers` are sent with it. No more incoming messages are reported.
   void Finish(int code, std::string_view message = {}, const Fields& trailers = {});
-  // Tells the server that no more messages follow; clients only.
+  // Tells the server that no more messages follow, or ends the body of a plain answer.
   void EndMessages();
   // Ends the call at once. OnClosed follows.
   void Cancel();
+
+  // These two answer a plain request (see TakesPlainRequest). The names of `fields` are in lower
+  // case. EndMessages ends the answer.
+  void SendHead(int http_status, const Fields& fields);
+  void SendBody(std::string bytes);
+  // Tells a client that waits for it to send the body.
+  void SendContinue();
 
   // Keeps the other side from sending much more, or lets it go on.
   void HoldMessages(bool hold);
@@ -74,6 +81,9 @@ class Stream {
 
   // Reports a header field, or one of the trailers.
   virtual void OnField(std::string_view name, std::string_view value) = 0;
+  // Reports a request that is not gRPC, in place of OnHeaders. If this returns true, the stream
+  // carries plain HTTP, and OnMessage gets the pieces of the body. If not, the request gets 415.
+  virtual bool TakesPlainRequest() { return false; }
   // Reports that all header fields have come; on a server, the call has begun.
   virtual void OnHeaders() {}
   virtual void OnMessage(std::string message) = 0;
@@ -121,6 +131,7 @@ class Stream {
   bool is_deferred_ = false;     // nghttp2 waits for more
   bool is_half_closed_ = false;  // the other side sends no more
   bool is_held_ = false;
+  bool is_plain_ = false;  // carries HTTP without gRPC
   bool is_exempt_ = false;
   size_t kept_bytes_ = 0;
   size_t others_share_ = 0;  // the part of unsent_ that counts for other calls sharing it
@@ -185,11 +196,14 @@ class Connection {
   friend class Stream;
   // Holds the functions that nghttp2 calls (see connection.cc).
   struct Callbacks;
+  static constexpr uint32_t kFrameMax = 256 << 10;  // the largest DATA frame
 
   void Add(Stream* stream, int32_t id);
   void Close(Stream* stream);
   void WantToSend();
   void Respond(Stream* stream);
+  void RespondToContinue(const Stream& stream);
+  void RespondPlainly(Stream* stream, int http_status, const Fields& fields);
   void SubmitTrailers(const Stream& stream, bool has_headers);
 
   const Options options_;

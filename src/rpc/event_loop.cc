@@ -34,8 +34,11 @@ EventLoop::~EventLoop() {
   close(epoll_);
 }
 
-void EventLoop::Start() {
-  thread_ = std::thread([this] { Run(); });
+void EventLoop::Start(const char* name) {
+  thread_ = std::thread([this, name] {
+    pthread_setname_np(pthread_self(), name);
+    Run();
+  });
 }
 
 void EventLoop::Stop() {
@@ -63,7 +66,8 @@ void EventLoop::Remove(int descriptor, Socket* socket) {
   for (int i = next_event_; i < events_count_; ++i) {
     if (events_[i].data.ptr == socket) events_[i].data.ptr = nullptr;
   }
-  std::ranges::replace(to_flush_, socket, nullptr);
+  const size_t place = socket->flush_place_;
+  if (place < to_flush_.size() && to_flush_[place] == socket) to_flush_[place] = nullptr;
   std::erase(preferred_, socket);
 }
 
@@ -160,7 +164,6 @@ EventLoop::Clock::time_point EventLoop::TakeTurn() {
 }
 
 void EventLoop::Run() {
-  pthread_setname_np(pthread_self(), "event-loop");
   running_on_ = std::this_thread::get_id();
   Clock::time_point deadline = TakeTurn();
   bool last_round = false;

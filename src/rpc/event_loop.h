@@ -3,8 +3,11 @@
 // The thread repeats a round of four steps: handle the sockets that are ready, run what other
 // threads have posted, let Raft take its turn, and send what all of this has left to be sent. So
 // one system call sends the answers to many requests.
+//
+// The threads that accept connections and serve HTTP are such loops too, without a turn.
 #pragma once
 
+#include <poll.h>
 #include <sys/epoll.h>
 
 #include <array>
@@ -19,6 +22,11 @@
 #include <vector>
 
 namespace raftkv::rpc {
+
+// Converts poll's events, as a ByteStream names them, to epoll's.
+inline uint32_t ToEpoll(int events) {
+  return ((events & POLLIN) != 0 ? EPOLLIN : 0U) | ((events & POLLOUT) != 0 ? EPOLLOUT : 0U);
+}
 
 class EventLoop {
  public:
@@ -38,6 +46,10 @@ class EventLoop {
     virtual void OnReady(uint32_t events) = 0;
     // Sends what waits; see FlushSoon.
     virtual void Flush() {}
+
+   private:
+    friend class EventLoop;
+    size_t flush_place_ = 0;  // in to_flush_, if it is there
   };
 
   EventLoop();
@@ -45,7 +57,8 @@ class EventLoop {
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
-  void Start();
+  // `name` names the thread for top and debuggers; it is a literal of at most 15 characters.
+  void Start(const char* name = "event-loop");
   // Runs what was posted until now, and ends the thread. All sockets must have been removed.
   // Idempotent.
   void Stop();
@@ -62,7 +75,11 @@ class EventLoop {
   // OnReady may then be called though nothing has arrived. Call it on the loop's thread.
   void Prefer(Socket* socket) { preferred_.push_back(socket); }
   // Makes the loop call socket->Flush once at the end of this round. Call it on the loop's thread.
-  void FlushSoon(Socket* socket) { to_flush_.push_back(socket); }
+  // Don't call it again before then.
+  void FlushSoon(Socket* socket) {
+    socket->flush_place_ = to_flush_.size();
+    to_flush_.push_back(socket);
+  }
 
   // Runs `task` on the loop's thread, after those posted before. Thread-safe.
   void Post(Task task);

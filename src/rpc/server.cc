@@ -15,7 +15,7 @@
 namespace raftkv::rpc {
 namespace {
 
-// A connection on which nobody speaks HTTP/2 by then, or agrees on TLS, is closed.
+// A connection on which nobody speaks HTTP/2 by then is closed.
 constexpr auto kBeginMax = std::chrono::seconds(10);
 // After so long without a sign of life from its machine, a connection is closed.
 constexpr auto kClientSilenceMax = std::chrono::seconds(60);
@@ -24,15 +24,17 @@ constexpr auto kClientSilenceMax = std::chrono::seconds(60);
 
 class Server::Client final : public EventLoop::Socket {
  public:
-  Client(Server* server, int socket, std::unique_ptr<ByteStream> bytes)
+  Client(Server* server, Accepted accepted)
       : server_(server),
-        socket_(socket),
-        connection_(std::move(bytes), {.side = Connection::Side::kServer,
-                                       .message_bytes_max = server->options_.message_bytes_max,
-                                       .settings = {},
-                                       .accept = [this] { return Accept(); },
-                                       .wants_to_send = [this] { FlushSoon(); }}) {
-    NoticeSilence(socket, kClientSilenceMax);
+        socket_(accepted.socket),
+        is_tls_(accepted.is_tls),
+        connection_(std::move(accepted.bytes),
+                    {.side = Connection::Side::kServer,
+                     .message_bytes_max = server->options_.message_bytes_max,
+                     .settings = {},
+                     .accept = [this] { return Accept(); },
+                     .wants_to_send = [this] { FlushSoon(); }}) {
+    NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {
       if (!connection_.has_begun()) server_->Remove(this);
     });
@@ -54,6 +56,8 @@ class Server::Client final : public EventLoop::Socket {
   size_t buffered_bytes() const { return buffered_bytes_; }
   std::string address() const { return AddressOf(socket_); }
   void RefuseCalls() { connection_.RefuseCalls(); }
+  // Orders connections by when they give way: first those without calls, then the oldest.
+  auto rank() const { return std::pair(connection_.streams() > 0, since_); }
 
   void OnReady(uint32_t) override {
     if (!connection_.Receive()) {
@@ -88,12 +92,12 @@ class Server::Client final : public EventLoop::Socket {
   // them elsewhere.
   Stream* Accept() { return server_->refuses_ ? nullptr : server_->accept_(ReadCaller()); }
 
-  // Made for the first call: the TLS handshake is complete by then.
   const std::shared_ptr<const Caller>& ReadCaller() {
     if (caller_ == nullptr) {
       auto caller = std::make_shared<Caller>();
       caller->connection = ++server_->last_connection_;
       caller->address = AddressOf(socket_);
+      caller->is_tls = is_tls_;
       if (X509* certificate = connection_.bytes().PeerCertificate()) {
         caller->certificate_name = tls::CommonName(certificate);
         X509_up_ref(certificate);
@@ -107,6 +111,8 @@ class Server::Client final : public EventLoop::Socket {
 
   Server* const server_;
   const int socket_;
+  const bool is_tls_;
+  const EventLoop::Clock::time_point since_ = EventLoop::Clock::now();
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
   size_t buffered_bytes_ = 0;  // as the server has counted them
@@ -115,29 +121,46 @@ class Server::Client final : public EventLoop::Socket {
   Connection connection_;  // last: its calls use the rest
 };
 
-Server::Server(EventLoop* loop, ByteStreams streams, const Options& options, Accept accept)
-    : loop_(loop), options_(options), accept_(std::move(accept)), streams_(std::move(streams)) {}
+Server::Server(EventLoop* loop, const Options& options, Accept accept)
+    : loop_(loop), options_(options), accept_(std::move(accept)) {}
 
 Server::~Server() { Shutdown(std::chrono::system_clock::time_point::min()); }
 
-void Server::Take(int socket, bool is_tls) {
+void Server::Take(Accepted accepted) {
   {
     std::lock_guard lock(mutex_);
     ++open_;
   }
-  loop_->Post([this, socket, is_tls] { Add(socket, is_tls); });
+  // std::function wants what it holds to be copyable.
+  loop_->Post([this, shared = std::make_shared<Accepted>(std::move(accepted))] {
+    Add(std::move(*shared));
+  });
 }
 
-void Server::Add(int socket, bool is_tls) {
-  std::unique_ptr<ByteStream> bytes = refuses_ ? nullptr : streams_.Make(socket, is_tls);
-  if (bytes == nullptr) {
-    close(socket);
+bool Server::MakeRoomFor(const Accepted& accepted) {
+  constexpr size_t kConnectionsMin = 8;  // so that new ones don't replace each other
+  if (options_.connections_max == 0) return true;
+  const size_t max = accepted.is_crowded ? kConnectionsMin : options_.connections_max;
+  if (clients_.size() < max) return true;
+  Client* const first = std::ranges::min(clients_, {}, &Client::rank);
+  if (!first->rank().first) Remove(first);
+  return clients_.size() < options_.connections_max;
+}
+
+void Server::Add(Accepted accepted) {
+  if (refuses_ || !MakeRoomFor(accepted)) {
+    close(accepted.socket);
     CountDown();
     return;
   }
-  auto* client = new Client(this, socket, std::move(bytes));  // deleted by Remove
+  const bool may_have_bytes = accepted.is_tls;           // see ByteStream::SpeaksHttp2
+  auto* client = new Client(this, std::move(accepted));  // deleted by Remove
   clients_.insert(client);
-  if (!client->Watch()) Remove(client);
+  if (!client->Watch()) {
+    Remove(client);
+  } else if (may_have_bytes) {
+    client->OnReady(EPOLLIN);
+  }
 }
 
 void Server::Remove(Client* client) {

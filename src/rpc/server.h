@@ -25,6 +25,7 @@ struct Caller {
   std::string address;           // such as 127.0.0.1:50712
   std::string certificate_name;  // the common name in its certificate, or ""
   tls::X509Ptr certificate;      // null: it has shown none
+  bool is_tls = false;
 };
 
 class Server {
@@ -38,16 +39,17 @@ class Server {
     size_t buffered_bytes_max = size_t{2} << 30;
     // If true, connections that have made a call go first when the loop is overloaded.
     bool is_urgent = false;
+    // If not 0, a new connection replaces an idle one beyond this many, and at a crowded port.
+    size_t connections_max = 0;
   };
 
   // Serves calls on `loop`, which must outlive this object.
-  Server(EventLoop* loop, ByteStreams streams, const Options& options, Accept accept);
+  Server(EventLoop* loop, const Options& options, Accept accept);
   // Shuts down, if that was not done.
   ~Server();
 
-  // Serves a connection that was accepted elsewhere, and takes ownership of its socket.
-  // Thread-safe.
-  void Take(int socket, bool is_tls);
+  // Serves a connection that was accepted elsewhere. Thread-safe.
+  void Take(Accepted accepted);
 
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
   // The loop must be running. Do not call this on the loop's thread. Idempotent.
@@ -56,9 +58,10 @@ class Server {
  private:
   class Client;
 
-  void Add(int socket, bool is_tls);
+  void Add(Accepted accepted);
   void Remove(Client* client);
   void RemoveLargestIfFull();
+  bool MakeRoomFor(const Accepted& accepted);
   void CountDown();  // Decrements open_ and wakes Shutdown.
 
   EventLoop* const loop_;
@@ -66,7 +69,6 @@ class Server {
   const Accept accept_;
 
   // Used by the loop's thread only.
-  ByteStreams streams_;
   std::unordered_set<Client*> clients_;
   size_t buffered_bytes_ = 0;  // the sum over all clients, as of their last Flush
   uint64_t last_connection_ = 0;

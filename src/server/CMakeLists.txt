@@ -1,18 +1,23 @@
 pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
+pkg_check_modules(TOML REQUIRED IMPORTED_TARGET tomlplusplus)
+pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-cpp)
+find_library(WSLAY wslay REQUIRED)
 
 # The flags. In one unit with hot code, CLI11 would use up the compiler's budget for inlining.
 raftkv_library(raftkv_server_flags
-  SOURCES config/auth_flags.cc config/default_urls.cc config/duration.cc config/environment.cc
-          config/etcd_flags.cc config/memory_defaults.cc config/options.cc config/tls_flags.cc
-  DEPENDS raftkv_common CLI11::CLI11)
+  SOURCES config/auth_flags.cc config/cluster_flags.cc config/config_file.cc config/default_urls.cc
+          config/environment.cc config/etcd_flags.cc config/etcd_yaml.cc config/log_flags.cc
+          config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/tls_flags.cc
+          config/toml_file.cc
+  DEPENDS raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::TOML PkgConfig::YAML)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 # What reads bytes from outside and needs neither threads nor sockets for it: tests/fuzz feeds it.
 raftkv_library(raftkv_server_decoders
-  SOURCES http/http_request.cc http/http_target.cc http/site_guard.cc net/client_hello.cc
-          peer/peer_codec.cc
-  DEPENDS raftkv_server_flags raftkv_raft raftkv_proto)
+  SOURCES http/http_request.cc http/http_target.cc http/site_guard.cc http/wire/websocket.cc
+          net/client_hello.cc peer/peer_codec.cc
+  DEPENDS raftkv_server_flags raftkv_raft raftkv_proto ${WSLAY})
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
@@ -29,7 +34,8 @@ raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    auth/audit_log.cc auth/base64url.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
+    node/self_signed.cc
+    auth/audit_log.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
     api/field_checks.cc api/range_stream.cc api/read_lanes.cc
@@ -41,23 +47,27 @@ raftkv_library(raftkv_server
     loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
-    net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc
+    net/listening.cc net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc
     peer/caller_check.cc peer/first_start_wait.cc peer/join.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
-    peer/transport.cc
+    peer/address_names.cc peer/transport.cc
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/marker_file.cc process/systemd.cc process/stderr_relay.cc
-    process/memory_limit.cc process/stop_signals.cc
+    process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/backup_transfers.cc snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
     upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
-    # Last in their unit, because cpp-httplib brings macros such as REFUSED with it.
+    http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
+    http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
+    http/wire/resources.cc http/wire/turns.cc
+    # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
+    peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
-    nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt absl::strings)
+    nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 raftkv_binary(raftkvd SOURCES main.cc DEPENDS raftkv_server absl::synchronization raftkv_allocator)

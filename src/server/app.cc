@@ -45,6 +45,7 @@ Status App::Open() {
   // Certificates come first, so that an unusable file is reported at once.
   RAFTKV_ASSIGN_OR_RETURN(certificates_, OpenCertificates(options_, &metrics_));
   RAFTKV_ASSIGN_OR_RETURN(descriptors_, ClaimDescriptors());
+  RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
   RAFTKV_ASSIGN_OR_RETURN(
       directory_, OpenNodeDirectory(options_, certificates_, descriptors_.tables_max, stop_));
   const store::NodeIdentity& identity = directory_.data.engine->identity();
@@ -118,7 +119,9 @@ void App::LogServing() const {
   if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
     LogWarning("{}", exposure);
   }
-  const std::vector<Url>& http = options_.listen_http_urls;
+  const std::vector<Url>& http = options_.listen_http_urls.empty()
+                                     ? options_.listen_client_http_urls
+                                     : options_.listen_http_urls;
   LogInfo("serving client={} http={} peer={}", options_.listen_client_urls[0].ToString(),
           http.empty() ? "same" : http[0].ToString(), options_.listen_peer_urls[0].ToString());
 }

@@ -7,9 +7,11 @@
 #include <cstdio>
 
 #include <absl/synchronization/mutex.h>
+#include "common/formats/terminal.h"
 #include "common/log.h"
 #include "common/standard_streams.h"
 #include "server/config/options.h"
+#include "server/process/log_outputs.h"
 #include "server/process/logging.h"
 #include "server/process/memory_limit.h"
 #include "server/process/stderr_relay.h"
@@ -25,12 +27,16 @@ constexpr auto kLogPatience = std::chrono::seconds(1);
 int Main(int argc, char** argv, StopSignals* signals) {
   const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ, MemoryLimitBytes());
   if (!parsed.ok()) {
-    std::fprintf(stderr, "raftkvd: %s\n", parsed.status().message().c_str());
+    std::fprintf(stderr, "raftkvd: %s\n", EscapeControls(parsed.status().message()).c_str());
     return 2;
   }
   if (parsed->exit_now) {
     std::fputs(parsed->output.c_str(), stdout);
     return 0;
+  }
+  if (const Status opened = OpenLogOutputs(parsed->options.log_outputs); !opened.ok()) {
+    std::fprintf(stderr, "raftkvd: %s\n", EscapeControls(opened.message()).c_str());
+    return 2;
   }
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
   for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);

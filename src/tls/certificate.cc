@@ -1,5 +1,6 @@
 #include "tls/certificate.h"
 
+#include <absl/strings/ascii.h>
 #include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -8,6 +9,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "tls/chain.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -15,6 +17,14 @@ namespace {
 
 // Keeps OpenSSL from asking for a password on the terminal.
 int NoPassword(char*, int, int, void*) { return 0; }
+
+std::string NameText(const X509_NAME* name) {
+  const BioPtr out(BIO_new(BIO_s_mem()));
+  X509_NAME_print_ex(out.get(), name, 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
+  char* text = nullptr;
+  const auto size = static_cast<size_t>(BIO_get_mem_data(out.get(), &text));
+  return size == 0 ? "" : std::string(text, size);
+}
 
 }  // namespace
 
@@ -54,10 +64,27 @@ StatusOr<KeyPtr> ParseKey(const std::string& pem) {
 }
 
 bool IsValidFor(const X509* certificate, const std::string& host) {
+  constexpr int kNoAddress = -2;
   X509* const leaf = const_cast<X509*>(certificate);  // NOLINT: OpenSSL's functions only read it
-  if (X509_check_ip_asc(leaf, host.c_str(), 0) == 1) return true;
-  return X509_check_host(leaf, host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT,
-                         nullptr) == 1;
+  if (const int found = X509_check_ip_asc(leaf, host.c_str(), 0); found != kNoAddress) {
+    return found == 1;
+  }
+  const std::string as_given = absl::AsciiStrToLower(host);
+  const std::string name = as_given.substr(0, as_given.size() - (host.ends_with('.') ? 1 : 0));
+  const size_t dot = name.find('.');
+  const std::string wildcard = dot == 0 || dot == std::string::npos ? name : "*" + name.substr(dot);
+  return !name.empty() && std::ranges::any_of(Hosts(certificate), [&](std::string pattern) {
+    absl::AsciiStrToLower(&pattern);
+    return pattern == name || pattern == wildcard || pattern == as_given;
+  });
+}
+
+std::string SubjectText(const X509* certificate) {
+  return NameText(X509_get_subject_name(certificate));
+}
+
+std::string IssuerText(const X509* certificate) {
+  return NameText(X509_get_issuer_name(certificate));
 }
 
 std::string CommonName(const X509* certificate) {
@@ -108,11 +135,11 @@ std::vector<std::string> Hosts(const X509* certificate) {
 }
 
 bool IsForServers(const X509* certificate) {
-  X509* const leaf = const_cast<X509*>(certificate);  // NOLINT: OpenSSL's functions only read it
-  return !Hosts(certificate).empty() && X509_check_purpose(leaf, X509_PURPOSE_SSL_SERVER, 0) == 1;
+  return !Hosts(certificate).empty() && Allows(certificate, Usage::kServer);
 }
 
 Status UseIdentity(const std::vector<X509Ptr>& chain, EVP_PKEY* key, SSL_CTX* context) {
+  SSL_CTX_set_security_level(context, kSecurityLevel);
   bool ok = SSL_CTX_use_certificate(context, chain.front().get()) == 1 &&
             SSL_CTX_use_PrivateKey(context, key) == 1;
   for (size_t i = 1; i < chain.size() && ok; ++i) {

@@ -22,6 +22,9 @@ using X509Ptr = std::unique_ptr<X509, Freer<X509, X509_free>>;
 using SslContextPtr = std::shared_ptr<SSL_CTX>;
 using KeyPtr = std::unique_ptr<EVP_PKEY, Freer<EVP_PKEY, EVP_PKEY_free>>;
 
+// OpenSSL's security level. Unlike Debian's default, it takes RSA keys of 1024 bits, as Go does.
+inline constexpr int kSecurityLevel = 1;
+
 // Returns all certificates in a PEM text, in order. Returns kInvalidArgument if there is none, or
 // if one is damaged.
 StatusOr<std::vector<X509Ptr>> ParseCertificates(const std::string& pem);
@@ -31,9 +34,13 @@ StatusOr<std::vector<X509Ptr>> ParseCertificates(const std::string& pem);
 StatusOr<KeyPtr> ParseKey(const std::string& pem);
 
 // Returns whether the certificate is valid for `host`, a DNS name or an IP address. The
-// certificate may contain wildcards. Only subject alternative names count, as in Go and in
-// browsers.
+// name may end with a dot. As in Go, only subject alternative names count, and a wildcard stands
+// for the whole first label.
 bool IsValidFor(const X509* certificate, const std::string& host);
+
+// Return the whole name of the certificate's owner and of its issuer, such as "CN=n1,O=Example".
+std::string SubjectText(const X509* certificate);
+std::string IssuerText(const X509* certificate);
 
 // Returns the DNS names and IP addresses for which the certificate is valid, in the certificate's
 // order.

@@ -84,6 +84,12 @@ StatusOr<std::unique_ptr<CertificateFiles>> CertificateFiles::Open(const TlsConf
   return files;
 }
 
+const CertificateFiles* CertificateFiles::None() {
+  // Never deleted, because gRPC may use it until the process ends.
+  static const CertificateFiles* const none = Open({}, Side::kClient).value().release();
+  return none;
+}
+
 CertificateFiles::~CertificateFiles() {
   {
     std::lock_guard lock(mutex_);
@@ -132,6 +138,7 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     RAFTKV_ASSIGN_OR_RETURN(const std::string key_pem, ToPem(key->get()));
     RAFTKV_ASSIGN_OR_RETURN(const std::string chain_pem, ToPem(*chain));
     loaded.identity_pem = chain_pem + key_pem;
+    loaded.has_weak_key = EVP_PKEY_get_security_bits(key->get()) < 112;
     loaded.expiry = Expiry(chain->front().get());
     if (loaded.expiry < std::chrono::system_clock::now()) {
       return InvalidArgument(cert_file_ + " has expired on " + UtcText(loaded.expiry) +
@@ -146,6 +153,7 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     const StatusOr<std::vector<X509Ptr>> authorities = ParseCertificates(text);
     if (!authorities.ok()) return InFile(config_.ca_file, authorities.status());
     RAFTKV_ASSIGN_OR_RETURN(loaded.ca_pem, ToPem(*authorities));
+    if (loaded.ca_pem != certificates->ca_pem) loaded.authorities = TrustOnly(*authorities);
   }
   *certificates = std::move(loaded);
   return Status::Ok();
@@ -215,25 +223,35 @@ void CertificateFiles::KeepFresh() {
   });
 }
 
-Status CertificateFiles::Check(std::span<const X509* const> chain) const {
-  if (chain.empty()) return {Code::kFailedPrecondition, "there is no certificate"};
-  const std::shared_ptr<const Certificates> certificates = current();
-  for (const X509* each : chain) {
-    // A certificate may have expired since the session that is resumed began.
-    if (Expiry(each) < std::chrono::system_clock::now()) {
-      return {Code::kFailedPrecondition,
-              "the certificate of '" + CommonName(each) + "' has expired"};
-    }
-    if (certificates->revoked.contains(
+Status CertificateFiles::Check(std::span<X509* const> shown, const std::string& host) const {
+  const std::shared_ptr<const Certificates> now = current();
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<X509Ptr> chain,
+                          FindChain(shown, now->authorities ? now->authorities : SystemTrust(),
+                                    side_ == Side::kServer ? Usage::kClient : Usage::kServer));
+  // As in etcd, all that is shown counts, even above a trusted certificate.
+  std::vector<X509*> all(shown.begin(), shown.end());
+  for (const X509Ptr& each : chain) all.push_back(each.get());
+  for (X509* each : all) {
+    if (now->revoked.contains(
             {Der(X509_get_issuer_name(each)), Bytes(X509_get0_serialNumber(each))})) {
       return {Code::kFailedPrecondition,
               "the certificate of '" + CommonName(each) + "' is revoked"};
     }
   }
-  const X509* const leaf = chain.front();
+  return CheckNames(chain.front().get(), host);
+}
+
+Status CertificateFiles::CheckNames(const X509* leaf, const std::string& server) const {
+  if (side_ == Side::kClient) {
+    const std::string& name = config_.server_name.empty() ? server : config_.server_name;
+    if (IsValidFor(leaf, name)) return Status::Ok();
+    const std::string hosts = Join(Hosts(leaf), ", ");
+    return {Code::kFailedPrecondition, "its certificate is not valid for " + name + ", but for " +
+                                           (hosts.empty() ? "no host" : hosts)};
+  }
   const auto& names = config_.allowed_common_names;
   const auto& hosts = config_.allowed_hostnames;
-  if (side_ == Side::kClient || (names.empty() && hosts.empty())) return Status::Ok();
+  if (names.empty() && hosts.empty()) return Status::Ok();
   const std::string common_name = CommonName(leaf);
   for (const std::string& name : names) {
     if (name == common_name) return Status::Ok();

@@ -17,6 +17,7 @@
 
 #include "common/status.h"
 #include "tls/certificate.h"
+#include "tls/chain.h"
 #include "tls/memory_file.h"
 #include "tls/tls_config.h"
 
@@ -29,6 +30,8 @@ struct Certificates {
   // The revoked certificates: the issuer's name in DER, and the serial number.
   std::set<std::pair<std::string, std::string>> revoked;
   std::chrono::system_clock::time_point expiry;  // when the certificate in identity_pem expires
+  bool has_weak_key = false;                     // such as RSA with 1024 bits
+  TrustStore authorities;                        // those in ca_pem; null if that is empty
 
   bool operator==(const Certificates&) const = default;
 };
@@ -41,6 +44,8 @@ class CertificateFiles {
 
   // Reads all files. If one can't be used, returns an error that names it and says why.
   static StatusOr<std::unique_ptr<CertificateFiles>> Open(const TlsConfig& config, Side side);
+  // Returns the files of a client that has none, and so trusts the system's CAs.
+  static const CertificateFiles* None();
   ~CertificateFiles();  // Stops the thread of KeepFresh.
 
   CertificateFiles(const CertificateFiles&) = delete;
@@ -58,10 +63,10 @@ class CertificateFiles {
   // Starts a thread that calls Refresh every second and logs changes and errors.
   void KeepFresh();
 
-  // Returns OK if the peer may connect. `chain` starts with the peer's certificate; its signatures
-  // must have been verified already. Refuses expired and revoked certificates, and clients without
-  // one of the allowed names. Thread-safe.
-  Status Check(std::span<const X509* const> chain) const;
+  // Returns OK if the other side may connect, or why not (see FindChain). `shown` is what it has
+  // sent, with its own certificate first. A server must be valid for `host`; for a client, `host` is
+  // not used. Thread-safe.
+  Status Check(std::span<X509* const> shown, const std::string& host) const;
 
   // Return the paths at which gRPC reads the identity and the CAs that are in force, or "" if
   // there are none. These are files in this process's memory.
@@ -72,6 +77,7 @@ class CertificateFiles {
   CertificateFiles(const TlsConfig& config, Side side);
 
   std::string Stamp() const;
+  Status CheckNames(const X509* leaf, const std::string& server) const;
   // Set their part of `certificates`, or leave that part unchanged if a file can't be used.
   Status LoadIdentity(Certificates* certificates) const;
   Status LoadRevoked(Certificates* certificates) const;

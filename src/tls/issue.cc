@@ -206,6 +206,28 @@ std::optional<std::string> ParseHost(const std::string& text) {
   return name;
 }
 
+StatusOr<PemPair> MakeSelfSigned(const std::vector<std::string>& hosts,
+                                 std::chrono::days valid_for) {
+  constexpr char kName[] = "raftkv self-signed";
+  RAFTKV_RETURN_IF_ERROR(CheckName(kName, valid_for));
+  std::vector<std::string> valid = hosts;
+  std::erase_if(valid, [](const std::string& host) { return !ParseHost(host); });
+  RAFTKV_ASSIGN_OR_RETURN(const KeyPtr key, NewKey());
+  const X509Ptr certificate(X509_new());
+  X509* const c = certificate.get();
+  if (!SetBasics(c, key.get(), kName, valid_for) ||
+      X509_set_issuer_name(c, X509_get_subject_name(c)) != 1 ||
+      !AddExtension(c, c, NID_basic_constraints, "critical,CA:FALSE") ||
+      !AddExtension(c, c, NID_ext_key_usage, "serverAuth,clientAuth") || !AddHosts(c, valid) ||
+      X509_sign(c, key.get(), EVP_sha256()) == 0) {
+    return OpensslFailed("make a self-signed certificate");
+  }
+  PemPair pair;
+  RAFTKV_ASSIGN_OR_RETURN(pair.certificate, ToPem(c));
+  RAFTKV_ASSIGN_OR_RETURN(pair.key, ToPem(key.get()));
+  return pair;
+}
+
 StatusOr<PemPair> Authority::Make(const std::string& common_name, std::chrono::days valid_for) {
   RAFTKV_RETURN_IF_ERROR(CheckName(common_name, valid_for));
   RAFTKV_ASSIGN_OR_RETURN(const KeyPtr key, NewKey());

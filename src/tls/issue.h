@@ -36,6 +36,10 @@ struct CertificateRequest {
 // name in lower case, which may begin with "*.". Returns std::nullopt if the text is neither.
 std::optional<std::string> ParseHost(const std::string& text);
 
+// Returns a self-signed certificate for a member, with a new key. Leaves out what is no host.
+StatusOr<PemPair> MakeSelfSigned(const std::vector<std::string>& hosts,
+                                 std::chrono::days valid_for);
+
 // Acts as a certificate authority: issues and revokes certificates. Not thread-safe.
 class Authority {
  public:

@@ -3,6 +3,9 @@
 #include <openssl/pem.h>
 
 #include <fstream>
+#include <utility>
+
+#include "common/formats/saved_text.h"
 
 namespace raftkv::tls {
 namespace {
@@ -62,7 +65,9 @@ StatusOr<std::string> ReadPemFile(const std::string& path) {
     if (content.size() > kFileBytesMax) return InvalidArgument(path + " is no certificate file");
   }
   if (file.bad()) return SystemError("read " + path);
-  return content;
+  // DER, which revocation lists may be in, begins with a sequence of more than 127 bytes.
+  const bool is_der = content.size() > 1 && content[0] == 0x30 && (content[1] & 0x80) != 0;
+  return is_der ? content : NormalizeText(std::move(content));
 }
 
 Status InFile(const std::string& path, const Status& status) {

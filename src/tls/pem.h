@@ -26,8 +26,8 @@ StatusOr<std::string> ToPem(const std::vector<X509Ptr>& certificates);
 StatusOr<std::string> ToPem(const EVP_PKEY* key);
 StatusOr<std::string> ToPem(const X509_CRL* list);
 
-// Returns a file's content. Returns kIoError if it can't be read, and kInvalidArgument if it is far
-// too large for certificates.
+// Returns a file's content; PEM comes as NormalizeText returns it. Returns kIoError if it can't be
+// read, and kInvalidArgument if it is far too large for certificates.
 StatusOr<std::string> ReadPemFile(const std::string& path);
 
 // Returns `status` with the file's path in front of the message.

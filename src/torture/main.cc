@@ -1,6 +1,7 @@
 // raftkv-torture: does it hold what it promises, on this machine?
 #include <utility>
 
+#include "common/formats/terminal.h"
 #include "common/standard_streams.h"
 #include "torture/foreign/compare.h"
 #include "torture/options.h"
@@ -8,6 +9,7 @@
 
 int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
+  raftkv::ProtectTerminal();
   raftkv::torture::ParsedOptions parsed = raftkv::torture::ParseOptions(argc, argv);
   if (parsed.exit_code) return *parsed.exit_code;
   if (parsed.options.compare) return raftkv::torture::CompareSystems(std::move(parsed.options));

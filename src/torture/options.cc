@@ -8,6 +8,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/quantities.h"
 #include "common/text.h"
 #include "tools/client/client.h"
 #include "torture/foreign/start_command.h"
@@ -110,7 +111,9 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   std::string faults = "all";
   std::string endpoints;
   app.add_option("--seed", o.seed, "Chooses load and faults; default: a random one");
-  app.add_option("--seconds", o.seconds, "How long to break things")->capture_default_str();
+  app.add_option("--seconds", o.seconds, "How long to break things")
+      ->transform(CLI::Validator(AsSeconds, ""))
+      ->capture_default_str();
   app.add_option("--nodes", o.nodes, "Nodes to start")->capture_default_str();
   app.add_option("--clients", o.clients, "Clients, at most ten of which share keys")
       ->capture_default_str();
@@ -143,6 +146,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.add_option("--endpoints", endpoints,
                  "A cluster that runs already, host:port,...: only the load, no faults");
   app.add_option("--check-time-s", o.check_seconds, "The time limit of the checker")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
   app.add_option("--check-memory-mb", o.check_megabytes, "The memory limit of the checker")
       ->capture_default_str();

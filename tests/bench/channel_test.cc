@@ -50,8 +50,7 @@ class Echo final : public rpc::Stream {
 class ChannelTest : public testing::Test {
  protected:
   ChannelTest()
-      : server_(&loop_, rpc::ByteStreams(/*certificates=*/nullptr), {.message_bytes_max = 1 << 20},
-                [](const auto&) { return new Echo; }) {
+      : server_(&loop_, {.message_bytes_max = 1 << 20}, [](const auto&) { return new Echo; }) {
     listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -72,7 +71,8 @@ class ChannelTest : public testing::Test {
   void Listen() { ASSERT_EQ(listen(listener_, 10), 0); }
   // Hands the next connection to the server.
   void Accept() {
-    server_.Take(accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC), false);
+    server_.Take(
+        rpc::Accepted::Plain(accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)));
   }
   void Connect() {
     OnLoop([this] {
@@ -180,9 +180,9 @@ TEST_F(ChannelTest, AnEndedConnectionFailsItsCallsAndIsReplaced) {
   EXPECT_EQ(cut_off->Wait().code(), rpc::kUnavailableCode);
   EXPECT_EQ(cut_off->call->error(), "the server has cut off the call");
   const auto next = Begin("/Echo");
-  rpc::Server other(&loop_, rpc::ByteStreams(nullptr), {.message_bytes_max = 1 << 20},
-                    [](const auto&) { return new Echo; });
-  other.Take(accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC), false);
+  rpc::Server other(&loop_, {.message_bytes_max = 1 << 20}, [](const auto&) { return new Echo; });
+  other.Take(
+      rpc::Accepted::Plain(accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)));
   EXPECT_EQ(next->Wait().code(), rpc::kOkCode);
   OnLoop([this] { channel_.reset(); });
 }

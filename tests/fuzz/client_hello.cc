@@ -20,7 +20,7 @@ FUZZ_TARGET(client_hello) {
     come = step.bytes_needed;
     step = server::ReadClientHello(input.substr(0, come));
   }
-  Require(step.state == whole.state && step.is_grpc() == whole.is_grpc() &&
+  Require(step.state == whole.state && step.protocols == whole.protocols &&
               step.newest_version == whole.newest_version,
           "what a hello says depends on the packets");
 }

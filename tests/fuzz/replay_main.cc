@@ -5,6 +5,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "common/rng.h"
 #include "fuzz/fuzz.h"
 
 namespace raftkv::fuzz {
@@ -18,6 +19,22 @@ std::vector<fs::path> FilesAt(const fs::path& path) {
   for (const auto& entry : fs::directory_iterator(path)) files.push_back(entry.path());
   std::sort(files.begin(), files.end());
   return files;
+}
+
+// Changes a few bytes of the input, the same way in every run, so that running it again replays a
+// failure.
+void RunMutations(const Target& target, const std::string& bytes) {
+  constexpr size_t kBytesMax = 1024;
+  Rng rng(bytes.size());
+  for (int run = 0; run < 100 && !bytes.empty() && bytes.size() <= kBytesMax; ++run) {
+    std::string changed = bytes;
+    for (uint64_t left = 1 + rng.Below(4); left > 0; --left) {
+      const bool is_copy = rng.Below(2) == 0;
+      changed[rng.Below(bytes.size())] =
+          is_copy ? bytes[rng.Below(bytes.size())] : static_cast<char>(rng.Below(256));
+    }
+    target.run(changed);
+  }
 }
 
 int Main(int argc, char** argv) {
@@ -40,6 +57,7 @@ int Main(int argc, char** argv) {
         for (size_t size = 0; size < std::min<size_t>(bytes.size(), 512); ++size) {
           target.run(std::string_view(bytes).substr(0, size));
         }
+        RunMutations(target, bytes);
         ++runs;
       }
     }

@@ -33,7 +33,7 @@ atomic barrier chrono condition_variable csignal cstdio ctime execution filesyst
 iostream istream latch mutex random semaphore shared_mutex stop_token syncstream thread
 """.split())
 IMPURE_COMMON = frozenset(["common/log.h", "common/log_pause.h", "common/mailbox.h",
-                           "common/random_id.h", "common/stop.h", "common/worker_pool.h"])
+                           "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
 HASHES = frozenset(["openssl/evp.h"])
@@ -59,6 +59,7 @@ class Layer:
         self.not_own = not_own
 
     def owns(self, folder):
+        folder = "common" if folder == "common/formats" else folder
         return any(folder == own or (own.endswith("/*") and (folder + "/").startswith(own[:-1]))
                    for own in self.own)
 
@@ -71,12 +72,13 @@ MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/
 SERVER = ["tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
-COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + r"|spdlog/.*|fmt/core\.h|pthread\.h)"
+COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
+    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|unistd\.h)")
 STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*"
 
 LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
-    "tls": Layer(["tls", "common"], r"(openssl|grpcpp)/.*"),
+    "tls": Layer(["tls", "common"], r"(openssl|grpcpp|absl/strings)/.*"),
     "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     "store/files": Layer(ENGINE[:2], r"rocksdb/.*|xxhash\.h"),
@@ -99,6 +101,8 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
        for folder in ("server/api", "server/api/locks")},
+    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/http/*"], ANYTHING, ANYTHING)
+       for folder in ("server/http", "server/http/gateway", "server/http/wire")},
     "sim": Layer(["sim/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,

@@ -57,7 +57,7 @@ class CheckLayersTest(unittest.TestCase):
 
     def test_what_each_layer_may_not_include(self):
         forbidden = {
-            "src/common/x.h": ['"raft/core.h"', '"store/engine/engine.h"', "<rocksdb/db.h>", "<unistd.h>",
+            "src/common/x.h": ['"raft/core.h"', '"store/engine/engine.h"', "<rocksdb/db.h>", "<fcntl.h>",
                                "<grpcpp/grpcpp.h>", '"rpc.pb.h"'],
             "src/raft/x.cc": ['"wal/log_store.h"', '"store/engine/engine.h"', '"server/app.h"', '"raft.pb.h"',
                               "<spdlog/spdlog.h>", "<thread>", "<chrono>", "<random>", "<mutex>",

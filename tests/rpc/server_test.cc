@@ -30,7 +30,7 @@ class Client {
     int ends[2];
     EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
     socket_ = ends[0];
-    server->Take(ends[1], /*is_tls=*/false);
+    server->Take(Accepted::Plain(ends[1]));
     Connection::Options options;
     options.side = Connection::Side::kClient;
     connection_ = std::make_unique<Connection>(ByteStreams(nullptr).Make(socket_, false), options);
@@ -68,8 +68,7 @@ class Client {
 class ServerTest : public testing::Test {
  protected:
   ServerTest()
-      : server_(&loop_, ByteStreams(nullptr), {.message_bytes_max = 1000},
-                [this](const auto&) { return &held_; }) {
+      : server_(&loop_, {.message_bytes_max = 1000}, [this](const auto&) { return &held_; }) {
     loop_.Start();
   }
 
@@ -101,7 +100,7 @@ TEST_F(ServerTest, AStopCutsOffWhatTakesTooLong) {
 
 TEST_F(ServerTest, TheConnectionThatBuffersMostIsClosedWhenAllBufferTooMuch) {
   Held calls[2];
-  Server server(&loop_, ByteStreams(nullptr), {.buffered_bytes_max = 5 << 20},
+  Server server(&loop_, {.buffered_bytes_max = 5 << 20},
                 [next = &calls[0]](const auto&) mutable { return next++; });
   Client greedy(&server);
   calls[0].arrived.get_future().get();

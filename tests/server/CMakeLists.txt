@@ -10,7 +10,7 @@ raftkv_test(server_test
   DEPENDS raftkv_server raftkv_grpc wal_testing)
 raftkv_test(server_auth_test
   SOURCES auth/tokens_test.cc auth/jwt_test.cc auth/logins_test.cc auth/recent_logins_test.cc auth/audit_log_test.cc auth/auth_flags_test.cc auth/exposure_test.cc auth/gate_test.cc
-          auth/field_checks_test.cc
+          auth/field_checks_test.cc config/config_file_test.cc config/srv_discovery_test.cc
   DEPENDS raftkv_server)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc

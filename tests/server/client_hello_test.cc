@@ -52,18 +52,11 @@ std::string CutIntoRecords(const std::string& hello, size_t size) {
   return cut;
 }
 
-bool IsGrpc(const std::string& protocols) {
-  const ClientHello hello = ReadClientHello(MakeHello({.protocols = protocols}));
-  EXPECT_EQ(hello.state, HelloState::kWhole);
-  return hello.is_grpc();
-}
-
-TEST(ClientHelloTest, ProtocolsTellWhoIsForGrpc) {
-  EXPECT_TRUE(IsGrpc("\x02h2")) << "clients in Go";
-  EXPECT_TRUE(IsGrpc("\x08grpc-exp\x02h2")) << "gRPC's C core";
-  EXPECT_FALSE(IsGrpc("\x02h2\x08http/1.1")) << "curl and browsers";
-  EXPECT_FALSE(IsGrpc("\x08http/1.1"));
-  EXPECT_FALSE(IsGrpc("")) << "programs that know nothing of HTTP/2";
+TEST(ClientHelloTest, ProtocolsComeInTheOrderOfTheOffer) {
+  using Names = std::vector<std::string>;
+  EXPECT_EQ(ReadClientHello(MakeHello({.protocols = "\x02h2\x08http/1.1"})).protocols,
+            (Names{"h2", "http/1.1"}));
+  EXPECT_EQ(ReadClientHello(MakeHello({.protocols = ""})).protocols, Names());
 }
 
 TEST(ClientHelloTest, TheNewestVersionCounts) {
@@ -84,7 +77,7 @@ TEST(ClientHelloTest, ItMayComeInAnyPieces) {
       ASSERT_LE(read.bytes_needed, hello.size());
     }
     // What follows at once is not its business.
-    EXPECT_TRUE(ReadClientHello(hello + "more").is_grpc());
+    EXPECT_EQ(ReadClientHello(hello + "more").protocols, std::vector<std::string>{"h2"});
   }
 }
 

@@ -148,7 +148,7 @@ TEST(ConnectionAcceptorTest, TheUrlSaysWhetherTlsIsUsed) {
 TEST(ConnectionAcceptorTest, APortMayTakeBoth) {
   ConnectionLimit limit("peer", INT_MAX);
   const TestCertificates certificates;
-  Server both({"127.0.0.1", 0}, &limit, {certificates.server(), false, /*at_http_urls=*/true});
+  Server both({"127.0.0.1", 0}, &limit, {certificates.server(), /*at_http_urls=*/true});
   EXPECT_TRUE(IsServed(both.port(), nullptr));
   EXPECT_TRUE(IsServed(both.port(), certificates.client()));
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> nobody(SSL_CTX_new(TLS_client_method()),

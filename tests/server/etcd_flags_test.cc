@@ -56,28 +56,40 @@ TEST(EtcdFlags, OneDashIsAsGoodAsTwo) {
   EXPECT_EQ(parsed->options.data_dir, "/tmp/x");
 }
 
-TEST(EtcdFlags, WhatWouldMisleadIsRefused) {
-  ExpectBadFlags({"--enable-v2"}, "no v2 API");
-  ExpectBadFlags({"--enable-v2=true"}, "no v2 API");
-  ExpectBadFlags({"--wal-dir=/fast"}, "--data-dir");
-  ExpectBadFlags({"--auto-tls"}, "raftkvctl certs");
+TEST(EtcdFlags, WhatWouldHarmIsRefused) {
+  ExpectBadFlags({"--proxy=on"}, "ask any member");
   ExpectBadFlags({"--discovery=https://discovery.etcd.io/x"}, "--initial-cluster");
   ExpectBadFlags({"--force-new-cluster"}, "snapshot restore");
-  ExpectBadFlags({"--peer-skip-client-san-verification"}, "raftkvctl certs");
-  ExpectBadFlags({"--log-outputs=/var/log/etcd.log"}, "stderr");
-  ExpectBadFlags({"--enable-grpc-gateway=false"}, "can't be switched off");
-  EXPECT_TRUE(ParseFlags({"--enable-v2=false", "--proxy=off", "--auto-tls=false"}).ok());
+  ExpectBadFlags({"--peer-auto-tls", "--peer-client-cert-auth"}, "raftkvctl certs");
+  ExpectBadFlags({"--discovery-srv=a.example", "--initial-cluster=default=http://a:1"}, "give one");
+}
+
+TEST(EtcdFlags, TheRestSaysThatItHasNoEffect) {
+  for (const std::string flag : {"--enable-v2=true", "--wal-dir=/fast", "--memory-mlock=1",
+                                 "--raft-read-timeout=5s", "--enable-distributed-tracing=true",
+                                 "--discovery-user=u", "--bcrypt-cost=99", "--auto-tls=true"}) {
+    const auto parsed = ParseFlags({flag});
+    ASSERT_TRUE(parsed.ok()) << parsed.status();
+    EXPECT_TRUE(HasNote(*parsed, flag.substr(0, flag.find('=')) + " has no effect")) << flag;
+    EXPECT_EQ(parsed->notes.size() + parsed->warnings.size(), 1u) << flag;
+  }
 }
 
 TEST(EtcdFlags, SwitchesAreWrittenInAnyWayThatGoTakes) {
-  EXPECT_TRUE(ParseFlags({"--enable-v2=False", "--auto-tls=0", "--enable-grpc-gateway=True"}).ok());
-  ExpectBadFlags({"--enable-v2=T"}, "no v2 API");
+  const auto parsed = ParseFlags({"--force-new-cluster=False", "--enable-grpc-gateway=0"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_FALSE(parsed->options.serves_gateway);
+  ExpectBadFlags({"--force-new-cluster=T"}, "snapshot restore");
 }
 
-// The library would take the next flag for the value.
-TEST(EtcdFlags, AFlagWithoutItsValueIsRefused) {
-  ExpectBadFlags({"--initial-cluster-token=", "--data-dir=/var/lib/kv"},
-                 "--initial-cluster-token= has no value");
+TEST(EtcdFlags, AnEmptyValueDoesNotSwallowTheNextFlag) {
+  const auto parsed =
+      ParseFlags({"--trusted-ca-file=", "--initial-cluster-token=", "--data-dir=/var/lib/kv",
+                  "--listen-client-urls=", "--auto-compaction-mode", "", "--name", "-n1", ""});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->options.data_dir + " " + parsed->options.name, "/var/lib/kv -n1");
+  EXPECT_EQ(parsed->options.initial_cluster_token, "");
+  EXPECT_EQ(parsed->options.listen_client_urls[0].port, 2379);
 }
 
 TEST(EtcdFlags, HistoryIsKeptAsTheyAsk) {
@@ -93,10 +105,14 @@ TEST(EtcdFlags, HistoryIsKeptAsTheyAsk) {
       kept({"--auto-compaction-mode=revision", "--auto-compaction-retention=1000"});
   EXPECT_EQ(revisions.revisions, 1000u);
   EXPECT_EQ(revisions.period_ms, 0u);
-  ExpectBadFlags({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"},
+  EXPECT_EQ(kept({"--auto-compaction-retention=1h0m0s"}).period_ms, 3'600'000u);
+  EXPECT_EQ(kept({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}).revisions,
+            0u);
+  ExpectBadFlags({"--auto-compaction-mode=revision", "--auto-compaction-retention=all"},
                  "number of revisions");
   ExpectBadFlags({"--auto-compaction-retention=soon"}, "duration");
-  ExpectBadFlags({"--auto-compaction-retention=5000000"}, "--auto-compaction-mode=revision");
+  EXPECT_TRUE(HasNote(*ParseFlags({"--auto-compaction-retention=5000000"}),
+                      "--auto-compaction-mode=revision"));
 }
 
 TEST(EtcdFlags, MembersAreComparedAsOftenAsTheyAsk) {

@@ -8,10 +8,12 @@
 
 #include <array>
 #include <cerrno>
+#include <climits>
 #include <condition_variable>
 #include <map>
 #include <mutex>
 
+#include "server/http/http_ports.h"
 #include "server/test_certificates.h"
 
 namespace raftkv::server {
@@ -48,7 +50,10 @@ class Streams {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return asked_ > 0; });
     --asked_;
-    open_.begin()->second([bytes, is_last] { return HttpStream::Piece{bytes, is_last}; });
+    HttpAnswer piece{.body = bytes,
+                     .end = is_last ? HttpAnswer::End::kComplete : HttpAnswer::End::kMore};
+    if (!std::exchange(has_head_, true)) piece.head = HttpHead{.is_unchunked = true};
+    open_.begin()->second([piece] { return piece; }, /*is_quick=*/is_last);
   }
   int asked() {
     std::lock_guard lock(mutex_);
@@ -60,6 +65,7 @@ class Streams {
   std::condition_variable changed_;
   std::map<HttpStream*, HttpStream::OnPiece> open_;
   int asked_ = 0;
+  bool has_head_ = false;
 };
 
 class TestStream : public HttpStream {
@@ -81,7 +87,9 @@ class TestStream : public HttpStream {
 class EchoHandler : public HttpHandler {
  public:
   HttpWait WaitsFor(const HttpRequest& head) const override {
-    if (head.target.starts_with("/key") || head.target == "/long") return HttpWait::kKeys;
+    if (head.target.starts_with("/key") || head.target == "/long" || head.target == "/data") {
+      return HttpWait::kKeys;
+    }
     if (head.target == "/events") return HttpWait::kEvents;
     if (head.target == "/lease") return HttpWait::kLeases;
     return head.target.starts_with("/quorum") ? HttpWait::kQuorum : HttpWait::kNothing;
@@ -92,21 +100,26 @@ class EchoHandler : public HttpHandler {
     return HttpRefusal{403, "refused", "no"};
   }
   HttpRefusal TooMany(HttpWait) const override { return {429, "too_many", "later"}; }
-  HttpAnswer Answer(const HttpRequest& request, bool close) const override {
-    if (request.target == "/long") return {"HTTP/1.1 one ", [this] { return SecondPiece(); }};
+  std::string RefusalBody(const HttpRequest&, const HttpRefusal& refusal) const override {
+    return refusal.code;
+  }
+  HttpAnswer Answer(const HttpRequest& request) const override {
+    using End = HttpAnswer::End;
+    if (request.target == "/long") {
+      return {HttpHead(), "one ", End::kMore, [this] { return SecondPiece(); }};
+    }
     if (request.target == "/broken") {
-      return {"HTTP/1.1 one ", [] { return HttpAnswer{"two", nullptr, HttpAnswer::End::kReset}; }};
+      return {HttpHead(), "one ", End::kMore, [] { return HttpAnswer{{}, "two", End::kBroken}; }};
+    }
+    if (request.target == "/large" || request.target == "/data") {
+      return {HttpHead(), std::string(32 << 20, 'x')};
     }
     if (request.target == "/key/watched") {
       std::lock_guard lock(mutex_);
       client_left_ = request.client_left;
     }
     if (WaitsFor(request) != HttpWait::kNothing) Wait();
-    const std::string body = request.target == "/large"
-                                 ? std::string(32 << 20, 'x')
-                                 : request.method + " " + request.target + " " + request.body;
-    return {"HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(body.size()) +
-            (close ? "\r\nConnection: close" : "") + "\r\n\r\n" + body};
+    return {HttpHead(), request.method + " " + request.target + " " + request.body};
   }
 
   std::unique_ptr<HttpStream> Open(const HttpRequest&,
@@ -134,7 +147,7 @@ class EchoHandler : public HttpHandler {
  private:
   HttpAnswer SecondPiece() const {
     Wait();
-    return {"two "};
+    return {.body = "two "};
   }
   void Wait() const {
     std::unique_lock lock(mutex_);
@@ -215,17 +228,13 @@ class Client {
 // The parameter says whether clients use TLS.
 class HttpServerTest : public testing::TestWithParam<bool> {
  protected:
-  void Start(const HttpTimes& times = {}) {
-    const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  void Start(const HttpLimits& limits = {}) {
+    server_ = std::make_unique<HttpPorts>(limits, &handler_, INT_MAX, certificates_.server());
+    const auto ports = server_->Listen({{"127.0.0.1", 0, GetParam()}}, /*are_client_ports=*/true);
+    ASSERT_TRUE(ports.ok()) << ports.status();
     address_.sin_family = AF_INET;
     address_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    ASSERT_EQ(bind(listener, reinterpret_cast<sockaddr*>(&address_), sizeof(address_)), 0);
-    socklen_t size = sizeof(address_);
-    getsockname(listener, reinterpret_cast<sockaddr*>(&address_), &size);
-    ASSERT_EQ(listen(listener, SOMAXCONN), 0);
-    server_ = std::make_unique<HttpServer>(std::vector<HttpServer::Socket>{{listener, GetParam()}},
-                                           1 << 20, &handler_,
-                                           rpc::ByteStreams(certificates_.server()), times);
+    address_.sin_port = htons(static_cast<uint16_t>(ports->front()));
   }
   void TearDown() override { handler_.LetGo(); }
 
@@ -240,7 +249,7 @@ class HttpServerTest : public testing::TestWithParam<bool> {
   const TestCertificates certificates_;
   sockaddr_in address_{};
   EchoHandler handler_;
-  std::unique_ptr<HttpServer> server_;
+  std::unique_ptr<HttpPorts> server_;
 };
 
 INSTANTIATE_TEST_SUITE_P(WithoutTlsAndWith, HttpServerTest, testing::Bool());
@@ -292,48 +301,79 @@ TEST_P(HttpServerTest, RequestsThatWaitLeaveRoomForThoseThatDoNot) {
   handler_.AwaitWaiting(24 + 4);
   ExpectAnswer();
   handler_.LetGo();
-  int answered = 0;
-  for (const Client& client : clients) {
-    const std::string answer = client.ReadToEnd();
-    answered += answer.starts_with("HTTP/1.1 200") ? 1 : 0;
-    EXPECT_TRUE(answer.starts_with("HTTP/1.1 200") || answer.starts_with("HTTP/1.1 429"));
+  for (const Client& client : clients) EXPECT_TRUE(client.ReadToEnd().starts_with("HTTP/1.1 200"));
+}
+
+constexpr char kGetKey[] = "GET /key HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+
+TEST_P(HttpServerTest, ARequestBeyondTheLimitIsRefusedAtOnce) {
+  Start({.requests = 2});
+  const std::vector<Client> clients = Connect(3);
+  clients[0].Send(kGetKey);
+  clients[1].Send(kGetKey);
+  handler_.AwaitWaiting(2);
+  clients[2].Send(kGetKey);
+  EXPECT_TRUE(clients[2].ReadToEnd().starts_with("HTTP/1.1 429"));
+  ExpectAnswer();
+}
+
+TEST_P(HttpServerTest, ARequestDoesNotWaitForEver) {
+  Start({.probe_turn = milliseconds(10)});
+  const std::vector<Client> clients = Connect(5);
+  for (int i = 0; i < 5; ++i) {
+    handler_.AwaitWaiting(i);
+    clients[i].Send("GET /quorum HTTP/1.1\r\nHost: a\r\n\r\n");
   }
-  EXPECT_GE(answered, 24 + 4);
+  EXPECT_TRUE(clients[4].ReadTo("too_many").starts_with("HTTP/1.1 429"));
 }
 
 TEST_P(HttpServerTest, SlowBodiesGiveWayToOtherRequests) {
-  Start({.patience = milliseconds(0)});
-  const std::vector<Client> clients = Connect(24);
+  // With such a limit, there is room for two large bodies.
+  Start({.body_bytes = 256 << 20, .patience = milliseconds(1000)});
+  const std::string head = "PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 20000\r\n";
+  const std::vector<Client> clients = Connect(2);
   for (const Client& client : clients) {
-    client.Send("PUT /a HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n");
+    client.Send(head + "Expect: 100-continue\r\n\r\n");
     EXPECT_EQ(client.ReadTo("\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");
   }
   const Client other = Connect();
-  other.Send("PUT /b HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc");
-  EXPECT_TRUE(other.ReadTo("abc").ends_with("PUT /b abc"));
-  EXPECT_EQ(clients[0].ReadToEnd(), "");
-  clients[1].Send("abc");
-  EXPECT_TRUE(clients[1].ReadTo("abc").ends_with("PUT /a abc"));
+  other.Send(head + "\r\n" + std::string(19'999, 'a') + "z");
+  EXPECT_TRUE(other.ReadTo("az").starts_with("HTTP/1.1 200"));
 }
 
-TEST_P(HttpServerTest, ClientsThatSayNothingOrHalfGiveWay) {
-  Start();
-  const std::vector<Client> clients = Connect(300);
-  for (size_t i = 0; i < clients.size(); i += 2) clients[i].Send("GET /slow HTTP/1.1\r\nHo");
+TEST_P(HttpServerTest, AClientThatTakesNoAnswerGivesWayWhenOthersNeedTheMemory) {
+  Start({.unsent_bytes = 1 << 20, .patience = milliseconds(20)});
+  handler_.LetGo();
+  const Client slow = Connect();
+  slow.Send("GET /data HTTP/1.1\r\nHost: a\r\n\r\n");
+  slow.ReadTo("x");
+  EXPECT_TRUE(Connect().Get("/key").starts_with("HTTP/1.1 200"));
+  EXPECT_LT(slow.ReadToEnd().size(), size_t{31} << 20);
+}
+
+TEST_P(HttpServerTest, ClientsThatSayHalfGiveWay) {
+  Start({.connections = 40});
+  std::vector<Client> clients;
+  for (int i = 0; i < 50; ++i) {
+    clients.push_back(Connect());
+    clients.back().Get("/quick");
+    clients.back().Send("GET /slow HTTP/1.1\r\nHo");
+  }
   ExpectAnswer();
-  EXPECT_EQ(clients[1].ReadToEnd(), "");  // it had waited longer than others
+  EXPECT_EQ(clients[0].ReadToEnd(), "");  // it had waited longer than others
 }
 
 TEST_P(HttpServerTest, AClientMaySpeakAtTheMomentAtWhichItGivesWay) {
-  Start();
-  const std::vector<Client> clients = Connect(256);
+  Start({.connections = 2});
+  const std::vector<Client> clients = Connect(2);
+  clients.front().Get("/quick");
   clients.back().Send("GET /hold HTTP/1.1\r\nHost: a\r\n\r\n");
   handler_.AwaitWaiting(1);
   // The server finds both at once: that there is one too many, and that the first has spoken.
   clients.front().Send("GET ");
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-  server_->Take({ends[0], GetParam()});
+  server_->server()->Take(/*at_client_port=*/true, rpc::Accepted::Plain(ends[0]));
   handler_.LetGo();
   EXPECT_EQ(clients.front().ReadToEnd(), "");
   ExpectAnswer();
@@ -342,7 +382,7 @@ TEST_P(HttpServerTest, AClientMaySpeakAtTheMomentAtWhichItGivesWay) {
 
 TEST_P(HttpServerTest, ClientsThatDoNotTakeTheirAnswersHoldNoThread) {
   Start();
-  const std::vector<Client> clients = Connect(40);
+  const std::vector<Client> clients = Connect(6);  // more than there are turns
   for (const Client& client : clients) client.Send("GET /large HTTP/1.1\r\nHost: a\r\n\r\n");
   for (const Client& client : clients) client.ReadTo("\r\n\r\n");  // it is being sent
   ExpectAnswer();
@@ -385,6 +425,7 @@ TEST_P(HttpServerTest, IdleConnectionsEnd) {
 TEST_P(HttpServerTest, AStopFinishesWhatCameWhole) {
   Start();
   const Client idle = Connect();
+  idle.Get("/quick");
   const Client half = Connect();
   half.Send("GET /half HTTP/1.1\r\n");
   const Client waiting = Connect();
@@ -438,18 +479,20 @@ TEST_P(HttpServerTest, AClientThatOnlyStopsSendingGetsItsAnswer) {
   ExpectAnswer();
   EXPECT_FALSE(handler_.client_left());
   handler_.LetGo();
-  EXPECT_EQ(client.ReadToEnd(), "TTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\nGET /key/watched ");
+  EXPECT_EQ(
+      client.ReadToEnd(),
+      "TTP/1.1 200 OK\r\nContent-Length: 17\r\nKeep-Alive: timeout=55\r\n\r\nGET /key/watched ");
 }
 
 TEST_P(HttpServerTest, TheRequestBehindALongAnswerIsAnsweredAfterIt) {
   Start({.unwatched = milliseconds(0)});
   const Client client = Connect();
   client.Send(kGetLong);
-  EXPECT_EQ(client.ReadTo("one "), "HTTP/1.1 one ");
+  EXPECT_TRUE(client.ReadTo("one ").ends_with("\r\n\r\n4\r\none "));
   client.Send("GET /next HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   ExpectAnswer();
   handler_.LetGo();
-  EXPECT_TRUE(client.ReadTo("GET /next ").starts_with("two HTTP/1.1 200"));
+  EXPECT_TRUE(client.ReadTo("GET /next ").starts_with("\r\n4\r\ntwo \r\n0\r\n\r\nHTTP/1.1 200"));
   EXPECT_FALSE(client.EndsWithReset());
 }
 
@@ -458,7 +501,7 @@ TEST_P(HttpServerTest, LongAnswersLeaveRoomForShortOnes) {
   const std::vector<Client> clients = Connect(24);
   for (const Client& client : clients) {
     client.Send(kGetLong);
-    ASSERT_EQ(client.ReadTo("one "), "HTTP/1.1 one ");
+    ASSERT_TRUE(client.ReadTo("one ").starts_with("HTTP/1.1 200"));
   }
   const Client writer = Connect();
   writer.Send("PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc");
@@ -472,10 +515,17 @@ TEST_P(HttpServerTest, ALongAnswerThatFailsEndsWithAReset) {
   EXPECT_TRUE(client.EndsWithReset());
 }
 
+TEST_P(HttpServerTest, AChunkedAnswerThatFailsHasNoLastChunk) {
+  Start();
+  const Client client = Connect();
+  client.Send("GET /broken HTTP/1.1\r\nHost: a\r\n\r\n");
+  EXPECT_TRUE(client.ReadToEnd().ends_with("3\r\ntwo\r\n"));
+}
+
 TEST_P(HttpServerTest, ALongAnswerThatAStopCutsOffEndsWithAReset) {
   Start();
   const Client client = Connect();
-  client.Send(kGetLong);
+  client.Send("GET /long HTTP/1.0\r\n\r\n");
   handler_.AwaitWaiting(1);
   std::thread stop([this] { server_->Stop(std::chrono::system_clock::now()); });
   EXPECT_TRUE(client.EndsWithReset());
@@ -490,7 +540,7 @@ TEST_P(HttpServerTest, AStreamComesInPieces) {
   const Client client = Connect();
   client.Send(std::string(kGetEvents) + kGetEvents);  // what follows a stream is not answered
   handler_.streams().Send("one ");
-  EXPECT_EQ(client.ReadTo("one "), "one ");
+  EXPECT_TRUE(client.ReadTo("one ").ends_with("\r\n\r\none "));
   handler_.streams().Send("two ");
   handler_.streams().Send("last", /*is_last=*/true);
   EXPECT_EQ(client.ReadToEnd(), "two last");
@@ -515,7 +565,7 @@ TEST_P(HttpServerTest, AStreamWithoutNewsShowsThatItLives) {
   const Client client = Connect();
   client.Send(kGetEvents);
   handler_.streams().Send("one ");
-  EXPECT_EQ(client.ReadTo("beat beat "), "one beat beat ");
+  EXPECT_TRUE(client.ReadTo("beat beat ").ends_with("one beat beat "));
   handler_.streams().Send("last", /*is_last=*/true);
   EXPECT_TRUE(client.ReadToEnd().ends_with("last"));
 }
@@ -542,19 +592,20 @@ TEST_P(HttpServerTest, AStreamEndsWithAClientThatLeavesBeforeTheFirstPiece) {
 }
 
 TEST_P(HttpServerTest, StreamsLeaveRoomForOthers) {
-  Start();
-  const std::vector<Client> clients = Connect(128);
+  Start({.connections = 48, .streams = 8});
+  const std::vector<Client> clients = Connect(8);
   for (const Client& client : clients) client.Send(kGetEvents);
-  handler_.streams().AwaitOpen(128);
+  handler_.streams().AwaitOpen(8);
   const Client refused = Connect();
   refused.Send(kGetEvents);
-  EXPECT_TRUE(refused.ReadToEnd().starts_with("HTTP/1.1 429"));
+  EXPECT_TRUE(refused.ReadTo("too_many").starts_with("HTTP/1.1 429"));
   const Client renews_lease = Connect();
   renews_lease.Send("GET /lease HTTP/1.1\r\nHost: a\r\n\r\n");
-  handler_.streams().AwaitOpen(129);
-  const std::vector<Client> idle = Connect(300);
+  handler_.streams().AwaitOpen(9);
+  const std::vector<Client> idle = Connect(50);
+  for (const Client& client : idle) client.Get("/quick");
   ExpectAnswer();
-  handler_.streams().AwaitOpen(129);
+  handler_.streams().AwaitOpen(9);
 }
 
 TEST_P(HttpServerTest, AStopWaitsForTheEndOfStreams) {
@@ -562,7 +613,7 @@ TEST_P(HttpServerTest, AStopWaitsForTheEndOfStreams) {
   const Client client = Connect();
   client.Send(kGetEvents);
   handler_.streams().Send("one ");
-  EXPECT_EQ(client.ReadTo("one "), "one ");
+  EXPECT_TRUE(client.ReadTo("one ").ends_with("\r\n\r\none "));
   std::thread stop(
       [this] { server_->Stop(std::chrono::system_clock::now() + std::chrono::seconds(20)); });
   handler_.streams().Send("last", /*is_last=*/true);

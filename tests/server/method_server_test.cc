@@ -38,7 +38,7 @@ class StalledClientTest : public testing::Test {
     std::array<int, 2> ends{};
     EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
     socket_ = ends[0];
-    server_.Take(ends[1], /*is_tls=*/false);
+    server_.Take(rpc::Accepted::Plain(ends[1]));
     client_ = std::make_unique<rpc::Connection>(
         rpc::ByteStreams(nullptr).Make(socket_, /*is_tls=*/false),
         rpc::Connection::Options{.side = rpc::Connection::Side::kClient});
@@ -99,7 +99,7 @@ class StalledClientTest : public testing::Test {
       {.path = "/etcdserverpb.KV/Range", .serve = [this](auto* call) { ServeScan(call); }}};
   WorkerPool backups_{1, "backup"};
   rpc::EventLoop loop_;
-  MethodServer server_{methods_, &loop_, rpc::ByteStreams(nullptr), /*message_bytes_max=*/1000,
+  MethodServer server_{methods_, &loop_, /*message_bytes_max=*/1000, /*take_plain=*/nullptr,
                        /*stall_max=*/std::chrono::milliseconds(60)};
   int socket_ = -1;
   ClientCall call_;

@@ -58,7 +58,9 @@ TEST(Options, BadInputSaysWhatToDo) {
   ExpectBadFlags({"--listen-peer-urls=http://127.0.0.1:99999"}, "port");
   ExpectBadFlags({"--listen-peer-urls=,"}, "at least one");
   ExpectBadFlags({"--initial-cluster=n1=http://a:1"}, "does not name this node");
-  ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://a:1,n1=http://b:1"}, "twice");
+  ExpectBadFlags({"--electon-timeout=1"}, "the nearest is --election-timeout");
+  ExpectBadFlags({"--client-cert-auth", "true"}, "'true' is not a flag");
+  ExpectBadFlags({"--memtable-bytes=much"}, "256MiB");
   ExpectBadFlags({"--name=n1", "--initial-cluster=n1"}, "name=");
   ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://a:1,n2=http://b:1,n3=http://a:01/"},
                  "'n1' and 'n3' the same URL, http://a:1;");
@@ -115,9 +117,29 @@ TEST(Options, AddressesThatOnlyLookUnspecified) {
   }
 }
 
-// etcd takes the last one. Here whoever edits a long command line is told.
-TEST(Options, AFlagGivenTwiceIsRefused) {
-  ExpectBadFlags({"--name=n1", "--log-level=warn", "--name=n2"}, "--name");
+TEST(Options, OfAFlagGivenTwiceTheLastCounts) {
+  const auto parsed = ParseFlags({"--name=n1", "--log-level=warn", "--name=n2"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->options.name, "n2");
+  EXPECT_EQ(parsed->warnings.size(), 1u);
+}
+
+TEST(Options, AMemberMayHaveSeveralUrls) {
+  const auto parsed =
+      ParseFlags({"--name=n1", "--initial-cluster=n1=http://a:1, n2=http://c:1, n1=http://b:1"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  ASSERT_EQ(parsed->options.initial_cluster.size(), 2u);
+  EXPECT_EQ(parsed->options.initial_cluster[0].peer_urls(), (std::vector<Url>{{"a", 1}, {"b", 1}}));
+}
+
+TEST(Options, SizesAndTimesMayHaveUnits) {
+  const auto parsed = ParseFlags({"--block-cache-bytes=512MiB", "--max-request-bytes=1GB",
+                                  "--election-timeout=2s", "--auth-token-ttl=1h"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->options.block_cache_bytes, 512u << 20);
+  EXPECT_EQ(parsed->options.max_request_bytes, kRequestBytesMax);
+  EXPECT_EQ(parsed->options.election_timeout_ms, 2000u);
+  EXPECT_EQ(parsed->options.auth.token_ttl, std::chrono::hours(1));
 }
 
 class ConfigFileTest : public DirectoryFixture {
@@ -163,9 +185,6 @@ TEST_F(ConfigFileTest, AQuoteThatIsNotClosedIsRefused) {
   ExpectBadFlags({flag}, "c.toml: line 2: a quote (\") is not closed");
   flag = Write("name = 'n1\"");
   ExpectBadFlags({flag}, "c.toml: line 1: a quote (') is not closed");
-  // It would be taken for the beginning of a comment.
-  flag = Write("name = \"n1\"\n\ndata-dir = \"n#1\"\n");
-  ExpectBadFlags({flag}, "c.toml: line 3: a value with a '#'");
 }
 
 TEST_F(ConfigFileTest, AKeyThatIsThereTwiceIsRefused) {
@@ -184,7 +203,7 @@ TEST_F(ConfigFileTest, AsWrittenByEditorsOnWindows) {
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "n1");
   EXPECT_EQ(parsed->options.log_level, "warn");
-  flag = Write(std::string("\xff\xfen\0a\0", 6));
+  flag = Write(std::string("n\0a\0", 4));
   ExpectBadFlags({flag}, "save it as UTF-8");
 }
 
@@ -198,14 +217,18 @@ TEST_F(ConfigFileTest, QuotesInQuotesAndCommentsAreTaken) {
 }
 
 TEST(Options, DurationsAreThoseOfEtcd) {
-  for (const auto& [text, ms] :
-       {std::pair("5s", 5000), {"0.5s", 500}, {"1m30s", 90'000}, {"2h", 7'200'000}}) {
+  for (const auto& [text, ms] : {std::pair("5s", 5000),
+                                 {"0.5s", 500},
+                                 {"1m30s", 90'000},
+                                 {"2h0m0s", 7'200'000},
+                                 {"10ms", 100},
+                                 {"0", 600'000}}) {
     const std::string flag = std::string("--watch-progress-notify-interval=") + text;
     const auto parsed = ParseFlags({flag});
     ASSERT_TRUE(parsed.ok()) << parsed.status();
     EXPECT_EQ(parsed->options.watch_progress_interval_ms, ms) << text;
   }
-  for (const char* text : {"5", "s", "-5s", "5s1", "10ms"}) {
+  for (const char* text : {"5", "s", "-5s", "5s1"}) {
     const std::string flag = std::string("--watch-progress-notify-interval=") + text;
     EXPECT_FALSE(ParseFlags({flag}).ok()) << text;
   }

@@ -51,7 +51,8 @@ TEST(TlsFlags, HttpsNeedsACertificateAndItsKey) {
 TEST(TlsFlags, OnesThatWouldDoNothingAreRefused) {
   const std::string cert = "--cert-file=c";
   const std::string key = "--key-file=k";
-  ExpectBadFlags({"--client-cert-auth", cert, key}, "--client-cert-auth needs --trusted-ca-file");
+  ExpectBadFlags({"--client-cert-auth"}, "--client-cert-auth needs --trusted-ca-file");
+  EXPECT_TRUE(ParseFlags({"--client-cert-auth", cert, key})->options.client_tls.demands_system_cas);
   ExpectBadFlags({"--client-crl-file=c", cert, key}, "--client-crl-file needs --trusted-ca-file");
   ExpectBadFlags({"--client-cert-allowed-hostname=a", cert, key}, "needs --trusted-ca-file");
   ExpectBadFlags({"--peer-cert-allowed-cn=a", "--peer-cert-file=c", "--peer-key-file=k"},
@@ -64,12 +65,13 @@ TEST(TlsFlags, OnesThatWouldDoNothingAreRefused) {
 TEST(TlsFlags, Versions) {
   const auto usual = ParseFlags({});
   ASSERT_TRUE(usual.ok());
-  EXPECT_FALSE(usual->options.needs_tls_1_3);
+  EXPECT_FALSE(usual->options.client_tls.needs_tls_1_3);
   const auto newest = ParseFlags({"--tls-min-version=TLS1.3", "--tls-max-version=TLS1.3"});
   ASSERT_TRUE(newest.ok()) << newest.status();
-  EXPECT_TRUE(newest->options.needs_tls_1_3);
+  EXPECT_TRUE(newest->options.client_tls.needs_tls_1_3);
   ExpectBadFlags({"--tls-min-version=TLS1.1"}, "tls-min-version");
-  ExpectBadFlags({"--tls-max-version=TLS1.2"}, "can't be switched off");
+  EXPECT_TRUE(ParseFlags({"--tls-max-version=TLS1.2"})->options.peer_tls.needs_tls_1_2);
+  ExpectBadFlags({"--tls-max-version=TLS1.2", "--tls-min-version=TLS1.3"}, "remove one");
   const auto suites = ParseFlags({"--cipher-suites=A,B"});
   ASSERT_TRUE(suites.ok());
   EXPECT_EQ(suites->options.cipher_suites, (Arguments{"A", "B"}));

@@ -239,8 +239,21 @@ TEST_F(CredentialsTest, FilesThatCantBeUsedAreNamed) {
   EXPECT_THAT(message(config), HasSubstr(Path("text") + ": it is no revocation list"));
 }
 
+TEST_F(CredentialsTest, NamesMatchAsInGo) {
+  const PemPair pair = Issue(ca_, "common.example", {"n1.example", "*.local", "10.0.0.1"});
+  const auto certificates = ParseCertificates(pair.certificate);
+  for (const char* host : {"n1.example", "N1.Example.", "a.local", "a_b.local.", "10.0.0.1"}) {
+    EXPECT_TRUE(IsValidFor(certificates->front().get(), host)) << host;
+  }
+  for (const char* host : {"", ".", ".example", ".local", "local", "a.b.local", "n1.example..",
+                           "common.example", "10.0.0.2"}) {
+    EXPECT_FALSE(IsValidFor(certificates->front().get(), host)) << host;
+  }
+}
+
 TEST(CipherSuitesTest, AreGivenByIanasNames) {
-  EXPECT_THAT(SetCipherSuites({"NONSENSE"}).message(), HasSubstr("'NONSENSE' is no cipher suite"));
+  EXPECT_THAT(SetCipherSuites({"NONSENSE"}).status().message(),
+              HasSubstr("'NONSENSE' is no cipher suite"));
 }
 
 }  // namespace

@@ -53,7 +53,8 @@ std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& members
       for (const std::string& url : info->second.peer_urls) member.add_peerurls(url);
     } else {
       for (const MemberOptions& known : options_.initial_cluster) {
-        if (known.id == id) member.add_peerurls(known.peer_url.ToString());
+        if (known.id != id) continue;
+        for (const Url& url : known.peer_urls()) member.add_peerurls(url.ToString());
       }
     }
     // As in etcd, a member that never started has no name and no client URLs.

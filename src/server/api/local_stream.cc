@@ -60,11 +60,22 @@ void LocalStream::Send(const google::protobuf::Message& request) {
   {
     std::lock_guard lock(mutex_);
     requests_.push_back(request.SerializeAsString());
+    unread_bytes_ += requests_.back().size() + sizeof(std::string);
     if (!std::exchange(reading_, false)) return;
-    request_ = std::move(requests_.front());
-    requests_.pop_front();
+    TakeRequest();
   }
   Post(Event::kRead);
+}
+
+void LocalStream::TakeRequest() {
+  request_ = std::move(requests_.front());
+  requests_.pop_front();
+  unread_bytes_ -= request_.size() + sizeof(std::string);
+}
+
+size_t LocalStream::unread_bytes() {
+  std::lock_guard lock(mutex_);
+  return unread_bytes_;
 }
 
 void LocalStream::Next() {
@@ -102,10 +113,7 @@ void LocalStream::StartRead() {
     is_end = requests_.empty() && sent_all_;
     reading_ = requests_.empty() && !sent_all_;
     if (reading_) return;
-    if (!is_end) {
-      request_ = std::move(requests_.front());
-      requests_.pop_front();
-    }
+    if (!is_end) TakeRequest();
   }
   Post(is_end ? Event::kReadAll : Event::kRead);
 }

@@ -32,6 +32,8 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
                                             OnEnd on_end);
 
   void Send(const google::protobuf::Message& request);
+  // Returns the memory of the requests that the method has not read yet.
+  size_t unread_bytes();
   // Says that no more requests follow.
   void EndRequests();
   // Lets the next answer come.
@@ -54,6 +56,8 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
 
   // Queues an event for the method's handler, which gets them one at a time on the pool's thread.
   void Post(Event event);
+  // Makes the oldest request the one that the method reads. Needs the mutex.
+  void TakeRequest();
   void TellAll();
   void Tell(Event event);
 
@@ -66,9 +70,10 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
   std::deque<Event> events_;
   bool telling_ = false;
   std::deque<std::string> requests_;  // requests that the method has not read
-  bool reading_ = false;              // the method waits for a request
-  bool sent_all_ = false;             // no more requests will come
-  bool writing_ = false;              // the method waits until its answer is taken
+  size_t unread_bytes_ = 0;
+  bool reading_ = false;   // the method waits for a request
+  bool sent_all_ = false;  // no more requests will come
+  bool writing_ = false;   // the method waits until its answer is taken
   bool cancelled_ = false;
   std::string request_;                // the request that the method reads now
   std::shared_ptr<LocalStream> self_;  // until the call has ended

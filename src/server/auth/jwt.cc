@@ -19,8 +19,9 @@
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "common/formats/base64.h"
+#include "common/formats/saved_text.h"
 #include "common/log.h"
-#include "server/auth/base64url.h"
 #include "tls/certificate.h"
 #include "tls/pem.h"
 
@@ -188,7 +189,8 @@ class Jwt::Key {
  private:
   static StatusOr<tls::KeyPtr> ReadPem(const std::string& path, const JwtMethod& method,
                                        bool is_private) {
-    RAFTKV_ASSIGN_OR_RETURN(const std::string text, ReadKeyFile(path));
+    RAFTKV_ASSIGN_OR_RETURN(const std::string saved, ReadKeyFile(path));
+    const std::string text = NormalizeText(saved);
     const tls::BioPtr in(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
     const auto no_password = [](char*, int, int, void*) { return 0; };
     tls::KeyPtr key(is_private ? PEM_read_bio_PrivateKey(in.get(), nullptr, no_password, nullptr)
@@ -203,9 +205,8 @@ class Jwt::Key {
   }
 
   bool Configure(EVP_PKEY_CTX* details, int salt_length) const {
-    return !method_.is_pss ||
-           (EVP_PKEY_CTX_set_rsa_padding(details, RSA_PKCS1_PSS_PADDING) == 1 &&
-            EVP_PKEY_CTX_set_rsa_pss_saltlen(details, salt_length) == 1);
+    return !method_.is_pss || (EVP_PKEY_CTX_set_rsa_padding(details, RSA_PKCS1_PSS_PADDING) == 1 &&
+                               EVP_PKEY_CTX_set_rsa_pss_saltlen(details, salt_length) == 1);
   }
 
   std::string Mac(std::string_view content) const {

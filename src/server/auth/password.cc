@@ -1,13 +1,14 @@
 #include "server/auth/password.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 #include <crypt.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
 #include <memory>
 #include <string_view>
+
+#include "common/formats/base64.h"
 
 namespace raftkv::server {
 namespace {
@@ -48,11 +49,9 @@ bool IsBcryptHash(std::string_view hash) {
 }  // namespace
 
 StatusOr<std::string> DecodePasswordHash(const std::string& base64) {
-  std::string hash;
-  if (absl::Base64Unescape(base64, &hash)) {
-    absl::StripTrailingAsciiWhitespace(&hash);  // as left by `echo HASH | base64`
-    if (IsBcryptHash(hash)) return hash;
-  }
+  std::string hash = FromBase64(base64).value_or("");
+  absl::StripTrailingAsciiWhitespace(&hash);  // as left by `echo HASH | base64`
+  if (IsBcryptHash(hash)) return hash;
   return InvalidArgument("raftkv: hashedPassword must be a bcrypt hash, encoded in base64");
 }
 

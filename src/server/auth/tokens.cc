@@ -8,7 +8,7 @@
 
 #include "common/coding.h"
 #include "common/etcd_errors.h"
-#include "server/auth/base64url.h"
+#include "common/formats/base64.h"
 #include "server/auth/hmac.h"
 
 namespace raftkv::server {

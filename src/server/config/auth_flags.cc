@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <map>
 
+#include "common/formats/quantities.h"
 #include "common/url.h"
-#include "server/config/duration.h"
 
 namespace raftkv::server {
 namespace {
@@ -32,6 +32,7 @@ StatusOr<JwtOptions> ReadJwt(const std::string& text) {
     } else if (name == "ttl") {
       const std::string problem = DurationToMs(value);
       if (!problem.empty()) return InvalidArgument("--auth-token: ttl: " + problem);
+      if (value == "0") return InvalidArgument("--auth-token: ttl: it must be more than 0");
       jwt.ttl = std::chrono::seconds((std::stoull(value) + 999) / 1000);
     } else {
       return InvalidArgument("--auth-token: '" + part +
@@ -51,11 +52,11 @@ void DefineAuthFlags(CLI::App* app, ServerOptions* options, AuthFlags* flags) {
       ->capture_default_str();
   app->add_option("--auth-token-ttl", flags->token_ttl_s,
                   "Seconds until a simple token expires if it is not used")
-      ->check(CLI::Range(1, 1'000'000'000))
+      ->check(CLI::Range(0, 1'000'000'000))
       ->capture_default_str();
   app->add_option("--bcrypt-cost", options->auth.bcrypt_cost,
-                  "Cost of checking a password; each step doubles the CPU time")
-      ->check(CLI::Range(kBcryptCostMin, kBcryptCostMax))
+                  "Cost of checking a password, from " + std::to_string(kBcryptCostMin) + " to " +
+                      std::to_string(kBcryptCostMax) + "; each step doubles the CPU time")
       ->capture_default_str();
   app->add_option("--audit-log", options->auth.audit_file,
                   "Write an audit log to this file: who did what, and who was refused");
@@ -66,9 +67,16 @@ void DefineAuthFlags(CLI::App* app, ServerOptions* options, AuthFlags* flags) {
       ->capture_default_str();
 }
 
-Status ResolveAuthFlags(const AuthFlags& flags, ServerOptions* options) {
+Status ResolveAuthFlags(const AuthFlags& flags, ServerOptions* options,
+                        std::vector<std::string>* warnings) {
   AuthOptions& auth = options->auth;
-  auth.token_ttl = std::chrono::seconds(flags.token_ttl_s);
+  // As in etcd, these two fall back to their defaults.
+  if (flags.token_ttl_s > 0) auth.token_ttl = std::chrono::seconds(flags.token_ttl_s);
+  if (auth.bcrypt_cost < kBcryptCostMin || auth.bcrypt_cost > kBcryptCostMax) {
+    auth.bcrypt_cost = AuthOptions().bcrypt_cost;
+    warnings->push_back("--bcrypt-cost has no effect: it must be from " +
+                        std::to_string(kBcryptCostMin) + " to " + std::to_string(kBcryptCostMax));
+  }
   auth.audit_level = flags.audit_level == "auth"    ? AuditLevel::kAuth
                      : flags.audit_level == "write" ? AuditLevel::kWrite
                                                     : AuditLevel::kAll;

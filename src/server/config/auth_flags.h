@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/status.h"
 #include "server/config/options.h"
@@ -26,6 +27,7 @@ void DefineAuthFlags(CLI::App* app, ServerOptions* options, AuthFlags* flags);
 
 // Sets the remaining options. Returns kInvalidArgument if something is wrong, with a message that
 // says what to do.
-Status ResolveAuthFlags(const AuthFlags& flags, ServerOptions* options);
+Status ResolveAuthFlags(const AuthFlags& flags, ServerOptions* options,
+                        std::vector<std::string>* warnings);
 
 }  // namespace raftkv::server

@@ -49,7 +49,12 @@ std::optional<Url> DefaultHttpUrl(const ServerOptions& options) {
   if (options.client_tls.has_certificate() || options.peer_tls.has_certificate()) {
     return std::nullopt;
   }
-  if (!options.listen_metrics_urls.empty()) return std::nullopt;
+  if (!options.listen_metrics_urls.empty() || !options.listen_client_http_urls.empty() ||
+      !options.discovery_srv.empty()) {
+    return std::nullopt;
+  }
+  // Nor does somebody who keeps clients to a Unix socket expect any port.
+  if (std::ranges::all_of(options.listen_client_urls, &Url::is_unix)) return std::nullopt;
   for (const auto* urls : {&options.listen_client_urls, &options.listen_peer_urls}) {
     if (std::ranges::count(*urls, kDefaultHttpPort, &Url::port) > 0) return std::nullopt;
   }

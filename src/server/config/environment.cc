@@ -1,7 +1,5 @@
 #include "server/config/environment.h"
 
-#include <CLI/CLI.hpp>
-#include <algorithm>
 #include <map>
 #include <string_view>
 
@@ -20,40 +18,32 @@ std::string FlagOf(std::string_view variable) {
   return flag;
 }
 
-// Returns whether the arguments contain the option, under any of its names.
-bool IsGiven(const CLI::Option& option, const std::vector<std::string>& arguments) {
-  const auto names_it = [&option](const std::string& argument) {
-    if (!argument.starts_with("--")) return false;
-    return option.check_lname(argument.substr(2, argument.find('=') - 2));
-  };
-  return std::ranges::any_of(arguments, names_it);
-}
-
 }  // namespace
 
-Environment ReadEnvironment(const CLI::App& app, const std::vector<std::string>& arguments,
+Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
                             const char* const* variables) {
   std::map<std::string, std::string> values;  // by variable
   for (; variables != nullptr && *variables != nullptr; ++variables) {
-    const std::string_view variable(*variables);
+    std::string_view variable(*variables);
+    // A file of variables that was saved on Windows leaves it there.
+    if (variable.ends_with('\r')) variable.remove_suffix(1);
     const size_t equals = variable.find('=');
     if (!variable.starts_with(kPrefix) || equals == std::string_view::npos) continue;
     if (equals + 1 < variable.size()) {
       values.emplace(variable.substr(0, equals), variable.substr(equals + 1));
     }
   }
-  const CLI::Option* config = app.get_option_no_throw("--" + std::string(kConfigFile));
   const bool has_config =
-      values.contains("ETCD_CONFIG_FILE") || (config != nullptr && IsGiven(*config, arguments));
+      values.contains("ETCD_CONFIG_FILE") || command_line.Find(kConfigFile) != nullptr;
   Environment found;
   for (const auto& [variable, value] : values) {
-    const std::string flag = FlagOf(variable);
-    const CLI::Option* option = app.get_option_no_throw("--" + flag);
+    const auto flag = flags.find(FlagOf(variable));
+    const bool is_config = flag != flags.end() && flag->first == kConfigFile;
     // ETCD_VERSION must not act as --version: container images often set it.
-    if (option == nullptr || (!option->get_configurable() && flag != kConfigFile)) {
+    if (flag == flags.end() || (flag->second.is_command_line_only && !is_config)) {
       found.unknown.push_back(variable);
-    } else if (!IsGiven(*option, arguments) && (!has_config || flag == kConfigFile)) {
-      found.flags.push_back("--" + flag + "=" + value);
+    } else if (command_line.Find(flag->second.name) == nullptr && (!has_config || is_config)) {
+      found.settings.all.push_back({flag->second.name, value});
       found.used.push_back(variable);
     }
   }

@@ -1,9 +1,7 @@
 #include "server/config/etcd_flags.h"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cstddef>
-#include <iterator>
+#include <cctype>
 
 #include "common/url.h"
 
@@ -28,11 +26,16 @@ constexpr char kBackend[] = "it tunes etcd's storage engine, and raftkv has anot
 constexpr char kConnections[] = "raftkv has its own limits for connections";
 constexpr char kCompared[] =
     "the leader compares the members' data by itself; see --corrupt-check-time-s";
-constexpr char kLogFiles[] = "the log goes to stderr, whose reader rotates it";
-constexpr char kDiscovery[] = "raftkv has no discovery; name the members in --initial-cluster";
-constexpr char kAutoTls[] =
-    "certificates that nobody verifies keep no impostor out; make some with raftkvctl certs and "
-    "give them with --cert-file and --peer-cert-file";
+constexpr char kDiscovery[] =
+    "raftkv uses no discovery service; name the members in --initial-cluster, or use "
+    "--discovery-srv";
+constexpr char kNoV2[] = "raftkv has no v2 API; have clients use v3 (Patroni: etcd3)";
+constexpr char kProxy[] = "raftkv has no proxy mode; clients may ask any member";
+constexpr char kTracing[] = "raftkv sends no traces; /metrics has how long requests take";
+constexpr char kCheckpoints[] = "the time that leases have left is always saved every 5 minutes";
+constexpr char kMemoryLock[] =
+    "raftkv locks no memory; --block-cache-bytes sets the size of its cache";
+constexpr char kDowngrade[] = "raftkv has no Downgrade call";
 constexpr char kWarnings[] = "raftkv logs no slow requests; /metrics has how long they take";
 constexpr char kAlways[] = "it is always on";
 
@@ -41,8 +44,6 @@ constexpr EtcdFlag kFlags[] = {
     {"--max-snapshots", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
     {"--max-wals", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
     {"--experimental-snapshot-catchup-entries", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
-    {"--wal-dir", Kind::kValue, "", Otherwise::kRefused,
-     "the log is in --data-dir, with all other data; leave this flag out"},
     {"--quota-backend-bytes", Kind::kValue, "", Otherwise::kIgnored,
      "the data may grow until only --free-space-reserve-bytes of the disk are free; then puts are "
      "refused"},
@@ -66,16 +67,9 @@ constexpr EtcdFlag kFlags[] = {
     {"--socket-reuse-port", Kind::kSwitch, "false", Otherwise::kIgnored,
      "a port that another process listens on is refused, so that two nodes never share one"},
     {"--socket-reuse-address", Kind::kSwitch, "true", Otherwise::kIgnored, kAlways},
-    {"--enable-grpc-gateway", Kind::kSwitch, "true", Otherwise::kRefused,
-     "the JSON gateway can't be switched off; keep strangers out with --trusted-ca-file"},
-    {"--enable-v2", Kind::kSwitch, "false", Otherwise::kRefused,
-     "raftkv has no v2 API; leave this flag out, and have clients use v3 (Patroni: etcd3)"},
-    {"--experimental-enable-v2v3", Kind::kValue, "", Otherwise::kRefused,
-     "raftkv has no v2 API; leave this flag out, and have clients use v3"},
     {"--v2-deprecation", Kind::kValue, "not-yet,write-only,write-only-drop-data,gone",
      Otherwise::kIgnored, "raftkv has no v2 API"},
-    {"--proxy", Kind::kValue, "off", Otherwise::kRefused,
-     "raftkv has no proxy mode; clients may ask any member"},
+    {"--proxy", Kind::kValue, "off", Otherwise::kRefused, kProxy},
     {"--strict-reconfig-check", Kind::kSwitch, "true", Otherwise::kIgnored, kAlways},
     {"--pre-vote", Kind::kSwitch, "true", Otherwise::kIgnored, kAlways},
     {"--initial-election-tick-advance", Kind::kSwitch, "true", Otherwise::kIgnored,
@@ -90,15 +84,8 @@ constexpr EtcdFlag kFlags[] = {
      "raftkv has none of etcd's experiments; it compares the members' data (InitialCorruptCheck, "
      "CompactHashCheck) by itself, see --corrupt-check-time-s"},
     {"--discovery", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
-    {"--discovery-srv", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-endpoints", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-token", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
-    {"--discovery-fallback", Kind::kValue, "proxy,exit", Otherwise::kIgnored, kDiscovery},
-    {"--auto-tls", Kind::kSwitch, "false", Otherwise::kRefused, kAutoTls},
-    {"--peer-auto-tls", Kind::kSwitch, "false", Otherwise::kRefused, kAutoTls},
-    {"--peer-skip-client-san-verification", Kind::kSwitch, "false", Otherwise::kRefused,
-     "a member's certificate must be valid for the host in its peer URL; raftkvctl certs makes "
-     "one"},
     {"--force-new-cluster", Kind::kSwitch, "false", Otherwise::kRefused,
      "to go on with one member's data, save it with raftkvctl snapshot save and start a new "
      "cluster with raftkvctl snapshot restore"},
@@ -108,22 +95,88 @@ constexpr EtcdFlag kFlags[] = {
      "it profiles programs in Go; use perf"},
     {"--metrics", Kind::kValue, "basic,extensive", Otherwise::kIgnored, "there is one set"},
     {"--logger", Kind::kValue, "zap", Otherwise::kIgnored, "see --log-format and --log-level"},
-    {"--log-outputs", Kind::kValue, "default,stderr,stdout", Otherwise::kRefused,
-     "the log goes to stderr; leave this flag out, and redirect stderr (2>FILE)"},
     {"--warning-apply-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
     {"--experimental-warning-apply-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
     {"--warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
     {"--experimental-warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored,
      kWarnings},
-    {"--enable-log-rotation", Kind::kSwitch, "false", Otherwise::kIgnored, kLogFiles},
-    {"--log-rotation-config-json", Kind::kValue, "", Otherwise::kIgnored, kLogFiles},
+    {"--wal-dir", Kind::kValue, "", Otherwise::kIgnored,
+     "the log is in --data-dir, with all other data"},
+    {"--enable-v2", Kind::kSwitch, "false", Otherwise::kIgnored, kNoV2},
+    {"--experimental-enable-v2v3", Kind::kValue, "", Otherwise::kIgnored, kNoV2},
+    {"--proxy-failure-wait", Kind::kValue, "", Otherwise::kIgnored, kProxy},
+    {"--proxy-refresh-interval", Kind::kValue, "", Otherwise::kIgnored, kProxy},
+    {"--proxy-dial-timeout", Kind::kValue, "", Otherwise::kIgnored, kProxy},
+    {"--proxy-write-timeout", Kind::kValue, "", Otherwise::kIgnored, kProxy},
+    {"--proxy-read-timeout", Kind::kValue, "", Otherwise::kIgnored, kProxy},
+    {"--discovery-fallback", Kind::kValue, "proxy,exit", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-proxy", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-dial-timeout", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-request-timeout", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-keepalive-time", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-keepalive-timeout", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-cert", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-key", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-cacert", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-user", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-password", Kind::kValue, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-insecure-transport", Kind::kSwitch, "", Otherwise::kIgnored, kDiscovery},
+    {"--discovery-insecure-skip-tls-verify", Kind::kSwitch, "", Otherwise::kIgnored, kDiscovery},
+    {"--raft-read-timeout", Kind::kValue, "", Otherwise::kIgnored, kConnections},
+    {"--raft-write-timeout", Kind::kValue, "", Otherwise::kIgnored, kConnections},
+    {"--experimental-set-member-localaddr", Kind::kSwitch, "false", Otherwise::kIgnored,
+     "the system chooses the address from which a member connects"},
+    {"--enable-distributed-tracing", Kind::kSwitch, "false", Otherwise::kIgnored, kTracing},
+    {"--distributed-tracing-address", Kind::kValue, "", Otherwise::kIgnored, kTracing},
+    {"--distributed-tracing-service-name", Kind::kValue, "", Otherwise::kIgnored, kTracing},
+    {"--distributed-tracing-instance-id", Kind::kValue, "", Otherwise::kIgnored, kTracing},
+    {"--distributed-tracing-sampling-rate", Kind::kValue, "", Otherwise::kIgnored, kTracing},
+    {"--memory-mlock", Kind::kSwitch, "false", Otherwise::kIgnored, kMemoryLock},
+    {"--downgrade-check-time", Kind::kValue, "", Otherwise::kIgnored, kDowngrade},
+    {"--experimental-enable-distributed-tracing", Kind::kSwitch, "false", Otherwise::kIgnored,
+     kTracing},
+    {"--experimental-distributed-tracing-address", Kind::kValue, "", Otherwise::kIgnored, kTracing},
+    {"--experimental-distributed-tracing-service-name", Kind::kValue, "", Otherwise::kIgnored,
+     kTracing},
+    {"--experimental-distributed-tracing-instance-id", Kind::kValue, "", Otherwise::kIgnored,
+     kTracing},
+    {"--experimental-distributed-tracing-sampling-rate", Kind::kValue, "", Otherwise::kIgnored,
+     kTracing},
+    {"--experimental-memory-mlock", Kind::kSwitch, "false", Otherwise::kIgnored, kMemoryLock},
+    {"--experimental-downgrade-check-time", Kind::kValue, "", Otherwise::kIgnored, kDowngrade},
+    {"--experimental-enable-lease-checkpoint", Kind::kSwitch, "true", Otherwise::kIgnored,
+     kCheckpoints},
+    {"--experimental-enable-lease-checkpoint-persist", Kind::kSwitch, "true", Otherwise::kIgnored,
+     kCheckpoints},
+    {"--experimental-stop-grpc-service-on-defrag", Kind::kSwitch, "false", Otherwise::kIgnored,
+     "a member serves as usual while it is defragmented"},
+    {"--next-cluster-version-compatible", Kind::kSwitch, "false", Otherwise::kIgnored, kDowngrade},
+    {"--log-package-levels", Kind::kValue, "", Otherwise::kIgnored,
+     "there is one level; see --log-level"},
 };
 
-// Converts the values that Go accepts for a boolean flag to "true" or "false".
+// etcd still takes these flags of its first versions, as switches, and ignores them.
+constexpr const char* kObsolete[] = {"cluster-active-size",
+                                     "cluster-remove-delay",
+                                     "cluster-sync-interval",
+                                     "config",
+                                     "force",
+                                     "max-result-buffer",
+                                     "max-retry-attempts",
+                                     "peer-heartbeat-interval",
+                                     "peer-election-timeout",
+                                     "retry-interval",
+                                     "snapshot",
+                                     "v",
+                                     "vv",
+                                     "test.coverprofile",
+                                     "test.outputdir"};
+
+// Converts the values that Go or YAML accept for a boolean to "true" or "false".
 std::string AsSwitch(std::string value) {
   std::ranges::transform(value, value.begin(), [](unsigned char c) { return std::tolower(c); });
-  if (value == "1" || value == "t") return "true";
-  if (value == "0" || value == "f") return "false";
+  if (value == "1" || value == "t" || value == "yes" || value == "on") return "true";
+  if (value == "0" || value == "f" || value == "no" || value == "off") return "false";
   return value;
 }
 
@@ -134,25 +187,34 @@ bool IsUsual(const EtcdFlag& flag, const std::string& value) {
 
 }  // namespace
 
-void EtcdFlags::Define(CLI::App* app) {
+void AddEtcdFlags(KnownFlags* flags) {
   for (const EtcdFlag& flag : kFlags) {
-    std::string& value = values_.emplace_back();
-    CLI::Option* option = flag.kind == Kind::kSwitch ? app->add_flag(flag.name, value)
-                                                     : app->add_option(flag.name, value);
-    option->group("");
+    const std::string name = flag.name + 2;
+    (*flags)[name] = {
+        name, flag.kind == Kind::kSwitch ? KnownFlag::Kind::kSwitch : KnownFlag::Kind::kText};
+  }
+  for (const char* name : kObsolete) {
+    (*flags)[name] = {name, KnownFlag::Kind::kSwitch, /*is_command_line_only=*/true};
   }
 }
 
-Status EtcdFlags::Check(std::vector<std::string>* notes) const {
-  for (size_t i = 0; i < values_.size(); ++i) {
-    const EtcdFlag& flag = kFlags[i];
-    const std::string value = flag.kind == Kind::kSwitch ? AsSwitch(values_[i]) : values_[i];
+Status CheckEtcdFlags(const Settings& settings, std::vector<std::string>* notes) {
+  for (const EtcdFlag& flag : kFlags) {
+    const Setting* const given = settings.Find(flag.name + 2);
+    if (given == nullptr) continue;
+    const std::string value = flag.kind == Kind::kSwitch ? AsSwitch(given->value) : given->value;
     if (value.empty() || IsUsual(flag, value)) continue;
     if (flag.otherwise == Otherwise::kRefused) {
       return {Code::kInvalidArgument,
               std::string(flag.name) + "=" + value + " is not supported: " + flag.why};
     }
     notes->push_back(std::string(flag.name) + " has no effect: " + flag.why);
+  }
+  for (const std::string name : kObsolete) {
+    if (settings.Find(name) != nullptr) {
+      notes->push_back("--" + name + " has no effect: etcd ignores it too" +
+                       (name == "config" ? "; a config file is named by --config-file" : ""));
+    }
   }
   return Status::Ok();
 }

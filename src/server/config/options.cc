@@ -3,151 +3,37 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
-#include <cmath>
-#include <iterator>
-#include <map>
-#include <memory>
-#include <set>
-#include <sstream>
-#include <string_view>
+#include <utility>
 
+#include "common/formats/quantities.h"
 #include "common/text.h"
-#include "common/utf8.h"
 #include "server/config/auth_flags.h"
+#include "server/config/cluster_flags.h"
+#include "server/config/config_file.h"
 #include "server/config/default_urls.h"
-#include "server/config/duration.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
+#include "server/config/log_flags.h"
 #include "server/config/memory_defaults.h"
 #include "server/config/tls_flags.h"
 
 namespace raftkv::server {
 namespace {
 
-Status ParseUrls(const std::string& flag, const std::string& text, std::vector<Url>* urls) {
-  for (const std::string& part : SplitCommas(text)) {
-    StatusOr<Url> url = ParseUrl(part);
-    if (!url.ok()) return {Code::kInvalidArgument, "--" + flag + ": " + url.status().message()};
-    urls->push_back(*std::move(url));
-  }
-  if (urls->empty()) return {Code::kInvalidArgument, "--" + flag + ": give at least one URL"};
-  return Status::Ok();
-}
-
-// What others are told: `text`, or what this node listens on where nothing is given.
-Status ParseAdvertised(const std::string& flag, const std::string& text,
-                       const std::vector<Url>& listen, std::vector<Url>* urls) {
-  if (!text.empty()) return ParseUrls(flag, text, urls);
-  *urls = listen;
-  return Status::Ok();
-}
-
 // Flags as text, before they are checked.
 struct RawOptions {
-  std::string listen_client_urls = "http://127.0.0.1:2379";
-  std::string advertise_client_urls;
-  std::string listen_peer_urls = "http://127.0.0.1:2380";
-  std::string initial_advertise_peer_urls;
-  std::string listen_http_urls;
-  std::string advertise_http_urls;
-  std::string listen_metrics_urls;
+  ClusterFlags cluster;
   std::string host_whitelist;
   std::string cors;
-  std::string initial_cluster;
-  std::string initial_cluster_state = "new";
   std::string corrupt_check_time;
   std::string compaction_mode = "periodic";
   std::string compaction_retention = "0";
+  LogFlags log;
   TlsFlags tls;
   AuthFlags auth;
 };
 
-// Refuses what CLI11 would misunderstand without a word. It takes a quote that is not closed, or
-// one cut off at a '#', for a part of the value: the node would be called '"n1'. Of a key that is
-// there twice it takes the first.
-class ConfigFile : public CLI::ConfigTOML {
- public:
-  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    std::stringstream text;
-    text << WithoutByteOrderMark({std::istreambuf_iterator<char>(input), {}});
-    std::map<std::string, int> lines_by_key;
-    std::string line;
-    for (int number = 1; std::getline(text, line); ++number) {
-      const auto refuse = [number](const std::string& problem) {
-        throw CLI::ConfigError("line " + std::to_string(number) + ": " + problem);
-      };
-      CLI::detail::trim(line);
-      if (const std::string problem = QuoteProblem(line); !problem.empty()) refuse(problem);
-      const std::string key = KeyIn(line);
-      if (key.empty()) continue;
-      const auto [first, is_new] = lines_by_key.emplace(key, number);
-      if (is_new) continue;
-      refuse("'" + key + "' is set already, in line " + std::to_string(first->second) +
-             "; remove one of them");
-    }
-    text.clear();
-    text.seekg(0);
-    return CLI::ConfigTOML::from_config(text);
-  }
-
- private:
-  // Editors on Windows put one before the text.
-  static std::string WithoutByteOrderMark(std::string text) {
-    if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);
-    if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-      throw CLI::ConfigError("the file is in UTF-16; save it as UTF-8");
-    }
-    return text;
-  }
-
-  // The key that a trimmed line sets, as CLI11 reads it; "" where there is none.
-  static std::string KeyIn(const std::string& line) {
-    const size_t equals = line.find('=');
-    if (equals == std::string::npos || line.starts_with(';') || line.starts_with('#')) return "";
-    std::string key = CLI::detail::trim_copy(line.substr(0, equals));
-    CLI::detail::remove_quotes(key);
-    return key.starts_with("--") ? key.substr(2) : key;
-  }
-
-  static std::string QuoteProblem(std::string_view line) {
-    char quote = 0;
-    if (line.starts_with(';')) return "";
-    for (const char c : line) {
-      if (quote == 0 && c == '#') return "";
-      if (quote == 0 && (c == '"' || c == '\'')) {
-        quote = c;
-      } else if (c == quote) {
-        quote = 0;
-      } else if (c == '#') {
-        return "a value with a '#' can't be given in a file, only as a flag";
-      }
-    }
-    return quote == 0 ? "" : std::string("a quote (") + quote + ") is not closed";
-  }
-};
-
 void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
-  app->add_option("--name", o->name, "This member's name; must be in --initial-cluster")
-      ->capture_default_str();
-  app->add_option("--data-dir", o->data_dir,
-                  "Directory of this node's data (default: <name>.raftkv)");
-  app->add_option("--listen-client-urls", raw->listen_client_urls,
-                  "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics")
-      ->capture_default_str();
-  app->add_option("--advertise-client-urls", raw->advertise_client_urls,
-                  "Client URLs told to others (default: --listen-client-urls)");
-  app->add_option("--listen-peer-urls", raw->listen_peer_urls, "Where other members reach this one")
-      ->capture_default_str();
-  app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
-                  "Peer URLs told to others (default: --listen-peer-urls)");
-  app->add_option("--listen-http-urls", raw->listen_http_urls,
-                  "Also serve HTTP here, and no gRPC; 'none': only at --listen-client-urls "
-                  "(default: http://127.0.0.1:2381, if that port is free and there is neither TLS "
-                  "nor --listen-metrics-urls)");
-  app->add_option("--advertise-http-urls", raw->advertise_http_urls,
-                  "HTTP URLs told to others (default: --listen-http-urls)");
-  app->add_option("--listen-metrics-urls", raw->listen_metrics_urls,
-                  "Also serve /metrics, /health, /livez and /readyz here, and nothing else");
   app->add_option(
       "--host-whitelist", raw->host_whitelist,
       "More host names by which HTTP clients may ask for this node (a,b,...); '*': any, "
@@ -156,15 +42,6 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       "--cors", raw->cors,
       "Web sites whose pages may use this node (https://ui.example,...); '*': any, which "
       "lets every page use it through a visitor's browser (default: none)");
-  app->add_option("--initial-cluster", raw->initial_cluster,
-                  "All members: name=peer-url,... (default: this node alone)");
-  app->add_option("--initial-cluster-state", raw->initial_cluster_state,
-                  "'new', or 'existing' for a member that was added to a running cluster")
-      ->check(CLI::IsMember({"new", "existing"}))
-      ->capture_default_str();
-  app->add_option("--initial-cluster-token", o->initial_cluster_token,
-                  "Tells clusters apart: nodes with different tokens refuse each other")
-      ->capture_default_str();
   app->add_option("--heartbeat-interval", o->heartbeat_interval_ms,
                   "Milliseconds between a leader's heartbeats")
       ->check(CLI::Range(1, 60'000))
@@ -173,11 +50,12 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Milliseconds without a leader before an election; at least 5 heartbeats")
       ->check(CLI::Range(5, 600'000))
       ->capture_default_str();
-  app->add_option("--max-request-bytes", o->max_request_bytes, "Largest request taken, in bytes")
-      ->check(CLI::Range(uint64_t{1024}, uint64_t{16} << 20))
+  app->add_option("--max-request-bytes", o->max_request_bytes,
+                  "Largest request taken, in bytes; at most 50 MiB")
+      ->check(CLI::Range(int64_t{1}, INT64_MAX))
       ->capture_default_str();
   app->add_option("--max-txn-ops", o->max_txn_ops, "Most operations in one transaction")
-      ->check(CLI::Range(1, 1'000'000))
+      ->check(CLI::Range(1U, UINT32_MAX))
       ->capture_default_str();
   app->add_option("--max-watches", o->max_watches,
                   "Watches on this node, which take about 500 bytes each; more are refused")
@@ -187,6 +65,16 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Requests being served at once; more are refused as 'too many requests'")
       ->check(CLI::Range(1, 10'000'000))
       ->capture_default_str();
+  app->add_option("--max-http-requests", o->max_http_requests,
+                  "HTTP requests that are served or wait at once; more are refused")
+      ->check(CLI::Range(1, 1'000'000'000))
+      ->capture_default_str();
+  app->add_option("--max-http-watches", o->max_http_watches,
+                  "Watches, WebSockets and waiting locks over HTTP; more are refused")
+      ->check(CLI::Range(1, 1'000'000'000))
+      ->capture_default_str();
+  app->add_flag("--enable-grpc-gateway", o->serves_gateway,
+                "Serve etcd's JSON gateway, /v3/, which the web page needs too (default: true)");
   app->add_option("--block-cache-bytes", o->block_cache_bytes,
                   "Memory for cached blocks, indexes and filters of the database")
       ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 44))
@@ -206,7 +94,7 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
          "How often watches that want it hear that they have missed nothing: 5s, 10m; at least "
          "100ms")
       ->transform(CLI::Validator(DurationToMs, "DURATION"))
-      ->check(CLI::Range(uint64_t{100}, uint64_t{1} << 40))
+      ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 40))
       ->default_str("10m");
   app->add_option("--session-ttl", o->session_ttl_ms,
                   "Ask the cluster to remember idle client sessions for so many milliseconds; the "
@@ -218,15 +106,6 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 32));
   // Version 0.1.0 had it. The empty group hides it from --help.
   app->add_option("--client-threads")->check(CLI::Range(1, 256))->group("");
-  // Accepts etcd's values too: levels above error, and "console" for text.
-  app->add_option("--log-level", o->log_level, "trace, debug, info, warn or error")
-      ->transform(CLI::Transformer({{"dpanic", "error"}, {"panic", "error"}, {"fatal", "error"}}))
-      ->check(CLI::IsMember({"trace", "debug", "info", "warn", "error"}))
-      ->capture_default_str();
-  app->add_option("--log-format", o->log_format, "text or json")
-      ->transform(CLI::Transformer({{"console", "text"}}))
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
 }
 
 // How much log, replay and disk a node may take.
@@ -283,21 +162,20 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   app->add_option("--max-learners,--experimental-max-learners", o->max_learners,
                   "Most members that do not vote (yet) at once")
-      ->check(CLI::Range(1, 64))
+      ->check(CLI::Range(0, INT32_MAX))
       ->capture_default_str();
 }
 
-constexpr uint64_t kCompactionPeriodMaxMs = 100ull * 365 * 24 * 3'600'000;
+constexpr uint64_t kCompactionHoursMax = 100 * 365 * 24;
 
 // Returns the duration that the flag `name` was set to, or 0 if it is off.
 StatusOr<uint64_t> ReadDurationMs(const std::string& name, std::string text) {
-  if (text == "0" || text == "0s") return 0;
   const std::string problem = DurationToMs(text);
   if (!problem.empty()) return Status(Code::kInvalidArgument, name + ": " + problem);
   return std::stoull(text);
 }
 
-Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o) {
+Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
   if (!raw.corrupt_check_time.empty()) {
     RAFTKV_ASSIGN_OR_RETURN(const uint64_t ms,
                             ReadDurationMs("--corrupt-check-time", raw.corrupt_check_time));
@@ -309,6 +187,12 @@ Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o) {
   const auto [end, error] = std::from_chars(retention.data(), text_end, number);
   const bool is_number = error == std::errc() && end == text_end && number <= (1u << 31);
   if (raw.compaction_mode == "revision") {
+    // etcd takes the nanoseconds for revisions, and so keeps everything.
+    if (!is_number && ParseDuration(retention)) {
+      warnings->push_back("--auto-compaction-retention=" + retention +
+                          " has no effect: --auto-compaction-mode=revision takes a number");
+      return Status::Ok();
+    }
     if (!is_number) {
       return {Code::kInvalidArgument, "--auto-compaction-retention: '" + retention +
                                           "' is no number of revisions, which "
@@ -318,104 +202,52 @@ Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o) {
     o->auto_compaction.revisions = number;
     return Status::Ok();
   }
+  if (is_number && number > kCompactionHoursMax) {
+    warnings->push_back("--auto-compaction-retention=" + retention +
+                        " has no effect: it is more than 100 years; for a number of revisions, add "
+                        "--auto-compaction-mode=revision");
+    return Status::Ok();
+  }
   RAFTKV_ASSIGN_OR_RETURN(o->auto_compaction.period_ms,
                           ReadDurationMs("--auto-compaction-retention",
                                          is_number && number > 0 ? retention + "h" : retention));
-  if (o->auto_compaction.period_ms > kCompactionPeriodMaxMs) {
-    return InvalidArgument("--auto-compaction-retention: " + retention +
-                           " is more than 100 years; for a number of revisions, add "
-                           "--auto-compaction-mode=revision");
-  }
+  o->auto_compaction.period_ms =
+      std::min(o->auto_compaction.period_ms, kCompactionHoursMax * 3'600'000);
   return Status::Ok();
 }
 
-Status ResolveCluster(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
-  const std::string cluster = raw.initial_cluster.empty()
-                                  ? o->name + "=" + o->initial_advertise_peer_urls[0].ToString()
-                                  : raw.initial_cluster;
-  std::set<std::string> names;
-  std::set<NodeId> ids;
-  std::map<std::string, std::string> names_by_url;
-  for (const std::string& part : SplitCommas(cluster)) {
-    const size_t equals = part.find('=');
-    if (equals == std::string::npos || equals == 0) {
-      return {Code::kInvalidArgument,
-              "--initial-cluster: '" + part +
-                  "' is not name=http://host:port or name=https://host:port"};
-    }
-    MemberOptions member;
-    member.name = part.substr(0, equals);
-    StatusOr<Url> url = ParseUrl(part.substr(equals + 1));
-    if (!url.ok()) {
-      return {Code::kInvalidArgument, "--initial-cluster: " + url.status().message()};
-    }
-    member.peer_url = WithLoopback("--initial-cluster", *url, warnings);
-    member.id = DeriveNodeId(o->initial_cluster_token, member.name);
-    if (!names.insert(member.name).second) {
-      return {Code::kInvalidArgument, "--initial-cluster names '" + member.name + "' twice"};
-    }
-    const auto [other, is_own] = names_by_url.emplace(member.peer_url.ToString(), member.name);
-    if (!is_own) {
-      return {Code::kInvalidArgument, "--initial-cluster gives '" + other->second + "' and '" +
-                                          member.name + "' the same URL, " + other->first +
-                                          "; every member needs its own"};
-    }
-    if (!ids.insert(member.id).second) {
-      return {Code::kInvalidArgument, "--initial-cluster: the id of '" + member.name +
-                                          "' collides with another's; choose another name"};
-    }
-    o->initial_cluster.push_back(std::move(member));
+// Replaces the values that etcd starts with, but that can't be used as they are.
+void FitToLimits(ServerOptions* o, std::vector<std::string>* warnings) {
+  if (o->max_request_bytes > kRequestBytesMax) {
+    o->max_request_bytes = kRequestBytesMax;
+    warnings->push_back("--max-request-bytes has no effect above " +
+                        std::to_string(kRequestBytesMax) + "; larger requests are refused");
   }
-  if (!names.contains(o->name)) {
-    return {Code::kInvalidArgument, "--initial-cluster does not name this node ('" + o->name +
-                                        "'); add " + o->name + "=<its peer URL> or set --name"};
-  }
-  ReplaceUnspecifiedHosts(o, warnings);
-  o->join_existing = raw.initial_cluster_state == "existing";
-  o->id = DeriveNodeId(o->initial_cluster_token, o->name);
-  o->cluster_id = DeriveClusterId(o->initial_cluster_token, names);
-  return Status::Ok();
+  uint64_t& interval_ms = o->watch_progress_interval_ms;
+  interval_ms = interval_ms == 0 ? ServerOptions().watch_progress_interval_ms
+                                 : std::max<uint64_t>(interval_ms, 100);
+  o->max_learners = std::max(o->max_learners, 1U);  // each new member begins as one
 }
 
-Status Resolve(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
-  if (o->name.empty()) return {Code::kInvalidArgument, "--name must not be empty"};
-  // Names are protobuf's strings in the log and in messages: one that is not would be refused by
-  // whoever reads it, every replica among them.
-  if (!IsUtf8(o->name)) return {Code::kInvalidArgument, "--name must be valid UTF-8"};
-  if (!IsUtf8(raw.initial_cluster)) {
-    return {Code::kInvalidArgument, "--initial-cluster must be valid UTF-8"};
-  }
-  if (o->data_dir.empty()) o->data_dir = o->name + ".raftkv";
-  RAFTKV_RETURN_IF_ERROR(
-      ParseUrls("listen-client-urls", raw.listen_client_urls, &o->listen_client_urls));
-  RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-client-urls", raw.advertise_client_urls,
-                                         o->listen_client_urls, &o->advertise_client_urls));
-  RAFTKV_RETURN_IF_ERROR(ParseUrls("listen-peer-urls", raw.listen_peer_urls, &o->listen_peer_urls));
-  RAFTKV_RETURN_IF_ERROR(ParseAdvertised("initial-advertise-peer-urls",
-                                         raw.initial_advertise_peer_urls, o->listen_peer_urls,
-                                         &o->initial_advertise_peer_urls));
-  if (!raw.listen_http_urls.empty() && raw.listen_http_urls != "none") {
-    RAFTKV_RETURN_IF_ERROR(
-        ParseUrls("listen-http-urls", raw.listen_http_urls, &o->listen_http_urls));
-  }
-  RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-http-urls", raw.advertise_http_urls,
-                                         o->listen_http_urls, &o->advertise_http_urls));
-  if (!raw.listen_metrics_urls.empty()) {
-    RAFTKV_RETURN_IF_ERROR(
-        ParseUrls("listen-metrics-urls", raw.listen_metrics_urls, &o->listen_metrics_urls));
-  }
-  RAFTKV_RETURN_IF_ERROR(ResolveTlsFlags(raw.tls, o));
-  RAFTKV_RETURN_IF_ERROR(ResolveAuthFlags(raw.auth, o));
-  RAFTKV_RETURN_IF_ERROR(ResolveUpkeep(raw, o));
+Status Resolve(const RawOptions& raw, ParsedOptions* parsed) {
+  ServerOptions* const o = &parsed->options;
+  std::vector<std::string>* const warnings = &parsed->warnings;
+  FitToLimits(o, warnings);
+  RAFTKV_RETURN_IF_ERROR(ResolveClusterFlags(raw.cluster, o, warnings));
+  RAFTKV_RETURN_IF_ERROR(ResolveLogFlags(raw.log, o, &parsed->notes));
+  RAFTKV_RETURN_IF_ERROR(ResolveTlsFlags(raw.tls, o, warnings));
+  RAFTKV_RETURN_IF_ERROR(ResolveAuthFlags(raw.auth, o, warnings));
+  RAFTKV_RETURN_IF_ERROR(ResolveUpkeep(raw, o, warnings));
   o->host_whitelist = SplitCommas(raw.host_whitelist);
   for (const std::string& name : o->host_whitelist) {
-    if (name.find_first_of("/:[] ") != std::string::npos) {
-      return {Code::kInvalidArgument, "--host-whitelist: '" + name +
-                                          "' is not a host name; give it without http:// and port"};
+    if (name.find_first_of("/ ") != std::string::npos) {
+      return {Code::kInvalidArgument,
+              "--host-whitelist: '" + name + "' is not a host name; give it without http://"};
     }
   }
   o->cors = SplitCommas(raw.cors);
-  for (const std::string& origin : o->cors) {
+  for (std::string& origin : o->cors) {
+    if (origin.ends_with('/')) origin.pop_back();
     const size_t scheme = origin.find("://");
     if (origin == "*" ||
         (scheme != std::string::npos && origin.find('/', scheme + 3) == std::string::npos)) {
@@ -431,7 +263,7 @@ Status Resolve(const RawOptions& raw, ServerOptions* o, std::vector<std::string>
                                         " ms) must be at least 5 times --heartbeat-interval (" +
                                         std::to_string(o->heartbeat_interval_ms) + " ms)"};
   }
-  return ResolveCluster(raw, o, warnings);
+  return Status::Ok();
 }
 
 // Returns a reminder for error messages that variables set flags too, because the wrong flag may
@@ -441,70 +273,153 @@ std::string SaidBy(const Environment& environment) {
   return " (the environment sets flags too: " + Join(environment.used, " ") + ")";
 }
 
-// Converts -name to --name. etcd accepts both, and old guides use one dash.
-std::vector<std::string> WithTwoDashes(std::vector<std::string> arguments) {
-  for (std::string& argument : arguments) {
-    if (argument.size() > 2 && argument[0] == '-' && argument[1] >= 'a' && argument[1] <= 'z') {
-      argument.insert(0, 1, '-');
+// Lets the flags for sizes and times take units.
+void AcceptUnits(CLI::App* app) {
+  for (CLI::Option* option : app->get_options()) {
+    if (option->get_lnames().front().find("-bytes") == std::string::npos) continue;
+    option->transform(CLI::Validator(AsBytes, ""));
+  }
+  for (const char* name :
+       {"--heartbeat-interval", "--election-timeout", "--session-ttl", "--replay-ms-max"}) {
+    app->get_option(name)->transform(CLI::Validator(AsMilliseconds, ""));
+  }
+  for (const char* name : {"--auth-token-ttl", "--corrupt-check-time-s"}) {
+    app->get_option(name)->transform(CLI::Validator(AsSeconds, ""));
+  }
+}
+
+void DefineAllFlags(CLI::App* app, ServerOptions* options, RawOptions* raw) {
+  DefineClusterFlags(app, options, &raw->cluster);
+  DefineFlags(app, options, raw);
+  DefineLogFlags(app, options, &raw->log);
+  DefineTlsFlags(app, options, &raw->tls);
+  DefineAuthFlags(app, options, &raw->auth);
+  DefineUpkeepFlags(app, options, raw);
+  app->set_version_flag("--version", "raftkvd " + Version());
+  app->add_option("--config-file", options->config_file,
+                  "Read flags from this file, raftkv's TOML or etcd's YAML; the command line wins")
+      ->configurable(false);
+  AcceptUnits(app);
+}
+
+KnownFlags FlagsOf(const CLI::App& app) {
+  KnownFlags flags;
+  for (const CLI::Option* option : app.get_options()) {
+    KnownFlag::Kind kind = KnownFlag::Kind::kNumber;
+    if (option->get_type_name().starts_with("TEXT")) kind = KnownFlag::Kind::kText;
+    if (option->get_expected_min() == 0) kind = KnownFlag::Kind::kSwitch;
+    for (const std::string& name : option->get_lnames()) {
+      flags[name] = {option->get_lnames().front(), kind, !option->get_configurable()};
     }
   }
-  return arguments;
+  AddEtcdFlags(&flags);
+  return flags;
+}
+
+// Returns the settings of all sources, with those that win last.
+StatusOr<Settings> MergeSources(const Settings& command_line, const Environment& environment,
+                                const KnownFlags& flags) {
+  Settings merged = environment.settings;
+  const Setting* file = command_line.Find("config-file");
+  if (file == nullptr) file = environment.settings.Find("config-file");
+  if (file != nullptr && !file->value.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(merged, ReadConfigFile(file->value, flags));
+    merged.all.push_back(*file);
+  }
+  merged.all.insert(merged.all.end(), command_line.all.begin(), command_line.all.end());
+  merged.warnings.insert(merged.warnings.end(), command_line.warnings.begin(),
+                         command_line.warnings.end());
+  return merged;
+}
+
+// Gives the options of `app` their values.
+Status Apply(const Settings& settings, const KnownFlags& flags, CLI::App* app) {
+  std::vector<std::string> arguments;  // the last one first, as CLI11 expects
+  for (const Setting& setting : settings.all) {
+    const std::string flag = "--" + setting.name;
+    const CLI::Option* const option = app->get_option_no_throw(flag);
+    if (option == nullptr || settings.Find(setting.name) != &setting) continue;
+    const KnownFlag::Kind kind = flags.at(setting.name).kind;
+    if (!setting.value.empty()) {
+      arguments.push_back(flag + "=" + setting.value);
+    } else if (kind != KnownFlag::Kind::kText && setting.line == 0) {
+      return InvalidArgument(flag + "= has no value; give one, or leave the flag out");
+    } else if (kind == KnownFlag::Kind::kSwitch) {
+      arguments.push_back(flag);
+    } else if (kind == KnownFlag::Kind::kNumber || option->get_default_str().empty() ||
+               setting.name == "initial-cluster-token") {
+      // Installers write every flag, set or not. So the other empty texts stand for the default.
+      arguments.insert(arguments.end(), {"", flag});
+    }
+  }
+  try {
+    app->parse(std::move(arguments));
+  } catch (const CLI::ParseError& error) {
+    return InvalidArgument(std::string(error.what()) + "; see raftkvd --help");
+  }
+  return Status::Ok();
+}
+
+// Returns the file, line and key of the first flag in `message` that the config file has set, or "".
+std::string PlaceInFile(const std::string& message, const Settings& settings) {
+  for (size_t at = 0; (at = message.find("--", at)) != std::string::npos;) {
+    at += 2;
+    const size_t end = message.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-", at);
+    const Setting* const setting = settings.Find(message.substr(at, end - at));
+    if (setting == nullptr || setting->line == 0) continue;
+    return settings.Find("config-file")->value + ": line " + std::to_string(setting->line) + ": '" +
+           setting->key + "': ";
+  }
+  return "";
 }
 
 }  // namespace
+
+KnownFlags AllFlags() {
+  ServerOptions options;
+  RawOptions raw;
+  CLI::App app;
+  DefineAllFlags(&app, &options, &raw);
+  return FlagsOf(app);
+}
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables,
                                      std::optional<uint64_t> memory_limit_bytes) {
   ParsedOptions parsed;
   RawOptions raw;
-  EtcdFlags etcd_flags;
   CLI::App app{"raftkvd: one node of a raftkv cluster", "raftkvd"};
-  DefineFlags(&app, &parsed.options, &raw);
-  DefineTlsFlags(&app, &parsed.options, &raw.tls);
-  DefineAuthFlags(&app, &parsed.options, &raw.auth);
-  DefineUpkeepFlags(&app, &parsed.options, &raw);
-  etcd_flags.Define(&app);
-  app.set_version_flag("--version", "raftkvd " + Version());
-  app.set_config("--config-file", "", "Read flags from this TOML file; the command line wins");
-  app.config_formatter(std::make_shared<ConfigFile>());
-  // A misspelt key must not be ignored: the operator believes it is in force.
-  app.allow_config_extras(CLI::config_extras_mode::error);
-  std::vector<std::string> arguments = WithTwoDashes({argv + std::min(argc, 1), argv + argc});
-  for (const std::string& argument : arguments) {
-    // CLI11 would use the next flag as the value.
-    if (!argument.starts_with("--") || argument.find('=') != argument.size() - 1) continue;
-    return InvalidArgument(argument + " has no value; give one, or leave the flag out");
+  DefineAllFlags(&app, &parsed.options, &raw);
+  const KnownFlags flags = FlagsOf(app);
+  const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
+  RAFTKV_ASSIGN_OR_RETURN(Settings command_line, ReadCommandLine(arguments, flags));
+  std::erase_if(command_line.all, [](const Setting& setting) {
+    return (setting.name == "help" || setting.name == "version") && setting.value == "false";
+  });
+  // It names no file, so it must not hide the environment.
+  if (const Setting* file = command_line.Find("config-file"); file && file->value.empty()) {
+    std::erase_if(command_line.all, [](const Setting& each) { return each.name == "config-file"; });
   }
-  const Environment environment = ReadEnvironment(app, arguments, variables);
-  // They go first: behind a last flag that lacks its value, CLI11 would use one as that value.
-  arguments.insert(arguments.begin(), environment.flags.begin(), environment.flags.end());
-  std::ranges::reverse(arguments);  // the order that CLI11 expects
-  try {
-    app.parse(std::move(arguments));
-  } catch (const CLI::Success& success) {  // --help, --version
+  if (command_line.Find("help") != nullptr || command_line.Find("version") != nullptr) {
     parsed.exit_now = true;
-    parsed.output = dynamic_cast<const CLI::CallForVersion*>(&success)
-                        ? std::string(success.what()) + "\n"
-                        : app.help();
+    parsed.output = command_line.Find("help") ? app.help() : "raftkvd " + Version() + "\n";
     return parsed;
-  } catch (const CLI::ConfigError& error) {
-    return Status(Code::kInvalidArgument,
-                  app["--config-file"]->as<std::string>() + ": " + error.what() +
-                      "; see raftkvd --help for the config keys, which are the flags' names");
-  } catch (const CLI::ParseError& error) {
-    return Status(Code::kInvalidArgument, std::string(error.what()) +
-                                              "; see raftkvd --help for the flags and config keys" +
-                                              SaidBy(environment));
   }
-  Status status = etcd_flags.Check(&parsed.notes);
+  const Environment environment = ReadEnvironment(flags, command_line, variables);
+  RAFTKV_ASSIGN_OR_RETURN(const Settings settings, MergeSources(command_line, environment, flags));
+  parsed.warnings = settings.warnings;
+  Status status = Apply(settings, flags, &app);
+  if (status.ok()) status = CheckEtcdFlags(settings, &parsed.notes);
   if (status.ok() && app.count("--corrupt-check-time") > 0 &&
       app.count("--corrupt-check-time-s") > 0) {
     status = InvalidArgument(
         "--corrupt-check-time and --corrupt-check-time-s set the same; give one of them");
   }
-  if (status.ok()) status = Resolve(raw, &parsed.options, &parsed.warnings);
-  if (!status.ok()) return Status(status.code(), status.message() + SaidBy(environment));
+  if (status.ok()) status = Resolve(raw, &parsed);
+  if (!status.ok()) {
+    return InvalidArgument(PlaceInFile(status.message(), settings) + status.message() +
+                           SaidBy(environment));
+  }
   if (memory_limit_bytes) FitDefaultsToMemory(*memory_limit_bytes, app, &parsed);
   if (app.count("--listen-http-urls") == 0) {
     parsed.options.default_http_url = DefaultHttpUrl(parsed.options);

@@ -12,6 +12,7 @@
 #include "common/types.h"
 #include "common/url.h"
 #include "server/auth/auth_options.h"
+#include "server/config/settings.h"
 #include "tls/tls_config.h"
 
 namespace raftkv::server {
@@ -21,6 +22,13 @@ struct MemberOptions {
   std::string name;
   NodeId id;
   Url peer_url;
+  std::vector<Url> more_peer_urls = {};
+
+  std::vector<Url> peer_urls() const {
+    std::vector<Url> all = more_peer_urls;
+    all.insert(all.begin(), peer_url);
+    return all;
+  }
 };
 
 // Says how much history of the keys the leader keeps. If both are 0, it keeps everything.
@@ -29,35 +37,58 @@ struct AutoCompaction {
   uint64_t revisions = 0;  // keeps this many of the latest revisions
 };
 
+// Says where the log goes.
+struct LogOutputs {
+  bool to_stderr = true;
+  bool to_stdout = false;
+  std::vector<std::string> files;
+  uint64_t rotate_bytes = 0;  // a new file begins at this size; 0: never
+  uint64_t older_files_max = 0;
+};
+
+// The most that --max-request-bytes allows. A snapshot chunk must hold a record of this size with its
+// key escaped to twice its length (store/snapshot/snapshot_format.h), and a connection between
+// members must carry an append message with such a record.
+inline constexpr uint64_t kRequestBytesMax = 50 << 20;
+
 // Holds the settings of a node. Flags that etcd also has keep etcd's names, meanings and defaults.
 struct ServerOptions {
   std::string name = "default";
+  std::string config_file;
   std::string data_dir;  // default: ./<name>.raftkv
   std::vector<Url> listen_client_urls;
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_peer_urls;
   std::vector<Url> initial_advertise_peer_urls;
   std::vector<Url> listen_http_urls;
+  std::vector<Url> listen_client_http_urls;
   std::optional<Url> default_http_url;  // also serves HTTP there, unless the port is in use
   std::vector<Url> advertise_http_urls;
   std::vector<Url> listen_metrics_urls;
   tls::TlsConfig client_tls;  // for clients, HTTP and metrics
   tls::TlsConfig peer_tls;
-  bool needs_tls_1_3 = false;               // refuses TLS 1.2
+  // Whether the node makes a certificate for the port by itself (node/self_signed.h).
+  bool client_auto_tls = false;
+  bool peer_auto_tls = false;
+  uint32_t self_signed_years = 1;
+  bool skips_peer_hosts = false;  // the certificate of a member that calls may be for any host
+  bool serves_gateway = true;
   std::vector<std::string> cipher_suites;   // for TLS 1.2, by IANA's names; empty: the usual ones
   std::vector<std::string> host_whitelist;  // more host names that HTTP requests may use
   std::vector<std::string> cors;            // origins whose web pages may use this node; "*": any
   std::vector<MemberOptions> initial_cluster;  // includes this node
+  // If not empty, DNS names the members instead (peer/srv_discovery.h).
+  std::string discovery_srv;
+  std::string discovery_srv_name;
   std::string initial_cluster_token = "raftkv-cluster";
   uint32_t heartbeat_interval_ms = 100;
   uint32_t election_timeout_ms = 1000;
-  // The size of the largest request. A snapshot chunk must hold a record of this size with its key
-  // escaped to twice its length (store/snapshot/snapshot_format.h), and a connection between
-  // members must carry an append message with such a record.
   uint64_t max_request_bytes = 1536 * 1024;
   uint32_t max_txn_ops = 128;
   uint32_t max_inflight_requests = 20000;
   uint32_t max_watches = 2'000'000;
+  uint32_t max_http_requests = 20'000;
+  uint32_t max_http_watches = 200'000;
   uint64_t block_cache_bytes = 256ull << 20;
   uint64_t memtable_bytes = 64ull << 20;
   uint64_t log_memtable_bytes = 128ull << 20;  // has no flag
@@ -86,6 +117,7 @@ struct ServerOptions {
   uint64_t watch_progress_interval_ms = 600'000;
   std::string log_level = "info";
   std::string log_format = "text";
+  LogOutputs log_outputs;
 
   ClusterId cluster_id;
   NodeId id;
@@ -111,6 +143,9 @@ struct ParsedOptions {
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables = nullptr,
                                      std::optional<uint64_t> memory_limit_bytes = std::nullopt);
+
+// Returns all flags that ParseOptions takes.
+KnownFlags AllFlags();
 
 // Returns the version of this binary, e.g. "0.1.0".
 std::string Version();

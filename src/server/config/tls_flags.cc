@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "datadir/markers.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -18,13 +20,21 @@ struct PortFlagNames {
   std::string cert_auth;
   std::string crl;
   std::string hostnames;
+  std::string common_names;
+  std::string auto_tls;
 };
 
 const PortFlagNames& ClientPortFlags() {
-  static const PortFlagNames names{"--cert-file",        "--key-file",
-                                   "--client-cert-file", "--client-key-file",
-                                   "--trusted-ca-file",  "--client-cert-auth",
-                                   "--client-crl-file",  "--client-cert-allowed-hostname"};
+  static const PortFlagNames names{"--cert-file",
+                                   "--key-file",
+                                   "--client-cert-file",
+                                   "--client-key-file",
+                                   "--trusted-ca-file",
+                                   "--client-cert-auth",
+                                   "--client-crl-file",
+                                   "--client-cert-allowed-hostname",
+                                   "--client-cert-allowed-cn",
+                                   "--auto-tls"};
   return names;
 }
 
@@ -32,7 +42,8 @@ const PortFlagNames& PeerPortFlags() {
   static const PortFlagNames names{"--peer-cert-file",        "--peer-key-file",
                                    "--peer-client-cert-file", "--peer-client-key-file",
                                    "--peer-trusted-ca-file",  "--peer-client-cert-auth",
-                                   "--peer-crl-file",         "--peer-cert-allowed-hostname"};
+                                   "--peer-crl-file",         "--peer-cert-allowed-hostname",
+                                   "--peer-cert-allowed-cn",  "--peer-auto-tls"};
   return names;
 }
 
@@ -48,7 +59,8 @@ void DefinePortFlags(CLI::App* app, const PortFlagNames& names, const std::strin
   app->add_option(names.ca, config->ca_file,
                   "CAs in PEM: " + whom + " must show a certificate that one of them signed");
   app->add_flag(names.cert_auth, *cert_auth,
-                "Demand certificates; " + names.ca + " alone does so too, and is needed");
+                "Demand certificates; " + names.ca +
+                    " alone does so too. Without it, the system's CAs count");
   app->add_option(names.crl, config->crl_file,
                   "Refuse the certificates that this revocation list names, in PEM or DER");
   app->add_option(names.hostnames, *hostnames,
@@ -72,7 +84,7 @@ Status CheckPort(const PortFlagNames& names, const tls::TlsConfig& config, bool 
       {cert_auth, names.cert_auth},
       {!config.crl_file.empty(), names.crl},
       {!config.allowed_hostnames.empty(), names.hostnames},
-      {!config.allowed_common_names.empty(), "--peer-cert-allowed-cn"}};
+      {!config.allowed_common_names.empty(), names.common_names}};
   for (const auto& [is_set, flag] : need_ca) {
     if (!is_set || config.demands_certificates()) continue;
     return {Code::kInvalidArgument, flag + " needs " + names.ca +
@@ -99,6 +111,84 @@ Status CheckUrls(const std::string& flag, const std::vector<Url>& urls, const Po
               names.cert + " and " + names.key + " (raftkvctl certs makes them), or use http://"};
 }
 
+// Names the files that the node will make, where etcd has them. Returns whether it has to.
+bool UseSelfSigned(const PortFlagNames& names, const std::string& folder, tls::TlsConfig* config,
+                   std::vector<std::string>* warnings) {
+  if (config->has_certificate() || !config->key_file.empty()) {
+    warnings->push_back(names.auto_tls + " has no effect: " + names.cert + " is given");
+    return false;
+  }
+  config->cert_file = folder + "/cert.pem";
+  config->key_file = folder + "/key.pem";
+  warnings->push_back(names.auto_tls +
+                      " encrypts, but keeps no impostor out; raftkvctl certs makes certificates "
+                      "that do");
+  return true;
+}
+
+// As in etcd, demanding certificates without naming their CAs means the system's.
+void DemandSystemCas(const PortFlagNames& names, bool cert_auth, tls::TlsConfig* config,
+                     std::vector<std::string>* warnings) {
+  if (!cert_auth || !config->has_certificate() || !config->ca_file.empty()) return;
+  config->demands_system_cas = true;
+  warnings->push_back(names.cert_auth + " without " + names.ca +
+                      " admits the certificates of every CA that this system trusts, public ones "
+                      "too");
+}
+
+Status ResolveSelfSigned(const TlsFlags& flags, ServerOptions* options,
+                         std::vector<std::string>* warnings) {
+  const std::string folder = options->data_dir + "/" + datadir::kSelfSignedFolder;
+  const auto has_https = [](std::initializer_list<const std::vector<Url>*> lists) {
+    return std::ranges::any_of(
+        lists, [](const auto* urls) { return std::ranges::any_of(*urls, &Url::is_https); });
+  };
+  const bool clients_use_tls =
+      has_https({&options->listen_client_urls, &options->listen_client_http_urls,
+                 &options->listen_http_urls, &options->listen_metrics_urls});
+  if (options->client_auto_tls && !clients_use_tls) {
+    warnings->emplace_back("--auto-tls has no effect: no URL for clients begins with https://");
+  }
+  options->client_auto_tls =
+      options->client_auto_tls && clients_use_tls &&
+      UseSelfSigned(ClientPortFlags(), folder + "/client", &options->client_tls, warnings);
+  options->peer_auto_tls =
+      options->peer_auto_tls &&
+      UseSelfSigned(PeerPortFlags(), folder + "/peer", &options->peer_tls, warnings);
+  if (options->peer_auto_tls &&
+      (flags.peer_client_cert_auth || options->peer_tls.demands_certificates())) {
+    return InvalidArgument(
+        "--peer-auto-tls makes certificates that no member can verify, so --peer-client-cert-auth "
+        "and --peer-trusted-ca-file could not keep anybody out; leave them out, or give "
+        "--peer-cert-file and --peer-key-file (raftkvctl certs makes them)");
+  }
+  return Status::Ok();
+}
+
+Status ResolveVersions(const TlsFlags& flags, ServerOptions* options,
+                       std::vector<std::string>* warnings) {
+  const bool needs_tls_1_3 = flags.version_min == "TLS1.3";
+  const bool needs_tls_1_2 = flags.version_max == "TLS1.2";
+  if (!flags.version_max.empty() && !needs_tls_1_2 && flags.version_max != "TLS1.3") {
+    return InvalidArgument("--tls-max-version must be TLS1.2 or TLS1.3");
+  }
+  if (needs_tls_1_2 && needs_tls_1_3) {
+    return InvalidArgument("--tls-max-version is below --tls-min-version; remove one");
+  }
+  if (needs_tls_1_2 && options->peer_tls.has_certificate()) {
+    warnings->emplace_back(
+        "--tls-max-version has no effect on snapshots and other rare calls between members");
+  }
+  for (tls::TlsConfig* config : {&options->client_tls, &options->peer_tls}) {
+    config->needs_tls_1_3 = needs_tls_1_3;
+    config->needs_tls_1_2 = needs_tls_1_2;
+  }
+  options->cipher_suites = SplitCommas(flags.cipher_suites);
+  if (!needs_tls_1_3 || options->cipher_suites.empty()) return Status::Ok();
+  return InvalidArgument(
+      "--cipher-suites is for TLS 1.2, which --tls-min-version=TLS1.3 refuses; remove one");
+}
+
 }  // namespace
 
 void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags) {
@@ -108,49 +198,60 @@ void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags) {
                   &flags->peer_client_cert_auth, &flags->peer_allowed_hostnames);
   app->add_option("--peer-cert-allowed-cn", flags->peer_allowed_common_names,
                   "Accept only members whose certificate has one of these common names (a,b,...)");
+  app->add_option("--client-cert-allowed-cn", flags->client_allowed_common_names,
+                  "Accept only clients whose certificate has one of these common names (a,b,...)");
+  app->add_flag(
+      "--peer-skip-client-san-verification,--experimental-peer-skip-client-san-verification",
+      options->skips_peer_hosts,
+      "Let any certificate from --peer-trusted-ca-file act as a member, whatever its hosts");
+  app->add_flag("--auto-tls", options->client_auto_tls,
+                "Serve clients with a self-signed certificate, if there is no --cert-file");
+  app->add_flag("--peer-auto-tls", options->peer_auto_tls,
+                "The same for other members, whose certificates are then not verified");
+  app->add_option("--self-signed-cert-validity", options->self_signed_years,
+                  "Years for which those certificates are valid")
+      ->capture_default_str();
   app->add_option("--tls-min-version", flags->version_min, "Oldest TLS that is accepted")
       ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}))
       ->capture_default_str();
   app->add_option("--tls-max-version", flags->version_max,
-                  "Newest TLS that is accepted; only TLS1.3 can be given");
+                  "Newest TLS that is accepted: TLS1.2 or TLS1.3");
   app->add_option("--cipher-suites", flags->cipher_suites,
                   "Cipher suites for TLS 1.2 (TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,...)");
 }
 
-Status ResolveTlsFlags(const TlsFlags& flags, ServerOptions* options) {
+Status ResolveTlsFlags(const TlsFlags& flags, ServerOptions* options,
+                       std::vector<std::string>* warnings) {
   tls::TlsConfig& client = options->client_tls;
   tls::TlsConfig& peer = options->peer_tls;
   client.allowed_hostnames = SplitCommas(flags.client_allowed_hostnames);
+  client.allowed_common_names = SplitCommas(flags.client_allowed_common_names);
   peer.allowed_hostnames = SplitCommas(flags.peer_allowed_hostnames);
   peer.allowed_common_names = SplitCommas(flags.peer_allowed_common_names);
   if (!peer.allowed_hostnames.empty() && !peer.allowed_common_names.empty()) {
     return {Code::kInvalidArgument,
             "--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other; give one"};
   }
+  // Before there are self-signed certificates, with which this must not be combined by accident.
+  DemandSystemCas(ClientPortFlags(), flags.client_cert_auth, &client, warnings);
+  DemandSystemCas(PeerPortFlags(), flags.peer_client_cert_auth, &peer, warnings);
+  RAFTKV_RETURN_IF_ERROR(ResolveSelfSigned(flags, options, warnings));
+  peer.server_name = peer.ca_file.empty() ? options->discovery_srv : "";
   RAFTKV_RETURN_IF_ERROR(CheckPort(ClientPortFlags(), client, flags.client_cert_auth));
   RAFTKV_RETURN_IF_ERROR(CheckPort(PeerPortFlags(), peer, flags.peer_client_cert_auth));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-client-urls", options->listen_client_urls, ClientPortFlags(), client));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-http-urls", options->listen_http_urls, ClientPortFlags(), client));
+  RAFTKV_RETURN_IF_ERROR(CheckUrls("--listen-client-http-urls", options->listen_client_http_urls,
+                                   ClientPortFlags(), client));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-metrics-urls", options->listen_metrics_urls, ClientPortFlags(), client));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-peer-urls", options->listen_peer_urls, PeerPortFlags(), peer));
 
   options->auth.certificates_name_users = flags.client_cert_auth;
-  options->needs_tls_1_3 = flags.version_min == "TLS1.3";
-  if (!flags.version_max.empty() && flags.version_max != "TLS1.3") {
-    return {Code::kInvalidArgument, "--tls-max-version can't be '" + flags.version_max +
-                                        "': TLS 1.3 can't be switched off; leave the flag out, or "
-                                        "set it to TLS1.3"};
-  }
-  options->cipher_suites = SplitCommas(flags.cipher_suites);
-  if (options->needs_tls_1_3 && !options->cipher_suites.empty()) {
-    return {Code::kInvalidArgument,
-            "--cipher-suites is for TLS 1.2, which --tls-min-version=TLS1.3 refuses; remove one"};
-  }
-  return Status::Ok();
+  return ResolveVersions(flags, options, warnings);
 }
 
 }  // namespace raftkv::server

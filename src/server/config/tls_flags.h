@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/status.h"
 #include "server/config/options.h"
@@ -18,6 +19,7 @@ struct TlsFlags {
   bool peer_client_cert_auth = false;
   std::string client_allowed_hostnames;
   std::string peer_allowed_hostnames;
+  std::string client_allowed_common_names;
   std::string peer_allowed_common_names;
   std::string version_min = "TLS1.2";
   std::string version_max;
@@ -31,6 +33,7 @@ void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags);
 // Checks the flags against each other and against the listen URLs in `options`, which must be set
 // already. Then sets the remaining TLS options. Returns kInvalidArgument if something is wrong,
 // with a message that says what to do.
-Status ResolveTlsFlags(const TlsFlags& flags, ServerOptions* options);
+Status ResolveTlsFlags(const TlsFlags& flags, ServerOptions* options,
+                       std::vector<std::string>* warnings);
 
 }  // namespace raftkv::server

@@ -23,18 +23,16 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(const ServerOptions& optio
                                                       const tls::CertificateFiles* certificates,
                                                       const Methods& methods, rpc::EventLoop* loop,
                                                       ConnectionLimit* connections,
-                                                      ConnectionAcceptor::Take take_http) {
+                                                      ConnectionAcceptor::Take take_http1,
+                                                      TakePlainRequest take_plain) {
   std::unique_ptr<ClientApi> api(new ClientApi(methods));
-  const AcceptorTls tls{certificates, options.needs_tls_1_3};
-  RAFTKV_ASSIGN_OR_RETURN(api->acceptor_,
-                          ConnectionAcceptor::Listen(options.listen_client_urls, connections, tls));
-  api->server_ = std::make_unique<MethodServer>(
-      api->methods_, loop,
-      rpc::ByteStreams(certificates, options.needs_tls_1_3, tls::Protocol::kHttp2),
-      options.max_request_bytes + kReceiveOverheadBytes);
-  api->acceptor_->SetHttp(std::move(take_http));
-  api->acceptor_->SetGrpc(
-      [server = api->server_.get()](int socket, bool is_tls) { server->Take(socket, is_tls); });
+  RAFTKV_ASSIGN_OR_RETURN(api->acceptor_, ConnectionAcceptor::Listen(options.listen_client_urls,
+                                                                     connections, {certificates}));
+  api->server_ = std::make_unique<MethodServer>(api->methods_, loop,
+                                                options.max_request_bytes + kReceiveOverheadBytes,
+                                                std::move(take_plain));
+  api->acceptor_->SetHttp1(std::move(take_http1));
+  api->acceptor_->SetHttp2(std::bind_front(&MethodServer::Take, api->server_.get()));
   api->acceptor_->Start();
   return api;
 }

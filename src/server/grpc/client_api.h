@@ -19,14 +19,15 @@ namespace raftkv::server {
 class ClientApi {
  public:
   // Binds the addresses and serves on `loop`. Returns kUnavailable if an address can't be bound,
-  // and names it. `certificates` may be null if no URL is https. `take_http` gets the sockets of
-  // clients that speak HTTP/1 (ConnectionAcceptor::SetHttp). `connections` limits the connections.
+  // and names it. `certificates` may be null if no URL is https. `take_http1` gets the clients that
+  // speak HTTP/1, and `take_plain` the other requests that are not gRPC. `connections` limits the connections.
   // `methods`, `loop`, `certificates` and `connections` must outlive the result.
   static StatusOr<std::unique_ptr<ClientApi>> Start(const ServerOptions& options,
                                                     const tls::CertificateFiles* certificates,
                                                     const Methods& methods, rpc::EventLoop* loop,
                                                     ConnectionLimit* connections,
-                                                    ConnectionAcceptor::Take take_http);
+                                                    ConnectionAcceptor::Take take_http1,
+                                                    TakePlainRequest take_plain);
 
   // Sets what grpc.health.v1 answers. Thread-safe.
   void SetServing(bool serving) { health_.SetServing(serving); }

@@ -99,6 +99,9 @@ class MethodServer::Incoming final : public rpc::Stream {
  protected:
   void OnField(std::string_view name, std::string_view value) override {
     if (has_begun_) return;  // trailers mean nothing here
+    if (method_ == nullptr && (!name.starts_with(':') || name == ":authority")) {
+      other_fields_.emplace_back(name, value);
+    }
     if (name == ":path") {
       const auto method = server_->methods_.find(value);
       if (method != server_->methods_.end()) {
@@ -106,6 +109,8 @@ class MethodServer::Incoming final : public rpc::Stream {
       } else {
         unknown_path_ = value;
       }
+    } else if (name == ":method") {
+      http_method_ = value;
     } else if (name == "grpc-timeout") {
       fields_.timeout = ParseTimeout(value);
       if (!fields_.timeout) has_malformed_timeout_ = true;
@@ -124,16 +129,29 @@ class MethodServer::Incoming final : public rpc::Stream {
     }
   }
   void OnHeaders() override;
+  bool TakesPlainRequest() override {
+    if (method_ != nullptr || server_->take_plain_ == nullptr) return false;
+    has_begun_ = true;
+    other_fields_.emplace_back(":method", std::move(http_method_));
+    other_fields_.emplace_back(":path", std::move(unknown_path_));
+    plain_ = server_->take_plain_(server_->loop_, this, *caller_);
+    plain_->OnHead(std::exchange(other_fields_, {}));
+    return true;
+  }
   void OnMessage(std::string message) override {
+    if (plain_ != nullptr) return plain_->OnBody(std::move(message));
     if (served_ != nullptr) served_->OnMessage(std::move(message));
   }
   void OnMessagesEnd() override {
+    if (plain_ != nullptr) plain_->OnBodyEnd();
     if (served_ != nullptr) served_->OnMessagesEnd();
   }
   void OnSent() override {
+    if (plain_ != nullptr) plain_->OnSent();
     if (served_ != nullptr) served_->OnSent();
   }
   void OnClosed() override {
+    if (plain_ != nullptr) plain_->OnClosed();
     if (served_ != nullptr) served_->OnClosed();
     delete this;
   }
@@ -148,6 +166,9 @@ class MethodServer::Incoming final : public rpc::Stream {
   const std::shared_ptr<const rpc::Caller> caller_;
   const Method* method_ = nullptr;
   std::string unknown_path_;
+  std::string http_method_;
+  rpc::Fields other_fields_;  // kept only while the request may be for somebody else
+  std::shared_ptr<PlainRequest> plain_;
   bool has_malformed_timeout_ = false;
   bool has_begun_ = false;
   CallFields fields_;
@@ -506,12 +527,13 @@ void MethodServer::Incoming::OnHeaders() {
   }
 }
 
-MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop,
-                           const rpc::ByteStreams& streams, size_t message_bytes_max,
-                           std::chrono::milliseconds stall_max)
+MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
+                           TakePlainRequest take_plain, std::chrono::milliseconds stall_max,
+                           size_t connections_max)
     : loop_(loop),
+      take_plain_(std::move(take_plain)),
       stall_max_(stall_max),
-      server_(loop, streams, {.message_bytes_max = message_bytes_max},
+      server_(loop, {.message_bytes_max = message_bytes_max, .connections_max = connections_max},
               [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
                 return new Incoming(this, caller);
               }) {

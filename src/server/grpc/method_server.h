@@ -5,25 +5,30 @@
 #include <memory>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "rpc/event_loop.h"
 #include "rpc/server.h"
 #include "server/api/methods.h"
 #include "server/auth/recent_logins.h"
+#include "server/grpc/plain_request.h"
 
 namespace raftkv::server {
 
 class MethodServer {
  public:
+  static constexpr std::chrono::seconds kStallMax{30};
+
   // Serves `methods` on `loop`. Messages from clients may have up to `message_bytes_max` bytes.
   // A backup, or the answer of a scan, ends if its client takes nothing of it for `stall_max`.
-  // `methods` and `loop` must outlive this object.
-  MethodServer(const Methods& methods, rpc::EventLoop* loop, const rpc::ByteStreams& streams,
-               size_t message_bytes_max,
-               std::chrono::milliseconds stall_max = std::chrono::seconds(30));
+  // Requests that are not gRPC go to `take_plain`, or get 415 if that is null. For `connections_max`,
+  // see rpc::Server::Options. `methods` and `loop` must outlive this object.
+  MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
+               TakePlainRequest take_plain = nullptr,
+               std::chrono::milliseconds stall_max = kStallMax, size_t connections_max = 0);
 
   // Forward to the functions of the same name in rpc::Server.
-  void Take(int socket, bool is_tls) { server_.Take(socket, is_tls); }
+  void Take(rpc::Accepted accepted) { server_.Take(std::move(accepted)); }
   void Shutdown(std::chrono::system_clock::time_point deadline) { server_.Shutdown(deadline); }
 
  private:
@@ -37,6 +42,7 @@ class MethodServer {
   class TwoWayCall;
 
   rpc::EventLoop* const loop_;
+  const TakePlainRequest take_plain_;
   const std::chrono::milliseconds stall_max_;
   std::unordered_map<std::string_view, const Method*> methods_;  // by path
   RecentLogins recent_logins_;                                   // for the loop's thread

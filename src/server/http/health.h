@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "server/api/node_api.h"
-#include "server/http/http_server.h"
+#include "server/http/http_handler.h"
 
 namespace raftkv::server {
 

@@ -1,32 +1,40 @@
-// Holds the answer to an HTTP request, or one piece of an answer that is too long to hold at once.
+// Holds the answer to an HTTP request, or one piece of it, in a form that suits each protocol.
 #pragma once
 
 #include <functional>
-#include <sstream>
+#include <optional>
 #include <string>
+#include <utility>
 
 namespace raftkv::server {
 
-struct HttpAnswer {
-  // Says what becomes of the connection after the last piece.
-  enum class End {
-    kAsRequested,  // it stays open if the client keeps it alive
-    kClose,
-    kReset,  // it is broken off, because closing it would say that the answer is complete
-  };
-
-  std::string bytes;  // as they are sent; those of the first piece begin with "HTTP/1.1"
-  // Makes the next piece, after the client has taken this one. May wait. Null: this is the last.
-  std::function<HttpAnswer()> next = nullptr;
-  End end = End::kAsRequested;
+struct HttpHead {
+  int status = 200;
+  // Lines such as "Name: value\r\n". The connection adds those that say where the body ends.
+  std::string fields;
+  bool is_unchunked = false;  // with HTTP/1.1 too, an answer in pieces ends with its connection
 };
 
-// Returns one chunk of the transfer encoding `chunked`. An empty one ends the body.
-inline std::string Chunk(std::string bytes) {
-  std::ostringstream size;
-  size << std::hex << bytes.size();
-  bytes.insert(0, size.str() + "\r\n").append("\r\n");
-  return bytes;
+struct HttpAnswer {
+  enum class End {
+    kComplete,
+    kMore,    // another piece follows
+    kBroken,  // no more follows, and the client must not take the answer for complete
+  };
+
+  std::optional<HttpHead> head = std::nullopt;  // only the first piece has one
+  std::string body;
+  End end = End::kComplete;
+  // Makes the next piece, after the client has taken this one. May wait. Null for the pieces of an
+  // HttpStream.
+  std::function<HttpAnswer()> next = nullptr;
+};
+
+inline constexpr char kJsonFields[] =
+    "Content-Type: application/json\r\nX-Content-Type-Options: nosniff\r\n";
+
+inline HttpAnswer JsonAnswer(int status, std::string body) {
+  return {.head = HttpHead{status, kJsonFields}, .body = std::move(body)};
 }
 
 }  // namespace raftkv::server

@@ -2,13 +2,13 @@
 
 #include <httplib.h>
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "common/log_pause.h"
+#include "server/http/gateway/messages.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
 #include "server/http/http_library.h"
@@ -289,27 +289,37 @@ void AddKeyRoutes(httplib::Server* server, NodeApi* api) {
 // The host names by which clients know this node.
 std::vector<std::string> OwnNames(const ServerOptions& options) {
   std::vector<std::string> names = options.host_whitelist;
-  for (const auto* urls : {&options.listen_http_urls, &options.advertise_http_urls,
-                           &options.listen_metrics_urls, &options.listen_client_urls,
-                           &options.advertise_client_urls, &options.initial_advertise_peer_urls}) {
+  for (const auto* urls :
+       {&options.listen_http_urls, &options.listen_client_http_urls, &options.advertise_http_urls,
+        &options.listen_metrics_urls, &options.listen_client_urls, &options.advertise_client_urls,
+        &options.initial_advertise_peer_urls}) {
     for (const Url& url : *urls) names.push_back(url.host);
   }
   return names;
 }
 
-}  // namespace
+HttpRefusal RefuseForeignHost(const std::string& host, const std::string& address) {
+  static auto* const pauses = new LogPauses;
+  const std::string message = "'" + host.substr(0, 300) +
+                              "' is not a name of this node; use its IP address, or add the name "
+                              "to --host-whitelist";
+  if (pauses->Over(message)) {
+    LogWarning("refused an HTTP request address={} reason=\"{}\"", address, message);
+  }
+  return {421, "foreign_host", message};
+}
 
-class HttpApi::Handler : public HttpHandler {
+class ApiHandler : public HttpHandler {
  public:
   enum class Serves { kAll, kHealthOnly };
 
-  Handler(Serves serves, const ServerOptions& options, NodeApi* api,
-          const std::function<std::string()>& metrics)
-      : serves_(serves), api_(api), gateway_(api), guard_(OwnNames(options), options.cors) {
-    library_.set_keep_alive_max_count(1'000'000);
-    // Less than it is, so that no client sends its next request while the connection is closed.
-    library_.set_keep_alive_timeout(
-        std::chrono::duration_cast<std::chrono::seconds>(HttpTimes().idle).count() - 5);
+  ApiHandler(Serves serves, const ServerOptions& options, NodeApi* api,
+             const std::function<std::string()>& metrics)
+      : serves_(serves),
+        has_gateway_(options.serves_gateway),
+        api_(api),
+        gateway_(api),
+        guard_(OwnNames(options), options.cors) {
     // A browser must neither show a value as a page, which could then use this API, nor run it as
     // another page's script, which could then read it.
     library_.set_default_headers(
@@ -332,10 +342,9 @@ class HttpApi::Handler : public HttpHandler {
     if (head.method == "OPTIONS") return HttpWait::kNothing;
     const std::string path = ParseTarget(head.target)->path;  // Check has seen it
     if (IsHealthPath(path)) return HealthWaitsFor(path);
-    if (JsonGateway::Owns(path)) {
-      return gateway_.WaitsFor(head);
-    }
+    if (JsonGateway::Owns(head.target)) return gateway_.WaitsFor(head);
     if (path == kWatchPath) return HttpWait::kEvents;
+    if (path == "/v1/kv" || path == kKeyPrefix) return HttpWait::kLists;
     return path.starts_with("/v1/kv") ? HttpWait::kKeys : HttpWait::kNothing;
   }
 
@@ -347,12 +356,11 @@ class HttpApi::Handler : public HttpHandler {
     const std::string* origin = head.Header("origin");
     // Other sites may link to the web page: it contains no data, and opening it changes nothing.
     const bool opens_page = head.method == "GET" && path == "/";
-    switch (guard_.Check({host, origin, opens_page ? nullptr : head.Header("sec-fetch-site")})) {
+    const bool is_name_proven = head.origin.is_tls || head.origin.address == "unix";
+    switch (guard_.Check(
+        {host, origin, opens_page ? nullptr : head.Header("sec-fetch-site"), is_name_proven})) {
       case SiteGuard::Verdict::kForeignHost:
-        return HttpRefusal{421, "foreign_host",
-                           "'" + *host +
-                               "' is not a name of this node; use its IP address, or add the name "
-                               "to --host-whitelist"};
+        return RefuseForeignHost(*host, head.origin.address);
       case SiteGuard::Verdict::kForeignSite:
         return HttpRefusal{403, "foreign_site",
                            "a web page of another site" + (origin ? " (" + *origin + ")" : "") +
@@ -388,6 +396,10 @@ class HttpApi::Handler : public HttpHandler {
     }
     const StatusOr<Target> target = ParseTarget(head.target);
     if (!target.ok()) return RefusalOf(target.status());
+    if (JsonGateway::Owns(head.target)) {
+      if (has_gateway_) return gateway_.Check(head);
+      return HttpRefusal{404, "not_found", "the JSON gateway is off (--enable-grpc-gateway=false)"};
+    }
     return target->path == kWatchPath ? CheckHttpWatch(head) : std::nullopt;
   }
 
@@ -404,8 +416,8 @@ class HttpApi::Handler : public HttpHandler {
   }
 
   std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const override {
-    if (JsonGateway::Owns(head.target)) return JsonGateway::RefusalBody(refusal);
-    return HttpHandler::RefusalBody(head, refusal);
+    if (JsonGateway::Owns(head.target)) return GatewayError(refusal);
+    return ErrorJson(refusal) + "\n";
   }
 
   HttpRefusal TooMany(HttpWait wait) const override {
@@ -420,19 +432,18 @@ class HttpApi::Handler : public HttpHandler {
               "too many leases are being renewed at this node; try again, or ask another"};
     }
     if (wait == HttpWait::kEvents) {
-      return {
-          503, "too_many_watches",
-          "this node serves no more watches over HTTP; end others, ask another node, or use the "
-          "gRPC API, where many watches share a connection"};
+      return {503, "too_many_watches",
+              "this node serves no more watches over HTTP; ask another node, or raise "
+              "--max-http-watches and the limit of open files"};
     }
     return RefusalOf(ErrTooManyRequests());
   }
 
-  HttpAnswer Answer(const HttpRequest& request, bool close) const override {
+  HttpAnswer Answer(const HttpRequest& request) const override {
     if (request.method != "OPTIONS" && JsonGateway::Owns(request.target)) {
-      return gateway_.Answer(request, close);
+      return gateway_.Answer(request);
     }
-    return library_.Answer(request, close);
+    return library_.Answer(request);
   }
 
   std::unique_ptr<HttpStream> Open(const HttpRequest& request,
@@ -443,6 +454,7 @@ class HttpApi::Handler : public HttpHandler {
 
  private:
   const Serves serves_;
+  const bool has_gateway_;
   NodeApi* const api_;
   const JsonGateway gateway_;
   // Its functions for requests are not const, but change nothing.
@@ -450,33 +462,21 @@ class HttpApi::Handler : public HttpHandler {
   const SiteGuard guard_;
 };
 
-namespace {
-
-// Binds all URLs, or none if one fails. `flag` is where they come from, for the error message.
-StatusOr<std::vector<HttpServer::Socket>> ListenAt(const std::vector<Url>& urls,
-                                                   const std::string& flag) {
-  std::vector<HttpServer::Socket> sockets;
-  for (const Url& url : urls) {
-    const int socket = HttpLibrary().Listen(url);
-    if (socket < 0) {
-      for (const HttpServer::Socket& other : sockets) close(other.descriptor);
-      return Status(Code::kUnavailable,
-                    "can't listen on " + url.HostPort() +
-                        " (HTTP): the port is in use or the address is not this machine's; "
-                        "stop what uses it or choose another " +
-                        flag);
-    }
-    sockets.push_back({socket, url.is_https});
-  }
-  return sockets;
+HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
+  // In JSON, base64 takes a third more than the bytes, and the fields' names take some.
+  constexpr size_t kJsonOverheadBytes = 512 << 10;
+  // Leaves descriptors for the requests that don't stay. With few, the node's own files count too.
+  const size_t streams_max =
+      connections > kHttpConnectionsMin ? connections / 4 * 3 : connections / 2;
+  return {.body_bytes = options.max_request_bytes / 2 * 3 + kJsonOverheadBytes,
+          .connections = connections,
+          .requests = options.max_http_requests,
+          .streams = std::min<size_t>(options.max_http_watches, streams_max)};
 }
 
-// Nobody has asked for the default port, so the node starts without it if it is taken.
-void ListenIfFree(const Url& url, std::vector<HttpServer::Socket>* sockets) {
-  const int socket = HttpLibrary().Listen(url);
-  if (socket >= 0) sockets->push_back({socket, url.is_https});
-  LogInfo("HTTP is {} at {}", socket >= 0 ? "also served" : "not served, as the port is in use,",
-          url.ToString());
+Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) {
+  if (ports.ok()) return Status::Ok();
+  return {ports.status().code(), flag + ": " + ports.status().message()};
 }
 
 }  // namespace
@@ -484,40 +484,48 @@ void ListenIfFree(const Url& url, std::vector<HttpServer::Socket>* sockets) {
 HttpApi::HttpApi() = default;
 
 StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
+                                                  const DescriptorShares& descriptors,
                                                   const tls::CertificateFiles* certificates,
                                                   NodeApi* api,
-                                                  std::function<std::string()> metrics) {
+                                                  const std::function<std::string()>& metrics) {
+  using Serves = ApiHandler::Serves;
   std::unique_ptr<HttpApi> http(new HttpApi);
-  const auto serve = [&](Handler::Serves what, const std::vector<Url>& urls,
-                         const std::string& flag, size_t connections_max, Port* port) -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(std::vector<HttpServer::Socket> sockets, ListenAt(urls, flag));
-    if (what == Handler::Serves::kAll && options.default_http_url) {
-      ListenIfFree(*options.default_http_url, &sockets);
-    }
-    port->handler = std::make_unique<Handler>(what, options, api, metrics);
-    port->server = std::make_unique<HttpServer>(
-        std::move(sockets), options.max_request_bytes, port->handler.get(),
-        rpc::ByteStreams(certificates, options.needs_tls_1_3), HttpTimes(), connections_max);
-    return Status::Ok();
-  };
-  RAFTKV_RETURN_IF_ERROR(serve(Handler::Serves::kAll, options.listen_http_urls,
-                               "--listen-http-urls", kHttpConnectionsMax, &http->api_));
-  if (!options.listen_metrics_urls.empty()) {
-    RAFTKV_RETURN_IF_ERROR(serve(Handler::Serves::kHealthOnly, options.listen_metrics_urls,
-                                 "--listen-metrics-urls", kMonitorConnectionsMax, &http->health_));
+  // Idle connections give way before they take the last descriptors of gRPC's clients.
+  const int connections = std::max(descriptors.clients_end / 8 * 7, kHttpConnectionsMin);
+  http->api_handler_ = std::make_unique<ApiHandler>(Serves::kAll, options, api, metrics);
+  http->api_ =
+      std::make_unique<HttpPorts>(LimitsFor(options, connections), http->api_handler_.get(),
+                                  descriptors.http_end, certificates);
+  RAFTKV_RETURN_IF_ERROR(
+      InFlag("--listen-http-urls",
+             http->api_->Listen(options.listen_http_urls, /*are_client_ports=*/false)));
+  RAFTKV_RETURN_IF_ERROR(
+      InFlag("--listen-client-http-urls",
+             http->api_->Listen(options.listen_client_http_urls, /*are_client_ports=*/true)));
+  if (const std::optional<Url>& url = options.default_http_url) {
+    // Nobody has asked for the default port, so the node starts without it if it is taken.
+    const bool is_served = http->api_->Listen({*url}, /*are_client_ports=*/false).ok();
+    LogInfo("HTTP is {} at {}", is_served ? "also served" : "not served, as the port is in use,",
+            url->ToString());
   }
+  if (options.listen_metrics_urls.empty()) return http;
+  http->health_handler_ = std::make_unique<ApiHandler>(Serves::kHealthOnly, options, api, metrics);
+  http->health_ = std::make_unique<HttpPorts>(
+      LimitsFor(options, std::max(connections / 8, kMonitorConnectionsMin)),
+      http->health_handler_.get(), descriptors.monitors_end, certificates);
+  RAFTKV_RETURN_IF_ERROR(
+      InFlag("--listen-metrics-urls",
+             http->health_->Listen(options.listen_metrics_urls, /*are_client_ports=*/false)));
   return http;
 }
 
 HttpApi::~HttpApi() = default;
 
-void HttpApi::Take(int socket, bool is_tls) {
-  api_.server->Take({socket, is_tls, /*is_client_port=*/true});
-}
+HttpServer* HttpApi::server() { return api_->server(); }
 
 void HttpApi::Stop(std::chrono::system_clock::time_point deadline) {
-  api_.server->Stop(deadline);
-  if (health_.server) health_.server->Stop(deadline);
+  api_->Stop(deadline);
+  if (health_) health_->Stop(deadline);
 }
 
 }  // namespace raftkv::server

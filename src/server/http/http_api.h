@@ -9,7 +9,7 @@
 #include "common/status.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
-#include "server/http/http_server.h"
+#include "server/http/http_ports.h"
 
 namespace raftkv::server {
 
@@ -19,32 +19,28 @@ class HttpApi {
   // null if no URL is https. `metrics` returns the text of /metrics. Returns kUnavailable if an
   // address can't be bound.
   static StatusOr<std::unique_ptr<HttpApi>> Start(const ServerOptions& options,
+                                                  const DescriptorShares& descriptors,
                                                   const tls::CertificateFiles* certificates,
                                                   NodeApi* api,
-                                                  std::function<std::string()> metrics);
+                                                  const std::function<std::string()>& metrics);
   ~HttpApi();  // Stops serving at once.
 
-  // Serves a connection that was accepted on another port, and takes ownership of its socket.
-  // `is_tls` says whether the client will begin with a TLS handshake.
-  void Take(int socket, bool is_tls);
+  // Returns the server to which the client port passes what is not gRPC.
+  HttpServer* server();
 
   // Takes no more requests, finishes those under way, and cuts off what is not finished by
   // `deadline`. Idempotent.
   void Stop(std::chrono::system_clock::time_point deadline);
 
  private:
-  class Handler;
-
-  struct Port {
-    std::unique_ptr<Handler> handler;
-    std::unique_ptr<HttpServer> server;  // uses the handler
-  };
-
   HttpApi();
-  Port api_;
+
+  std::unique_ptr<HttpHandler> api_handler_;
+  std::unique_ptr<HttpPorts> api_;
   // Serves --listen-metrics-urls, if there are any. It is a separate server, so that monitoring
   // gets answers even if the other one is overloaded.
-  Port health_;
+  std::unique_ptr<HttpHandler> health_handler_;
+  std::unique_ptr<HttpPorts> health_;
 };
 
 }  // namespace raftkv::server

@@ -1,7 +1,7 @@
 #include "server/http/http_json.h"
 
 #include "common/etcd_errors.h"
-#include "server/auth/base64url.h"
+#include "common/formats/base64.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {

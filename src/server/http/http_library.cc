@@ -1,8 +1,5 @@
 #include "server/http/http_library.h"
 
-#include <fcntl.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <cstring>
 #include <string_view>
@@ -50,7 +47,8 @@ class MemoryStream : public httplib::Stream {
 // The request as the library is to see it: only what this API knows. By other headers the library
 // would act by itself: copy the value for each part of a Range, unpack or take apart a body.
 std::string Render(const HttpRequest& request) {
-  std::string text = request.method + " ";
+  // The connection leaves the body out, and needs its length.
+  std::string text = (request.method == "HEAD" ? "GET" : request.method) + " ";
   // The library refuses a second question mark, which a query may have.
   const size_t query = std::min(request.target.find('?'), request.target.size() - 1) + 1;
   text.append(request.target, 0, query);
@@ -69,10 +67,28 @@ std::string Render(const HttpRequest& request) {
          request.body;
 }
 
+// Takes apart what the library has written, and leaves out what it says about the connection.
+HttpAnswer ReadAnswer(std::string text) {
+  constexpr size_t kStatusAt = std::string_view("HTTP/1.1 ").size();
+  const size_t body = text.find("\r\n\r\n") + 4;
+  HttpHead head{std::stoi(text.substr(kStatusAt, 3))};
+  for (size_t at = text.find("\r\n") + 2; at + 2 < body;) {
+    const std::string_view line(text.data() + at, text.find("\r\n", at) + 2 - at);
+    at += line.size();
+    if (!line.starts_with("Content-Length:") && !line.starts_with("Connection:") &&
+        !line.starts_with("Keep-Alive:")) {
+      head.fields += line;
+    }
+  }
+  text.erase(0, body);
+  return {.head = std::move(head), .body = std::move(text)};
+}
+
 }  // namespace
 
 template <typename Setup>
-void HttpLibrary::Process(httplib::Stream& stream, bool close, const Setup& setup) {
+void HttpLibrary::Process(httplib::Stream& stream, const Setup& setup) {
+  const bool close = true;
   bool ignored = false;
   if constexpr (requires { this->process_request(stream, close, ignored, setup); }) {
     process_request(stream, close, ignored, setup);
@@ -81,13 +97,13 @@ void HttpLibrary::Process(httplib::Stream& stream, bool close, const Setup& setu
   }
 }
 
-HttpAnswer HttpLibrary::Answer(const HttpRequest& request, bool close) {
-  HttpExchange exchange{&request, close};
+HttpAnswer HttpLibrary::Answer(const HttpRequest& request) {
+  HttpExchange exchange{&request};
   current_exchange = &exchange;
   MemoryStream stream(Render(request));
-  Process(stream, close, [&request](httplib::Request& parsed) {
+  Process(stream, [&request](httplib::Request& parsed) {
     const Credentials credentials = server::CredentialsOf(request);
-    const std::string port = request.at_client_port ? "client" : "other";
+    const std::string port = request.origin.at_client_port ? "client" : "other";
     // The client may have sent such headers too.
     for (const auto& [name, value] :
          {std::pair(kTokenHeader, credentials.token),
@@ -98,7 +114,7 @@ HttpAnswer HttpLibrary::Answer(const HttpRequest& request, bool close) {
     }
   });
   current_exchange = nullptr;
-  return exchange.answer ? *std::move(exchange.answer) : HttpAnswer{stream.TakeOutput()};
+  return exchange.answer ? *std::move(exchange.answer) : ReadAnswer(stream.TakeOutput());
 }
 
 HttpExchange& CurrentExchange() { return *current_exchange; }
@@ -110,19 +126,6 @@ Credentials CredentialsOf(const httplib::Request& request) {
 
 bool CameToClientPort(const httplib::Request& request) {
   return request.get_header_value(kPortHeader) == "client";
-}
-
-int HttpLibrary::Listen(const Url& url) {
-  // The library shares ports by default; a second process must be refused instead.
-  set_socket_options([](int socket) {
-    const int yes = 1;
-    setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-  });
-  if (!bind_to_port(url.host, url.port)) return -1;
-  const int socket = svr_sock_.exchange(INVALID_SOCKET);
-  ::listen(socket, SOMAXCONN);  // the library lets no more than 5 connections wait to be accepted
-  fcntl(socket, F_SETFL, O_NONBLOCK);
-  return socket;
 }
 
 }  // namespace raftkv::server

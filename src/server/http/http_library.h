@@ -6,7 +6,6 @@
 #include <optional>
 #include <string>
 
-#include "common/url.h"
 #include "server/http/http_answer.h"
 #include "server/http/http_request.h"
 
@@ -21,21 +20,17 @@ namespace raftkv::server {
 class HttpLibrary : public httplib::Server {
  public:
   // Returns the answer to a request. Several threads may call this at once.
-  HttpAnswer Answer(const HttpRequest& request, bool close);
-
-  // Returns a non-blocking listening socket, or -1 on failure. The caller owns the socket.
-  int Listen(const Url& url);
+  HttpAnswer Answer(const HttpRequest& request);
 
  private:
   // Calls the library's process_request, which takes addresses too since version 0.18.
   template <typename Setup>
-  void Process(httplib::Stream& stream, bool close, const Setup& setup);
+  void Process(httplib::Stream& stream, const Setup& setup);
 };
 
 // Holds what a handler needs for a long answer. The library's types have no room for it.
 struct HttpExchange {
   const HttpRequest* request;
-  bool close;
   std::optional<HttpAnswer> answer = std::nullopt;  // if set, it replaces the library's
 };
 
@@ -45,7 +40,7 @@ HttpExchange& CurrentExchange();
 // Returns what the client has sent to say who it is, like CredentialsOf for an HttpRequest.
 Credentials CredentialsOf(const httplib::Request& request);
 
-// Returns HttpRequest::at_client_port.
+// Returns HttpOrigin::at_client_port.
 bool CameToClientPort(const httplib::Request& request);
 
 }  // namespace raftkv::server

@@ -59,10 +59,18 @@ const std::string* HttpRequest::Header(std::string_view name) const {
 }
 
 Credentials CredentialsOf(const HttpRequest& request) {
-  Credentials credentials{"", request.certificate_name, request.address};
+  Credentials credentials{"", request.origin.certificate_name, request.origin.address};
   const std::string* token = request.Header("grpc-metadata-token");
   if (token == nullptr) token = request.Header("authorization");
-  if (token == nullptr) return credentials;
+  if (token == nullptr) {
+    constexpr std::string_view kProtocol = "Bearer,";
+    const std::string* const offer =
+        request.wants_websocket ? request.Header("sec-websocket-protocol") : nullptr;
+    if (offer != nullptr && offer->starts_with(kProtocol)) {
+      credentials.token = Trim(std::string_view(*offer).substr(kProtocol.size()));
+    }
+    return credentials;
+  }
   constexpr std::string_view kBearer = "bearer ";
   const bool has_scheme = Lower(token->substr(0, kBearer.size())) == kBearer;
   credentials.token = token->substr(has_scheme ? kBearer.size() : 0);
@@ -90,9 +98,7 @@ size_t HttpRequestReader::Read(std::string_view input) {
     const size_t feed = rest.find('\n');
     const size_t size = feed == std::string_view::npos ? rest.size() : feed + 1;
     if (lines_size_ + size > kHeadMax) {
-      Refuse(431, "header_too_large",
-             "the URL and headers together are larger than " + std::to_string(kHeadMax) +
-                 " bytes; send fewer or shorter ones");
+      RefuseLargeHead();
       break;
     }
     if (feed == std::string_view::npos) break;
@@ -105,6 +111,43 @@ size_t HttpRequestReader::Read(std::string_view input) {
     ReadLine(rest.substr(0, feed - 1));
   }
   return used;
+}
+
+void HttpRequestReader::ReadHttp2Head(
+    const std::vector<std::pair<std::string, std::string>>& fields) {
+  const auto value_of = [&fields](std::string_view name) {
+    const auto field = std::ranges::find(fields, name, [](auto& each) { return each.first; });
+    return field == fields.end() ? std::string() : field->second;
+  };
+  // Neither may hold a space, which would move the border between them.
+  if (!IsToken(value_of(":method"))) return RefuseMalformed("the method is malformed");
+  ReadRequestLine(value_of(":method") + " " + value_of(":path") + " HTTP/1.1");
+  const std::string authority = value_of(":authority");
+  if (state_ == State::kHead && !authority.empty()) ReadHeader("host:" + authority);
+  for (const auto& [name, value] : fields) {
+    if (state_ != State::kHead) return;
+    lines_size_ += name.size() + value.size();
+    if (lines_size_ > kHeadMax) return RefuseLargeHead();
+    if (name.starts_with(':') || (name == "host" && !authority.empty())) continue;
+    if (!IsToken(name) || Lower(name) != name || name == "connection" ||
+        name == "transfer-encoding") {
+      return RefuseMalformed("a header has a name that HTTP/2 does not allow");
+    }
+    ReadHeader(name + ":" + value);
+  }
+  if (state_ == State::kHead) EndHead();
+  if (state_ == State::kWhole) state_ = State::kBody;
+}
+
+void HttpRequestReader::ReadHttp2Body(std::string_view piece, bool is_end) {
+  if (state_ != State::kBody) return;
+  if (piece.size() > body_max_ - request_.body.size()) return RefuseLargeBody();
+  request_.body += piece;
+  if (!is_end) return;
+  if (request_.Header("content-length") != nullptr && request_.body.size() != bytes_left_) {
+    return RefuseMalformed("the body is not as long as Content-Length says");
+  }
+  state_ = State::kWhole;
 }
 
 void HttpRequestReader::ReadLine(std::string_view line) {
@@ -167,6 +210,9 @@ void HttpRequestReader::ReadHeader(std::string_view line) {
   if (std::any_of(value.begin(), value.end(), [](char c) { return IsControl(c) && c != '\t'; })) {
     return RefuseMalformed("a header's value has a control character");
   }
+  // Each header takes more memory than a short one has bytes.
+  constexpr size_t kHeadersMax = 1000;
+  if (request_.headers.size() == kHeadersMax) return RefuseLargeHead();
   request_.headers.emplace_back(Lower(line.substr(0, colon)), value);
 }
 
@@ -178,6 +224,7 @@ void HttpRequestReader::EndHead() {
   int hosts = 0;
   bool says_close = false;
   bool says_keep = false;
+  bool says_upgrade = false;
   for (const auto& [name, value] : request_.headers) {
     if (name == "content-length") {
       if (length != nullptr) return RefuseMalformed("there are two Content-Length headers");
@@ -190,6 +237,7 @@ void HttpRequestReader::EndHead() {
     } else if (name == "connection") {
       says_close = says_close || HasToken(value, "close");
       says_keep = says_keep || HasToken(value, "keep-alive");
+      says_upgrade = says_upgrade || HasToken(value, "upgrade");
     } else if (name == "expect") {
       expects_continue_ = Lower(value) == "100-continue" && !request_.is_http_1_0;
     }
@@ -206,6 +254,9 @@ void HttpRequestReader::EndHead() {
     return Refuse(501, "unimplemented", "the only Transfer-Encoding taken is chunked");
   }
   request_.keep_alive = !says_close && (!request_.is_http_1_0 || says_keep);
+  const std::string* const upgrade = says_upgrade ? request_.Header("upgrade") : nullptr;
+  request_.wants_websocket = upgrade != nullptr && HasToken(*upgrade, "websocket") &&
+                             request_.method == "GET" && !request_.is_http_1_0;
   chunked_ = encoding != nullptr;
   lines_size_ = 0;
   part_ = chunked_ ? Part::kChunkSize : Part::kBytes;
@@ -214,7 +265,7 @@ void HttpRequestReader::EndHead() {
       return RefuseMalformed("Content-Length is not a number");
     }
     if (bytes_left_ > body_max_) {
-      return Refuse(413, "request_too_large", "the value is larger than --max-request-bytes");
+      return RefuseLargeBody();
     }
   }
   state_ = chunked_ || bytes_left_ > 0 ? State::kBody : State::kWhole;
@@ -227,7 +278,7 @@ void HttpRequestReader::ReadChunkSize(std::string_view line) {
     return RefuseMalformed("a chunk's size is not a hexadecimal number");
   }
   if (bytes_left_ > body_max_ - request_.body.size()) {
-    return Refuse(413, "request_too_large", "the value is larger than --max-request-bytes");
+    return RefuseLargeBody();
   }
   lines_size_ = 0;
   part_ = bytes_left_ == 0 ? Part::kTrailers : Part::kBytes;
@@ -236,6 +287,16 @@ void HttpRequestReader::ReadChunkSize(std::string_view line) {
 void HttpRequestReader::Refuse(int status, std::string code, std::string message) {
   state_ = State::kRefused;
   refusal_ = {status, std::move(code), std::move(message)};
+}
+
+void HttpRequestReader::RefuseLargeHead() {
+  Refuse(431, "header_too_large",
+         "the URL and headers together are larger than " + std::to_string(kHeadMax) +
+             " bytes, or there are too many headers; send fewer or shorter ones");
+}
+
+void HttpRequestReader::RefuseLargeBody() {
+  Refuse(413, "request_too_large", "the value is larger than --max-request-bytes");
 }
 
 void HttpRequestReader::RefuseMalformed(std::string message) {

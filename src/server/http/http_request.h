@@ -18,6 +18,15 @@ namespace raftkv::server {
 // Returns `text` with its ASCII letters in lower case.
 std::string Lower(std::string_view text);
 
+// Holds what the server knows of a client from its connection, not from what it sends.
+struct HttpOrigin {
+  std::string address;           // as rpc::AddressOf returns it
+  std::string certificate_name;  // the common name in its certificate; empty: none
+  bool is_tls = false;
+  bool at_client_port = false;  // the port is one that etcd has too
+  uint64_t connection = 0;      // as in RequestContext
+};
+
 struct HttpRequest {
   std::string method;
   std::string target;  // path and query, as they came
@@ -26,13 +35,9 @@ struct HttpRequest {
   std::string body;
   bool keep_alive = false;  // the client may send another request on the connection
   bool is_http_1_0 = false;
-  // Set by the server from the connection, not by what the client sends.
-  std::string address;           // the client's address
-  std::string certificate_name;  // the common name in its certificate; empty: none
-  bool at_client_port = false;   // the port serves gRPC too
-  uint64_t connection = 0;       // as in RequestContext
-  // Becomes true when the client has gone. Lives until the last piece of the answer is made. Null
-  // for streams, which are destroyed instead.
+  bool wants_websocket = false;
+  HttpOrigin origin;
+  // Becomes true when the client has gone.
   std::shared_ptr<const std::atomic<bool>> client_left;
 
   // Returns the value of the first header with this name (in lower case), or nullptr if there is
@@ -41,7 +46,8 @@ struct HttpRequest {
 };
 
 // Returns what the client has sent to say who it is: the token in the header Authorization or
-// Grpc-Metadata-Token, and the name in its certificate.
+// Grpc-Metadata-Token, and the name in its certificate. A browser can't set those headers for a
+// WebSocket, so there the token may also be offered as a protocol: "Bearer, TOKEN".
 Credentials CredentialsOf(const HttpRequest& request);
 
 // Tells a client why its request is refused.
@@ -66,12 +72,18 @@ class HttpRequestReader {
   static constexpr size_t kHeadMax = 64 << 10;
 
   // Creates a reader that refuses a body of more than `body_max` bytes.
-  explicit HttpRequestReader(size_t body_max) : body_max_(body_max) {}
+  explicit HttpRequestReader(size_t body_max, HttpOrigin origin = {}) : body_max_(body_max) {
+    request_.origin = std::move(origin);
+  }
 
   // Consumes the bytes of this request from the front of `input`, and returns their number. Pass
   // the rest again, followed by any new bytes. Returns early when the head is complete, so that the
   // caller can refuse the request before its body. Call it again to read the body.
   size_t Read(std::string_view input);
+
+  // These two take the place of Read for a request of HTTP/2, and apply the same rules.
+  void ReadHttp2Head(const std::vector<std::pair<std::string, std::string>>& fields);
+  void ReadHttp2Body(std::string_view piece, bool is_end);
 
   State state() const { return state_; }
   const HttpRequest& request() const { return request_; }
@@ -79,6 +91,8 @@ class HttpRequestReader {
   const HttpRefusal& refusal() const { return refusal_; }
   // Returns whether the request line has been read.
   bool started() const { return part_ != Part::kRequestLine; }
+  // Returns the least size that the body will have.
+  uint64_t announced_body_bytes() const { return request_.body.size() + bytes_left_; }
   // Returns whether the client waits for "100 Continue" before it sends the body.
   bool expects_continue() const { return expects_continue_; }
 
@@ -93,6 +107,8 @@ class HttpRequestReader {
   void EndHead();
   void Refuse(int status, std::string code, std::string message);
   void RefuseMalformed(std::string message);
+  void RefuseLargeHead();
+  void RefuseLargeBody();
 
   size_t body_max_;
   State state_ = State::kHead;

@@ -50,10 +50,13 @@ StatusOr<WatchQuery> ParseWatchQuery(const HttpRequest& request) {
 // Says where a client goes on that connects again. Without data it is no event for a page.
 std::string Position(int64_t revision) { return "id: " + std::to_string(revision) + "\n\n"; }
 
-std::string Head(int64_t revision) {
-  return "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n"
-         "X-Content-Type-Options: nosniff\r\nX-Raftkv-Revision: " +
-         std::to_string(revision) + "\r\nConnection: close\r\n\r\n";
+HttpHead Head(int64_t revision) {
+  return {.fields =
+              "Content-Type: text/event-stream\r\nCache-Control: no-store\r\n"
+              "X-Content-Type-Options: nosniff\r\nX-Accel-Buffering: no\r\n"
+              "X-Raftkv-Revision: " +
+              std::to_string(revision) + "\r\n",
+          .is_unchunked = true};
 }
 
 // One message for each revision: a client has either all events of a revision, or none of them when
@@ -83,13 +86,12 @@ std::string Messages(const etcdserverpb::WatchResponse& response, bool keys_only
 }
 
 // Returns the end of a watch that failed: an event, or an HTTP error if no head was sent yet.
-HttpStream::Piece LastPiece(const HttpRefusal& reason, bool has_head) {
-  if (has_head) return {"event: end\ndata: " + ErrorJson(reason) + "\n\n", /*is_last=*/true};
-  return {FormatRefusal(reason.status, ErrorJson(reason) + "\n", /*head_only=*/false),
-          /*is_last=*/true};
+HttpAnswer LastPiece(const HttpRefusal& reason, bool has_head) {
+  if (has_head) return {.body = "event: end\ndata: " + ErrorJson(reason) + "\n\n"};
+  return JsonAnswer(reason.status, ErrorJson(reason) + "\n");
 }
 
-HttpStream::Piece PieceOf(const std::string& message, const WatchQuery& query) {
+HttpAnswer PieceOf(const std::string& message, const WatchQuery& query) {
   etcdserverpb::WatchResponse response;
   const bool is_valid = response.ParseFromString(message);
   RAFTKV_CHECK(is_valid, "the Watch method answers with something else");
@@ -105,12 +107,16 @@ HttpStream::Piece PieceOf(const std::string& message, const WatchQuery& query) {
   if (response.canceled()) {
     // The client has missed events. If it comes back by itself, it is refused.
     const json data{{"compact_revision", response.compact_revision()}};
-    return {"event: compacted\ndata: " + data.dump() + "\n\n", /*is_last=*/true};
+    return {.body = "event: compacted\ndata: " + data.dump() + "\n\n"};
   }
   if (response.created()) {
-    return {Head(revision) + Position(query.from > 0 ? query.from - 1 : revision)};
+    return {.head = Head(revision),
+            .body = Position(query.from > 0 ? query.from - 1 : revision),
+            .end = HttpAnswer::End::kMore};
   }
-  return {response.events().empty() ? Position(revision) : Messages(response, query.keys_only)};
+  return {
+      .body = response.events().empty() ? Position(revision) : Messages(response, query.keys_only),
+      .end = HttpAnswer::End::kMore};
 }
 
 // --- The stream -------------------------------------------------------------------------------
@@ -208,9 +214,9 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
   void SendEnd() {
     Send([reason = RefusalOf(*end_), has_head = has_head_] { return LastPiece(reason, has_head); });
   }
-  void Send(std::function<HttpStream::Piece()> make) {
+  void Send(std::function<HttpAnswer()> make) {
     sending_ = true;
-    if (on_piece_ != nullptr) on_piece_(std::move(make));
+    if (on_piece_ != nullptr) on_piece_(std::move(make), /*is_quick=*/false);
   }
 
   NodeApi* const api_;

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "server/api/node_api.h"
+#include "server/http/http_handler.h"
 #include "server/http/http_request.h"
-#include "server/http/http_server.h"
 
 namespace raftkv::server {
 

@@ -6,12 +6,12 @@
 #pragma once
 
 #include <memory>
-#include <string>
+#include <optional>
 #include <string_view>
 
 #include "server/api/node_api.h"
+#include "server/http/http_handler.h"
 #include "server/http/http_request.h"
-#include "server/http/http_server.h"
 
 namespace raftkv::server {
 
@@ -23,14 +23,10 @@ class JsonGateway {
 
   // Returns whether the gateway answers this path, even if only with an error.
   static bool Owns(std::string_view path);
-  // Returns the body for a request that was refused before it came here.
-  static std::string RefusalBody(const HttpRefusal& refusal);
-  // Returns what the answer may have to wait for. Use Open for requests that wait for leases or
-  // events, and Answer for the rest.
-  HttpWait WaitsFor(const HttpRequest& head) const;
-
-  // Returns the answer, or its first piece. Blocks until there is one.
-  HttpAnswer Answer(const HttpRequest& request, bool close) const;
+  // These three are as in HttpHandler.
+  std::optional<HttpRefusal> Check(const HttpRequest& head) const;
+  HttpWait WaitsFor(const HttpRequest& request) const;
+  HttpAnswer Answer(const HttpRequest& request) const;
   // Begins to answer. Does not block.
   std::unique_ptr<HttpStream> Open(const HttpRequest& request, HttpStream::OnPiece on_piece) const;
 

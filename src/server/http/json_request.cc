@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "common/formats/saved_text.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -244,6 +246,11 @@ Status CheckJsonRequest(const std::string& text, const Descriptor* type) {
 }  // namespace
 
 Status ParseJsonRequest(const std::string& text, google::protobuf::Message* request) {
+  // Only a byte order mark begins like that. `curl -d @FILE` sends it along.
+  if (text.starts_with("\xef\xbb\xbf") || text.starts_with("\xff\xfe")) {
+    const std::string normal = NormalizeText(text);
+    if (normal.starts_with('{')) return ParseJsonRequest(normal, request);
+  }
   RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(text, request->GetDescriptor()));
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "server/http/http_answer.h"
-#include "server/http/http_request.h"
 #include "server/http/range_pages.h"
 
 namespace raftkv::server {
@@ -21,9 +20,7 @@ struct RangeFormat {
   std::function<std::string(const Status&)> error;  // returns the API's JSON for an error
 };
 
-// Begins the answer to `request`. `first` is the first of `pages`, which must not be done. `close`
-// is as for HttpHandler::Answer.
-HttpAnswer AnswerInPages(const HttpRequest& request, bool close, const RangePages::Page& first,
-                         RangePages pages, RangeFormat format);
+// Begins the answer. `first` is the first of `pages`, which must not be done.
+HttpAnswer AnswerInPages(const RangePages::Page& first, RangePages pages, RangeFormat format);
 
 }  // namespace raftkv::server

@@ -64,7 +64,7 @@ Status ListKeys(const Methods* methods, const Target& target, httplib::Response&
   RequestContext context;
   context.credentials = CredentialsOf(*exchange.request);
   context.client_left = exchange.request->client_left.get();
-  context.connection = exchange.request->connection;
+  context.connection = exchange.request->origin.connection;
   RangePages pages(methods, std::move(range), std::move(context));
   RAFTKV_ASSIGN_OR_RETURN(const RangePages::Page first, pages.First());
   const std::string revision = std::to_string(first.header().revision());
@@ -74,7 +74,7 @@ Status ListKeys(const Methods* methods, const Target& target, httplib::Response&
     return Status::Ok();
   }
   exchange.answer =
-      AnswerInPages(*exchange.request, exchange.close, first, std::move(pages),
+      AnswerInPages(first, std::move(pages),
                     {.headers = "Accept-Ranges: none\r\nX-Raftkv-Revision: " + revision + "\r\n",
                      .page = to_json,
                      .error = [](const Status& status) { return ErrorJson(RefusalOf(status)); }});

@@ -44,7 +44,9 @@ SiteGuard::SiteGuard(const std::vector<std::string>& names,
 
 SiteGuard::Verdict SiteGuard::Check(const Headers& headers) const {
   // Only programs of HTTP/1.0 send none, and no browser is one.
-  if (headers.host != nullptr && !IsOwnHost(*headers.host)) return Verdict::kForeignHost;
+  if (headers.host != nullptr && !headers.is_name_proven && !IsOwnHost(*headers.host)) {
+    return Verdict::kForeignHost;
+  }
   // With --cors '*' even requests without an origin are allowed.
   if (any_origin_ || (headers.origin != nullptr && Invites(*headers.origin))) {
     return Verdict::kAllowed;

@@ -20,6 +20,9 @@ class SiteGuard {
     const std::string* host = nullptr;
     const std::string* origin = nullptr;
     const std::string* sec_fetch_site = nullptr;
+    // No browser can have been misled about the host: it has checked the certificate, or the
+    // request came by a Unix socket.
+    bool is_name_proven = false;
   };
 
   enum class Verdict {

@@ -97,13 +97,6 @@ ClientHello Incomplete(size_t bytes_needed) {
 
 }  // namespace
 
-bool ClientHello::is_grpc() const {
-  const auto offers = [this](std::string_view protocol) {
-    return std::ranges::find(protocols, protocol) != protocols.end();
-  };
-  return offers("grpc-exp") || (offers("h2") && !offers("http/1.1"));
-}
-
 // The message may be split over several records, each with its own header.
 ClientHello ReadClientHello(std::string_view start) {
   std::string message;

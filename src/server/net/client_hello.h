@@ -1,5 +1,5 @@
-// Parses a TLS ClientHello (RFC 8446, 4.1.2), to find out which protocol the client will speak
-// inside TLS. Uses no sockets and no threads.
+// Parses a TLS ClientHello (RFC 8446, 4.1.2), to find out which server a connection is for
+// before its handshake. Uses no sockets and no threads.
 #pragma once
 
 #include <cstddef>
@@ -34,10 +34,6 @@ struct ClientHello {
   // The other fields are set only if kWhole.
   uint16_t newest_version = 0;         // the newest that the client supports
   std::vector<std::string> protocols;  // offered with ALPN, the preferred one first
-
-  // Returns whether the client speaks gRPC. All others get HTTP/1, even those that prefer HTTP/2,
-  // such as browsers.
-  bool is_grpc() const;
 };
 
 // Parses `start`, the first bytes of a connection. The message may still be incomplete.

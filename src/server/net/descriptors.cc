@@ -31,8 +31,9 @@ DescriptorShares ShareDescriptors(rlim_t limit) {
   shares.tables_max = std::max(std::min(all / 8, kUsualTablesMax), std::min(all / 32, 4096));
   shares.peers_end =
       all - shares.tables_max - kCheckpoints * CheckpointTablesMax(shares.tables_max) - kOtherFiles;
-  shares.clients_end =
-      shares.peers_end - kPeerConnections - kHttpConnectionsMax - kMonitorConnectionsMax;
+  shares.monitors_end = shares.peers_end - kPeerConnections;
+  shares.http_end = shares.monitors_end - kMonitorConnectionsMin;
+  shares.clients_end = shares.http_end - kHttpConnectionsMin;
   return shares;
 }
 
@@ -70,7 +71,7 @@ StatusOr<DescriptorShares> ClaimDescriptors() {
 }
 
 bool ConnectionLimit::Admit(int descriptor) {
-  if (descriptor < end_) return true;
+  if (Allows(descriptor)) return true;
   refused_.fetch_add(1, std::memory_order_relaxed);
   if (log_pause_.Over()) {
     LogWarning(

@@ -20,16 +20,18 @@ namespace raftkv::server {
 // The fewest descriptors with which a node starts.
 inline constexpr rlim_t kDescriptorsMin = 1024;
 
-// The most connections that the HTTP servers accept, for clients and for --listen-metrics-urls.
-inline constexpr int kHttpConnectionsMax = 256;
-inline constexpr int kMonitorConnectionsMax = 32;
+// So many connections are kept free for the ports that serve only HTTP, or only metrics.
+inline constexpr int kHttpConnectionsMin = 256;
+inline constexpr int kMonitorConnectionsMin = 32;
 
 // Says which descriptors connections may use: those below these limits. The database has all higher
 // ones.
 struct DescriptorShares {
-  int clients_end = 0;  // for gRPC clients
-  int peers_end = 0;    // for other members
-  int tables_max = 0;   // tables that the database keeps open
+  int clients_end = 0;   // at the client URLs
+  int http_end = 0;      // at the URLs for HTTP alone
+  int monitors_end = 0;  // at --listen-metrics-urls
+  int peers_end = 0;     // for other members
+  int tables_max = 0;    // tables that the database keeps open
 };
 
 // Returns how many tables a backup or an outgoing snapshot may keep open, if the database keeps
@@ -54,6 +56,8 @@ class ConnectionLimit {
   // Returns whether the newly accepted connection `descriptor` may stay. If not, the caller closes
   // it.
   bool Admit(int descriptor);
+  // Returns the same, but counts and logs nothing.
+  bool Allows(int descriptor) const { return descriptor < end_; }
   // Logs, at most once in a while, that connections can't even be accepted.
   void CannotAccept(int error);
 

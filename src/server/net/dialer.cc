@@ -7,14 +7,16 @@ namespace raftkv::server {
 Dialer::Dialer(const tls::CertificateFiles* files) : secure_(tls::MakeChannelCredentials(files)) {}
 
 std::shared_ptr<grpc::Channel> Dialer::Connect(const Url& url,
-                                               const grpc::ChannelArguments& arguments) const {
+                                               grpc::ChannelArguments arguments) const {
   std::shared_ptr<grpc::ChannelCredentials> credentials;
   if (!url.is_https) {
     credentials = grpc::InsecureChannelCredentials();
   } else {
-    credentials = secure_ != nullptr ? secure_ : grpc::SslCredentials({});
+    credentials =
+        secure_ != nullptr ? secure_ : tls::MakeChannelCredentials(tls::CertificateFiles::None());
   }
-  return grpc::CreateCustomChannel(url.HostPort(), credentials, arguments);
+  const std::string target = tls::ChannelTarget(url, &arguments);
+  return grpc::CreateCustomChannel(target, credentials, arguments);
 }
 
 std::shared_ptr<grpc::Channel> Dialer::ConnectToPeer(const Url& url) const {

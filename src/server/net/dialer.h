@@ -19,15 +19,14 @@ class Dialer {
   explicit Dialer(const tls::CertificateFiles* files);
 
   // Returns a channel to `url`.
-  std::shared_ptr<grpc::Channel> Connect(const Url& url,
-                                         const grpc::ChannelArguments& arguments) const;
+  std::shared_ptr<grpc::Channel> Connect(const Url& url, grpc::ChannelArguments arguments) const;
 
   // Returns a channel to a peer URL, with a TCP connection of its own. So client traffic does not
   // affect peer traffic, and a snapshot does not affect heartbeats.
   std::shared_ptr<grpc::Channel> ConnectToPeer(const Url& url) const;
 
  private:
-  std::shared_ptr<grpc::ChannelCredentials> secure_;  // for https:// URLs; null: gRPC's defaults
+  std::shared_ptr<grpc::ChannelCredentials> secure_;  // for https:// URLs; null: the system's CAs
 };
 
 }  // namespace raftkv::server

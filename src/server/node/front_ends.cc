@@ -26,6 +26,7 @@ constexpr auto kMembersTimeout = std::chrono::milliseconds(1500);
 FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descriptors,
                      Member* member, NodeApi* api, Tokens* tokens, Metrics* metrics)
     : options_(options),
+      descriptors_(descriptors),
       member_(member),
       api_(api),
       tokens_(tokens),
@@ -37,17 +38,21 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
 }
 
 Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop) {
+  PeerHandlers handlers = HandlersForPeers();
+  handlers.caller_rules = certificates.caller_rules;
   peer_service_ =
-      std::make_unique<PeerService>(options_.cluster_id, options_.id, HandlersForPeers());
+      std::make_unique<PeerService>(options_.cluster_id, options_.id, std::move(handlers));
   RAFTKV_RETURN_IF_ERROR(peer_service_->Listen(options_.listen_peer_urls, event_loop,
                                                &peer_connections_, certificates.peer_tls));
   const tls::CertificateFiles* for_clients = certificates.client.own.get();
-  RAFTKV_ASSIGN_OR_RETURN(
-      http_api_, HttpApi::Start(options_, for_clients, api_, [this] { return metrics_->Text(); }));
+  RAFTKV_ASSIGN_OR_RETURN(http_api_, HttpApi::Start(options_, descriptors_, for_clients, api_,
+                                                    [this] { return metrics_->Text(); }));
   RAFTKV_ASSIGN_OR_RETURN(
       client_api_,
-      ClientApi::Start(options_, for_clients, api_->methods(), event_loop, &client_connections_,
-                       std::bind_front(&HttpApi::Take, http_api_.get())));
+      ClientApi::Start(
+          options_, for_clients, api_->methods(), event_loop, &client_connections_,
+          std::bind_front(&HttpServer::Take, http_api_->server(), /*at_client_port=*/true),
+          http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
   peer_service_->Start();
   return Status::Ok();
 }

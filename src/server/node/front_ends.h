@@ -47,6 +47,7 @@ class FrontEnds {
   JoinedCluster KnownCluster() const;
 
   const ServerOptions& options_;
+  const DescriptorShares descriptors_;
   Member* const member_;
   NodeApi* const api_;
   Tokens* const tokens_;
@@ -56,8 +57,8 @@ class FrontEnds {
   ConnectionLimit client_connections_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<PeerService> peer_service_;
-  std::unique_ptr<ClientApi> client_api_;
   std::unique_ptr<HttpApi> http_api_;
+  std::unique_ptr<ClientApi> client_api_;  // passes requests to http_api_
 };
 
 }  // namespace raftkv::server

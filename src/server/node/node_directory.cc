@@ -11,6 +11,7 @@
 #include "datadir/markers.h"
 #include "server/peer/first_start_wait.h"
 #include "server/peer/join.h"
+#include "server/peer/srv_discovery.h"
 #include "server/process/foreign_directory.h"
 #include "server/process/marker_file.h"
 #include "server/snapshot/backup.h"
@@ -78,7 +79,8 @@ Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& 
   if (options.join_existing) {
     std::vector<Url> others;
     for (const MemberOptions& member : options.initial_cluster) {
-      if (member.name != options.name) others.push_back(member.peer_url);
+      if (member.name == options.name) continue;
+      for (const Url& url : member.peer_urls()) others.push_back(url);
     }
     LogInfo("joining a cluster: asking {} of its members who this node is", others.size());
     RAFTKV_ASSIGN_OR_RETURN(const JoinedCluster cluster,
@@ -96,12 +98,15 @@ Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& 
       first.members = options.initial_cluster;
       first.listen_peer_urls = options.listen_peer_urls;
       first.tls = certificates.peer_tls;
+      first.caller_rules = certificates.caller_rules;
       first.dialer = certificates.peer.dialer;
       RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(first, stop));
     }
     for (const MemberOptions& member : options.initial_cluster) {
       membership.voters.insert(member.id);
-      membership.info[member.id].peer_urls = {member.peer_url.ToString()};
+      for (const Url& url : member.peer_urls()) {
+        membership.info[member.id].peer_urls.push_back(url.ToString());
+      }
     }
   }
   RAFTKV_RETURN_IF_ERROR(
@@ -113,7 +118,9 @@ Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& 
 
 Status CheckIdentity(const ServerOptions& options, const store::NodeIdentity& found) {
   // The cluster gave this node its id, and may have had other members when it was made.
-  if (options.join_existing && found.node_name == options.name) return Status::Ok();
+  // And DNS is asked only at the first start.
+  const bool has_given_id = options.join_existing || !options.discovery_srv.empty();
+  if (has_given_id && found.node_name == options.name) return Status::Ok();
   if (found.node == options.id && found.cluster == options.cluster_id) return Status::Ok();
   // Ids follow from the token too, so another cluster's node of the same name has another id.
   const bool same_node = found.node == options.id || found.node_name == options.name;
@@ -153,11 +160,22 @@ Status CheckMarkers(const std::string& data_dir) {
 
 }  // namespace
 
+Status DiscoverMembers(ServerOptions* options) {
+  if (options->discovery_srv.empty()) return Status::Ok();
+  if (fs::exists(datadir::DatabasePath(options->data_dir))) {
+    options->initial_cluster.clear();  // the directory knows the members
+    return Status::Ok();
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> urls, LookUpMembers(*options));
+  LogInfo("found {} members in DNS domain={}", urls.size(), options->discovery_srv);
+  return SetDiscoveredMembers(urls, options);
+}
+
 StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
                                           const NodeCertificates& certificates, int tables_max,
                                           const std::stop_token& stop) {
   const std::string& path = options.data_dir;
-  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(path));
+  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options));
   RAFTKV_RETURN_IF_ERROR(MakeDirectory(path));
   NodeDirectory directory;
   RAFTKV_ASSIGN_OR_RETURN(directory.lock, store::DirectoryLock::Acquire(path));

@@ -23,6 +23,9 @@ struct NodeDirectory {
   datadir::Directory data;
 };
 
+// Carries out --discovery-srv, if it is given and the node has no database yet.
+Status DiscoverMembers(ServerOptions* options);
+
 // Opens the directory and recovers the node's state. At a first start, waits for the other members.
 // Use the ids in the engine's identity afterwards: a member that joined got them from the cluster.
 // `tables_max` limits the open tables. Returns kCancelled if `stop` interrupts it.

@@ -10,6 +10,7 @@
 #include "server/metrics/metrics.h"
 #include "server/net/connection_acceptor.h"
 #include "server/net/port_certificates.h"
+#include "server/peer/caller_check.h"
 
 namespace raftkv::server {
 
@@ -17,6 +18,7 @@ struct NodeCertificates {
   PortCertificates client;  // for clients, HTTP and metrics
   PortCertificates peer;
   AcceptorTls peer_tls;  // for whoever listens at the peer URLs
+  CallerRules caller_rules;
 };
 
 struct Authentication {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "common/log.h"
+#include "common/log_pause.h"
+#include "common/percent.h"
 #include "common/url.h"
 #include "server/net/peer_metadata.h"
 
@@ -33,6 +35,25 @@ PeerCaller ReadMetadata(const Find& find) {
 
 grpc::Status Refusal(const std::string& why) {
   return {grpc::StatusCode::FAILED_PRECONDITION, why};
+}
+
+// Returns the IP address in "10.0.0.1:2380", or in gRPC's "ipv6:%5B::1%5D:2380".
+std::string IpAddressOf(const PeerCaller& caller) {
+  std::string address = PercentDecode(caller.address).value_or(caller.address);
+  if (address.starts_with("ipv")) address.erase(0, std::string_view("ipv4:").size());
+  address = address.substr(0, address.rfind(':'));
+  if (address.starts_with('[')) address = address.substr(1, address.size() - 2);
+  return address.starts_with("::ffff:") ? address.substr(address.rfind(':') + 1) : address;
+}
+
+grpc::Status Logged(const PeerCaller& caller, grpc::Status verdict) {
+  static auto* const pauses = new LogPauses;
+  const bool is_refused = !verdict.ok() && verdict.error_code() != grpc::StatusCode::UNAVAILABLE;
+  if (is_refused && pauses->Over(IpAddressOf(caller) + verdict.error_message())) {
+    LogWarning("refused a peer call from={} reason=\"{}\"", caller.address,
+               verdict.error_message());
+  }
+  return verdict;
 }
 
 }  // namespace
@@ -88,7 +109,7 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
 
 grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller) const {
   const grpc::Status version = CheckVersion(caller);
-  return version.ok() ? CheckCertificate(caller) : version;
+  return Logged(caller, version.ok() ? CheckCertificate(caller) : version);
 }
 
 grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
@@ -101,22 +122,31 @@ grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
 }
 
 grpc::Status CallerCheck::CheckCertificate(const PeerCaller& caller) const {
-  if (!caller.has_certificate) return grpc::Status::OK;
+  if (!caller.has_certificate || rules_.admits_any_host) return grpc::Status::OK;
   const X509* const certificate = caller.certificate.get();
   if (certificate == nullptr) return Refusal("the certificate can't be read");
+  const std::vector<std::string> hosts = tls::Hosts(certificate);
+  if (hosts.empty() && rules_.admits_no_host) return grpc::Status::OK;
   const auto urls = peer_urls_ ? peer_urls_(caller.from) : std::vector<std::string>();
-  if (urls.empty()) {
-    // The sender may be a new leader that this node does not know yet. But clients' certificates
-    // are often signed by the same authority, so a client could pretend to be one: refuse those.
-    if (tls::IsForServers(certificate)) return grpc::Status::OK;
-    return Refusal(
-        fmt::format("the certificate of '{}' is a client's: members need one for servers, "
-                    "with the hosts in their peer URLs",
-                    tls::CommonName(certificate)));
-  }
+  // The sender may be a new leader that this node does not know yet.
+  if (urls.empty() && tls::IsForServers(certificate)) return grpc::Status::OK;
   for (const std::string& text : urls) {
     const StatusOr<Url> url = ParseUrl(text);
     if (url.ok() && tls::IsValidFor(certificate, url->host)) return grpc::Status::OK;
+  }
+  const std::string address = IpAddressOf(caller);
+  if (tls::IsValidFor(certificate, address)) return grpc::Status::OK;
+  if (rules_.looks_up_names && !hosts.empty()) {
+    const std::optional<bool> is_named = names_->IsNameOf(hosts, address);
+    if (!is_named) return {grpc::StatusCode::UNAVAILABLE, "the caller's name is being looked up"};
+    if (*is_named) return grpc::Status::OK;
+  }
+  if (urls.empty() || hosts.empty()) {
+    return Refusal(
+        fmt::format("the certificate of '{}' is a client's: members need one with the hosts in "
+                    "their peer URLs. "
+                    "To admit it anyway, add --peer-skip-client-san-verification",
+                    tls::CommonName(certificate)));
   }
   return Refusal(fmt::format(
       "the certificate of '{}' is not valid for the host in the peer URL {}, which this "
@@ -139,11 +169,7 @@ grpc::Status CallerCheck::FindFault(const PeerCaller& caller) const {
 }
 
 grpc::Status CallerCheck::Check(const PeerCaller& caller) const {
-  grpc::Status fault = FindFault(caller);
-  if (!fault.ok()) {
-    LogWarning("refused a peer call from={} reason=\"{}\"", caller.address, fault.error_message());
-  }
-  return fault;
+  return Logged(caller, FindFault(caller));
 }
 
 }  // namespace raftkv::server

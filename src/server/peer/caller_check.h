@@ -4,6 +4,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
@@ -11,6 +12,7 @@
 
 #include "common/types.h"
 #include "rpc/server.h"
+#include "server/peer/address_names.h"
 #include "tls/certificate.h"
 
 namespace raftkv::server {
@@ -29,16 +31,24 @@ struct PeerCaller {
 PeerCaller ReadPeerCaller(const grpc::ServerContextBase& context);
 PeerCaller ReadPeerCaller(const rpc::Fields& metadata, const rpc::Caller& connection);
 
+// Says which certificates make a caller a member, besides those that are valid for the host in its
+// peer URL or for the address that it calls from.
+struct CallerRules {
+  bool admits_any_host = false;
+  // Certificates without any host are usually those of clients, and often from the same CA.
+  bool admits_no_host = false;
+  bool looks_up_names = false;  // admits those with a DNS name of the caller's address
+};
+
 // Checks the identity of callers. Thread-safe.
 class CallerCheck {
  public:
   // Returns a member's peer URLs, or none if the member is not known.
   using PeerUrls = std::function<std::vector<std::string>(NodeId member)>;
 
-  // Creates the check for the node `self`. If a caller has a certificate, it must be valid for the
-  // host in one of the URLs that `peer_urls` returns for that caller.
-  CallerCheck(ClusterId cluster, NodeId self, PeerUrls peer_urls)
-      : cluster_(cluster), self_(self), peer_urls_(std::move(peer_urls)) {}
+  // Creates the check for the node `self`.
+  CallerCheck(ClusterId cluster, NodeId self, PeerUrls peer_urls, const CallerRules& rules = {})
+      : cluster_(cluster), self_(self), peer_urls_(std::move(peer_urls)), rules_(rules) {}
 
   // Returns OK if the call is from a member of this cluster and for this node. Logs a refusal.
   grpc::Status Check(const PeerCaller& caller) const;
@@ -46,6 +56,7 @@ class CallerCheck {
   // log.
   grpc::Status CheckSender(const PeerCaller& caller) const;
   // Checks a call from a node that has no id yet: only its protocol version and its certificate.
+  // Logs a refusal.
   grpc::Status CheckNewcomer(const PeerCaller& caller) const;
 
   // Sets which members were removed from the cluster.
@@ -61,6 +72,8 @@ class CallerCheck {
   const ClusterId cluster_;
   const NodeId self_;
   const PeerUrls peer_urls_;
+  const CallerRules rules_;
+  const std::shared_ptr<AddressNames> names_ = std::make_shared<AddressNames>();
   mutable std::mutex mutex_;
   std::set<NodeId> removed_;
 };

@@ -22,12 +22,15 @@ constexpr auto kLogEvery = std::chrono::seconds(10);
 constexpr auto kFirstStartTimeout = std::chrono::seconds(1);
 constexpr auto kFirstStartPause = std::chrono::milliseconds(200);
 
+// gRPC puts this before the reason for which the certificate of a server is refused.
+constexpr std::string_view kGrpcRefusal = "verification check failed with error: ";
+
 // kUnimplemented: the member is of a version that does not know the question. kFailedPrecondition:
 // this member was removed. kUnavailable: anything that may pass, or that only the operator can
 // settle.
-StatusOr<wal::FirstStartAnswer> Ask(const FirstStartOptions& options, const MemberOptions& member,
-                                    const std::stop_token& stop) {
-  const auto stub = peer::v1::Peer::NewStub(options.dialer.ConnectToPeer(member.peer_url));
+StatusOr<wal::FirstStartAnswer> AskAt(const FirstStartOptions& options, const MemberOptions& member,
+                                      const Url& url, const std::stop_token& stop) {
+  const auto stub = peer::v1::Peer::NewStub(options.dialer.ConnectToPeer(url));
   grpc::ClientContext context;
   AddPeerMetadata(&context, options.cluster, options.self, member.id, "");
   context.set_deadline(std::chrono::system_clock::now() + kFirstStartTimeout);
@@ -40,9 +43,25 @@ StatusOr<wal::FirstStartAnswer> Ask(const FirstStartOptions& options, const Memb
   }
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
     return Status(Code::kUnimplemented, "");
+  // Without this, a refused certificate would look like a member that is not up yet.
+  const size_t refusal = status.error_message().find(kGrpcRefusal);
+  if (refusal != std::string::npos) {
+    return Status(Code::kUnavailable, ", which is refused: " + status.error_message().substr(
+                                                                   refusal + kGrpcRefusal.size()));
+  }
   if (!status.ok()) return Status(Code::kUnavailable, "");
   return wal::FirstStartAnswer{response.directory(), response.started(),
                                response.asker_directory()};
+}
+
+// Tries the member's URLs in turn.
+StatusOr<wal::FirstStartAnswer> Ask(const FirstStartOptions& options, const MemberOptions& member,
+                                    const std::stop_token& stop) {
+  StatusOr<wal::FirstStartAnswer> answer = AskAt(options, member, member.peer_url, stop);
+  for (const Url& url : member.more_peer_urls) {
+    if (answer.status().code() == Code::kUnavailable) answer = AskAt(options, member, url, stop);
+  }
+  return answer;
 }
 
 Status LostDirectory(const MemberOptions& witness, NodeId self) {
@@ -91,6 +110,7 @@ Status WaitForFirstStart(const FirstStartOptions& options, const std::stop_token
   if (first->may_start()) return Status::Ok();
   // The other members ask the same question meanwhile.
   PeerHandlers handlers;
+  handlers.caller_rules = options.caller_rules;
   handlers.first_start = [&first](NodeId asker) { return first->Answer(asker); };
   // The database is not open yet: what is left with the lowest limit is enough.
   ConnectionLimit connections("peer", ShareDescriptors(kDescriptorsMin).peers_end);

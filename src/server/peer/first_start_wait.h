@@ -12,6 +12,7 @@
 #include "server/config/options.h"
 #include "server/net/connection_acceptor.h"
 #include "server/net/dialer.h"
+#include "server/peer/caller_check.h"
 
 namespace raftkv::server {
 
@@ -22,6 +23,7 @@ struct FirstStartOptions {
   std::vector<MemberOptions> members;  // all members of the new cluster, including this one
   std::vector<Url> listen_peer_urls;
   AcceptorTls tls;  // for listen_peer_urls
+  CallerRules caller_rules;
   Dialer dialer;
 };
 

@@ -86,7 +86,7 @@ void PeerLink::OpenIfDue() {
   if (socket_ >= 0 || looks_up_name_ || now < next_attempt_) return;
   next_attempt_ = now + kReconnectPause;
   const Url& url = options_.urls[current_];
-  const std::vector<rpc::Address> addresses = rpc::ParseAddress(url.host, url.port);
+  const std::vector<rpc::Address> addresses = rpc::ParseAddress(url);
   if (!addresses.empty()) {
     Connect(addresses);
     return;
@@ -96,7 +96,7 @@ void PeerLink::OpenIfDue() {
   // thread is not waited for either: it finds the link, or nothing if that is gone.
   std::thread([weak = weak_from_this(), url] {
     pthread_setname_np(pthread_self(), "name-lookup");
-    const std::vector<rpc::Address> found = rpc::LookUpName(url.host, url.port);
+    const std::vector<rpc::Address> found = rpc::LookUp(url);
     const std::shared_ptr<PeerLink> link = weak.lock();
     if (link == nullptr) return;
     std::lock_guard lock(link->mutex_);

@@ -164,7 +164,8 @@ class PeerService::LoopReader final : public rpc::Stream,
 };
 
 PeerService::PeerService(ClusterId cluster, NodeId self, PeerHandlers handlers)
-    : handlers_(std::move(handlers)), check_(cluster, self, handlers_.peer_urls) {}
+    : handlers_(std::move(handlers)),
+      check_(cluster, self, handlers_.peer_urls, handlers_.caller_rules) {}
 
 PeerService::~PeerService() {
   Shutdown();
@@ -184,13 +185,12 @@ Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_l
   if (server_ == nullptr) return {Code::kInternal, "can't start the peer server"};
   if (event_loop != nullptr) {
     raft_streams_ = std::make_unique<rpc::Server>(
-        event_loop, rpc::ByteStreams(tls.certificates, tls.needs_tls_1_3, tls::Protocol::kHttp2),
-        rpc::Server::Options{.message_bytes_max = kBatchBytesMax, .is_urgent = true},
+        event_loop, rpc::Server::Options{.message_bytes_max = kBatchBytesMax, .is_urgent = true},
         [this, event_loop](const std::shared_ptr<const rpc::Caller>& caller) {
           return std::make_shared<LoopReader>(this, event_loop, caller)->Keep();
         });
     acceptor_->SetRaftStreams(
-        [this](int socket, bool is_tls) { raft_streams_->Take(socket, is_tls); });
+        [this](rpc::Accepted accepted) { raft_streams_->Take(std::move(accepted)); });
   }
   acceptor_->Start();
   return Status::Ok();

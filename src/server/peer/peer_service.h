@@ -34,9 +34,10 @@ using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 // refused.
 struct PeerHandlers {
   PeerSink on_batch;
-  // Returns a member's peer URLs, or none if the member is not known. If a sender presents a
-  // certificate, it must be valid for the host in one of them.
+  // Returns a member's peer URLs, or none if the member is not known. They are for checking its
+  // certificate (caller_check.h).
   std::function<std::vector<std::string>(NodeId member)> peer_urls;
+  CallerRules caller_rules;
   // Reports the address of the sender of a new stream, for Transport::AddContact.
   std::function<void(NodeId from, const std::string& url)> on_contact;
   // Asks for the members of the cluster. `done` is called once, on any thread, with the current

@@ -42,7 +42,7 @@ Transport::Transport(ClusterId cluster, NodeId self,
       certificates_(certificates) {
   for (const MemberOptions& member : initial_cluster) {
     initial_cluster_[member.id] = member;
-    if (member.id != self) OpenLink(member.id, {member.peer_url}, /*member=*/true);
+    if (member.id != self) OpenLink(member.id, member.peer_urls(), /*member=*/true);
   }
 }
 
@@ -79,7 +79,7 @@ void Transport::SetMembers(const Membership& membership) {
       urls = ParseUrls(it->second.peer_urls);
     }
     if (const auto it = initial_cluster_.find(id); urls.empty() && it != initial_cluster_.end()) {
-      urls = {it->second.peer_url};
+      urls = it->second.peer_urls();
     }
     if (const auto it = contacts_.find(id); urls.empty() && it != contacts_.end()) {
       urls = {it->second};

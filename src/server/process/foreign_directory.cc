@@ -12,12 +12,28 @@ namespace fs = std::filesystem;
 
 // What may be there before there is a database: the lock file, the record of the first start, a
 // bootstrap that was cut short, and what a file system of its own puts into its root.
-const std::set<std::string> kHarmless = {"raftkv.lock", "first-start", "first-start.new",
-                                         "db.bootstrap", "lost+found"};
+const std::set<std::string> kHarmless = {"raftkv.lock",  "first-start", "first-start.new",
+                                         "db.bootstrap", "lost+found",  datadir::kSelfSignedFolder};
+
+// Returns the names in the data directory that are, or lead to, the config file or a log file.
+std::set<std::string> OwnEntries(const ServerOptions& options) {
+  std::vector<std::string> files = options.log_outputs.files;
+  if (!options.config_file.empty()) files.push_back(options.config_file);
+  std::set<std::string> names;
+  for (const std::string& file : files) {
+    std::error_code ignored;
+    const fs::path within = fs::relative(file, options.data_dir, ignored);
+    if (!within.empty()) names.insert(*within.begin());
+  }
+  // RKE2 keeps the member's name beside the config file.
+  if (names.contains("config")) names.insert("name");
+  return names;
+}
 
 }  // namespace
 
-Status CheckNotForeign(const std::string& data_dir) {
+Status CheckNotForeign(const ServerOptions& options) {
+  const std::string& data_dir = options.data_dir;
   // A file or a pipe "db" is no node's; nor is a directory "member", which etcd has.
   std::error_code error;
   if (fs::is_directory(data_dir + "/db", error)) return Status::Ok();
@@ -26,9 +42,10 @@ Status CheckNotForeign(const std::string& data_dir) {
   }
   fs::directory_iterator it(data_dir, error);
   if (error) return Status::Ok();  // not there, or unreadable: whoever makes or locks it says so
+  const std::set<std::string> own = OwnEntries(options);
   for (; it != fs::directory_iterator(); it.increment(error)) {
     const std::string name = it->path().filename().string();
-    if (kHarmless.contains(name)) continue;
+    if (kHarmless.contains(name) || own.contains(name)) continue;
     return {Code::kFailedPrecondition,
             data_dir + " is not a raftkv data directory, and not empty (it holds '" + name +
                 "'); choose an empty or a new directory with --data-dir"};

@@ -2,14 +2,14 @@
 // program's data.
 #pragma once
 
-#include <string>
-
 #include "common/status.h"
+#include "server/config/options.h"
 
 namespace raftkv::server {
 
-// Fails if `data_dir` is not empty and contains neither a node nor the leftovers of an interrupted
-// first start. Changes nothing. Does not check which node the directory belongs to.
-Status CheckNotForeign(const std::string& data_dir);
+// Fails if the data directory holds more than a node, the leftovers of an interrupted first start,
+// and the files that `options` name, such as the log. Changes nothing. Does not check which node the
+// directory belongs to.
+Status CheckNotForeign(const ServerOptions& options);
 
 }  // namespace raftkv::server

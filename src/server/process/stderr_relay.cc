@@ -35,11 +35,17 @@ struct Watcher {
   std::function<void(uint64_t)> on_lost;
 };
 
+struct Redirection {
+  std::function<bool(std::string_view)> write;
+  bool keeps_stderr;
+};
+
 // Set before the thread starts and never closed: a signal handler may need them at any time.
 int real_stderr = -1;
 int nowhere = -1;    // /dev/null, for reading: writers are to notice
 int all_taken = -1;  // an event: the thread has copied all that there was
 std::atomic<const Watcher*> watcher{nullptr};
+std::atomic<const Redirection*> redirection{nullptr};
 
 // How much of `text` stderr took before it failed.
 size_t CopyToStderr(std::string_view text) {
@@ -67,7 +73,10 @@ void Copy(int pipe_end) {
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) break;
     const std::string_view text(buffer.data(), static_cast<size_t>(got));
-    const size_t taken = CopyToStderr(text);
+    const Redirection* const other = redirection.load();
+    const bool is_written = other == nullptr || other->write(text);
+    const bool to_stderr = other == nullptr || other->keeps_stderr;
+    const size_t taken = to_stderr ? CopyToStderr(text) : is_written ? text.size() : 0;
     const Watcher* const told = watcher.load();
     if (told == nullptr) continue;
     if (taken < text.size()) {
@@ -140,6 +149,11 @@ void EndStderrRelay(std::chrono::milliseconds patience) {
     poll(&taken, 1, static_cast<int>(patience.count()));
   }
   errno = error;
+}
+
+void RedirectStderrRelay(std::function<bool(std::string_view)> write, bool keeps_stderr) {
+  // Never deleted, like the watcher.
+  redirection = new Redirection{std::move(write), keeps_stderr};
 }
 
 void WatchStderrRelay(std::function<void()> on_taken, std::function<void(uint64_t lines)> on_lost) {

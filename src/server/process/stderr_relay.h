@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <functional>
+#include <string_view>
 
 #include "common/status.h"
 
@@ -25,6 +26,10 @@ Status StartStderrRelay();
 // output goes directly to the real stderr, or is dropped if the real stderr has not accepted
 // everything. Call it at the end of the process. Thread-safe, and safe in a signal handler.
 void EndStderrRelay(std::chrono::milliseconds patience);
+
+// Has the relay's thread pass the text to `write`, which may block and returns whether it has
+// succeeded. The real stderr gets it too if `keeps_stderr`. Call it at most once.
+void RedirectStderrRelay(std::function<bool(std::string_view)> write, bool keeps_stderr);
 
 // Sets two functions that the relay's thread calls: `on_taken` whenever the real stderr has
 // accepted something, and `on_lost` with the number of lines that it refused for good (because its

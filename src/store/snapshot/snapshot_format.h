@@ -53,7 +53,7 @@ struct SnapshotTrailer {
 enum class ChunkKind : uint8_t { kHeader = 1, kRecords = 2, kTrailer = 3 };
 
 // The largest possible chunk, as the size of a record is limited by that of a request.
-inline constexpr size_t kSnapshotChunkBytesMax = 64 << 20;
+inline constexpr size_t kSnapshotChunkBytesMax = 128 << 20;
 
 std::string EncodeChunk(uint64_t id, uint64_t number, ChunkKind kind, std::string_view body);
 

@@ -9,6 +9,8 @@
 #include "check/checker.h"
 #include "check/history_file.h"
 #include "check/picture.h"
+#include "common/formats/quantities.h"
+#include "common/formats/terminal.h"
 #include "common/standard_streams.h"
 
 namespace raftkv::tools {
@@ -70,6 +72,7 @@ int Main(int argc, char** argv) {
   app.add_option("--html", html, "Where to draw what is illegal, as one HTML page");
   app.add_option("--time-s", time_s,
                  "Give up after so long; finding a small window may take 10 s more")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
   app.add_option("--memory-mb", memory_mb, "Give up at about so much memory")
@@ -113,5 +116,6 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
+  raftkv::ProtectTerminal();
   return raftkv::tools::Main(argc, argv);
 }

@@ -10,6 +10,7 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include "common/url.h"
 #include "tls/credentials.h"
 #include "tools/client/advice.h"
 #include "tools/client/connection_problem.h"
@@ -44,6 +45,12 @@ std::string Describe(const grpc::Status& status) {
   return status.error_message() + (advice.empty() ? "" : ": ") + std::string(advice);
 }
 
+// "unix:2379" is a port of the host unix.
+bool IsUnixEndpoint(const std::string& endpoint) {
+  return (endpoint.starts_with("unix:") || endpoint.starts_with("unixs:")) &&
+         endpoint.find_first_not_of("0123456789", endpoint.find(':') + 1) != std::string::npos;
+}
+
 Status CheckEndpoint(const std::string& endpoint, const std::string& as_given) {
   const size_t colon = endpoint.rfind(':');
   int port = 0;
@@ -68,10 +75,12 @@ Clock* Clock::Real() {
 
 StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list, bool tls_by_default) {
   std::vector<std::string> out;
-  for (size_t start = 0; start <= list.size();) {
-    const size_t end = std::min(list.find(',', start), list.size());
-    const std::string as_given = list.substr(start, end - start);
-    start = end + 1;
+  for (const std::string& as_given : SplitCommas(list)) {
+    if (IsUnixEndpoint(as_given)) {
+      RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseUrl(as_given));
+      out.push_back(url.ToString());
+      continue;
+    }
     std::string endpoint = as_given;
     const bool is_https = endpoint.starts_with(kHttps);
     const bool is_http = endpoint.starts_with("http://");
@@ -81,6 +90,7 @@ StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list, bool 
     const bool is_tls = is_https || (tls_by_default && !is_http);
     out.push_back(is_tls ? std::string(kHttps) + endpoint : endpoint);
   }
+  if (out.empty()) return InvalidArgument("no endpoint is given; write one as host:port");
   return out;
 }
 
@@ -229,7 +239,7 @@ bool Client::NeedsNewLogin(const grpc::Status& status) const {
 }
 
 std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
-  const bool is_tls = endpoint.starts_with(kHttps);
+  const bool is_tls = endpoint.starts_with(kHttps) || endpoint.starts_with("unixs://");
   if (is_tls && tls_ == nullptr) tls_ = tls::MakeChannelCredentials(options_.certificates.get());
   grpc::ChannelArguments arguments;
   // Every retry is this client's decision (RetryPolicy).
@@ -243,8 +253,11 @@ std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetMaxSendMessageSize(-1);
-  return grpc::CreateCustomChannel("dns:///" + endpoint.substr(is_tls ? kHttps.size() : 0),
-                                   is_tls ? tls_ : grpc::InsecureChannelCredentials(), arguments);
+  const std::string target = IsUnixEndpoint(endpoint)
+                                 ? tls::ChannelTarget(ParseUrl(endpoint).value(), &arguments)
+                                 : "dns:///" + endpoint.substr(is_tls ? kHttps.size() : 0);
+  return grpc::CreateCustomChannel(target, is_tls ? tls_ : grpc::InsecureChannelCredentials(),
+                                   arguments);
 }
 
 std::string Client::Explain(const std::string& endpoint) const {

@@ -12,14 +12,12 @@
 #include <cstring>
 #include <memory>
 
-#include "common/text.h"
 #include "common/url.h"
-#include "tls/certificate.h"
+#include "tls/credentials.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
-using ContextPtr = std::unique_ptr<SSL_CTX, tls::Freer<SSL_CTX, SSL_CTX_free>>;
 using ConnectionPtr = std::unique_ptr<SSL, tls::Freer<SSL, SSL_free>>;
 
 class ProbeSocket {
@@ -85,51 +83,16 @@ class NoBrokenPipe {
   sigset_t before_;
 };
 
-ContextPtr NewContext(const tls::CertificateFiles& files) {
-  ContextPtr context(SSL_CTX_new(TLS_client_method()));
-  if (files.ca_path().empty()) {
-    SSL_CTX_set_default_verify_paths(context.get());
-  } else {
-    SSL_CTX_load_verify_locations(context.get(), files.ca_path().c_str(), nullptr);
-  }
-  if (const std::string path = files.identity_path(); !path.empty()) {
-    SSL_CTX_use_certificate_chain_file(context.get(), path.c_str());
-    SSL_CTX_use_PrivateKey_file(context.get(), path.c_str(), SSL_FILETYPE_PEM);
-  }
-  // Offer HTTP/2 as gRPC's clients do, because a server may treat other clients differently.
-  static constexpr unsigned char kHttp2[] = "\x02h2";
-  SSL_CTX_set_alpn_protos(context.get(), kHttp2, sizeof(kHttp2) - 1);
-  ERR_clear_error();
-  return context;
-}
-
 // Returns whether the last error is a TLS alert from the server, which proves that it speaks TLS.
 bool WasAlert() {
   const unsigned long error = ERR_peek_last_error();  // NOLINT: OpenSSL's type
   return ERR_GET_LIB(error) == ERR_LIB_SSL && ERR_GET_REASON(error) > SSL_AD_REASON_OFFSET;
 }
 
-std::string JudgeCertificate(SSL* connection, const Url& url) {
-  const tls::X509Ptr certificate(SSL_get1_peer_certificate(connection));
-  const long verdict = SSL_get_verify_result(connection);  // NOLINT: OpenSSL's type
-  switch (verdict) {
-    case X509_V_OK:
-      break;
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return "no authority that is trusted here has signed its certificate; --cacert names the "
-             "file of the one that did";
-    default:
-      return std::string("its certificate is not valid: ") + X509_verify_cert_error_string(verdict);
-  }
-  if (tls::IsValidFor(certificate.get(), url.host)) return "";
-  const std::string hosts = Join(tls::Hosts(certificate.get()), ", ");
-  return "its certificate is not valid for " + url.host + ", but for " +
-         (hosts.empty() ? "no host" : hosts);
+std::string DescribeRefusal(const Status& refusal) {
+  if (refusal.code() != Code::kNotFound) return refusal.message();
+  return "no authority that is trusted here has signed its certificate; --cacert names the file of "
+         "the one that did";
 }
 
 // Returns why the server closed the connection after the handshake, or "" if it did not. With TLS
@@ -154,12 +117,16 @@ std::string FindConnectionProblem(const std::string& endpoint, const tls::Certif
   const ProbeSocket socket(*url, timeout);
   if (socket.fd() < 0) return socket.error();
   const NoBrokenPipe no_broken_pipe;
-  const ContextPtr context = NewContext(files);
-  const ConnectionPtr connection(SSL_new(context.get()));
+  // Offer HTTP/2 as gRPC's clients do, because a server may treat other clients differently.
+  const StatusOr<tls::SslContextPtr> context = tls::MakeClientContext(&files, {"h2"});
+  if (!context.ok()) return context.status().message();
+  tls::Handshake handshake{url->host};
+  const ConnectionPtr connection(SSL_new(context->get()));
   SSL_set_fd(connection.get(), socket.fd());
-  SSL_set_tlsext_host_name(connection.get(), url->host.c_str());
+  tls::SetHandshake(connection.get(), &handshake);
+  ERR_clear_error();
   const bool connected = SSL_connect(connection.get()) == 1;
-  const bool speaks_tls = connected || WasAlert();
+  const bool speaks_tls = connected || !handshake.refusal.ok() || WasAlert();
   if (!url->is_https) {
     return speaks_tls ? "it speaks TLS: write https://" + endpoint +
                             ", and --cacert with the authority's certificate"
@@ -174,12 +141,8 @@ std::string FindConnectionProblem(const std::string& endpoint, const tls::Certif
     }
     return "it takes the connection, but does not answer; see whether it is overloaded or stopped";
   }
+  if (!connected && !handshake.refusal.ok()) return DescribeRefusal(handshake.refusal);
   if (!connected) return "it ended the TLS handshake (" + tls::LastOpensslError() + ")";
-  if (!files.config().skip_verification) {
-    if (std::string problem = JudgeCertificate(connection.get(), *url); !problem.empty()) {
-      return problem;
-    }
-  }
   ERR_clear_error();
   return WaitForOpinion(connection.get(), files.config().has_certificate());
 }

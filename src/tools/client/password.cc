@@ -10,6 +10,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/saved_text.h"
+
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -68,7 +70,8 @@ StatusOr<std::string> AskPassword(const std::string& prompt) {
     return typed;
   }
   std::string line;
-  if (!std::getline(std::cin, line)) {
+  static LineReader lines(&std::cin);  // a command may read two passwords
+  if (!lines.Next(&line)) {
     return InvalidArgument("a password is needed, but standard input has none");
   }
   return line;

@@ -8,6 +8,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/quantities.h"
 #include "tools/ctl/lease_commands.h"
 #include "tools/ctl/locks/lock_commands.h"
 #include "tools/ctl/subcommands.h"
@@ -99,6 +100,7 @@ void CoordinationCli::AddLease(CLI::App* app) {
       "raftkvctl lease grant 60",
       [this](const Context& c) { return RunLeaseGrant(c.client, c.output, ttl); })
       ->add_option("ttl", ttl, "How many seconds it lasts without being renewed")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->required();
   Add(group, "list", "List the leases", "raftkvctl lease list",
       [](const Context& c) { return RunLeaseList(c.client, c.output); });
@@ -140,6 +142,7 @@ void CoordinationCli::AddLocks(CLI::App* app) {
   lock->add_option("command", locked_command,
                    "What to run under the lock, behind -- if it has options");
   lock->add_option("--ttl", lock_ttl, "Seconds until the lock is free again if this machine fails")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
   CLI::App* elect =
       Add(app, "elect", "Wait to be elected leader, and lead until Ctrl-C; or see who leads",
@@ -156,6 +159,7 @@ void CoordinationCli::AddLocks(CLI::App* app) {
   elect->add_option("proposal", proposal, "What others see as the leader's value");
   elect->add_flag("-l,--listen", listen, "Print who leads, each time it changes");
   elect->add_option("--ttl", elect_ttl, "Seconds until another may lead if this machine fails")
+      ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
 }
 

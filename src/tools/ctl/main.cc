@@ -11,6 +11,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/terminal.h"
 #include "common/standard_streams.h"
 #include "tools/client/client.h"
 #include "tools/client/password.h"
@@ -257,5 +258,6 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
+  raftkv::ProtectTerminal();
   return raftkv::tools::ctl::Main(argc, argv);
 }

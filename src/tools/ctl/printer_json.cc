@@ -1,5 +1,6 @@
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "tools/ctl/printer.h"
 #include "tools/support/text.h"
 
@@ -15,7 +16,7 @@ void Set(Json* json, const char* name, T value) {
 }
 
 void SetBytes(Json* json, const char* name, const std::string& bytes) {
-  if (!bytes.empty()) (*json)[name] = Base64(bytes);
+  if (!bytes.empty()) (*json)[name] = ToBase64(bytes);
 }
 
 Json Header(const etcdserverpb::ResponseHeader& header) {
@@ -267,7 +268,7 @@ class JsonPrinter : public Printer {
     json["ttl"] = response.ttl();
     json["granted-ttl"] = response.grantedttl();
     json["keys"] = nullptr;
-    for (const std::string& key : response.keys()) json["keys"].push_back(Base64(key));
+    for (const std::string& key : response.keys()) json["keys"].push_back(ToBase64(key));
     return Line(json);
   }
   std::string LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveResponse& response) override {

@@ -3,6 +3,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "common/formats/terminal.h"
 #include "common/text.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
@@ -13,7 +14,7 @@ namespace {
 
 template <typename Repeated>
 std::string JoinRepeated(const Repeated& parts) {
-  return Join({parts.begin(), parts.end()}, ",");
+  return EscapeControls(Join({parts.begin(), parts.end()}, ","));
 }
 
 std::vector<std::string> MemberCells(const etcdserverpb::Member& member) {
@@ -22,7 +23,7 @@ std::vector<std::string> MemberCells(const etcdserverpb::Member& member) {
   const bool is_started = !member.name().empty() || !member.clienturls().empty();
   return {IdText(member.id()),
           is_started ? "started" : "unstarted",
-          member.name(),
+          EscapeControls(member.name()),
           JoinRepeated(member.peerurls()),
           JoinRepeated(member.clienturls()),
           member.islearner() ? "true" : "false"};
@@ -32,7 +33,7 @@ std::vector<std::string> StatusCells(const EndpointStatus& status) {
   const auto& r = status.response;
   return {status.endpoint,
           IdText(r.header().member_id()),
-          r.version(),
+          EscapeControls(r.version()),
           HumanBytes(static_cast<uint64_t>(r.dbsize())),
           r.leader() != 0 && r.leader() == r.header().member_id() ? "true" : "false",
           r.islearner() ? "true" : "false",
@@ -364,7 +365,7 @@ class TablePrinter : public SimplePrinter {
     std::vector<Row> rows;
     for (const auto& endpoint : endpoints) {
       rows.push_back({endpoint.endpoint, endpoint.healthy ? "true" : "false",
-                      DurationText(endpoint.took_us), endpoint.error});
+                      DurationText(endpoint.took_us), EscapeControls(endpoint.error)});
     }
     return Table({"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, rows);
   }

@@ -7,6 +7,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/saved_text.h"
+
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -255,7 +257,8 @@ StatusOr<TxnRequest> ParseTxn(std::istream& in, WordEncoding encoding) {
   const auto failed = [&](const Status& status) {
     return InvalidArgument("line " + std::to_string(number) + ": " + status.message());
   };
-  for (std::string line; std::getline(in, line);) {
+  LineReader lines(&in);
+  for (std::string line; lines.Next(&line);) {
     ++number;
     if (std::all_of(line.begin(), line.end(), IsSpace)) {
       ++section;

@@ -1,4 +1,5 @@
 #include "tools/dump/describe.h"
+#include "common/formats/base64.h"
 #include "tools/dump/facts.h"
 
 #include <set>
@@ -17,8 +18,8 @@ namespace raftkv::tools::dump {
 namespace {
 
 Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& options) {
-  Json json{{"op", "put"}, {"key", Base64(put.key())}, {"value_bytes", put.value().size()}};
-  if (options.values) json["value"] = Base64(put.value());
+  Json json{{"op", "put"}, {"key", ToBase64(put.key())}, {"value_bytes", put.value().size()}};
+  if (options.values) json["value"] = ToBase64(put.value());
   if (put.lease() != 0) json["lease"] = put.lease();
   if (put.ignore_value()) json["ignore_value"] = true;
   if (put.ignore_lease()) json["ignore_lease"] = true;
@@ -26,14 +27,14 @@ Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& option
 }
 
 Json Describe(const etcdserverpb::DeleteRangeRequest& del, const DescribeOptions&) {
-  Json json{{"op", "delete"}, {"key", Base64(del.key())}};
-  if (!del.range_end().empty()) json["range_end"] = Base64(del.range_end());
+  Json json{{"op", "delete"}, {"key", ToBase64(del.key())}};
+  if (!del.range_end().empty()) json["range_end"] = ToBase64(del.range_end());
   return json;
 }
 
 Json Describe(const etcdserverpb::RangeRequest& range, const DescribeOptions&) {
-  Json json{{"op", "range"}, {"key", Base64(range.key())}};
-  if (!range.range_end().empty()) json["range_end"] = Base64(range.range_end());
+  Json json{{"op", "range"}, {"key", ToBase64(range.key())}};
+  if (!range.range_end().empty()) json["range_end"] = ToBase64(range.range_end());
   return json;
 }
 
@@ -98,8 +99,8 @@ Json Describe(const rights::Change& change, const DescribeOptions&) {
     return json;
   };
   const auto with_range = [](Json json, const std::string& key, const std::string& range_end) {
-    json["key"] = Base64(key);
-    if (!range_end.empty()) json["range_end"] = Base64(range_end);
+    json["key"] = ToBase64(key);
+    if (!range_end.empty()) json["range_end"] = ToBase64(range_end);
     return json;
   };
   switch (change.change_case()) {

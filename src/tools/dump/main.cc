@@ -6,6 +6,7 @@
 #include <spdlog/spdlog.h>
 #include <CLI/CLI.hpp>
 
+#include "common/formats/terminal.h"
 #include "common/standard_streams.h"
 #include "tools/client/password.h"
 #include "tools/dump/commands/command.h"
@@ -47,5 +48,6 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
+  raftkv::ProtectTerminal();
   return raftkv::tools::dump::Main(argc, argv);
 }

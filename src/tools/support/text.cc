@@ -1,18 +1,16 @@
 #include "tools/support/text.h"
 
-#include <algorithm>
-#include <charconv>
+#include <chrono>
 #include <cmath>
 #include <cstdio>
 #include <iterator>
-#include <utility>
+
+#include "common/formats/quantities.h"
 
 namespace raftkv::tools {
 namespace {
 
 constexpr char kHexDigits[] = "0123456789abcdef";
-constexpr std::string_view kAlphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 int HexValue(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -29,45 +27,6 @@ void AppendHexEscape(std::string* out, char c) {
 }
 
 }  // namespace
-
-std::string Base64(std::string_view bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    const size_t have = std::min<size_t>(3, bytes.size() - i);
-    uint32_t group = 0;
-    for (size_t j = 0; j < 3; ++j) {
-      group = (group << 8) | (j < have ? static_cast<uint8_t>(bytes[i + j]) : 0);
-    }
-    for (size_t j = 0; j < 4; ++j) {
-      out.push_back(j <= have ? kAlphabet[(group >> (18 - 6 * j)) & 63] : '=');
-    }
-  }
-  return out;
-}
-
-std::optional<std::string> FromBase64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  std::string out;
-  for (size_t i = 0; i < text.size(); i += 4) {
-    const std::string_view group = text.substr(i, 4);
-    const bool last = i + 4 == text.size();
-    const size_t have = last ? std::min(group.find('='), size_t{4}) : 4;
-    if (have < 2 || group.substr(have) != std::string_view("==").substr(0, 4 - have)) {
-      return std::nullopt;
-    }
-    uint32_t bits = 0;
-    for (size_t j = 0; j < 4; ++j) {
-      const size_t value = j < have ? kAlphabet.find(group[j]) : 0;
-      if (value == std::string_view::npos) return std::nullopt;
-      bits = (bits << 6) | static_cast<uint32_t>(value);
-    }
-    for (size_t j = 0; j + 1 < have; ++j) out.push_back(static_cast<char>(bits >> (16 - 8 * j)));
-  }
-  // Bits that no encoder sets would make two texts mean the same bytes.
-  if (Base64(out) != text) return std::nullopt;
-  return out;
-}
 
 std::string Hex(std::string_view bytes) {
   std::string out;
@@ -138,19 +97,14 @@ std::string HumanBytes(uint64_t bytes) {
 }
 
 std::optional<uint64_t> ParseDurationMs(const std::string& text) {
-  static constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}};
-  double number = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number);
-  if (error != std::errc()) return std::nullopt;
-  for (const auto& [unit, scale] : kUnits) {
-    const double ms = number * scale;
-    if (std::string_view(end, last) == unit && ms >= 1 && ms <= 1e12) {
-      return static_cast<uint64_t>(ms);
-    }
+  std::optional<std::chrono::nanoseconds> duration = ParseDuration(text);
+  if (!duration && text.find_first_of("smh") == std::string::npos) {
+    duration = ParseDuration(text + "s");
   }
-  return std::nullopt;
+  constexpr std::chrono::milliseconds kMin{1};
+  constexpr std::chrono::milliseconds kMax{1'000'000'000'000};  // so that no deadline overflows
+  if (!duration || *duration < kMin || *duration > kMax) return std::nullopt;
+  return std::chrono::floor<std::chrono::milliseconds>(*duration).count();
 }
 
 }  // namespace raftkv::tools

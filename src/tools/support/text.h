@@ -8,12 +8,6 @@
 
 namespace raftkv::tools {
 
-// Encodes bytes as standard base64 with padding (RFC 4648, section 4), as Go's JSON encoder writes
-// byte slices.
-std::string Base64(std::string_view bytes);
-// Decodes base64. Returns nothing for text that Base64 would not produce.
-std::optional<std::string> FromBase64(std::string_view text);
-
 // Encodes each byte as two lower-case hex digits.
 std::string Hex(std::string_view bytes);
 // Decodes hex digits of either case. Returns nothing for an odd number of digits or for any other
@@ -36,7 +30,7 @@ std::string IdText(uint64_t id);
 // Formats a size as etcdctl does, such as "20 kB": in powers of 1000, with one decimal below 10.
 std::string HumanBytes(uint64_t bytes);
 
-// Parses a duration such as "500ms", "5s", "1.5m" or "1h" into milliseconds. A bare number means
+// Parses a duration such as "500ms", "5s", "1.5m" or "1m30s" into milliseconds. A bare number means
 // seconds. Returns nothing for any other text, or if the duration is not positive.
 std::optional<uint64_t> ParseDurationMs(const std::string& text);
 

@@ -145,7 +145,8 @@ def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_
             stream.close()
 
 
-def test_watches_leave_room_for_others(node, prefix):
+def test_watches_leave_room_for_others(make_cluster, prefix):
+    (node,) = make_cluster(1, max_http_watches=WATCHES_MAX).start().nodes
     connections = []
 
     def watch_is_taken():

@@ -304,7 +304,7 @@ def test_bad_flags(single):
     refuses(single, "listen-peer-urls", listen_peer_urls="http://127.0.0.1")
     refuses(single, "--cert-file", listen_client_urls="https://127.0.0.1:2379")
     refuses(single, "initial-cluster", "n9", name="n9")
-    refuses(single, "twice", initial_cluster="n1=http://127.0.0.1:1,n1=http://127.0.0.1:2")
+    refuses(single, "same URL", initial_cluster="n1=http://127.0.0.1:1,n2=http://127.0.0.1:1")
     refuses(single, "initial-cluster", initial_cluster="nonsense")
     starts_with_its_data(single)
 

@@ -212,10 +212,18 @@ def test_cipher_suites(start, ca):
         with pytest.raises(ssl.SSLError):
             connect(node, context)
     node.stop()
-    for wrong in ("TLS_NONSENSE", "TLS_AES_128_GCM_SHA256"):
-        node.start(cipher_suites=wrong)
-        assert node.process.wait(10) != 0
-        assert "--cipher-suites: " in node.log_tail(500) and wrong in node.log_tail(500)
+    node.start(cipher_suites="TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305, TLS_RSA_WITH_3DES_EDE_CBC_SHA",
+               tls_max_version="TLS1.2").wait_ready()
+    with connect(node, client_context(ca, None, GRPC)) as connection:
+        assert connection.cipher()[:2] == ("ECDHE-ECDSA-CHACHA20-POLY1305", "TLSv1.2")
+    node.stop()
+    node.start(cipher_suites="TLS_AES_128_GCM_SHA256").wait_ready()
+    greet(node, ca, None, GRPC)
+    assert is_refused(node, ca, None, GRPC, maximum_version=ssl.TLSVersion.TLSv1_2)
+    node.stop()
+    node.start(cipher_suites="TLS_NONSENSE")
+    assert node.process.wait(10) != 0
+    assert "--cipher-suites: 'TLS_NONSENSE'" in node.log_tail(500)
 
 
 def test_metadata_without_end(start, ca):

@@ -52,9 +52,8 @@ TEST(AuthFlags, BadInputSaysWhatToDo) {
   ExpectBadFlags({"--auth-token=jwt,sign-method=RS256,ttl=0s"}, "ttl: ");
   ExpectBadFlags({"--auth-token=jwt,sign-method"}, "sign-method=");
   ExpectBadFlags({"--auth-token=simply"}, "'simple', or begin with 'jwt,'");
-  ExpectBadFlags({"--auth-token-ttl=0"}, "auth-token-ttl");
-  ExpectBadFlags({"--bcrypt-cost=3"}, "bcrypt-cost");
-  ExpectBadFlags({"--bcrypt-cost=32"}, "bcrypt-cost");
+  ExpectBadFlags({"--auth-token-ttl=-1"}, "auth-token-ttl");
+  ExpectBadFlags({"--bcrypt-cost=high"}, "bcrypt-cost");
   ExpectBadFlags({"--audit-level=some"}, "audit-level");
 }
 

@@ -14,7 +14,7 @@
 #include <string>
 
 #include "common/etcd_errors.h"
-#include "server/auth/base64url.h"
+#include "common/formats/base64.h"
 #include "server/directory_fixture.h"
 #include "tls/pem.h"
 

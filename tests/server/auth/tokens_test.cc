@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "common/formats/base64.h"
 #include "common/rng.h"
-#include "server/auth/base64url.h"
 #include "store/rights_changes.h"
 
 namespace raftkv::server {

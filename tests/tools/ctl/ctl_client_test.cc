@@ -344,12 +344,12 @@ TEST(RetryPolicy, WaitsOnlyAfterARoundOverAllEndpoints) {
 TEST(ParseEndpoints, TakesListsAndUrls) {
   EXPECT_EQ(ParseEndpoints("127.0.0.1:1,http://b:22/,[::1]:3").value(),
             (std::vector<std::string>{"127.0.0.1:1", "b:22", "[::1]:3"}));
-  EXPECT_EQ(ParseEndpoints("a:1,http://b:2,https://c:3/").value(),
+  EXPECT_EQ(ParseEndpoints("a:1, http://b:2,https://c:3/,").value(),
             (std::vector<std::string>{"a:1", "b:2", "https://c:3"}));
   EXPECT_EQ(ParseEndpoints("a:1,http://b:2,https://c:3", /*tls_by_default=*/true).value(),
             (std::vector<std::string>{"https://a:1", "b:2", "https://c:3"}));
   for (const char* bad :
-       {"", "a", "a:", ":1", "a:0", "a:70000", "a:1,", "https://a", "ftp://a:1", "a:1x", "a/b:1"}) {
+       {"", "a", "a:", ":1", "a:0", "a:70000", ",", "https://a", "ftp://a:1", "a:1x", "a/b:1"}) {
     EXPECT_FALSE(ParseEndpoints(bad).ok()) << bad;
   }
 }

@@ -1,5 +1,6 @@
 // The expected texts are what etcdctl 3.4.23 prints for the same answers, except for the names
 // response_put and so on, which are those of etcd 3.5 and later.
+#include "common/formats/base64.h"
 #include "tools/ctl/printer.h"
 
 #include <google/protobuf/text_format.h>
@@ -307,11 +308,11 @@ TEST_F(PrinterTest, UnknownFormat) { EXPECT_FALSE(NewPrinter("yaml", {}).ok()); 
 
 TEST(Text, Base64) {
   // RFC 4648, section 10.
-  EXPECT_EQ(Base64(""), "");
-  EXPECT_EQ(Base64("f"), "Zg==");
-  EXPECT_EQ(Base64("fo"), "Zm8=");
-  EXPECT_EQ(Base64("foobar"), "Zm9vYmFy");
-  EXPECT_EQ(Base64(std::string("\xff\x00\xfe", 3)), "/wD+");
+  EXPECT_EQ(ToBase64(""), "");
+  EXPECT_EQ(ToBase64("f"), "Zg==");
+  EXPECT_EQ(ToBase64("fo"), "Zm8=");
+  EXPECT_EQ(ToBase64("foobar"), "Zm9vYmFy");
+  EXPECT_EQ(ToBase64(std::string("\xff\x00\xfe", 3)), "/wD+");
 }
 
 TEST(Text, EscapeKeepsByteStringsApart) {

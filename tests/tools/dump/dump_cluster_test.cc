@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
 #include "tools/dump/dump_fixture.h"
@@ -86,7 +87,7 @@ TEST_F(DumpTest, Sessions) {
   EXPECT_THAT(text.out, HasSubstr("\n1 sessions\n"));
   const std::vector<json> lines = Lines(Dump({"sessions", "-o", "jsonl"}).out);
   ASSERT_EQ(lines.size(), 2u);
-  EXPECT_EQ(lines[0]["client"], Base64("0123456789abcdef"));
+  EXPECT_EQ(lines[0]["client"], ToBase64("0123456789abcdef"));
   EXPECT_EQ(lines[0]["sequence"], 1);
   EXPECT_EQ(lines[0]["status"], "ok");
   EXPECT_EQ(Lines(Dump({"sessions", "-o", "jsonl", "--limit", "0"}).out)[0]["sessions"], 0);

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "store/records/mvcc.h"
 #include "tools/dump/commands/export_format.h"
 #include "tools/dump/dump_fixture.h"
@@ -86,7 +87,7 @@ TEST_F(DumpExportTest, AsEtcdctlPrintsIt) {
   const json all = json::parse(ReadFile(file_));
   EXPECT_EQ(all["count"], 3);
   EXPECT_EQ(all["header"]["revision"], 7);
-  EXPECT_EQ(all["kvs"][1]["key"], Base64(std::string("b\0\xff", 3)));
+  EXPECT_EQ(all["kvs"][1]["key"], ToBase64(std::string("b\0\xff", 3)));
   EXPECT_EQ(all["kvs"][0]["mod_revision"], 5);
 }
 

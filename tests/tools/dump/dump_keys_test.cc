@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "store/records/mvcc.h"
 #include "tools/dump/dump_fixture.h"
 #include "tools/support/text.h"

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "tools/dump/dump_fixture.h"
 #include "tools/support/text.h"
 #include "wal/entry_codec.h"
@@ -75,7 +76,7 @@ TEST_F(DumpTest, TheBytesOfAnEntry) {
   EXPECT_THAT(Dump({"log", "--from", "3", "--to", "3", "--raw"}).out,
               HasSubstr("\n  " + Hex(record) + "\n"));
   const json line = Lines(Dump({"log", "--from", "3", "--raw", "-o", "jsonl"}).out)[0];
-  EXPECT_EQ(line["raw"], Base64(record));
+  EXPECT_EQ(line["raw"], ToBase64(record));
 }
 
 TEST_F(DumpTest, LogShowsConfigurationsAndAlarms) {

@@ -1,6 +1,7 @@
 // raftkv-dump on a directory whose large values are kept apart from their keys.
 #include <string>
 
+#include "common/formats/base64.h"
 #include "store/records/value_record.h"
 #include "tools/dump/dump_verify_fixture.h"
 #include "tools/support/text.h"
@@ -25,8 +26,8 @@ TEST_F(DumpValuesTest, CommandsShowWholeValues) {
   node_->Close();
   ExpectWhole({"verify", "--deep"});
   const std::string versions = Dump({"keys", "--history", "--values", "-o", "jsonl"}).out;
-  EXPECT_THAT(versions, testing::HasSubstr(Base64(value_)));
-  EXPECT_THAT(versions, testing::HasSubstr(Base64(old_value_)));
+  EXPECT_THAT(versions, testing::HasSubstr(ToBase64(value_)));
+  EXPECT_THAT(versions, testing::HasSubstr(ToBase64(old_value_)));
   EXPECT_EQ(Lines(Dump({"meta", "-o", "jsonl"}).out).at(0)["format_version"], 2);
 }
 
@@ -35,8 +36,8 @@ TEST_F(DumpValuesTest, AMissingValueIsFoundAndHidesOnlyItsKey) {
   ExpectProblem("versions", "its value is missing");
   const ProgramResult keys = Dump({"keys", "--values", "-o", "jsonl"});
   EXPECT_EQ(keys.exit_code, kExitProblems);
-  EXPECT_THAT(keys.out, testing::HasSubstr(Base64("z")));
-  EXPECT_THAT(keys.out, testing::Not(testing::HasSubstr(Base64(old_value_))));
+  EXPECT_THAT(keys.out, testing::HasSubstr(ToBase64("z")));
+  EXPECT_THAT(keys.out, testing::Not(testing::HasSubstr(ToBase64(old_value_))));
 }
 
 TEST_F(DumpValuesTest, AValueWithoutAVersionIsFound) {

@@ -2,6 +2,7 @@
 
 #include <fstream>
 
+#include "common/formats/saved_text.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -70,10 +71,8 @@ StatusOr<Passwords> ReadPasswords(const std::string& path) {
   std::ifstream file(path);
   Passwords passwords;
   std::string line;
-  for (int number = 1; std::getline(file, line); ++number) {
-    // Editors on Windows add a byte order mark and carriage returns.
-    if (number == 1 && line.starts_with("\xEF\xBB\xBF")) line.erase(0, 3);
-    if (line.ends_with('\r')) line.pop_back();
+  LineReader lines(&file);
+  for (int number = 1; lines.Next(&line); ++number) {
     if (line.empty()) continue;
     const size_t colon = line.find(':');
     if (colon == 0 || colon >= line.size() - 1) {

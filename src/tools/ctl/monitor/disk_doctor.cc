@@ -7,6 +7,7 @@
 
 #include <ostream>
 
+#include "common/formats/terminal.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/disk_trial.h"
 #include "tools/ctl/monitor/doctor.h"
@@ -23,7 +24,7 @@ constexpr size_t kLogBytesOfAPut = 320;
 constexpr double kDiskBytesOfAPut = 3600;
 
 Finding Durability(const std::string& directory) {
-  struct statfs info {};
+  struct statfs info{};
   statfs(directory.c_str(), &info);
   if (info.f_type == TMPFS_MAGIC || info.f_type == RAMFS_MAGIC) {
     return {Level::kProblem, "durability", directory + " is in memory",
@@ -68,7 +69,7 @@ int RunDiskDoctor(const std::string& directory, const Output& output, bool as_js
 }
 
 int RunPullThePlug(const std::string& directory, const Output& output) {
-  const char line_end = isatty(STDOUT_FILENO) != 0 ? '\r' : '\n';
+  const bool is_terminal = isatty(STDOUT_FILENO) != 0;
   const Status ended = WriteBlocks(directory, [&](uint64_t number) {
     if (number == 1) {
       *output.err
@@ -78,7 +79,9 @@ int RunPullThePlug(const std::string& directory, const Output& output) {
              "  raftkvctl doctor --disk "
           << directory << " --confirmed NUMBER\n";
     }
-    return static_cast<bool>(*output.out << "confirmed " << number << line_end << std::flush);
+    *output.out << "confirmed " << number << (is_terminal ? "" : "\n") << std::flush;
+    if (is_terminal) WriteTerminalControls("\r");
+    return static_cast<bool>(*output.out);
   });
   return ended.ok() ? kExitFailed : Fail(output, "doctor", ended.message());
 }

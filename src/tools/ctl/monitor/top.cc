@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "common/formats/terminal.h"
 #include "common/stop.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/overview.h"
@@ -86,7 +87,7 @@ int RunTop(Client* client, const Output& output, std::chrono::milliseconds inter
     if (WaitForStop(stop.token(), interval)) return kExitOk;
     raftkvpb::OverviewResponse now;
     const CallResult result = FetchOverview(client, &now);
-    if (is_live) *output.out << kClearScreen << std::flush;
+    if (is_live) WriteTerminalControls(kClearScreen);
     code = Report(result, "top", output);
     if (code == kExitOk) *output.out << TopScreen(now, before);
     *output.out << (is_live ? "\nCtrl-C ends this. 'raftkvctl doctor' explains problems." : "")

@@ -8,6 +8,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include "common/formats/base64.h"
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/record_kinds.h"
@@ -335,7 +336,7 @@ class Differ {
         [&] {
           Json json{{"type", "end"}, {"differences", findings_.problems()}};
           if (first_index_) json["first_index"] = first_index_->value();
-          if (first_key_) json["first_key"] = Base64(*first_key_);
+          if (first_key_) json["first_key"] = ToBase64(*first_key_);
           if (first_revision_) json["first_revision"] = RevisionText(*first_revision_);
           return json;
         });

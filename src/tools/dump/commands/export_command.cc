@@ -7,6 +7,7 @@
 #include <cstring>
 #include <vector>
 
+#include "common/formats/base64.h"
 #include "store/files/engine_files.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
@@ -57,11 +58,11 @@ std::string EtcdctlHeader(const ExportHeader& header) {
 }
 
 std::string EtcdctlKey(const ExportedKey& key) {
-  std::string out = "{\"key\":\"" + Base64(key.key) +
+  std::string out = "{\"key\":\"" + ToBase64(key.key) +
                     "\",\"create_revision\":" + std::to_string(key.create_revision) +
                     ",\"mod_revision\":" + std::to_string(key.mod_revision) +
                     ",\"version\":" + std::to_string(key.version) + ",\"value\":\"" +
-                    Base64(key.value) + "\"";
+                    ToBase64(key.value) + "\"";
   if (key.lease != 0) out += ",\"lease\":" + std::to_string(key.lease);
   return out + "}";
 }

@@ -7,6 +7,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/formats/base64.h"
 #include "common/utf8.h"
 #include "tools/support/text.h"
 
@@ -19,7 +20,7 @@ void SetBytes(Json* json, const std::string& name, const std::string& bytes) {
   if (IsUtf8(bytes)) {
     (*json)[name] = bytes;
   } else {
-    (*json)[name + "_b64"] = Base64(bytes);
+    (*json)[name + "_b64"] = ToBase64(bytes);
   }
 }
 
@@ -82,7 +83,7 @@ StatusOr<std::unique_ptr<ExportReader>> ExportReader::Open(const std::string& pa
 Status ExportReader::ReadHeader() {
   std::string line;
   ++line_;
-  const Json json = std::getline(in_, line) ? Json::parse(line, nullptr, false) : Json();
+  const Json json = lines_.Next(&line) ? Json::parse(line, nullptr, false) : Json();
   int version = 0;
   if (!json.is_object() || !GetNumber(json, "raftkv_export", &version)) {
     return Status(Code::kInvalidArgument,
@@ -103,7 +104,7 @@ Status ExportReader::ReadHeader() {
 StatusOr<bool> ExportReader::Next(ExportedKey* key) {
   std::string line;
   ++line_;
-  if (!std::getline(in_, line)) return Bad("the file ends before its last line: it was cut off");
+  if (!lines_.Next(&line)) return Bad("the file ends before its last line: it was cut off");
   const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return Bad("not a JSON object");
   if (json.contains("end")) {
@@ -115,7 +116,9 @@ StatusOr<bool> ExportReader::Next(ExportedKey* key) {
     }
     if (!json.contains("sha256") || json["sha256"] != Json(Hex(digest_.Digest())))
       return Bad("the SHA-256 of what came before is not this");
-    if (in_.peek() != std::ifstream::traits_type::eof()) return Bad("something follows the end");
+    while (lines_.Next(&line)) {
+      if (line.find_first_not_of(" \t") != line.npos) return Bad("something follows the end");
+    }
     return false;
   }
   std::optional<std::string> bytes = GetBytes(json, "key");

@@ -8,7 +8,7 @@
 // The keys are sorted by their bytes. Bytes that are not UTF-8 are written as base64, in a field
 // whose name ends in _b64. The last line shows that the file is complete. It holds the number of
 // keys, whether all keys could be read from the source, and the SHA-256 of every byte before that
-// line.
+// line. Readers undo what saving the file on another system does, such as a change of line ends.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/formats/saved_text.h"
 #include "common/status.h"
 #include "store/snapshot/sha256.h"
 
@@ -72,6 +73,7 @@ class ExportReader {
 
   const std::string path_;
   std::ifstream in_;
+  LineReader lines_{&in_};
   uint64_t line_ = 0;
   ExportHeader header_;
   ExportEnd end_;

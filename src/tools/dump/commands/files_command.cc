@@ -1,6 +1,7 @@
 // raftkv-dump files: the tables of the database.
 #include <cstdio>
 
+#include "common/formats/base64.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/progress.h"
 #include "tools/dump/read/directory.h"
@@ -36,8 +37,8 @@ Json FileJson(const SstFile& file, const std::string& state) {
           {"entries", file.entries},
           {"deletions", file.deletions},
           {"range_deletions", file.range_deletions},
-          {"smallest", Base64(file.smallest)},
-          {"largest", Base64(file.largest)},
+          {"smallest", ToBase64(file.smallest)},
+          {"largest", ToBase64(file.largest)},
           {"indexes", RangeJson(file.indexes)},
           {"revisions", RangeJson(file.revisions)},
           {"state", state}};

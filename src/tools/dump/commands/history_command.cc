@@ -8,6 +8,7 @@
 #include <rocksdb/iterator.h>
 
 #include "common/crc32c.h"
+#include "common/formats/base64.h"
 #include "store/engine/iterator.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/command.h"
@@ -307,7 +308,7 @@ void HistoryCommand::ReportLog(Report* report) const {
         return text;
       },
       [&] {
-        Json json{{"type", "history"}, {"key", Base64(key_)}};
+        Json json{{"type", "history"}, {"key", ToBase64(key_)}};
         json["log_first"] = bounds_.first.value();
         json["log_last"] = bounds_.last.value();
         json["index"] = state_.position.index.value();
@@ -379,7 +380,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
           json["create_revision"] = version.create_revision;
           json["version"] = version.version;
           json["value_bytes"] = version.value_bytes;
-          if (values_) json["value"] = Base64(version.value);
+          if (values_) json["value"] = ToBase64(version.value);
         }
         json["by"] = version.by != nullptr ? CandidateJson(*version.by) : Json(nullptr);
         if (version.by != nullptr) json["certain"] = version.certain;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "common/formats/base64.h"
 #include "tools/ctl/printer.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
@@ -68,13 +69,13 @@ void PrintVersion(const KeyState& state, const char* type, bool values, Report* 
         return line;
       },
       [&] {
-        Json json{{"type", type}, {"key", Base64(state.key)}};
+        Json json{{"type", type}, {"key", ToBase64(state.key)}};
         if (record.tombstone) {
           json["deleted"] = true;
           json["mod_revision"] = state.mod.main;
           return json;
         }
-        if (values) json["value"] = Base64(record.value);
+        if (values) json["value"] = ToBase64(record.value);
         json["value_bytes"] = record.value.size();
         json["create_revision"] = record.create_revision;
         json["mod_revision"] = state.mod.main;

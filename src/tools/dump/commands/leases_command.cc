@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "common/formats/base64.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/lease.h"
 #include "store/tables/lease_reader.h"
@@ -99,7 +100,7 @@ Status LeasesCommand::Show(store::Engine* engine, const store::Lease& lease, Rep
                   {"ending", lease.ending},
                   {"key_count", attached}};
         if (keys_) json["keys"] = Json::array();
-        for (const std::string& key : keys) json["keys"].push_back(Base64(key));
+        for (const std::string& key : keys) json["keys"].push_back(ToBase64(key));
         return json;
       });
   return Status::Ok();

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "common/formats/base64.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
@@ -110,7 +111,7 @@ class LogDumper {
           if (!command.is_null()) {
             json[entry.kind == EntryKind::kConfig ? "config" : "command"] = command;
           }
-          if (shows_bytes) json["raw"] = Base64(record.raw);
+          if (shows_bytes) json["raw"] = ToBase64(record.raw);
           return json;
         });
   }

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "common/formats/base64.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
@@ -55,7 +56,7 @@ void Show(std::string_view client, const store::SessionRecord& session, Report* 
       },
       [&] {
         Json json{{"type", "session"},
-                  {"client", Base64(client)},
+                  {"client", ToBase64(client)},
                   {"sequence", session.sequence},
                   {"last_used_ms", session.last_used_ms},
                   {"answer", AnswerName(session.kind)},

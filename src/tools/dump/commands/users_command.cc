@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/formats/base64.h"
 #include "rights.pb.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/applied_record.h"
@@ -71,8 +72,8 @@ void ShowRole(std::string_view name, const rights::Role& role, Report* report) {
       [&] {
         Json json{{"type", "role"}, {"name", name}, {"permissions", Json::array()}};
         for (const authpb::Permission& permission : role.permissions()) {
-          Json one{{"permission", PermissionType(permission)}, {"key", Base64(permission.key())}};
-          if (!permission.range_end().empty()) one["range_end"] = Base64(permission.range_end());
+          Json one{{"permission", PermissionType(permission)}, {"key", ToBase64(permission.key())}};
+          if (!permission.range_end().empty()) one["range_end"] = ToBase64(permission.range_end());
           json["permissions"].push_back(std::move(one));
         }
         return json;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <vector>
 
+#include "common/formats/base64.h"
 #include "store/engine/engine_options.h"
 #include "store/files/engine_files.h"
 #include "store/files/wal_scanner.h"
@@ -31,7 +32,7 @@ void DescribeEntry(Index index, const WalUpdate& update, Json* json) {
   (*json)["index"] = index.value();
   if (update.kind == WalUpdateKind::kDeleteRange) {
     const std::optional<Index> end = wal::ParseLogKey(update.value);
-    (*json)["end"] = end ? Json(end->value()) : Json(Base64(update.value));
+    (*json)["end"] = end ? Json(end->value()) : Json(ToBase64(update.value));
   }
   if (update.kind != WalUpdateKind::kPut) return;
   const StatusOr<wal::EntryView> entry = wal::DecodeEntryView(index, update.value);
@@ -48,8 +49,8 @@ Json UpdateJson(const Families& families, const WalUpdate& update) {
   if (family == store::kRaftLogFamily && index) {
     DescribeEntry(*index, update, &json);
   } else {
-    json["key"] = Base64(update.key);
-    if (update.kind == WalUpdateKind::kDeleteRange) json["end"] = Base64(update.value);
+    json["key"] = ToBase64(update.key);
+    if (update.kind == WalUpdateKind::kDeleteRange) json["end"] = ToBase64(update.value);
   }
   if (update.kind == WalUpdateKind::kPut) json["bytes"] = update.value.size();
   if (family == store::kRaftMetaFamily && update.key == wal::kHardStateKey) {

@@ -7,6 +7,7 @@
 
 #include <rocksdb/write_batch.h>
 
+#include "common/formats/base64.h"
 #include "common/random_id.h"
 #include "raft/acknowledged.h"
 #include "store/engine/engine_options.h"
@@ -95,8 +96,8 @@ Loss LostKeys(SstFile table, bool has_values_apart) {
   loss.what += ": keys from \"" + EscapeText(from) + "\" to " +
                (to ? "\"" + EscapeText(*to) + "\"" : "the last") +
                " may be missing, or show an older version, or be there though deleted";
-  loss.fields["keys_from"] = Base64(from);
-  if (to) loss.fields["keys_to"] = Base64(*to);
+  loss.fields["keys_from"] = ToBase64(from);
+  if (to) loss.fields["keys_to"] = ToBase64(*to);
   return loss;
 }
 

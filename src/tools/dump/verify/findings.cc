@@ -2,6 +2,7 @@
 
 #include <initializer_list>
 
+#include "common/formats/base64.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -18,7 +19,7 @@ Json ToJson(const std::string& type, const Finding& finding) {
   if (place.offset) json["offset"] = *place.offset;
   if (!place.family.empty()) json["family"] = place.family;
   if (place.index) json["index"] = place.index->value();
-  if (!place.key.empty()) json["key"] = Base64(place.key);
+  if (!place.key.empty()) json["key"] = ToBase64(place.key);
   if (place.revision) json["revision"] = RevisionText(*place.revision);
   if (!finding.means.empty()) json["means"] = finding.means;
   if (!finding.advice.empty()) json["do"] = finding.advice;

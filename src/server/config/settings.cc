@@ -1,0 +1,96 @@
+#include "server/config/settings.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+namespace raftkv::server {
+namespace {
+
+// Returns how many letters have to be added, removed or replaced to turn `from` into `to`.
+size_t EditDistance(std::string_view from, std::string_view to) {
+  std::vector<size_t> row(to.size() + 1);
+  std::iota(row.begin(), row.end(), 0);
+  for (const char letter : from) {
+    size_t diagonal = row[0]++;
+    for (size_t i = 1; i < row.size(); ++i) {
+      const size_t replaced = diagonal + (letter == to[i - 1] ? 0 : 1);
+      diagonal = std::exchange(row[i], std::min({replaced, row[i] + 1, row[i - 1] + 1}));
+    }
+  }
+  return row.back();
+}
+
+}  // namespace
+
+const Setting* Settings::Find(std::string_view name) const {
+  const auto last = std::ranges::find(all.rbegin(), all.rend(), name, &Setting::name);
+  return last == all.rend() ? nullptr : &*last;
+}
+
+StatusOr<Settings> ReadCommandLine(const std::vector<std::string>& arguments,
+                                   const KnownFlags& flags) {
+  Settings settings;
+  for (auto next = arguments.begin(); next != arguments.end();) {
+    const std::string& argument = *next++;
+    // A script with Windows' line ends leaves a CR behind its last argument.
+    const auto without_cr = [&](std::string text) {
+      if (next == arguments.end() && text.ends_with('\r')) text.pop_back();
+      return text;
+    };
+    // An installer's template leaves an empty argument where it has no more flags to add.
+    if (without_cr(argument).empty() || argument == "--") continue;
+    if (!argument.starts_with('-')) {
+      return InvalidArgument("'" + argument +
+                             "' is not a flag; write flags like --name=n1, and a switch's value "
+                             "like --client-cert-auth=true");
+    }
+    const std::string text = without_cr(argument.substr(argument.starts_with("--") ? 2 : 1));
+    const size_t equals = text.find('=');
+    const std::string name = text == "h" ? "help" : text.substr(0, equals);
+    const auto flag = flags.find(name);
+    if (flag == flags.end()) {
+      std::vector<std::string> names;
+      for (const auto& [each, known] : flags) names.push_back(each);
+      return InvalidArgument("--" + name + " is not a flag; the nearest is --" +
+                             FindNearest(name, names).name + ", and raftkvd --help lists more");
+    }
+    std::string value = equals == std::string::npos ? "true" : text.substr(equals + 1);
+    if (equals == std::string::npos && flag->second.kind != KnownFlag::Kind::kSwitch) {
+      if (next == arguments.end()) return InvalidArgument("--" + name + " needs a value");
+      value = *next++;
+      value = without_cr(value);
+    }
+    const Setting* const earlier = settings.Find(flag->second.name);
+    if (earlier != nullptr && earlier->value != value) {
+      settings.warnings.push_back("--" + name + " is given twice; the last one counts");
+    }
+    settings.all.push_back({flag->second.name, std::move(value)});
+  }
+  return settings;
+}
+
+NearestName FindNearest(std::string_view name, const std::vector<std::string>& names) {
+  constexpr size_t kComparedMax = 100;
+  std::string folded = absl::AsciiStrToLower(std::string(name.substr(0, kComparedMax)));
+  std::ranges::replace(folded, '_', '-');
+  // Somebody who writes only a part of a name means that name, and not a short one.
+  const auto distance = [&folded](const std::string& other) {
+    const size_t edits = EditDistance(folded, other);
+    return other.find(folded) != std::string::npos && edits > 2 ? 3 + edits / 8 : edits;
+  };
+  const std::string nearest = std::ranges::min(names, {}, distance);
+  return {nearest, distance(nearest) <= 2};
+}
+
+std::vector<std::string> KeyNames(const KnownFlags& flags) {
+  std::vector<std::string> names;
+  for (const auto& [name, flag] : flags) {
+    if (!flag.is_command_line_only) names.push_back(name);
+  }
+  return names;
+}
+
+}  // namespace raftkv::server

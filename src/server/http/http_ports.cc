@@ -1,0 +1,40 @@
+#include "server/http/http_ports.h"
+
+#include <functional>
+#include <utility>
+
+namespace raftkv::server {
+
+HttpPorts::HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int descriptors_end,
+                     const tls::CertificateFiles* certificates)
+    : certificates_(certificates),
+      http2_connections_max_(limits.connections / 2),
+      connections_("HTTP", descriptors_end),
+      server_(limits, handler) {}
+
+HttpPorts::~HttpPorts() { Stop(std::chrono::system_clock::now()); }
+
+StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls, bool are_client_ports) {
+  if (urls.empty()) return std::vector<int>();
+  Port port;
+  RAFTKV_ASSIGN_OR_RETURN(port.acceptor,
+                          ConnectionAcceptor::Listen(urls, &connections_, {certificates_}));
+  port.http2 = std::make_unique<MethodServer>(no_methods_, server_.loop(), /*message_bytes_max=*/0,
+                                              server_.TakeHttp2(are_client_ports),
+                                              MethodServer::kStallMax, http2_connections_max_);
+  port.acceptor->ExpectNoGrpc();
+  port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_, are_client_ports));
+  port.acceptor->SetHttp2(std::bind_front(&MethodServer::Take, port.http2.get()));
+  port.acceptor->Start();
+  ports_.push_back(std::move(port));
+  return ports_.back().acceptor->ports();
+}
+
+void HttpPorts::Stop(std::chrono::system_clock::time_point deadline) {
+  for (const Port& port : ports_) port.acceptor->Stop();
+  server_.Drain(deadline);
+  for (const Port& port : ports_) port.http2->Shutdown(deadline);
+  server_.Stop();
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,52 @@
+// Keeps the list of what an HTTP server serves: connections of HTTP/1, and requests of HTTP/2.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <unordered_map>
+
+#include "server/http/wire/exchange.h"
+
+namespace raftkv::server {
+
+// Only the loop's thread may use it, except for WaitUntilEmpty.
+class HttpClients {
+ public:
+  // Keeps a client alive until Remove.
+  void Add(std::shared_ptr<AnswerSink> client, bool is_connection);
+  void Remove(AnswerSink* client);
+
+  // Says whether the server waits for a client's request. If so, it is the last one to give way.
+  void SetIdle(AnswerSink* client, bool is_idle);
+  // Aborts the client that has been idle longest. Returns false if none is idle.
+  bool AbortLongestIdle();
+  // Aborts those that are idle, now and from now on.
+  void BeginStop();
+  void AbortAll();
+
+  size_t connections() const { return connections_; }
+  size_t idle() const { return idle_.size(); }
+  bool is_stopping() const { return is_stopping_; }
+  // Returns false if there are still clients at `deadline`.
+  bool WaitUntilEmpty(std::chrono::system_clock::time_point deadline);
+
+ private:
+  struct Entry {
+    std::shared_ptr<AnswerSink> client;
+    bool is_connection;
+    std::list<AnswerSink*>::iterator idle_place;
+  };
+
+  std::mutex mutex_;  // for changes of entries_
+  std::condition_variable emptied_;
+  std::unordered_map<AnswerSink*, Entry> entries_;
+  std::list<AnswerSink*> idle_;
+  size_t connections_ = 0;
+  bool is_stopping_ = false;
+};
+
+}  // namespace raftkv::server

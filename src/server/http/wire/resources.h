@@ -1,0 +1,53 @@
+// Holds what all requests of an HTTP server share: its threads, and the turns that limit their use.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <deque>
+
+#include "common/worker_pool.h"
+#include "rpc/event_loop.h"
+#include "server/http/http_handler.h"
+#include "server/http/wire/limits.h"
+#include "server/http/wire/turns.h"
+
+namespace raftkv::server {
+
+// Apart from the threads and the constants, only the loop's thread may use it.
+class HttpResources {
+ public:
+  // `own_handler` must outlive this object.
+  HttpResources(const HttpLimits& own_limits, const HttpHandler* own_handler);
+
+  // Counts a request. Returns false if there are too many of its kind.
+  bool Admit(HttpWait wait);
+  void Dismiss(HttpWait wait);
+
+  Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
+  // Only so many large bodies are in memory at a time.
+  Turns& large_bodies() { return large_bodies_; }
+
+  // Counts the bytes of answers that their clients have not taken.
+  void AddUnsent(ptrdiff_t bytes);
+  bool has_waiting_for_memory();
+
+  // Returns the whole answer for a refused request.
+  HttpAnswer Refuse(const HttpRequest& head, const HttpRefusal& refusal) const;
+
+  const HttpLimits limits;
+  const HttpHandler* const handler;
+  rpc::EventLoop loop;
+  WorkerPool threads;        // one for each turn of the kinds that wait
+  WorkerPool piece_threads;  // make the pieces of streams
+
+ private:
+  enum Count { kProbes, kRequests, kLeases, kStreams, kCounts };
+  static Count CountOf(HttpWait wait);
+
+  std::deque<Turns> turns_;
+  Turns large_bodies_;
+  std::array<size_t, kCounts> counts_{};
+  size_t unsent_bytes_ = 0;
+};
+
+}  // namespace raftkv::server

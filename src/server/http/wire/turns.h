@@ -1,0 +1,51 @@
+// Lets a limited number of requests go on at a time, and the others in the order of their arrival.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <list>
+#include <memory>
+
+namespace raftkv::server {
+
+// Not thread-safe. It must outlive its tickets.
+class Turns {
+ public:
+  // Stands for a turn, or for a place in the queue. Destroying it gives that up.
+  class Ticket {
+   public:
+    explicit Ticket(Turns* turns) : turns_(turns) {}
+    ~Ticket();
+    Ticket(const Ticket&) = delete;
+    Ticket& operator=(const Ticket&) = delete;
+
+    bool has_turn() const { return has_turn_; }
+
+   private:
+    friend class Turns;
+
+    Turns* const turns_;
+    bool has_turn_ = false;
+    std::function<void()> on_turn_;
+    std::list<Ticket*>::iterator place_;
+  };
+
+  explicit Turns(size_t at_once) : free_(at_once) {}
+
+  // Returns a ticket. If that has no turn yet, `on_turn` is called when it gets one.
+  std::shared_ptr<Ticket> Ask(std::function<void()> on_turn);
+
+  // Gives out no more turns, or does so again.
+  void Pause(bool is_paused);
+  bool has_waiting() const { return !waiting_.empty(); }
+
+ private:
+  void GiveTurns();
+
+  size_t free_;
+  bool is_paused_ = false;
+  bool is_giving_ = false;
+  std::list<Ticket*> waiting_;
+};
+
+}  // namespace raftkv::server
