@@ -6,6 +6,7 @@ import os
 import subprocess
 import time
 
+import gateway
 from systems import RssPeak, rss_bytes, run_bench
 
 VALUE_BYTES = 256
@@ -53,6 +54,8 @@ CLUSTER = Stage("three nodes", 3, ("raftkv", "etcd"), PUTS + READS + (
     Work("txn-64", "txn: compare and put, 64 clients", operation="txn"),
     Work("mixed-64", "90% get, 10% put, 64 clients", operation="mixed",
          options=("--put-percent=10",)),
+    Work("gateway-put-64", "JSON gateway: put, 64 clients", kind="gateway"),
+    Work("gateway-get-64", "JSON gateway: get, 64 clients", kind="gateway", operation="get"),
     # Of keys that are there, each once.
     Work("delete-64", "delete, 64 clients", operation="delete", kind="counted",
          options=("--distribution=sequential",)),
@@ -221,6 +224,11 @@ class Measurement:
 
     def _closed(self, work):
         return self._run(work, f"--clients={work.clients}", *self._for(self._length.seconds))
+
+    def _gateway(self, work):
+        keys = [b"%08x" % number for number in range(self._length.keys)]
+        return gateway.measure(self._system.leader().address, self._system.pids, work.operation == "put", keys,
+                               VALUE_BYTES, work.clients, self._length.seconds, self._seed)
 
     def _counted(self, work):
         return self._run(work, f"--clients={work.clients}", "--warmup=0",

@@ -112,7 +112,7 @@ def test_load_over_tls(make_cluster, tmp_path):
     run(node.address, "put", f"--cacert={ca.cert}", *flags)
     refused = run(node.address, "put", f"--cacert={stranger.cert}", "--format=json", *flags, code=1)
     assert json.loads(refused.stdout)["failures_by_code"] == {"UNAVAILABLE": 50}
-    assert "certificate verify failed" in refused.stderr
+    assert "unknown authority" in refused.stderr
 
 
 def test_text_and_csv(node):
@@ -255,6 +255,17 @@ def test_compare_measures_and_reports(tmp_path):
     assert "## CPU at the same load" in text
     for name in re.findall(r"\((benchmarks-\S+\.svg)\)", text):
         assert (dir_ / name).read_text().startswith("<svg")
+
+
+@pytest.mark.deadline(150)
+def test_compare_measures_the_gateway(tmp_path):
+    raw = tmp_path / "raw.json"
+    out = compare("--quick", "--rounds=1", "--seconds=1", "--keys=1000", "--only", "gateway-put-64",
+                  "gateway-get-64", "--json", raw)
+    results = [run["result"] for run in json.loads(raw.read_text())["runs"]]
+    assert len(results) == 4
+    assert all(result["ops"] > 0 and result["failures"] == 0 for result in results)
+    assert "| JSON gateway: put, 64 clients |" in out
 
 
 @pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
