@@ -91,9 +91,21 @@ function(raftkv_test name)
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-  gtest_discover_tests(${name}
-    PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} ${schedule}
-    DISCOVERY_TIMEOUT 60)
+  if(NOT RAFTKV_SANITIZE)
+    gtest_discover_tests(${name}
+      PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} ${schedule}
+      DISCOVERY_TIMEOUT 60)
+    return()
+  endif()
+  # Under a sanitizer, starting and ending a process takes longer than most tests. So each ctest test
+  # runs a third of the program, and leaves the single results where those of pytest go.
+  math(EXPR timeout "${ARG_TIMEOUT} * 4")
+  foreach(part RANGE 2)
+    add_test(NAME ${name}.${part}
+      COMMAND ${name} --gtest_brief=1 --gtest_output=xml:${CMAKE_BINARY_DIR}/pytest-results/${name}.${part}.xml)
+    set_tests_properties(${name}.${part} PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST}
+      LABELS ${name} COST ${ARG_TIMEOUT} ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
+  endforeach()
 endfunction()
 include(GoogleTest)
 
