@@ -79,7 +79,8 @@ def test_one_snapshot_is_enough_however_much_is_written_meanwhile(make_cluster):
     follower.resume()
     leader.wait_for_log("snapshot delivered")
     cluster.wait_converged(timeout_s=60)
-    assert leader.log_text().count("sending a snapshot") == 1
+    # A long pause breaks the connection, and the same snapshot then goes on over a new one.
+    assert leader.log_text().count("sending a snapshot to=") == 1
 
 
 @pytest.mark.deadline(110)
