@@ -27,7 +27,7 @@ package: ## Build the Debian packages raftkv-server and raftkv-tools (build/pack
 .PHONY: test-upgrades
 test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test takes only the newest)
 	@scripts/install-deps --test
-	@RAFTKV_ALL_RELEASES=1 scripts/test release -R e2e_upgrade
+	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots'
 
 test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
 	@scripts/install-deps --distros

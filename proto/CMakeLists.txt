@@ -3,7 +3,7 @@ set(generated ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated})
 
 set(messages "")
-foreach(name auth kv rpc rights lock election monitor revisions raft health reflection)
+foreach(name auth kv rpc rights lock election monitor revisions raft health reflection etcd_files)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
@@ -31,7 +31,7 @@ set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(name kv rpc raft)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP frequent)
 endforeach()
-foreach(name auth rights lock election monitor revisions health reflection)
+foreach(name auth rights lock election monitor revisions health reflection etcd_files)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP rare)
 endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})

@@ -14,12 +14,13 @@ namespace {
 // Applied at once: bounds memory, and is large enough for RocksDB's batches to be efficient.
 constexpr uint64_t kReplayBytes = 4 << 20;
 
-// Returns whether the entry raises the revision, or ends leases, each with a revision of its own.
+// Returns whether the entry raises the revision, copies revisions, or ends several leases.
 // Other entries make one revision at most.
 bool MakesManyRevisions(const Entry& entry) {
   if (entry.kind != EntryKind::kCommand) return false;
   const StatusOr<store::Command> command = store::DecodeCommand(*entry.payload);
   return command.ok() && (command->type == store::CommandType::kLeaseExpire ||
+                          command->type == store::CommandType::kCopy ||
                           command->type == store::CommandType::kRaiseRevision);
 }
 

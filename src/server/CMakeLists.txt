@@ -34,7 +34,7 @@ raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    node/self_signed.cc
+    node/etcd_takeover.cc node/self_signed.cc
     auth/audit_log.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
@@ -66,7 +66,7 @@ raftkv_library(raftkv_server
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_etcd raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/metrics/part_metrics.h"
+#include "server/node/etcd_takeover.h"
 #include "server/process/exposure.h"
 
 namespace raftkv::server {
@@ -45,6 +46,7 @@ Status App::Open() {
   // Certificates come first, so that an unusable file is reported at once.
   RAFTKV_ASSIGN_OR_RETURN(certificates_, OpenCertificates(options_, &metrics_));
   RAFTKV_ASSIGN_OR_RETURN(descriptors_, ClaimDescriptors());
+  RAFTKV_RETURN_IF_ERROR(TakeOverFromEtcd(&options_, certificates_, stop_));
   RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
   RAFTKV_ASSIGN_OR_RETURN(
       directory_, OpenNodeDirectory(options_, certificates_, descriptors_.tables_max, stop_));

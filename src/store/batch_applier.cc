@@ -62,7 +62,8 @@ BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* l
       applied_(before),
       writer_(engine->db(), engine->kv(), newest, leases, before.revision, batch, changes),
       lease_applier_(leases, &writer_, &applied_),
-      rights_applier_(std::move(auth), leases, &applied_) {}
+      rights_applier_(std::move(auth), leases, &applied_),
+      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_) {}
 
 void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) {
   RAFTKV_CHECK(entry.index == applied_.position.index + 1,
@@ -233,6 +234,13 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       RaiseRevision(*raise);
       auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
       response->mutable_header()->set_revision(writer_.begin_revision());
+      break;
+    }
+    case CommandType::kCopy: {
+      const auto* request = ParseAllowed<raftkvpb::CopyRequest>(command, result);
+      if (request == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
+      SetStatus(copy_applier_.Copy(*request, response), result);
       break;
     }
   }

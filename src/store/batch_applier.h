@@ -9,6 +9,7 @@
 
 #include "common/types.h"
 #include "revisions.pb.h"
+#include "store/copy_applier.h"
 #include "store/engine/engine.h"
 #include "store/lease_applier.h"
 #include "store/mvcc/batch_writer.h"
@@ -54,6 +55,8 @@ class BatchApplier {
   const ScanFindings& findings() { return writer_.view()->findings(); }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
+  // Works like CopyApplier::has_gaps.
+  bool has_gaps() const { return copy_applier_.has_gaps(); }
   // Returns what happened to leases, in order.
   std::vector<LeaseEvent>& lease_events() { return lease_applier_.events(); }
   // Returns the users and roles after the batch, or null if it did not change them. Call it once.
@@ -97,6 +100,7 @@ class BatchApplier {
   BatchWriter writer_;
   LeaseApplier lease_applier_;
   RightsApplier rights_applier_;
+  CopyApplier copy_applier_;
 };
 
 }  // namespace raftkv::store

@@ -212,9 +212,10 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   }
   const int64_t before = current_.revision;
   // Watches must read past a raise in the store, which tells them of the compaction.
-  const bool was_raised = applier.applied().bumped_to != current_.bumped_to;
+  const bool was_raised = applier.applied().bumped_to != current_.bumped_to || applier.has_gaps();
   const ValueLayout layout_before = current_.layout;
   current_ = applier.applied();
+  if (applier.has_gaps()) applying_->counts.ForgetBefore(current_.revision);
   applying_->counts.Follow(applier.written(), current_.revision);
   NoteObstacles(applier.findings(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());

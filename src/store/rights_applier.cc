@@ -32,6 +32,7 @@ template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseGr
 template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseRevokeRequest&) const;
 template Status RightsApplier::Check(const Command&, const rights::Change&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::RaiseCommand&) const;
+template Status RightsApplier::Check(const Command&, const raftkvpb::CopyRequest&) const;
 
 Status RightsApplier::CheckLease(const Rights& rights, int64_t id) const {
   return leases_->HasKeyOutside(id, rights.writes) ? ErrPermissionDenied() : Status::Ok();

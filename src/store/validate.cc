@@ -12,6 +12,7 @@
 #include "common/etcd_errors.h"
 #include "revisions.pb.h"
 #include "rights.pb.h"
+#include "store/copy_applier.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
@@ -268,6 +269,10 @@ Status ValidateCommand(std::string_view payload) {
       return ParseBody<rights::Change>(command).status();
     case CommandType::kRaiseRevision:
       return ParseBody<raftkvpb::RaiseCommand>(command).status();
+    case CommandType::kCopy: {
+      RAFTKV_ASSIGN_OR_RETURN(const auto copy, ParseBody<raftkvpb::CopyRequest>(command));
+      return ValidateCopy(copy);
+    }
   }
   return {Code::kCorruption, "a command of unknown type"};
 }

@@ -69,7 +69,7 @@ ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
 MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/watch", "server/lease",
           "server/scan"]
-SERVER = ["tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
+SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
@@ -88,6 +88,8 @@ LAYERS = {
        for folder in STORE[3:]},
     "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)"),
     "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
+    "etcd": Layer(["etcd", "raft", "wal", *STORE], STORE_SYSTEM + r"|fmt/core\.h|nlohmann/.*",
+                  MESSAGES + r"|etcd_files\.pb\.h"),
     # Judges from the outside: it must not share a mistake with what it judges.
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
@@ -96,7 +98,7 @@ LAYERS = {
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
-       for folder in SERVER[2:]},
+       for folder in SERVER[3:]},
     # Serves every protocol alike, so it knows none.
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
@@ -108,7 +110,7 @@ LAYERS = {
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
-    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", *STORE], ANYTHING, ANYTHING),
+    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", "etcd", *STORE], ANYTHING, ANYTHING),
 }
 
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")

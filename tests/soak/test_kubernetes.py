@@ -20,6 +20,7 @@ import urllib.request
 import pytest
 from harness.certificates import Authority
 from harness.cluster import spawn
+from harness.etcd_files import ETCD_PROGRAM, etcdctl, restore_with_etcdctl, stop_etcd, use_raftkv
 from harness.ports import free_port
 from harness.wait import wait_until
 
@@ -75,17 +76,16 @@ class ApiServer:
 
 @pytest.fixture
 def start(make_cluster, tmp_path):
-    """start(*flags) returns an API server that is ready."""
+    """start(*flags) returns an API server that is ready. With `etcd`, its store is that program."""
     ca = Authority(tmp_path)
     certificate = ca.issue("everybody")
-    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000)
-    cluster.credentials = ca.credentials(certificate)
-    for node in cluster.nodes:
-        node.serve_https(certificate, trusted_ca_file=ca.cert, client_cert_auth="true")
-    cluster.start()
     with contextlib.ExitStack() as stack:
-        def run(*flags):
-            server = ApiServer(cluster, ca, certificate, *flags)
+        def run(*flags, etcd=None):
+            cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, etcd=etcd)
+            cluster.credentials = ca.credentials(certificate)
+            for node in cluster.nodes:
+                node.serve_https(certificate, trusted_ca_file=ca.cert, client_cert_auth="true")
+            server = ApiServer(cluster.start(), ca, certificate, *flags)
             stack.enter_context(server.process)
             stack.callback(server.process.kill)
             wait_until(server.ready, "the API server is ready", 90, 0.2)
@@ -96,6 +96,21 @@ def start(make_cluster, tmp_path):
 
 def names(listing):
     return [item["metadata"]["name"] for item in listing["items"]]
+
+
+def watch(api, version):
+    """Never lists again. A store without a leader may end the watch, which then goes on where it was."""
+    seen = []
+    while True:
+        with api.open("GET", f"{MAPS}?watch=1&resourceVersion={version}") as lines:
+            for event in map(json.loads, lines):
+                if event["type"] == "ERROR":
+                    assert "no leader" in event["object"]["message"]
+                    break
+                version = event["object"]["metadata"]["resourceVersion"]
+                seen.append(event["object"]["metadata"]["name"])
+                if seen[-1] == "last":
+                    return seen
 
 
 def test_objects_and_their_events_survive_the_loss_of_leaders(start):
@@ -109,25 +124,12 @@ def test_objects_and_their_events_survive_the_loss_of_leaders(start):
             if api.create(name := f"m{writer}-{number}")[0] == CREATED:
                 confirmed.append(name)
 
-    def watch(version):
-        seen = []
-        while True:
-            with api.open("GET", f"{MAPS}?watch=1&resourceVersion={version}") as lines:
-                for event in map(json.loads, lines):
-                    if event["type"] == "ERROR":
-                        assert "no leader" in event["object"]["message"]
-                        break
-                    version = event["object"]["metadata"]["resourceVersion"]
-                    seen.append(event["object"]["metadata"]["name"])
-                    if seen[-1] == "last":
-                        return seen
-
     def wait_for_writes():
         goal = len(confirmed) + 200
         wait_until(lambda: len(confirmed) > goal, "writes go on", 60)
 
     pool = concurrent.futures.ThreadPoolExecutor(5)  # its tasks end with the server at the latest
-    watcher, writers = pool.submit(watch, version), pool.map(write, range(4))
+    watcher, writers = pool.submit(watch, api, version), pool.map(write, range(4))
     for _ in range(5):
         wait_for_writes()
         leader = api.cluster.leader()
@@ -144,6 +146,58 @@ def test_objects_and_their_events_survive_the_loss_of_leaders(start):
         page = api.call("GET", f"{MAPS}?limit=100&continue={token}")[1]
         listed += names(page)
         token = page["metadata"].get("continue")
+    assert not set(confirmed) - set(listed)
+    assert sorted(watcher.result(30)) == listed
+
+
+def go_back_to_etcd(cluster, backup):
+    """Follows docs/operate/migration.md: no client may write between the backup and the stop."""
+    cluster.stop()
+    hidden = [f"http://127.0.0.1:{free_port()}" for _ in cluster.nodes]
+    for node, url in zip(cluster.nodes, hidden):
+        node.start(listen_client_urls=url, client_cert_auth=None, trusted_ca_file=None, cert_file=None, key_file=None)
+    cluster.wait_ready()
+    etcdctl("--endpoints", hidden[0], "snapshot", "save", backup)
+    cluster.stop()
+    cluster.binary = ETCD_PROGRAM
+    for node in cluster.nodes:
+        shutil.rmtree(node.data_dir)
+        restore_with_etcdctl(node, backup)
+    cluster.start()
+
+
+@pytest.mark.parametrize("cache", ["true", "false"])
+def test_an_open_watch_misses_nothing_from_etcd_to_raftkv_and_back(start, tmp_path, cache):
+    api = start(f"--watch-cache={cache}", etcd=ETCD_PROGRAM)
+    cluster = api.cluster
+    version = api.call("GET", MAPS)[1]["metadata"]["resourceVersion"]
+    confirmed, end = [], threading.Event()
+
+    def write():
+        for number in itertools.takewhile(lambda _: not end.is_set(), itertools.count()):
+            with contextlib.suppress(TimeoutError):
+                if api.create(name := f"m{number}")[0] == CREATED:
+                    confirmed.append(name)
+
+    def wait_for_writes():
+        goal = len(confirmed) + 100
+        wait_until(lambda: len(confirmed) > goal, "writes go on", 90)
+
+    pool = concurrent.futures.ThreadPoolExecutor(2)
+    watcher, writer = pool.submit(watch, api, version), pool.submit(write)
+    try:
+        wait_for_writes()
+        stop_etcd(*cluster.nodes)
+        use_raftkv(cluster)
+        cluster.start()
+        wait_for_writes()
+        go_back_to_etcd(cluster, tmp_path / "backup.db")
+        wait_for_writes()
+    finally:
+        end.set()
+    writer.result()
+    assert api.create("last")[0] == CREATED
+    listed = names(api.call("GET", MAPS)[1])
     assert not set(confirmed) - set(listed)
     assert sorted(watcher.result(30)) == listed
 

@@ -6,7 +6,7 @@ target_include_directories(raftkv_store_harness PUBLIC ${CMAKE_SOURCE_DIR}/tests
 
 raftkv_test(store_test
   SOURCES answer_test.cc auth_state_test.cc authorize_test.cc cluster_clock_test.cc cluster_state_test.cc
-          command_test.cc damaged_tables_test.cc delete_count_test.cc in_memory_test.cc key_set_test.cc
+          command_test.cc copy_test.cc damaged_tables_test.cc delete_count_test.cc in_memory_test.cc key_set_test.cc
           kv_store_test.cc lease_test.cc mvcc_test.cc put_body_test.cc raise_revision_test.cc read_cost_test.cc
           rights_applier_test.cc scenario_test.cc session_limits_test.cc snapshot_test.cc value_layout_test.cc
   DEPENDS raftkv_store_harness)

@@ -68,7 +68,7 @@ TEST(Command, RefusesWhatItDoesNotKnow) {
   };
   EXPECT_EQ(with(0, 2), Code::kCorruption);  // version
   EXPECT_EQ(with(1, 0), Code::kCorruption);  // type
-  EXPECT_EQ(with(1, 14), Code::kCorruption);
+  EXPECT_EQ(with(1, 15), Code::kCorruption);
   EXPECT_EQ(with(18, 4), Code::kCorruption);  // flags
   EXPECT_EQ(with(19, 0), Code::kCorruption);  // empty client
   EXPECT_EQ(with(21, 0), Code::kCorruption);  // sequence 0
@@ -141,7 +141,8 @@ TEST(Command, UsersNeedFeatureLevel4) {
   EXPECT_EQ(level(CommandType::kPut, Caller{}), 4u);
   EXPECT_EQ(level(CommandType::kAuth, std::nullopt), 4u);
   EXPECT_EQ(level(CommandType::kRaiseRevision, Caller{}), 5u);
-  EXPECT_EQ(FeatureLevelOf("\x01\x0e"), kFeatureLevel + 1) << "a type of a later version";
+  EXPECT_EQ(level(CommandType::kCopy, Caller{}), 6u);
+  EXPECT_EQ(FeatureLevelOf("\x01\x0f"), kFeatureLevel + 1) << "a type of a later version";
   EXPECT_EQ(FeatureLevelOf(""), kFeatureLevel + 1);
 }
 

@@ -190,6 +190,8 @@ template <>
 struct Right<raftkvpb::LogRequest> : RootOnly {};
 template <>
 struct Right<raftkvpb::RaiseRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::CopyRequest> : RootOnly {};
 
 // --- How recent the rights must be ------------------------------------------------------------
 

@@ -1,5 +1,6 @@
 #include "server/api/maintenance_api.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -210,7 +211,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
   }
   etcdserverpb::SnapshotResponse response;
   response.set_version(StorageVersion());
-  response.set_resumable(request.resumable());
+  response.set_resumable(request.resumable() && !request.etcd_format());
   if (!parts_.alarms->CheckRead().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");
   } else if (!is_confirmed) {
@@ -218,13 +219,23 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
         "no majority confirmed that this member is up to date. The backup has every write in its "
         "log, also any that was never acknowledged; other members may have newer ones");
   }
-  const BackupRequest backup{is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog,
-                             request.resumable(), request.resume_id(), request.resume_chunk()};
+  BackupRequest backup{is_confirmed ? BackupScope::kApplied : BackupScope::kWholeLog};
+  if (request.etcd_format()) {
+    backup.format = BackupFormat::kEtcd;
+    backup.on_size = [&response](uint64_t bytes) { response.set_remaining_bytes(bytes); };
+  } else {
+    backup.is_resumable = request.resumable();
+    backup.resume_id = request.resume_id();
+    backup.resume_chunk = request.resume_chunk();
+  }
   return work_.backup(backup, [&](std::string_view piece) -> raftkv::Status {
     // Larger messages are faster, but only raftkvctl is known to accept them.
     const size_t piece_max = request.resumable() ? 256 << 10 : 64 << 10;
     for (size_t at = 0; at < piece.size(); at += piece_max) {
       response.set_blob(std::string(piece.substr(at, piece_max)));
+      response.set_remaining_bytes(
+          response.remaining_bytes() -
+          std::min<uint64_t>(response.remaining_bytes(), response.blob().size()));
       if (!write(response)) return {Code::kCancelled, "the client has gone away"};
       response.clear_warning();
       response.clear_resumable();

@@ -103,6 +103,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                  Membership base)
     : readers_(parts.readers),
       lanes_(parts.lanes),
+      sends_etcd_snapshots_(options.snapshot_format == "etcd"),
       admin_(kAdminThreads, "admin"),
       alarms_(parts.store),
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
@@ -233,6 +234,7 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Monitor/Overview", kRead, &monitor_, &MonitorApi::Overview),
       Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
       Unary("/raftkvpb.Revisions/Raise", kChange, &revisions_, &RevisionApi::Raise),
+      Unary("/raftkvpb.Revisions/Copy", kChange, &revisions_, &RevisionApi::Copy),
   };
 }
 
@@ -249,6 +251,11 @@ void NodeApi::Snapshot(ServerCall* call) {
     call->Finish(valid, nullptr);
     return;
   }
+  // Released versions of raftkvctl check what they get, but don't ask for a format. They can be told
+  // only by their library.
+  const bool expects_own_format =
+      request->resumable() || request->resume_id() != 0 || call->context.is_cpp_client;
+  if (sends_etcd_snapshots_ && !expects_own_format) request->set_etcd_format(true);
   call->ReadCredentials();
   gate_.Admit(&call->context, request, [=, this](const Status& admitted) {
     gate_.Audit(kind, call->context, "", admitted);

@@ -98,6 +98,7 @@ class NodeApi {
 
   WorkerPool* const readers_;
   ReadLanes* const lanes_;
+  const bool sends_etcd_snapshots_;
   CallMetrics calls_;
   WorkerPool history_{2, "history"};  // reads past changes for watches, in short steps
   WorkerPool local_events_{1, "local-events"};

@@ -34,6 +34,8 @@ struct RequestContext {
   bool forwarded = false;
   // Whether the client wants an error instead of waiting while this node knows no leader.
   bool requires_leader = false;
+  // Whether the client uses gRPC's library for C++.
+  bool is_cpp_client = false;
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
   // Is set when the client has gone, or has stopped waiting. Valid until the call is finished; null

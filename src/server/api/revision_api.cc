@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "store/copy_applier.h"
 #include "store/mvcc/revision_clock.h"
 
 namespace raftkv::server {
@@ -25,6 +26,17 @@ void RevisionApi::Raise(raftkvpb::RaiseRequest request, const RequestContext& co
   raise.set_revision(store::RevisionToGoOnAt(std::max(request.above(), store_->revision()),
                                              std::chrono::system_clock::now()));
   path_->Submit(store::CommandType::kRaiseRevision, raise, context, std::move(done));
+}
+
+void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& context,
+                       Done<etcdserverpb::CompactionResponse> done) {
+  Status status = store::ValidateCopy(request);
+  if (status.ok()) status = alarms_->CheckWrite();
+  if (!status.ok()) {
+    done(std::move(status), {});
+    return;
+  }
+  path_->Submit(store::CommandType::kCopy, request, context, std::move(done));
 }
 
 void RevisionApi::RaiseIfRestored() {

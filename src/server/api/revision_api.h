@@ -18,6 +18,8 @@ class RevisionApi {
 
   void Raise(raftkvpb::RaiseRequest request, const RequestContext& context,
              Done<etcdserverpb::CompactionResponse> done);
+  void Copy(raftkvpb::CopyRequest request, const RequestContext& context,
+            Done<etcdserverpb::CompactionResponse> done);
 
   // Raises the revision of a restored cluster before any client asks for it. If this fails, the
   // first call of a client tries again.

@@ -165,7 +165,8 @@ void Logins::LogIn(std::shared_ptr<const store::AuthState> state, const std::str
                    const std::string& password, Done<std::string> done) {
   // Refused at once, so that large requests don't take memory while they wait. This does not tell
   // whether the user exists.
-  if (WouldBeCut(password) || name.size() > store::kNameBytesMax) {
+  constexpr size_t kTypedBytesMax = 4096;
+  if (password.size() > kTypedBytesMax || name.size() > store::kNameBytesMax) {
     done(ErrAuthFailed());
     return;
   }

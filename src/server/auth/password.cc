@@ -76,6 +76,10 @@ StatusOr<std::string> HashPassword(const std::string& password, int cost) {
 }
 
 bool IsPassword(const std::string& password, const std::string& hash) {
+  // etcd writes "$2a$". Its older versions accept longer passwords, and ignore their ends.
+  if (password.size() > kPasswordBytesMax && hash.starts_with("$2a$")) {
+    return IsPassword(password.substr(0, kPasswordBytesMax), hash);
+  }
   const std::string own = Crypt(password, hash.c_str());
   return !WouldBeCut(password) && own.size() == hash.size() && !own.empty() &&
          CRYPTO_memcmp(own.data(), hash.data(), own.size()) == 0;

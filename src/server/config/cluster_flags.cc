@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <set>
 #include <utility>
@@ -28,6 +29,21 @@ Status ParseAdvertised(const std::string& flag, const std::string& text,
   if (!text.empty()) return ParseUrls(flag, text, urls);
   *urls = listen;
   return Status::Ok();
+}
+
+// Whoever starts raftkvd with etcd's flags expects to find etcd's data.
+std::string DefaultDataDirectory(const std::string& name, std::vector<std::string>* warnings) {
+  const std::string own = name + ".raftkv";
+  const std::string of_etcd = name + ".etcd";
+  std::error_code error;
+  if (!std::filesystem::exists(of_etcd + "/member", error) &&
+      !std::filesystem::exists(of_etcd + "/raftkv", error)) {
+    return own;
+  }
+  if (!std::filesystem::exists(own, error)) return of_etcd;
+  warnings->push_back("using " + own + ", and not etcd's data in " + of_etcd +
+                      "; choose one with --data-dir");
+  return own;
 }
 
 Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
@@ -96,8 +112,12 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
 void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
   app->add_option("--name", o->name, "This member's name; must be in --initial-cluster")
       ->capture_default_str();
-  app->add_option("--data-dir", o->data_dir,
-                  "Directory of this node's data (default: <name>.raftkv)");
+  app->add_option(
+      "--data-dir", o->data_dir,
+      "Directory of this node's data, or that of a stopped etcd (default: <name>.raftkv, or "
+      "<name>.etcd if only that exists)");
+  app->add_option("--wal-dir", o->etcd_wal_dir,
+                  "Where the stopped etcd kept its log; raftkv's own is in --data-dir");
   app->add_option("--listen-client-urls", raw->listen_client_urls,
                   "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics")
       ->capture_default_str();
@@ -141,7 +161,7 @@ Status ResolveClusterFlags(const ClusterFlags& raw, ServerOptions* o,
   if (!IsUtf8(raw.initial_cluster)) {
     return {Code::kInvalidArgument, "--initial-cluster must be valid UTF-8"};
   }
-  if (o->data_dir.empty()) o->data_dir = o->name + ".raftkv";
+  if (o->data_dir.empty()) o->data_dir = DefaultDataDirectory(o->name, warnings);
   RAFTKV_RETURN_IF_ERROR(
       ParseUrls("listen-client-urls", raw.listen_client_urls, &o->listen_client_urls));
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-client-urls", raw.advertise_client_urls,

@@ -100,8 +100,6 @@ constexpr EtcdFlag kFlags[] = {
     {"--warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
     {"--experimental-warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored,
      kWarnings},
-    {"--wal-dir", Kind::kValue, "", Otherwise::kIgnored,
-     "the log is in --data-dir, with all other data"},
     {"--enable-v2", Kind::kSwitch, "false", Otherwise::kIgnored, kNoV2},
     {"--experimental-enable-v2v3", Kind::kValue, "", Otherwise::kIgnored, kNoV2},
     {"--proxy-failure-wait", Kind::kValue, "", Otherwise::kIgnored, kProxy},

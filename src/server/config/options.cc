@@ -139,6 +139,11 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Flush the applied state when a restart would replay what took longer to apply")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40))
       ->capture_default_str();
+  app->add_option("--snapshot-format", o->snapshot_format,
+                  "Format of the backups that etcdctl and other clients of etcd get: 'etcd', or "
+                  "'raftkv', which is faster but which etcd can't restore")
+      ->check(CLI::IsMember({"etcd", "raftkv"}))
+      ->capture_default_str();
   app->add_option("--snapshot-rate-bytes", o->snapshot_rate_bytes,
                   "Bytes a second at which a snapshot is sent to a member, at least 1 MiB; 0: no "
                   "limit")
@@ -234,6 +239,11 @@ Status Resolve(const RawOptions& raw, ParsedOptions* parsed) {
   std::vector<std::string>* const warnings = &parsed->warnings;
   FitToLimits(o, warnings);
   RAFTKV_RETURN_IF_ERROR(ResolveClusterFlags(raw.cluster, o, warnings));
+  if (!o->etcd_wal_dir.empty()) {
+    parsed->notes.emplace_back(
+        "--wal-dir has no effect on raftkv's log, which is in --data-dir; only etcd's is read "
+        "there");
+  }
   RAFTKV_RETURN_IF_ERROR(ResolveLogFlags(raw.log, o, &parsed->notes));
   RAFTKV_RETURN_IF_ERROR(ResolveTlsFlags(raw.tls, o, warnings));
   RAFTKV_RETURN_IF_ERROR(ResolveAuthFlags(raw.auth, o, warnings));

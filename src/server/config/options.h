@@ -55,7 +55,10 @@ inline constexpr uint64_t kRequestBytesMax = 50 << 20;
 struct ServerOptions {
   std::string name = "default";
   std::string config_file;
-  std::string data_dir;  // default: ./<name>.raftkv
+  std::string data_dir;      // default: ./<name>.raftkv
+  std::string etcd_wal_dir;  // where etcd's log is, if not in its data directory
+  // If the node began with etcd's directory: what it found there (etcd/origin.h), serialized.
+  std::string etcd_origin;
   std::vector<Url> listen_client_urls;
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_peer_urls;
@@ -109,6 +112,8 @@ struct ServerOptions {
   uint64_t snapshot_rate_bytes = 100ull << 20;       // per second; 0: no limit
   uint64_t free_space_reserve_bytes = 256ull << 20;  // below it: alarm NOSPACE; 0: off
   uint64_t corrupt_check_time_s = 3600;              // 0: off
+  // "etcd" or "raftkv": the format of backups for clients that don't ask for one.
+  std::string snapshot_format = "etcd";
   AutoCompaction auto_compaction;
   AuthOptions auth;
   uint64_t defrag_rate_bytes = 32ull << 20;  // per second; 0: no limit

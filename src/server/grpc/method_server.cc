@@ -37,6 +37,7 @@ struct MethodServer::CallFields {
   std::optional<std::chrono::nanoseconds> timeout;
   bool requires_leader = false;
   bool forwarded = false;
+  bool is_cpp_client = false;
 
   // Returns the token, or "". Of several the first counts, as in etcd.
   std::string_view Token() const {
@@ -58,6 +59,7 @@ struct MethodServer::CallFields {
   // Sets what the method needs to know of the call besides the request.
   Status ReadContext(const Method& method, RequestContext* context) const {
     context->requires_leader = requires_leader;
+    context->is_cpp_client = is_cpp_client;
     if (!method.is_frequent && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;
     }
@@ -114,6 +116,8 @@ class MethodServer::Incoming final : public rpc::Stream {
     } else if (name == "grpc-timeout") {
       fields_.timeout = ParseTimeout(value);
       if (!fields_.timeout) has_malformed_timeout_ = true;
+    } else if (name == "user-agent") {
+      fields_.is_cpp_client = value.starts_with("grpc-c++/");
     } else if (name == "hasleader") {
       fields_.requires_leader = value == "true";
     } else if (name == kForwardedMeta) {

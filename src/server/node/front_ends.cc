@@ -77,6 +77,7 @@ PeerHandlers FrontEnds::HandlersForPeers() {
   if (first.ok()) {
     first_start_ = *std::move(first);
     handlers.first_start = [this](NodeId asker) { return first_start_->Answer(asker); };
+    handlers.etcd_origin = options_.etcd_origin;
   } else {
     // Without this handler, a member that starts for the first time is told that it has run before.
     LogWarning("{}", first.status().message());

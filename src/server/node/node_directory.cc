@@ -91,16 +91,7 @@ Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& 
     // No members: it never campaigns, and learns of the others from the leader's log or snapshot.
   } else {
     if (options.initial_cluster.size() > 1) {
-      FirstStartOptions first;
-      first.record_path = options.data_dir + "/" + wal::kFirstStartFile;
-      first.cluster = options.cluster_id;
-      first.self = options.id;
-      first.members = options.initial_cluster;
-      first.listen_peer_urls = options.listen_peer_urls;
-      first.tls = certificates.peer_tls;
-      first.caller_rules = certificates.caller_rules;
-      first.dialer = certificates.peer.dialer;
-      RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(first, stop));
+      RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(MakeFirstStartOptions(options, certificates), stop));
     }
     for (const MemberOptions& member : options.initial_cluster) {
       membership.voters.insert(member.id);
@@ -160,8 +151,22 @@ Status CheckMarkers(const std::string& data_dir) {
 
 }  // namespace
 
+FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
+                                        const NodeCertificates& certificates) {
+  FirstStartOptions first;
+  first.record_path = options.data_dir + "/" + wal::kFirstStartFile;
+  first.cluster = options.cluster_id;
+  first.self = options.id;
+  first.members = options.initial_cluster;
+  first.listen_peer_urls = options.listen_peer_urls;
+  first.tls = certificates.peer_tls;
+  first.caller_rules = certificates.caller_rules;
+  first.dialer = certificates.peer.dialer;
+  return first;
+}
+
 Status DiscoverMembers(ServerOptions* options) {
-  if (options->discovery_srv.empty()) return Status::Ok();
+  if (options->discovery_srv.empty() || !options->etcd_origin.empty()) return Status::Ok();
   if (fs::exists(datadir::DatabasePath(options->data_dir))) {
     options->initial_cluster.clear();  // the directory knows the members
     return Status::Ok();

@@ -10,6 +10,7 @@
 #include "datadir/open.h"
 #include "server/config/options.h"
 #include "server/node/security.h"
+#include "server/peer/first_start_wait.h"
 #include "store/engine/directory_lock.h"
 
 namespace raftkv::server {
@@ -22,6 +23,9 @@ struct NodeDirectory {
   std::unique_ptr<store::DirectoryLock> lock;  // first, so that it is released last
   datadir::Directory data;
 };
+
+FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
+                                        const NodeCertificates& certificates);
 
 // Carries out --discovery-srv, if it is given and the node has no database yet.
 Status DiscoverMembers(ServerOptions* options);

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
+#include <map>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -25,6 +27,10 @@ struct FirstStartOptions {
   AcceptorTls tls;  // for listen_peer_urls
   CallerRules caller_rules;
   Dialer dialer;
+  // For members that come from etcd (etcd/origin.h): this one's origin, and a function that gets
+  // those of all others before the member may start. Its error ends the wait.
+  std::string etcd_origin;
+  std::function<Status(const std::map<NodeId, std::string>&)> take_origins;
 };
 
 // Waits until every other member of the new cluster has confirmed that this one may start

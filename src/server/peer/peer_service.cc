@@ -327,6 +327,7 @@ void PeerService::AcceptFirstStart() {
           response.set_directory(answer.directory);
           response.set_started(answer.started);
           response.set_asker_directory(answer.asker_directory);
+          response.set_etcd_origin(handlers_.etcd_origin);
         }
         call->FinishAs(fault, response);
       });

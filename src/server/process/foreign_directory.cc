@@ -4,6 +4,7 @@
 #include <set>
 
 #include "datadir/markers.h"
+#include "etcd/origin.h"
 
 namespace raftkv::server {
 namespace {
@@ -45,7 +46,7 @@ Status CheckNotForeign(const ServerOptions& options) {
   const std::set<std::string> own = OwnEntries(options);
   for (; it != fs::directory_iterator(); it.increment(error)) {
     const std::string name = it->path().filename().string();
-    if (kHarmless.contains(name) || own.contains(name)) continue;
+    if (kHarmless.contains(name) || name == etcd::kConvertedMarker || own.contains(name)) continue;
     return {Code::kFailedPrecondition,
             data_dir + " is not a raftkv data directory, and not empty (it holds '" + name +
                 "'); choose an empty or a new directory with --data-dir"};

@@ -4,6 +4,7 @@
 
 #include "common/log.h"
 #include "common/random_id.h"
+#include "etcd/export.h"
 #include "replay/replay.h"
 #include "server/snapshot/snapshot_store.h"
 #include "store/files/database_copy.h"
@@ -94,7 +95,7 @@ StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
 }  // namespace
 
 StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std::string& data_dir,
-                                               BackupScope scope) {
+                                               BackupScope scope, BackupFormat format) {
   const uint64_t id = RandomId();
   std::unique_ptr<Backup> backup(
       new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id)));
@@ -103,12 +104,24 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
   if (scope == BackupScope::kWholeLog) {
     RAFTKV_ASSIGN_OR_RETURN(database, WithWholeLog(engine, database));
   }
+  if (format == BackupFormat::kEtcd) {
+    database.block_cache_bytes = 64 << 20;  // keys are read in the order of their revisions
+    RAFTKV_ASSIGN_OR_RETURN(backup->exported_, store::Engine::OpenReadOnly(database));
+    return backup;
+  }
   RAFTKV_ASSIGN_OR_RETURN(backup->source_, OpenCheckpointSource(database, id));
   backup->writer_.emplace(backup->source_.get());
   return backup;
 }
 
+Status Backup::WriteFrom(uint64_t chunk, const WriteBackupPiece& write,
+                         const std::function<void(uint64_t)>& on_size) {
+  if (exported_ != nullptr) return etcd::Export(exported_.get(), write, on_size);
+  return writer_->WriteFrom(chunk, write);
+}
+
 Backup::~Backup() {
+  exported_.reset();
   writer_.reset();
   source_.reset();
   const Status removed = store::RemoveTree(path_);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,8 @@ enum class BackupScope {
   kWholeLog,
 };
 
+enum class BackupFormat { kRaftkv, kEtcd };
+
 using WriteBackupPiece = store::WritePiece;
 
 // Holds one backup, in a directory of its own that is removed with it. Not thread-safe.
@@ -33,20 +36,21 @@ class Backup {
   // Takes a backup, below `data_dir`. Returns kFailedPrecondition if the later entries change users
   // or roles, because the caller's rights were checked without them.
   static StatusOr<std::unique_ptr<Backup>> Take(store::Engine* engine, const std::string& data_dir,
-                                                BackupScope scope);
+                                                BackupScope scope, BackupFormat format);
   ~Backup();
 
   uint64_t id() const { return id_; }
-  // Gives the backup to `write` piece by piece, as SnapshotFileWriter::WriteFrom does.
-  Status WriteFrom(uint64_t chunk, const WriteBackupPiece& write) {
-    return writer_->WriteFrom(chunk, write);
-  }
+  // Gives the backup to `write` piece by piece, as SnapshotFileWriter::WriteFrom does. In etcd's
+  // format it works like etcd::Export, and `chunk` is ignored.
+  Status WriteFrom(uint64_t chunk, const WriteBackupPiece& write,
+                   const std::function<void(uint64_t)>& on_size = nullptr);
 
  private:
   Backup(uint64_t id, std::string path) : id_(id), path_(std::move(path)) {}
 
   const uint64_t id_;
   const std::string path_;
+  std::unique_ptr<store::Engine> exported_;  // for etcd's format, in place of the next two
   std::unique_ptr<store::SnapshotSource> source_;
   std::optional<store::SnapshotFileWriter> writer_;
 };

@@ -12,8 +12,8 @@ BackupTransfers::BackupTransfers(store::Engine* engine, std::string data_dir)
 Status BackupTransfers::Send(const BackupRequest& request, const WriteBackupPiece& write) {
   const bool is_new = request.resume_id == 0;
   RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<Backup> backup,
-                          is_new ? Begin(request.scope) : Resume(request.resume_id));
-  Status status = backup->WriteFrom(is_new ? 0 : request.resume_chunk, write);
+                          is_new ? Begin(request) : Resume(request.resume_id));
+  Status status = backup->WriteFrom(is_new ? 0 : request.resume_chunk, write, request.on_size);
   const std::lock_guard lock(mutex_);
   sending_.erase(backup->id());
   if (request.is_resumable && status.code() == Code::kCancelled) {
@@ -22,7 +22,7 @@ Status BackupTransfers::Send(const BackupRequest& request, const WriteBackupPiec
   return status;
 }
 
-StatusOr<std::unique_ptr<Backup>> BackupTransfers::Begin(BackupScope scope) {
+StatusOr<std::unique_ptr<Backup>> BackupTransfers::Begin(const BackupRequest& request) {
   std::unique_lock lock(mutex_);
   ++beginning_;
   std::unique_ptr<Backup> displaced;
@@ -32,7 +32,8 @@ StatusOr<std::unique_ptr<Backup>> BackupTransfers::Begin(BackupScope scope) {
   }
   lock.unlock();
   displaced.reset();
-  StatusOr<std::unique_ptr<Backup>> backup = Backup::Take(engine_, data_dir_, scope);
+  StatusOr<std::unique_ptr<Backup>> backup =
+      Backup::Take(engine_, data_dir_, request.scope, request.format);
   lock.lock();
   --beginning_;
   if (backup.ok()) sending_.insert((*backup)->id());

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -25,6 +26,9 @@ struct BackupRequest {
   // The backup to go on with, and its next chunk. The id 0 asks for a new backup.
   uint64_t resume_id = 0;
   uint64_t resume_chunk = 0;
+  // A backup in etcd's format can't be resumed, and tells `on_size` its size before it begins.
+  BackupFormat format = BackupFormat::kRaftkv;
+  std::function<void(uint64_t)> on_size = nullptr;
 };
 
 // All functions are thread-safe, and may wait for the disk.
@@ -52,7 +56,7 @@ class BackupTransfers {
     Clock::time_point since;
   };
 
-  StatusOr<std::unique_ptr<Backup>> Begin(BackupScope scope);
+  StatusOr<std::unique_ptr<Backup>> Begin(const BackupRequest& request);
   StatusOr<std::unique_ptr<Backup>> Resume(uint64_t id);
 
   store::Engine* const engine_;

@@ -101,6 +101,7 @@ Status RightsModel::Judge(const store::Command& command, const LeaseKeys& lease_
     case CommandType::kAlarm:
     case CommandType::kAuth:
     case CommandType::kRaiseRevision:
+    case CommandType::kCopy:
       needs_root = true;
       break;
     case CommandType::kMemberAttributes:

@@ -9,6 +9,7 @@ inline constexpr char kAppliedKind = 'a';
 inline constexpr char kConfigKind = 'c';
 inline constexpr char kDataKind = 'd';
 inline constexpr char kAuthKind = 'h';
+inline constexpr char kCopyKind = 'i';
 inline constexpr char kLeaseKeyKind = 'k';
 inline constexpr char kLeaseKind = 'l';
 inline constexpr char kMemberKind = 'm';

@@ -73,6 +73,13 @@ void KeyCounts::Follow(const Overlay& batch, int64_t revision) {
   KeepWithinMemory();
 }
 
+void KeyCounts::ForgetBefore(int64_t revision) {
+  std::lock_guard lock(mutex_);
+  first_revision_ = revision;
+  spans_.clear();
+  bytes_ = 0;
+}
+
 StatusOr<int64_t> KeyCounts::Count(MvccView* view, const KeyRange& range, int64_t at,
                                    const ReadChanges& read_changes) {
   if (!range.unbounded && range.key >= range.end) return int64_t{0};
@@ -178,8 +185,9 @@ void KeyCounts::JoinPairs(Spans* spans) {
 void KeyCounts::Learn(Spans scanned, int64_t at, const ReadChanges& read_changes) {
   // Trust only the changes that this process has applied. The older ones of a salvaged state may be
   // incomplete, and would make all later counts wrong.
-  if (scanned.empty() || at < first_revision_) return;
+  if (scanned.empty()) return;
   std::unique_lock lock(mutex_);
+  if (at < first_revision_) return;
   const auto journal = journals_.emplace(journals_.end());
   const int64_t journal_after = revision_;
   lock.unlock();
@@ -191,7 +199,7 @@ void KeyCounts::Learn(Spans scanned, int64_t at, const ReadChanges& read_changes
   }
 
   lock.lock();
-  if (older) {
+  if (older && at >= first_revision_) {
     for (const CountChange& change : *journal) Record(change, &scanned);
     while (!scanned.empty()) Insert(scanned.extract(scanned.begin()));
     KeepWithinMemory();

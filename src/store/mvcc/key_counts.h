@@ -58,6 +58,9 @@ class KeyCounts {
   // it has written the batch, and before readers can ask for its revisions.
   void Follow(const Overlay& batch, int64_t revision);
 
+  // Call this before Follow if the batch's versions don't tell which keys were created and deleted.
+  void ForgetBefore(int64_t revision);
+
   // Returns how many keys `range` has at revision `at`, which must be readable from `view`. `range`
   // must not be a single key.
   StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
@@ -101,9 +104,9 @@ class KeyCounts {
   void KeepWithinMemory();
 
   const KeyCountLimits limits_;
-  const int64_t first_revision_;
 
   mutable std::mutex mutex_;
+  int64_t first_revision_;
   int64_t revision_;  // all histories are complete up to here
   Spans spans_;
   size_t bytes_ = 0;

@@ -20,7 +20,7 @@ Status BadCommand(const std::string& what) { return {Code::kCorruption, "command
 
 bool IsKnownType(uint8_t type) {
   return type >= static_cast<uint8_t>(CommandType::kPut) &&
-         type <= static_cast<uint8_t>(CommandType::kRaiseRevision);
+         type <= static_cast<uint8_t>(CommandType::kCopy);
 }
 
 }  // namespace
@@ -53,6 +53,8 @@ std::string_view CommandTypeName(CommandType type) {
       return "auth";
     case CommandType::kRaiseRevision:
       return "raise_revision";
+    case CommandType::kCopy:
+      return "copy";
   }
   return "unknown";
 }
@@ -97,6 +99,7 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   const auto type = static_cast<uint8_t>(payload[1]);
   if (!IsKnownType(type)) return kFeatureLevel + 1;
   if (type == static_cast<uint8_t>(CommandType::kRaiseRevision)) return kFeatureLevelOfRaise;
+  if (type == static_cast<uint8_t>(CommandType::kCopy)) return kFeatureLevelOfCopy;
   const bool has_caller =
       payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
   if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;

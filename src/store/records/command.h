@@ -11,7 +11,8 @@
 //   ...      the request: protobuf (etcdserverpb.*), for kMemberAttributes etcdserverpb.Member,
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
-//            kAuth raftkv.rights.Change, for kRaiseRevision raftkvpb.RaiseCommand
+//            kAuth raftkv.rights.Change, for kRaiseRevision raftkvpb.RaiseCommand, for kCopy
+//            raftkvpb.CopyRequest
 #pragma once
 
 #include <cstddef>
@@ -39,6 +40,7 @@ enum class CommandType : uint8_t {
   kLeaseCheckpoint = 11,  // the leader notes how long leases still have
   kAuth = 12,             // changes users or roles, or turns authentication on or off
   kRaiseRevision = 13,    // skips revisions and compacts, after a restore or for a migration
+  kCopy = 14,             // appends revisions of another cluster, for a migration
 };
 
 std::string_view CommandTypeName(CommandType type);
@@ -51,11 +53,13 @@ std::string_view CommandTypeName(CommandType type);
 //   3  leases: all types up to kLeaseCheckpoint.
 //   4  kAuth, and commands that name their user.
 //   5  kRaiseRevision.
+//   6  kCopy.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
 inline constexpr uint32_t kFeatureLevelOfApartValues = 5;
-inline constexpr uint32_t kFeatureLevel = 5;
+inline constexpr uint32_t kFeatureLevelOfCopy = 6;
+inline constexpr uint32_t kFeatureLevel = 6;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

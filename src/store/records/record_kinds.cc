@@ -9,6 +9,7 @@
 #include "store/engine/kv_kinds.h"
 #include "store/records/alarm.h"
 #include "store/records/auth.h"
+#include "store/records/copy_mark.h"
 #include "store/records/lease.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -61,6 +62,10 @@ Status CheckRightsRecord(std::string_view key, std::string_view record) {
   RAFTKV_RETURN_IF_ERROR(DecodeRoleKey(key, &name));
   rights::Role role;
   return DecodeAuthRecord(key, record, &role);
+}
+
+Status CheckCopyMark(std::string_view key, std::string_view record) {
+  return key == CopyMarkKey() ? DecodeCopyMark(key, record).status() : CheckRecord(key, record);
 }
 
 Status CheckLeaseRecord(std::string_view key, std::string_view record) {
@@ -119,6 +124,11 @@ constexpr RecordKind kBuiltInKinds[] = {
      .name = "authentication settings",
      .check = CheckRightsRecord,
      .on_restore = OnRestore::kKeepWithAuth,
+     .salvaged_alone = false},
+    {.letter = kCopyKind,
+     .name = "records of an unfinished migration",
+     .check = CheckCopyMark,
+     .on_restore = OnRestore::kDrop,
      .salvaged_alone = false},
     {.letter = kLeaseKeyKind,
      .name = "keys of leases",

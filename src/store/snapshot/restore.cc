@@ -127,6 +127,12 @@ StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const Restor
   return info;
 }
 
+Status RestoreChunks(const AppliedRecord& applied, const RestoreOptions& options,
+                     const std::function<Status(SnapshotSink*)>& fill) {
+  RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
+  return Build(applied, options, fill);
+}
+
 StatusOr<SnapshotHeader> RestoreFrom(SnapshotSource* source, const RestoreOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
   const Status status =

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -45,6 +46,10 @@ int64_t RestoredRevision(int64_t revision, const RestoreOptions& options);
 // out the former cluster's configuration, members and alarms. Needs disk space for the tables in the
 // directory `engine.path` + ".restore", which is removed at the end, also after a failure.
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options);
+
+// Restores the snapshot whose chunks `fill` puts into the sink. `applied` is that of its header.
+Status RestoreChunks(const AppliedRecord& applied, const RestoreOptions& options,
+                     const std::function<Status(SnapshotSink*)>& fill);
 
 // Restores from a database that was opened read-only. Everything to be restored must have been
 // flushed there.

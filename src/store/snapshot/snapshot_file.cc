@@ -12,7 +12,7 @@
 namespace raftkv::store {
 namespace {
 
-constexpr std::string_view kMagic = "RAFTKVSN";
+constexpr std::string_view kMagic = kSnapshotFileMagic;
 constexpr uint64_t kAlignment = 512;
 constexpr size_t kLengthBytes = 4;
 constexpr char kForeignFile[] = "it does not start as a snapshot of raftkv does";

@@ -20,6 +20,8 @@
 
 namespace raftkv::store {
 
+inline constexpr std::string_view kSnapshotFileMagic = "RAFTKVSN";
+
 // Takes the next piece of a file. An error ends the writing.
 using WritePiece = std::function<Status(std::string_view)>;
 

@@ -50,6 +50,7 @@ class SnapshotSink {
   const SnapshotHeader& header() const { return check_.header(); }
   const SnapshotCheck& check() const { return check_; }
   uint64_t bytes() const { return bytes_; }
+  const std::string& directory() const { return directory_; }
 
   // Checks that everything has arrived and agrees with the trailer, and fails with kCorruption
   // otherwise. Returns the tables, which are synced and don't overlap.

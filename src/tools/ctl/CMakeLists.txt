@@ -10,9 +10,10 @@ raftkv_library(raftkv_ctl
           ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc
           ../client/watch_client.cc
           migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
-          migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
+          migrate/compare.cc migrate/exact_copy.cc migrate/late_leases.cc migrate/revision_writer.cc
+          migrate/rewrite.cc migrate/source_snapshot.cc migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
-  DEPENDS raftkv_tools_support raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
+  DEPENDS raftkv_tools_support raftkv_etcd raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})
 
 raftkv_binary(raftkvctl

@@ -27,6 +27,8 @@ struct AdminCli : Subcommands {
   bool cluster = false;
   int64_t revision = 0;
   std::string path;
+  std::string format = "raftkv";
+  std::string unused;
   RestoreFlags restore;
 
   void AddMembers(CLI::App* app);
@@ -132,11 +134,12 @@ void AdminCli::AddSnapshot(CLI::App* app) {
   group->require_subcommand(1);
   CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
                        "raftkvctl snapshot save backup.db", [this](const Context& c) {
-                         return RunSnapshotSave(c.client, c.output, path);
+                         return RunSnapshotSave(c.client, c.output, path, format == "etcd");
                        });
-  CLI::App* status = Add(group, "status", "Check a snapshot file, and say what it holds",
-                         "raftkvctl snapshot status backup.db -w table",
-                         [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
+  CLI::App* status =
+      Add(group, "status", "Check a snapshot of raftkv or etcd, and say what it holds",
+          "raftkvctl snapshot status backup.db -w table",
+          [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
   CLI::App* const r =
       Add(group, "restore",
           "Make the data directory of one node of a new cluster; no node needs to run",
@@ -150,6 +153,15 @@ void AdminCli::AddSnapshot(CLI::App* app) {
   r->add_option("file", restore.path, "The snapshot file")->required();
   r->add_option("--data-dir", restore.data_dir, "What to make (default: <name>.raftkv)");
   AddNewClusterOptions(r, &restore);
+  save->add_option("--format", format, "'raftkv', or 'etcd' for a file that etcd can restore too")
+      ->check(CLI::IsMember({"raftkv", "etcd"}))
+      ->capture_default_str();
+  r->add_flag("--mark-compacted", restore.asks_to_mark_compacted,
+              "Compact all history; that is the default whenever the revision is raised");
+  r->add_flag("--skip-hash-check", restore.skip_hash_check,
+              "Accept a file of etcd without a right SHA-256, such as a copy of member/snap/db");
+  r->add_option("--wal-dir,--initial-memory-map-size", unused,
+                "Flags of etcdutl without an effect");
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <thread>
 #include <utility>
@@ -78,8 +79,11 @@ class OutputFile {
 
 class Downloader {
  public:
-  Downloader(const std::string& path, bool accepts_warning)
-      : path_(path), accepts_warning_(accepts_warning), file_(path) {
+  Downloader(const std::string& path, bool accepts_warning, bool wants_etcd_format)
+      : path_(path),
+        accepts_warning_(accepts_warning),
+        wants_etcd_format_(wants_etcd_format),
+        file_(path) {
     Forget();
   }
 
@@ -88,12 +92,14 @@ class Downloader {
     reader_ = std::make_unique<store::SnapshotFileReader>(path_, nullptr);
     warning_.clear();
     is_resumable_ = false;
+    is_etcd_format_.reset();
   }
 
   // Makes one call, which asks for everything after the last whole chunk if the member can do that.
   grpc::Status Fetch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
     etcdserverpb::SnapshotRequest request;
     request.set_resumable(true);
+    request.set_etcd_format(wants_etcd_format_);
     const bool is_new = !is_resumable_ || chunks() == 0;
     if (is_new) {
       Forget();
@@ -111,7 +117,13 @@ class Downloader {
       if (is_new && !part.warning().empty()) warning_ = part.warning();
       if (!GoesOn()) break;
       file_.Write(part.blob());
-      damage_ = reader_->Add(part.blob());
+      // A bbolt file begins with the number of its first page.
+      if (!is_etcd_format_ && !part.blob().empty()) is_etcd_format_ = part.blob().front() == '\0';
+      if (is_etcd_format_ == false && wants_etcd_format_) {
+        damage_ = {Code::kUnimplemented, "it can't send etcd's format; upgrade that member"};
+      } else if (is_etcd_format_ != true) {
+        damage_ = reader_->Add(part.blob());
+      }
     }
     if (!GoesOn()) context->TryCancel();
     const grpc::Status status = stream->Finish();
@@ -131,6 +143,9 @@ class Downloader {
 
   Download Finish(CallResult call) {
     if (call.verdict == Verdict::kDone) file_.Sync();
+    if (is_etcd_format_ == true) {
+      return {std::move(call), file_.status(), warning_, store::SnapshotFileInfo(), true};
+    }
     return {std::move(call), file_.status(), warning_,
             damage_.ok() ? reader_->Finish() : StatusOr<store::SnapshotFileInfo>(damage_)};
   }
@@ -142,19 +157,21 @@ class Downloader {
 
   const std::string path_;
   const bool accepts_warning_;
+  const bool wants_etcd_format_;
   OutputFile file_;
   std::unique_ptr<store::SnapshotFileReader> reader_;
   Status damage_;
   std::string warning_;
   bool is_resumable_ = false;
+  std::optional<bool> is_etcd_format_;  // known from the first byte on
 };
 
 }  // namespace
 
 Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
-                        bool accepts_warning, std::ostream* err) {
+                        bool accepts_warning, bool wants_etcd_format, std::ostream* err) {
   using std::chrono::steady_clock;
-  Downloader downloader(path, accepts_warning);
+  Downloader downloader(path, accepts_warning, wants_etcd_format);
   const steady_clock::time_point start = steady_clock::now();
   steady_clock::time_point give_up_at;
   bool has_begun_again = false;

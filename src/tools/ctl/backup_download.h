@@ -17,11 +17,14 @@ struct Download {
   std::string warning;  // what the member says about the backup
   // What the file holds, or why it is no whole backup. Only meaningful if the call is done.
   StatusOr<store::SnapshotFileInfo> info = Status(Code::kUnavailable, "nothing was received");
+  // The file is in etcd's format. It has not been checked then, and `info` is empty.
+  bool is_etcd_format = false;
 };
 
 // Writes the backup of `endpoint` to `path`, and syncs it. If the member warns of its backup, the
-// transfer ends at once, unless `accepts_warning`. Says on `err` when it goes on after a break.
+// transfer ends at once, unless `accepts_warning`. Says on `err` when it goes on after a break. etcd
+// always sends its own format, and older versions of raftkv theirs.
 Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
-                        bool accepts_warning, std::ostream* err);
+                        bool accepts_warning, bool wants_etcd_format, std::ostream* err);
 
 }  // namespace raftkv::tools::ctl

@@ -46,6 +46,7 @@ struct SnapshotSummary {
   uint64_t records = 0;
   uint64_t bytes = 0;
   std::string digest;  // SHA-256, raw
+  uint32_t hash = 0;
 };
 
 // Formats answers in one output format. Each function returns the whole text to print, newline

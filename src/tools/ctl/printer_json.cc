@@ -133,14 +133,9 @@ Json ToJson(const etcdserverpb::HashKVResponse& response) {
 }
 
 Json ToJson(const SnapshotSummary& snapshot) {
-  uint32_t hash = 0;
-  for (const char c : snapshot.digest.substr(0, 4)) hash = hash << 8 | static_cast<uint8_t>(c);
-  return {{"hash", hash},
-          {"revision", snapshot.revision},
-          {"totalKey", snapshot.keys},
-          {"totalSize", snapshot.bytes},
-          {"records", snapshot.records},
-          {"clusterId", snapshot.cluster_id},
+  return {{"hash", snapshot.hash},         {"revision", snapshot.revision},
+          {"totalKey", snapshot.keys},     {"totalSize", snapshot.bytes},
+          {"records", snapshot.records},   {"clusterId", snapshot.cluster_id},
           {"sha256", Hex(snapshot.digest)}};
 }
 

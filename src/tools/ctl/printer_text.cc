@@ -3,6 +3,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "common/coding.h"
 #include "common/formats/terminal.h"
 #include "common/text.h"
 #include "tools/ctl/printer.h"
@@ -44,9 +45,14 @@ std::vector<std::string> StatusCells(const EndpointStatus& status) {
 }
 
 std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot) {
-  return {Hex(snapshot.digest.substr(0, 4)), std::to_string(snapshot.revision),
-          std::to_string(snapshot.keys),     HumanBytes(snapshot.bytes),
-          std::to_string(snapshot.records),  IdText(snapshot.cluster_id)};
+  std::string hash;
+  AppendBigEndian32(&hash, snapshot.hash);
+  return {Hex(hash),
+          std::to_string(snapshot.revision),
+          std::to_string(snapshot.keys),
+          HumanBytes(snapshot.bytes),
+          std::to_string(snapshot.records),
+          IdText(snapshot.cluster_id)};
 }
 
 class SimplePrinter : public Printer {

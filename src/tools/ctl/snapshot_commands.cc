@@ -6,11 +6,13 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "etcd/import.h"
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/ctl/backup_download.h"
 #include "tools/ctl/call.h"
 #include "tools/support/output_file.h"
+#include "tools/support/scratch.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -34,25 +36,107 @@ SnapshotSummary Summarize(const store::SnapshotFileInfo& info) {
   summary.records = info.records;
   summary.bytes = info.bytes;
   summary.digest = info.digest;
+  for (const char byte : info.digest.substr(0, 4)) {
+    summary.hash = summary.hash << 8 | static_cast<uint8_t>(byte);
+  }
   return summary;
+}
+
+etcd::Progress ProgressOn(const Output& output) {
+  return {[&output](const std::string& line) { *output.err << "raftkvctl: " << line << "\n"; },
+          nullptr};
+}
+
+StatusOr<SnapshotSummary> CheckEtcdFile(const Output& output, const std::string& path,
+                                        etcd::DigestRule rule, const std::string& scratch_parent) {
+  etcd::Progress progress = ProgressOn(output);
+  RAFTKV_ASSIGN_OR_RETURN(const auto database, etcd::OpenDatabase(path, rule, &progress));
+  RAFTKV_ASSIGN_OR_RETURN(const auto scratch, ScratchDirectory::Make(scratch_parent));
+  RAFTKV_ASSIGN_OR_RETURN(const store::SnapshotFileInfo info,
+                          etcd::Examine(*database, scratch->path(), &progress));
+  if (!database->facts().has_digest) {
+    *output.err << "raftkvctl: warning: " << path
+                << " has no SHA-256 at its end, so damage within its values can't be noticed\n";
+  }
+  SnapshotSummary summary = Summarize(info);
+  summary.hash = database->facts().hash;
+  return summary;
+}
+
+StatusOr<SnapshotSummary> CheckFile(const Output& output, const std::string& path) {
+  RAFTKV_ASSIGN_OR_RETURN(const etcd::FileKind kind, etcd::KindOfFile(path));
+  if (kind == etcd::FileKind::kEtcdDatabase) {
+    return CheckEtcdFile(output, path, etcd::DigestRule::kIfPresent, "");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const store::SnapshotFileInfo info,
+                          store::ReadSnapshotFile(path, nullptr));
+  return Summarize(info);
+}
+
+StatusOr<SnapshotSummary> CheckDownload(const Output& output, const Download& download,
+                                        const std::string& path) {
+  if (download.is_etcd_format) {
+    // A backup job may be able to write nowhere else.
+    const std::filesystem::path beside = std::filesystem::absolute(path).parent_path();
+    return CheckEtcdFile(output, path, etcd::DigestRule::kRequired, beside);
+  }
+  RAFTKV_RETURN_IF_ERROR(download.info.status());
+  return Summarize(*download.info);
+}
+
+Status RestoreOwnFile(const RestoreFlags& flags, const std::string& data_dir,
+                      const store::RestoreOptions& options, store::SnapshotFileInfo* info) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto header, store::ReadSnapshotFileHeader(flags.path));
+  RAFTKV_RETURN_IF_ERROR(CheckNewCluster(header.cluster, options.identity.cluster, "the snapshot"));
+  return MakeNewDirectory(data_dir, [&]() -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(*info, store::RestoreSnapshot(flags.path, options));
+    return Status::Ok();
+  });
+}
+
+// A backup of raftkv is restored alike in either format. One of etcd is restored as etcdutl does it.
+Status RestoreEtcdFile(const Output& output, const RestoreFlags& flags, const std::string& data_dir,
+                       store::RestoreOptions options, store::SnapshotFileInfo* info) {
+  etcd::Progress progress = ProgressOn(output);
+  const auto rule =
+      flags.skip_hash_check ? etcd::DigestRule::kIgnored : etcd::DigestRule::kRequired;
+  RAFTKV_ASSIGN_OR_RETURN(const auto database, etcd::OpenDatabase(flags.path, rule, &progress));
+  if (database->is_own()) {
+    RAFTKV_RETURN_IF_ERROR(
+        CheckNewCluster(database->facts().own_cluster, options.identity.cluster, "the snapshot"));
+  } else if (options.revision_bump.value_or(0) == 0) {
+    options.revision_bump = 0;
+    options.mark_compacted = flags.asks_to_mark_compacted;
+  }
+  RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(data_dir, [&]() -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(*info, etcd::Import(*database, options, &progress));
+    return Status::Ok();
+  }));
+  if (!flags.bump_revision && options.revision_bump == 0) {
+    *output.err << "raftkvctl: etcd's revisions are kept. If clients have seen later ones, restore "
+                   "again with --bump-revision 1000000000\n";
+  }
+  return Status::Ok();
 }
 
 }  // namespace
 
-int RunSnapshotSave(Client* client, const Output& output, const std::string& path) {
+int RunSnapshotSave(Client* client, const Output& output, const std::string& path,
+                    bool wants_etcd_format) {
   const StatusOr<OutputPlace> file = PlaceOutput(path);
   if (!file.ok()) return Fail(output, "snapshot save", file.status().message());
   const std::string& part = file->part;
   const RemovedOnSignal removed_on_signal(part);
   Download download;
-  const auto& [result, disk, warning, info] = download;
+  const auto& [result, disk, warning, info, is_etcd_format] = download;
   // An endpoint that warns of its snapshot is asked again only after all others.
   std::vector<std::string> endpoints = client->options().endpoints;
   const size_t first_tries = endpoints.size();
   for (size_t i = 0; i < endpoints.size(); ++i) {
     const std::string endpoint = endpoints[i];
     const bool accepts_warning = i >= first_tries || endpoints.size() == i + 1;
-    download = DownloadBackup(client, endpoint, part, accepts_warning, output.err);
+    download =
+        DownloadBackup(client, endpoint, part, accepts_warning, wants_etcd_format, output.err);
     if (!warning.empty() && !accepts_warning && disk.ok()) {
       endpoints.push_back(endpoint);
       continue;
@@ -66,9 +150,13 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   };
   if (!disk.ok()) return give_up(disk.message());
   if (result.verdict != Verdict::kDone) return give_up("no endpoint gave a snapshot");
-  if (!info.ok()) {
+  const StatusOr<SnapshotSummary> summary = CheckDownload(output, download, part);
+  if (!summary.ok() && summary.status().code() != Code::kCorruption) {
+    return give_up(result.endpoint + ": " + summary.status().message());
+  }
+  if (!summary.ok()) {
     return give_up("what " + result.endpoint +
-                   " sent is not a whole snapshot: " + info.status().message());
+                   " sent is not a whole snapshot: " + summary.status().message());
   }
   if (std::rename(part.c_str(), file->path.c_str()) != 0) {
     return give_up(SystemError("rename to " + path).message());
@@ -80,35 +168,32 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
     *output.err << "raftkvctl: snapshot save: warning: " << result.endpoint << ": "
                 << EscapeText(warning) << "\n";
   }
-  *output.out << output.printer->SnapshotSaved(Summarize(*info), path);
+  *output.out << output.printer->SnapshotSaved(*summary, path);
   return kExitOk;
 }
 
 int RunSnapshotStatus(const Output& output, const std::string& path) {
-  const StatusOr<store::SnapshotFileInfo> info = store::ReadSnapshotFile(path, nullptr);
-  if (!info.ok()) return Fail(output, "snapshot status", info.status().message());
-  *output.out << output.printer->SnapshotStatus(Summarize(*info));
+  const StatusOr<SnapshotSummary> summary = CheckFile(output, path);
+  if (!summary.ok()) return Fail(output, "snapshot status", summary.status().message());
+  *output.out << output.printer->SnapshotStatus(*summary);
   return kExitOk;
 }
 
 int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   constexpr const char* kCommand = "snapshot restore";
   const std::string data_dir = flags.data_dir.empty() ? flags.name + ".raftkv" : flags.data_dir;
-  const StatusOr<store::RestoreOptions> options = NewClusterOptions(flags, data_dir);
+  StatusOr<store::RestoreOptions> options = NewClusterOptions(flags, data_dir);
   if (!options.ok()) return Fail(output, kCommand, options.status().message(), kExitUsage);
   if (const Status status = CheckNewDirectory(data_dir); !status.ok()) {
     return Fail(output, kCommand, status.message());
   }
-  const StatusOr<store::SnapshotHeader> header = store::ReadSnapshotFileHeader(flags.path);
-  if (!header.ok()) return Fail(output, kCommand, header.status().message());
-  Status status = CheckNewCluster(header->cluster, options->identity.cluster, "the snapshot");
+  if (flags.asks_to_mark_compacted) options->mark_compacted = true;
+  const StatusOr<etcd::FileKind> kind = etcd::KindOfFile(flags.path);
+  if (!kind.ok()) return Fail(output, kCommand, kind.status().message());
   store::SnapshotFileInfo info;
-  if (status.ok()) {
-    status = MakeNewDirectory(data_dir, [&]() -> Status {
-      RAFTKV_ASSIGN_OR_RETURN(info, store::RestoreSnapshot(flags.path, *options));
-      return Status::Ok();
-    });
-  }
+  const Status status = *kind == etcd::FileKind::kEtcdDatabase
+                            ? RestoreEtcdFile(output, flags, data_dir, *options, &info)
+                            : RestoreOwnFile(flags, data_dir, *options, &info);
   if (!status.ok()) return Fail(output, kCommand, status.message());
   *output.err << "raftkvctl: restored revision " << info.header.applied.revision << " ("
               << info.keys << " keys) into " << data_dir << " for member "

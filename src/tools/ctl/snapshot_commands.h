@@ -12,7 +12,8 @@ namespace raftkv::tools::ctl {
 
 // Streams a snapshot from the first endpoint that gives one into `path`. Replaces the file
 // atomically, and only after the whole snapshot has been checked and is on disk.
-int RunSnapshotSave(Client* client, const Output& output, const std::string& path);
+int RunSnapshotSave(Client* client, const Output& output, const std::string& path,
+                    bool wants_etcd_format = false);
 
 // Checks all of the file, and says what is in it.
 int RunSnapshotStatus(const Output& output, const std::string& path);
@@ -20,6 +21,9 @@ int RunSnapshotStatus(const Output& output, const std::string& path);
 struct RestoreFlags : NewClusterFlags {
   std::string path;
   std::string data_dir;  // empty: <name>.raftkv
+  // These two are etcdutl's.
+  bool skip_hash_check = false;
+  bool asks_to_mark_compacted = false;
 };
 
 // Makes the data directory of one node of a new cluster; every node restores the same file.

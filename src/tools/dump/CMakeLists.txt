@@ -41,7 +41,11 @@ raftkv_library(raftkv_dump
     salvage/salvage_rights.cc
     salvage/salvage_state.cc
     salvage/salvage_tables.cc
-    scratch.cc
+    read/input.cc
+    usage/prefix_tree.cc
+    usage/usage_picture.cc
+    commands/usage_command.cc
+    read/account_compare.cc
     commands/sessions_command.cc
     read/sst_files.cc
     read/start_outlook.cc

@@ -67,6 +67,12 @@ Json Describe(const raftkvpb::RaiseCommand& raise, const DescribeOptions&) {
   return {{"op", "raise"}, {"revision", raise.revision()}};
 }
 
+Json Describe(const raftkvpb::CopyRequest& copy, const DescribeOptions&) {
+  const int64_t last =
+      copy.revisions().empty() ? copy.after() : copy.revisions().rbegin()->revision();
+  return {{"op", "copy"}, {"after", copy.after()}, {"revision", last}};
+}
+
 Json Describe(const etcdserverpb::Member& member, const DescribeOptions&) {
   Json json{{"op", "member-attributes"}, {"member", IdText(member.id())}, {"name", member.name()}};
   json["client_urls"] = Json::array();
@@ -201,6 +207,8 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
     }
     case store::CommandType::kAuth:
       return ParseAndDescribe<rights::Change>(command.body, options);
+    case store::CommandType::kCopy:
+      return ParseAndDescribe<raftkvpb::CopyRequest>(command.body, options);
     case store::CommandType::kRaiseRevision:
       return ParseAndDescribe<raftkvpb::RaiseCommand>(command.body, options);
   }
@@ -256,7 +264,9 @@ std::string OpText(const Json& op) {
     return out + " if " + op["compares"].dump() + " compares hold " + OpsText(op["success"]) +
            " else " + OpsText(op["failure"]);
   }
-  if (name == "compact" || name == "raise") return out + " to revision " + op["revision"].dump();
+  if (name == "compact" || name == "raise" || name == "copy") {
+    return out + " to revision " + op["revision"].dump();
+  }
   if (name == "alarm") {
     return out + " " + op["alarm"].get<std::string>() + " of member " +
            op["member"].get<std::string>() + ": " + op["action"].get<std::string>();

@@ -24,7 +24,9 @@ void LogToStandardError() {
 }
 
 int Main(int argc, char** argv) {
-  CLI::App app("raftkv-dump: look at a node's data directory, changing nothing", "raftkv-dump");
+  CLI::App app(
+      "raftkv-dump: look at a node's data directory, a backup or etcd's files, changing nothing",
+      "raftkv-dump");
   app.footer("Exit codes: 0 all is well; 1 problems were found in the directory; 2 could not run.");
   app.set_version_flag("--version", "raftkv-dump " RAFTKV_VERSION);
   const std::vector<std::unique_ptr<Command>> commands = MakeCommands(&app);

@@ -12,7 +12,6 @@ import tarfile
 import xml.etree.ElementTree
 
 import pytest
-from harness.cluster import ETCD
 
 _SOURCE = "deb-src http://deb.debian.org/debian bookworm main\n"
 _E2E_DIR = pathlib.Path(__file__).resolve().parents[1]
@@ -20,9 +19,6 @@ _E2E_DIR = pathlib.Path(__file__).resolve().parents[1]
 # Cases that fail, and why.
 _FAIL_ANYWHERE = {
     "test_user_pwd_auth": "patches a module that only its own tree has",
-}
-_FAIL_HERE = {
-    "test_snapshot": "reads the snapshot with etcdctl; ours are for raftkvctl",
 }
 
 
@@ -80,7 +76,7 @@ def test_suite(make_cluster, suite, tmp_path):
         for problem in case:
             if problem.tag in ("failure", "error"):
                 failed[case.get("name")] = problem.get("message")
-    expected = {**_FAIL_ANYWHERE, **({} if ETCD else _FAIL_HERE)}
+    expected = _FAIL_ANYWHERE
     unexpected = {name: text for name, text in failed.items() if name not in expected}
     assert not unexpected, "\n".join(f"{name}: {text}" for name, text in unexpected.items())
     assert not expected.keys() - failed.keys(), "these pass now: take them off the list"

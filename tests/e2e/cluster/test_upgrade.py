@@ -45,7 +45,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 5  # kFeatureLevel in src/store/records/command.h
+LEVEL = 6  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)
@@ -120,7 +120,17 @@ def test_a_migration_waits_until_all_members_can_raise_the_revision(make_cluster
     old.start().wait_ready()
     wait_for_level(LEVEL)
     raftkvctl([], "migrate", "--from", source.address, "--to", asked.address, "--once")
-    assert cluster.wait_converged() > seen
+    assert cluster.wait_converged() == seen
+
+
+@pytest.mark.deadline(1500)
+def test_an_older_source_is_migrated_without_its_revisions(make_cluster):
+    (source,) = make_cluster(1, initial_cluster_token="source").nodes
+    source.binary = raftkvd_of(BEFORE_RAISES)
+    seen = source.start().wait_ready().client.put(b"k", b"v").header.revision
+    (target,) = make_cluster(1).start().nodes
+    assert "can't be kept" in raftkvctl([], "migrate", "--from", source.address, "--to", target.address, "--once")
+    assert target.client.range(b"k").kvs[0].mod_revision > seen
 
 
 @pytest.mark.deadline(1500)

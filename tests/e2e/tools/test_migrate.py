@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import random
 import shutil
 import signal
 
@@ -10,6 +11,8 @@ from harness.auth import DENIED, PASSWORD, ROOT_PASSWORD, Auth, enable, log_in, 
 from harness.background import Background
 from harness.client import op_delete, op_put
 from harness.cluster import BIN_DIR, spawn
+from harness.dump import run_dump
+from harness.etcd_files import History, answers, assert_answers
 from harness.lease import Leases
 from harness.tools import raftkvctl
 from harness.wait import wait_until
@@ -27,20 +30,29 @@ def pair(request, make_cluster):
     return (etcd, ours) if request.param == "from etcd" else (ours, etcd)
 
 
+@pytest.fixture(params=["from etcd", "from raftkv"])
+def exact_pair(request, make_cluster):
+    """A source, and a target that keeps its revisions."""
+    etcd = shutil.which("etcd") if request.param == "from etcd" else None
+    return (make_cluster(1, etcd=etcd).start().nodes[0],
+            make_cluster(1, initial_cluster_token="other").start().nodes[0])
+
+
 def migrate(source, target, *flags, code=0):
     return raftkvctl([], "migrate", "--from", source.address, "--to", target.address, "--once", *flags,
                      code=code)
 
 
 @contextlib.contextmanager
-def following(source, target, *flags, code=0):
+def following(source, target, *flags, code=0, ends_with=signal.SIGINT):
     """Runs a migration during the block, and then presses Ctrl-C. Yields the path of its output."""
-    log = target.cluster.dir / "migrate.log"
+    log = target.cluster.dir / "migrate.out"
+    log.unlink(missing_ok=True)
     process = spawn([BIN_DIR / "raftkvctl", "migrate", "--from", source.address, "--to", target.address, *flags], log)
     try:
         wait_until(lambda: "following" in log.read_text(), log.read_text, 60)
         yield log
-        process.send_signal(signal.SIGINT)
+        process.send_signal(ends_with)
         assert process.wait(60) == code, log.read_text()
     finally:
         process.kill()
@@ -93,13 +105,79 @@ def assert_not_behind(target, seen):
         assert stream.next().compact_revision >= seen
 
 
-@pytest.mark.parametrize("etcd", [shutil.which("etcd"), None], ids=["from etcd", "from raftkv"])
-def test_revisions_go_on_above_those_of_the_source(etcd, make_cluster):
-    source = make_cluster(1, etcd=etcd).start().nodes[0]
-    target = make_cluster(1, initial_cluster_token="other").start().nodes[0]
-    overwrite(source, 30)
+def test_a_client_can_not_tell_the_copy_from_the_source(exact_pair, tmp_path):
+    source, target = exact_pair
+    history = History(random.Random(1))
+    history.write(source.client, 100)
+    history.compact(source.client)
     with following(source, target):
+        history.write(source.client, 100)
+    assert_answers(target.client, answers(source.client, history.compacted), history.compacted)
+    raftkvctl([source], "snapshot", "save", tmp_path / "source.db")
+    history.write(target.client, 10)
+    target.stop()
+    run_dump("diff", tmp_path / "source.db", target.data_dir, codes=[0])
+    run_dump("verify", target.data_dir, "--deep", codes=[0])
+
+
+@pytest.mark.parametrize("compacts", [False, True], ids=["with history", "after a compaction"])
+def test_it_goes_on_after_a_kill(exact_pair, compacts):
+    source, target = exact_pair
+    history = History(random.Random(2))
+    history.write(source.client, 50)
+    source.client.put(b"deleted meanwhile", b"v", lease=Leases(source.client).grant(2).ID)
+    Auth(source.client).UserAdd(name="u", password=PASSWORD)
+    with following(source, target, code=-signal.SIGKILL, ends_with=signal.SIGKILL):
+        history.write(source.client, 20)
+    wait_until(lambda: source.client.get(b"deleted meanwhile") is None, "the lease has expired")
+    history.write(source.client, 50)
+    compacted = source.client.put(b"k", b"v").header.revision if compacts else 1
+    if compacts:
+        source.client.compact(compacted, physical=True)
+    history.write(source.client, 20)
+    assert "going on with the copy" in migrate(source, target)
+    assert_answers(target.client, answers(source.client, compacted), compacted)
+    assert "empty cluster" in migrate(source, target, code=1)
+
+
+def test_a_deletion_that_is_larger_than_a_request_stays_one_revision(exact_pair):
+    source, target = exact_pair
+    for first in range(0, 2000, 100):
+        source.client.txn(success=[op_put(b"%04d" % i + b"k" * 1000, b"") for i in range(first, first + 100)])
+    deleted = source.client.txn(success=[op_delete(b"0010", b"1990"), op_put(b"new", b"")])
+    migrate(source, target)
+    counts = [target.client.range(b"\0", b"\0", revision=deleted.header.revision - back, count_only=True).count
+              for back in (1, 0)]
+    assert counts == [2000, 21]
+
+
+def test_passwords_are_kept_also_if_they_change_meanwhile(exact_pair, tmp_path):
+    source, target = exact_pair
+    root, _ = enable(source.client)
+    Auth(root).UserAdd(name="gone", password="unknown")
+    raftkvctl([target], "user", "add", "root:new")
+    raftkvctl([target], "auth", "enable")
+    flags = ["--from-user", f"root:{ROOT_PASSWORD}", "--to-user", "root:new"]
+    (tmp_path / "passwords").write_text("u:" + "p" * 73)
+    assert "72 bytes" in migrate(source, target, *flags, "--passwords", tmp_path / "passwords", code=1)
+    with following(source, target, *flags, "--copy-root-password"):
+        assert outcome(log_in(target.client).put, b"b1", b"") == DENIED
+        Auth(root).UserChangePassword(name="u", password="changed")
+        Auth(log_in(source.client, "root", ROOT_PASSWORD)).UserDelete(name="gone")
+    assert outcome(log_in(target.client, "u", "changed").put, b"a1", b"") == "OK"
+    assert outcome(log_in, target.client, "root", ROOT_PASSWORD) == "OK"
+    for name, password in (("u", PASSWORD), ("gone", "unknown")):
+        assert "authentication failed" in outcome(log_in, target.client, name, password)
+
+
+def test_a_used_target_goes_on_above_the_revisions_of_the_source(exact_pair):
+    source, target = exact_pair
+    target.client.put(b"tried", b"")
+    target.client.delete(b"tried")
+    overwrite(source, 30)
+    with following(source, target) as log:
         seen = overwrite(source, 30)
+    assert "can't be kept" in log.read_text()
     assert_not_behind(target, seen)
 
 
@@ -126,8 +204,9 @@ def test_leases_live_as_long_as_at_the_source(pair):
         source.client.put(b"held", b"v", lease=held)
         source.client.put(b"dropped", b"v", lease=dropped)
         wait_until(lambda: target.client.get(b"dropped"), "the keys are copied")
-        wait_until(lambda: leases.keep_alive(held) and set(copies.ids()) == {unused, held},
-                   "only the lease that nobody renews has ended", 30, poll_s=0.1)
+        wait_until(lambda: leases.keep_alive(held) and target.client.get(b"dropped") is None,
+                   "the lease that nobody renews has ended", 30, poll_s=0.1)
+    assert set(copies.ids()) - {dropped} == {unused, held}
     assert copies.keep_alive(held) == 6
     assert [kv.key for kv in target.client.range(b"\0", b"\0").kvs] == [b"held"]
 
@@ -155,7 +234,8 @@ def test_users_keep_their_rights_and_data_stays_protected(pair, tmp_path):
     assert "auth enable" in migrate(source, target, *flags, code=1)
     raftkvctl([target], "user", "add", "root:new")
     raftkvctl([target], "auth", "enable")
-    assert '"other" has a random password' in migrate(source, target, *flags, "--to-user", "root:new")
+    said = migrate(source, target, *flags, "--to-user", "root:new")
+    assert ('"other" has a random password' in said) == bool(target.cluster.etcd)
     user = log_in(target.client)
     assert user.get(b"b1") == b"v" and outcome(user.put, b"b1", b"") == DENIED
     assert "authentication failed" in outcome(log_in, target.client, "other", "")
@@ -175,6 +255,8 @@ def test_mistakes_are_refused_or_found(pair):
 def test_it_goes_on_after_its_session_has_expired(make_cluster):
     source = make_cluster(1).start().nodes[0]
     target = make_cluster(1, session_ttl=1000, initial_cluster_token="other").start().nodes[0]
+    target.client.put(b"a", b"so that the target is used, and is written in a session")
+    target.client.delete(b"a")
     source.client.put(b"a", b"1")
     with following(source, target):
         # A cluster forgets sessions when others write.

@@ -280,6 +280,8 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Monitor/Log", "", kNobody, kDenied, ""},
     {"raftkvpb.Revisions/Raise", "above: -1", kNobody, kDenied,
      "raftkv: the revision can't be raised above -1"},
+    {"raftkvpb.Revisions/Copy", "leases {}", kNobody, kDenied,
+     "raftkv: a copied lease needs an id and a valid TTL"},
 
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},

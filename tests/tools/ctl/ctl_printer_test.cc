@@ -281,7 +281,8 @@ TEST_F(PrinterTest, HashKv) {
 }
 
 TEST_F(PrinterTest, Snapshots) {
-  const SnapshotSummary snapshot{0xc1, 7, 3, 12, 4096, std::string("\x01\xab\x00\xff", 4) + "rest"};
+  const SnapshotSummary snapshot{
+      0xc1, 7, 3, 12, 4096, std::string("\x01\xab\x00\xff", 4) + "rest", 0x01ab00ff};
   EXPECT_EQ(simple_->SnapshotSaved(snapshot, "f.db"), "Snapshot saved at f.db\n");
   EXPECT_EQ(table_->SnapshotSaved(snapshot, "f.db"), "Snapshot saved at f.db\n");
   EXPECT_EQ(simple_->SnapshotStatus(snapshot), "01ab00ff, 7, 3, 4.1 kB, 12, c1\n");

@@ -1,11 +1,11 @@
-// Copies users and roles from one cluster to another. etcd's API does not hand out passwords or
-// their hashes, so the operator has to supply them.
+// Copies users and roles from one cluster to another.
 #pragma once
 
 #include <map>
 #include <ostream>
 #include <string>
 
+#include "etcd/accounts.h"
 #include "tools/ctl/migrate/side.h"
 
 namespace raftkv::tools::ctl {
@@ -15,13 +15,24 @@ using Passwords = std::map<std::string, std::string>;  // by user
 // Reads a file with one NAME:PASSWORD on each line. Errors never quote its content.
 StatusOr<Passwords> ReadPasswords(const std::string& path);
 
-// Returns an error unless both sides let us manage users, and the target has no users or roles
-// other than root. Such users and roles could otherwise get rights to data that is not theirs.
-Status CheckAccounts(Side* source, Side* target);
+// Returns the users and roles that etcd's API shows, which is without passwords.
+StatusOr<etcd::Accounts> AskForAccounts(Side* side);
 
-// Copies all roles and users. A user who already exists at the target keeps the password there.
-// Other users get their password from `passwords`, or else a random one. That case is reported on
-// `out`, without the password.
-Status CopyAccounts(Side* source, Side* target, const Passwords& passwords, std::ostream* out);
+// Returns an error if CopyAccounts would fail.
+Status CheckAccountsCanBeCopied(const etcd::Accounts& accounts, const Passwords& passwords);
+// Returns an error if the target has users or roles other than root. Those could get rights to data
+// that is not theirs.
+Status CheckHasOnlyRoot(Side* target);
+
+// Deletes these users and roles at the target, except root.
+Status DeleteAccounts(const etcd::Accounts& accounts, Side* target);
+
+// Gives root at the target its password hash in `accounts`, if it has one. This ends root's logins.
+Status CopyRootPassword(const etcd::Accounts& accounts, Side* target);
+
+// Gives the target these roles and users. A user who exists there keeps the password. Other users get theirs from `passwords`, or else from `accounts` if it
+// `has_hashes`, or else a random one. That case is reported on `out`, without the password.
+Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passwords& passwords,
+                    Side* target, std::ostream* out);
 
 }  // namespace raftkv::tools::ctl

@@ -1,17 +1,24 @@
 #include "tools/ctl/migrate/change_feed.h"
 
+#include <iterator>
 #include <utility>
 
 #include "tools/client/watch_client.h"
 
 namespace raftkv::tools::ctl {
 
-ChangeFeed::ChangeFeed(const ClientOptions& source, int64_t revision)
-    : thread_([=, this](const std::stop_token& stop) { Follow(source, revision, stop); }) {}
+ChangeFeed::ChangeFeed(const ClientOptions& source, int64_t revision,
+                       const std::string& scratch_dir) {
+  StatusOr<std::unique_ptr<ScratchFile>> file = ScratchFile::Make(scratch_dir);
+  status_ = file.status();
+  if (!file.ok()) return;
+  file_ = *std::move(file);
+  thread_ =
+      std::jthread([=, this](const std::stop_token& stop) { Follow(source, revision, stop); });
+}
 
 void ChangeFeed::Follow(const ClientOptions& source, int64_t revision,
                         const std::stop_token& stop) {
-  constexpr size_t kHeldBytesMax = 256 << 20;
   Client client(source, Clock::Real());
   etcdserverpb::WatchCreateRequest request;
   request.set_key(kAllKeys);
@@ -19,28 +26,65 @@ void ChangeFeed::Follow(const ClientOptions& source, int64_t revision,
   request.set_start_revision(revision + 1);
   WatchHandlers handlers;
   handlers.response = [&](const etcdserverpb::WatchResponse& response) {
-    std::unique_lock lock(mutex_);
-    events_.insert(events_.end(), response.events().begin(), response.events().end());
-    bytes_ += response.SpaceUsedLong();
+    const std::lock_guard lock(mutex_);
+    status_ = Store(response);
     changed_.notify_all();
-    return changed_.wait(lock, stop, [&] { return bytes_ < kHeldBytesMax; });
+    return status_.ok();
   };
   const Status end = Watch(&client, request, handlers, stop);
-  std::lock_guard lock(mutex_);
-  status_ = {Code::kUnavailable,
-             end.code() == Code::kOutOfRange
-                 ? "the source compacted its history before it was copied; keep more history there"
-                 : "the source: " + end.message()};
+  const std::lock_guard lock(mutex_);
+  if (end.code() == Code::kOutOfRange) {
+    status_ = {Code::kOutOfRange,
+               "the source compacted its history before it was copied; keep more history there"};
+  } else if (status_.ok()) {
+    status_ = {Code::kUnavailable, "the source: " + end.message()};
+  }
   changed_.notify_all();
 }
 
+Status ChangeFeed::Store(const etcdserverpb::WatchResponse& response) {
+  const uint64_t size = response.ByteSizeLong();
+  std::string bytes(reinterpret_cast<const char*>(&size), sizeof(size));
+  response.AppendToString(&bytes);
+  for (size_t done = 0; done < bytes.size();) {
+    const ssize_t written =
+        pwrite(file_->fd(), &bytes[done], bytes.size() - done, stored_ + static_cast<off_t>(done));
+    if (written < 0) return SystemError("keep the source's changes (see --scratch-dir)");
+    done += static_cast<size_t>(written);
+  }
+  stored_ += static_cast<off_t>(bytes.size());
+  return Status::Ok();
+}
+
+Status ChangeFeed::Load(etcdserverpb::WatchResponse* response) {
+  const auto read = [this](void* into, size_t size) {
+    const auto bytes = static_cast<ssize_t>(size);
+    return pread(file_->fd(), into, size, std::exchange(taken_, taken_ + bytes)) == bytes;
+  };
+  uint64_t size = 0;
+  if (!read(&size, sizeof(size))) return SystemError("read the source's changes again");
+  std::string bytes(size, '\0');
+  if (!read(bytes.data(), size) || !response->ParseFromString(bytes)) {
+    return SystemError("read the source's changes again");
+  }
+  return Status::Ok();
+}
+
 StatusOr<std::vector<mvccpb::Event>> ChangeFeed::Take(std::chrono::milliseconds patience) {
+  constexpr off_t kTakenBytesMax = 4 << 20;
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, patience, [this] { return !events_.empty() || !status_.ok(); });
-  RAFTKV_RETURN_IF_ERROR(status_);
-  bytes_ = 0;
-  changed_.notify_all();
-  return std::exchange(events_, {});
+  changed_.wait_for(lock, patience, [this] { return taken_ < stored_ || !status_.ok(); });
+  if (taken_ == stored_) RAFTKV_RETURN_IF_ERROR(status_);
+  std::vector<mvccpb::Event> events;
+  for (const off_t begin = taken_; taken_ < stored_ && taken_ - begin < kTakenBytesMax;) {
+    etcdserverpb::WatchResponse response;
+    RAFTKV_RETURN_IF_ERROR(Load(&response));
+    std::ranges::move(*response.mutable_events(), std::back_inserter(events));
+  }
+  if (taken_ == stored_ && stored_ > kTakenBytesMax && ftruncate(file_->fd(), 0) == 0) {
+    taken_ = stored_ = 0;
+  }
+  return events;
 }
 
 }  // namespace raftkv::tools::ctl

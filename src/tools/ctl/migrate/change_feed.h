@@ -1,12 +1,14 @@
-// Watches all keys of a cluster on a thread of its own, and holds the changes until they are taken.
-// This lets the cluster compact its history while a long copy is still being written.
+// Watches all keys of a cluster on a thread of its own, and keeps the changes in a file until they are
+// taken. This lets the cluster compact its history while a long copy is still being written.
 #pragma once
 
 #include <condition_variable>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "tools/ctl/migrate/scratch_file.h"
 #include "tools/ctl/migrate/side.h"
 
 namespace raftkv::tools::ctl {
@@ -15,19 +17,24 @@ namespace raftkv::tools::ctl {
 class ChangeFeed {
  public:
   // Watches the changes after `revision`, until this object is destroyed.
-  ChangeFeed(const ClientOptions& source, int64_t revision);
+  ChangeFeed(const ClientOptions& source, int64_t revision, const std::string& scratch_dir);
 
-  // Returns the changes that have arrived, as whole revisions in order. Waits up to `patience` if
-  // there are none. Returns an error if the watch can't go on.
+  // Returns a few megabytes of the changes that have arrived, as whole revisions in order. Waits up
+  // to `patience` if there are none. Returns an error if the watch can't go on; kOutOfRange if the
+  // source has compacted what it needs.
   StatusOr<std::vector<mvccpb::Event>> Take(std::chrono::milliseconds patience);
 
  private:
   void Follow(const ClientOptions& source, int64_t revision, const std::stop_token& stop);
+  // These two need the mutex.
+  Status Store(const etcdserverpb::WatchResponse& response);
+  Status Load(etcdserverpb::WatchResponse* response);
 
   std::mutex mutex_;
   std::condition_variable_any changed_;
-  std::vector<mvccpb::Event> events_;
-  size_t bytes_ = 0;  // the size of events_
+  std::unique_ptr<ScratchFile> file_;  // for each response: its size, and its bytes
+  off_t taken_ = 0;
+  off_t stored_ = 0;
   Status status_;
   std::jthread thread_;  // last, because it uses the rest
 };

@@ -33,11 +33,17 @@ MigrateCli::MigrateCli(CLI::App* app)
   to_.AddTo(command_, "--to", "target", "RAFTKVCTL_TO_USER");
   command_->add_option(
       "--passwords", passwords_,
-      "A file with NAME:PASSWORD for each user; passwords can't be read from the source");
+      "A file with NAME:PASSWORD for users whose password is to change, or can't be copied");
+  command_->add_flag(
+      "--copy-root-password", copies_root_password_,
+      "At the end, give root the password that it has at the source, in place of the "
+      "one in --to-user");
+  command_->add_option("--scratch-dir", scratch_dir_,
+                       "Where the source's snapshot is kept meanwhile (default: $TMPDIR or /tmp)");
   command_->add_flag("--once", once_, "Finish after the first copy, without waiting for Ctrl-C");
   command_->add_flag("--no-bump-revision", no_bump_revision_,
-                     "Don't raise the target's revision above the source's: only if you restart "
-                     "every client that remembers a revision");
+                     "Where revisions can't be kept, don't raise the target's above the source's: "
+                     "only if you restart every client that remembers a revision");
 }
 
 std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& output) const {
@@ -48,7 +54,8 @@ std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& ou
   const StatusOr<Passwords> passwords =
       passwords_.empty() ? Passwords() : ReadPasswords(passwords_);
   if (!passwords.ok()) return UsageError(output, "--passwords: " + passwords.status().message());
-  MigrationOptions options{common, common, *passwords, once_, no_bump_revision_};
+  MigrationOptions options{
+      common, common, *passwords, once_, no_bump_revision_, copies_root_password_, scratch_dir_};
   if (const Status status = from_.ApplyTo(&options.source); !status.ok()) {
     return UsageError(output, "--from: " + status.message());
   }

@@ -37,7 +37,9 @@ class MigrateCli {
   ClusterFlags from_;
   ClusterFlags to_;
   std::string passwords_;
+  std::string scratch_dir_;
   bool once_ = false;
+  bool copies_root_password_ = false;
   bool no_bump_revision_ = false;
 };
 

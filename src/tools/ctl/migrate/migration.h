@@ -1,5 +1,5 @@
 // Implements `raftkvctl migrate`, which copies a running cluster to an empty one and follows its
-// changes. It uses only etcd's API, so either cluster may be etcd or raftkv. See docs/operate/migration.md.
+// changes. Either cluster may be etcd or raftkv. See docs/operate/migration.md.
 #pragma once
 
 #include "tools/ctl/commands.h"
@@ -14,6 +14,9 @@ struct MigrationOptions {
   bool once = false;  // finish after the first copy, without waiting for Ctrl-C
   // Leaves the target's revision and history alone, even if revisions then go back for clients.
   bool no_bump_revision = false;
+  // Replaces the password of a user root that the target has already.
+  bool copies_root_password = false;
+  std::string scratch_dir = {};  // empty: $TMPDIR or /tmp
 };
 
 // Runs a migration. Never writes to the source. Returns kExitOk if both clusters were equal at the

@@ -8,7 +8,10 @@ namespace raftkv::tools::ctl {
 Status Side::ToStatus(const CallResult& result) const {
   if (result.verdict == Verdict::kDone) return Status::Ok();
   const bool exists = result.error.find("already exists") != std::string::npos;
-  return {exists ? Code::kAlreadyExists : Code::kUnknown, "the " + name_ + ": " + result.error};
+  Code code = Code::kUnknown;
+  if (result.code == grpc::StatusCode::FAILED_PRECONDITION) code = Code::kFailedPrecondition;
+  if (result.code == grpc::StatusCode::UNIMPLEMENTED) code = Code::kUnimplemented;
+  return {exists ? Code::kAlreadyExists : code, "the " + name_ + ": " + result.error};
 }
 
 Status Side::Write(const etcdserverpb::TxnRequest& request) {

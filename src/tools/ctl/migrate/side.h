@@ -13,7 +13,8 @@ namespace raftkv::tools::ctl {
 inline const std::string kAllKeys(1, '\0');
 
 // Every call blocks, and none is thread-safe. Errors say which cluster they come from. An error
-// that says that something exists already has the code kAlreadyExists.
+// that says that something exists already has the code kAlreadyExists. gRPC's codes for a
+// failed precondition and an unknown call are kept too.
 class Side {
  public:
   template <typename Stub, typename Request, typename Response>
@@ -35,6 +36,17 @@ class Side {
     return response;
   }
 
+  // Makes a call in a session, so that raftkv applies it once however often it is sent.
+  template <typename Stub, typename Request, typename Response>
+  StatusOr<Response> CallOnce(Method<Stub, Request, Response> method, const Request& request) {
+    Response response;
+    RAFTKV_RETURN_IF_ERROR(
+        ToStatus(client_->Write([&](const auto& channel, grpc::ClientContext* context) {
+          return (Stub(channel).*method)(context, request, &response);
+        })));
+    return response;
+  }
+
   // Writes in a session, so that raftkv applies it once however often it is sent.
   Status Write(const etcdserverpb::TxnRequest& request);
 
@@ -51,6 +63,7 @@ class Side {
   StatusOr<etcdserverpb::RangeResponse> Page(const std::string& begin, int64_t revision,
                                              int64_t limit);
 
+  Client* client() { return client_.get(); }
   const ClientOptions& options() const { return client_->options(); }
 
  private:

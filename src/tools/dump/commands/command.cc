@@ -28,6 +28,38 @@ Command::Command(CLI::App* parent, const About& about)
 void Command::AddDirectory(std::string* path, const std::string& name,
                            const std::string& description) {
   app_->add_option(name, *path, description)->required();
+  directories_.push_back(path);
+}
+
+void Command::AddInput(Input* input, const std::string& name) {
+  app_->add_option(name, *input->argument(),
+                   "A node's --data-dir, a backup, or a snapshot or the directory of etcd")
+      ->required();
+  inputs_.push_back(input);
+}
+
+Status Command::PrepareInputs() {
+  for (std::string* path : directories_) {
+    *path = NodeDirectoryIn(*path);
+    if (!NeedsConversion(*path)) continue;
+    return InvalidArgument(
+        *path + " is not a directory of raftkv; backups and etcd's files are read " +
+        "by summary, keys, history, leases, users, sessions, usage, verify, " + "export and diff");
+  }
+  for (Input* input : inputs_) {
+    RAFTKV_RETURN_IF_ERROR(input->Prepare(scratch_parent_ != nullptr ? *scratch_parent_ : ""));
+  }
+  return Status::Ok();
+}
+
+Status Command::LoadAndRun(Report* report) {
+  for (Input* input : inputs_) {
+    Status status = input->Load(report);
+    // For a comparison, exit code 1 would mean that the two differ.
+    if (!status.ok() && inputs_.size() > 1) return {Code::kFailedPrecondition, status.message()};
+    if (!status.ok()) return status;
+  }
+  return Run(report);
 }
 
 Status Command::FromHexInput(std::string* key) {
@@ -40,13 +72,14 @@ Status Command::FromHexInput(std::string* key) {
 int Command::Execute() {
   const StatusOr<Format> format = ParseFormat(output_);
   if (!format.ok()) return CouldNotRun(format.status().message());
+  if (const Status status = PrepareInputs(); !status.ok()) return CouldNotRun(status.message());
   if (const Status status = Prepare(); !status.ok()) return CouldNotRun(status.message());
   return RunInChild({.format = *format, .shape = shape_, .fd = STDOUT_FILENO},
                     [this](Report* report) { return RunAndReport(report); });
 }
 
 int Command::RunAndReport(Report* report) {
-  const Status status = Run(report);
+  const Status status = LoadAndRun(report);
   if (status.code() == Code::kCorruption) {
     report->Problem(status.message());
   } else if (!status.ok()) {

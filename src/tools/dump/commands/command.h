@@ -9,10 +9,12 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include <CLI/CLI.hpp>
 
 #include "common/status.h"
+#include "tools/dump/read/input.h"
 #include "tools/dump/report.h"
 
 namespace raftkv::tools::dump {
@@ -52,6 +54,11 @@ class Command {
   void AddDirectory(std::string* path, const std::string& name = "dir",
                     const std::string& description = "The node's --data-dir");
 
+  // Works like AddDirectory, and also takes a backup or etcd's files. `input` is loaded before Run.
+  void AddInput(Input* input, const std::string& name = "dir");
+  // Converts inputs in `*parent`, if that is not empty once the command line is parsed.
+  void ConvertIn(const std::string* parent) { scratch_parent_ = parent; }
+
   // Decodes a key from hexadecimal in place, for --hex-input.
   static Status FromHexInput(std::string* key);
 
@@ -64,11 +71,16 @@ class Command {
   // Any other error means that the command could not run (exit code 2).
   virtual Status Run(Report* report) = 0;
 
+  Status PrepareInputs();
+  Status LoadAndRun(Report* report);
   int RunAndReport(Report* report);
 
   CLI::App* const app_;
   const Shape shape_;
   std::string output_ = "text";
+  std::vector<std::string*> directories_;
+  std::vector<Input*> inputs_;
+  const std::string* scratch_parent_ = nullptr;
 };
 
 }  // namespace raftkv::tools::dump

@@ -10,6 +10,7 @@ std::vector<std::unique_ptr<Command>> MakeCommands(CLI::App* app) {
            MakeLogCommand,
            MakeKeysCommand,
            MakeHistoryCommand,
+           MakeUsageCommand,
            MakeExportCommand,
            MakeImportCommand,
            MakeReplayCommand,

@@ -15,6 +15,7 @@
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/progress.h"
+#include "tools/dump/read/account_compare.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_compare.h"
@@ -35,6 +36,7 @@ constexpr char kState[] = "state";
 struct Side {
   std::string name;  // "A"
   std::string path;
+  const Input* input = nullptr;
   std::unique_ptr<NodeDirectory> directory;
   std::unique_ptr<RebuiltState> replayed;
   LogMeta meta;
@@ -61,7 +63,7 @@ Status Unreadable(const Side& side, const Status& status) {
 
 Status Load(Side* side) {
   const auto load = [&]() -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(side->directory, NodeDirectory::Open(side->path));
+    RAFTKV_ASSIGN_OR_RETURN(side->directory, NodeDirectory::Open(side->input->directory()));
     side->meta = ReadLogMeta(side->log_engine());
     if (!side->meta.before_first.ok()) return side->meta.before_first.status();
     RAFTKV_ASSIGN_OR_RETURN(side->bounds, ReadLogBounds(side->log_engine(), side->meta));
@@ -85,6 +87,14 @@ Status Replay(Side* side, const ScratchDirectory& scratch, Index through, Report
 }
 
 Json ToJson(const Side& side) {
+  if (side.input->is_converted()) {
+    return {{"type", "side"},
+            {"side", side.name},
+            {"path", side.path},
+            {"source", side.input->source()["kind"]},
+            {"revision", side.applied.revision},
+            {"compact_revision", side.applied.compact_revision}};
+  }
   const store::NodeIdentity& identity = side.log_engine()->identity();
   const bool hard_state = side.meta.hard_state.ok();
   return {{"type", "side"},
@@ -157,18 +167,31 @@ class Differ {
         findings_(shown_max, [report](const Json& record) { ShowFinding(record, report); }) {}
 
   Status Run() {
-    CompareIdentity();
+    if (are_nodes()) CompareIdentity();
     for (const Side* side : {&a_, &b_}) {
       const Json json = ToJson(*side);
       report_->Print(SideText(json), json);
     }
-    RAFTKV_RETURN_IF_ERROR(CompareLogs());
+    if (are_nodes()) RAFTKV_RETURN_IF_ERROR(CompareLogs());
     RAFTKV_RETURN_IF_ERROR(CompareStates());
     End();
     return Status::Ok();
   }
 
  private:
+  // A backup has no log, and etcd's has nothing in common with raftkv's.
+  bool are_nodes() const { return !a_.input->is_converted() && !b_.input->is_converted(); }
+
+  Status CompareAccounts() {
+    if (a_.applied.revision != b_.applied.revision) {
+      Note(kState, "leases, users and roles were not compared, because the revisions differ");
+      return Status::Ok();
+    }
+    return CompareLeasesAndAccounts(a_.state_engine(), b_.state_engine(), [this](const auto& what) {
+      Problem(kState, {}, what, "leases, users and roles can change without a new revision");
+    });
+  }
+
   void CompareIdentity() {
     const store::NodeIdentity& a = a_.log_engine()->identity();
     const store::NodeIdentity& b = b_.log_engine()->identity();
@@ -268,7 +291,9 @@ class Differ {
         CompareVersions(a_.state_engine(), b_.state_engine(), floor, revision, report);
     RAFTKV_RETURN_IF_ERROR(compared.status());
     const bool same_index = a_.applied.position.index == b_.applied.position.index;
-    if (same_index) {
+    if (!are_nodes()) {
+      RAFTKV_RETURN_IF_ERROR(CompareAccounts());
+    } else if (same_index) {
       if (a_.applied.session_limits != b_.applied.session_limits) LimitsDiffer();
       for (const char kind : store::ReplicatedKinds()) {
         // This index follows from the sessions, so it would report their differences a second time.
@@ -313,8 +338,9 @@ class Differ {
             difference.in_a && difference.in_b
                 ? "the " + what + " is not the same in both"
                 : "only " + std::string(difference.in_a ? "A" : "B") + " has this " + what,
-            "the same log makes the same state: if the logs are the same, one of the two states is "
-            "damaged (raftkv-dump verify --deep on each)");
+            are_nodes() ? "the same log makes the same state: if the logs are the same, one of the "
+                          "two states is damaged (raftkv-dump verify --deep on each)"
+                        : "the two have different histories");
   }
 
   void LimitsDiffer() {
@@ -361,13 +387,15 @@ class Differ {
 class DiffCommand : public Command {
  public:
   explicit DiffCommand(CLI::App* parent)
-      : Command(parent, {.name = "diff",
-                         .description = "Where two directories differ: two members, or one member "
-                                        "before and after. Exit code 1 where they do, 0 where they "
-                                        "agree on all that both have",
-                         .example = "raftkv-dump diff data/n1 data/n2"}) {
-    AddDirectory(&path_a_, "a", "A node's --data-dir");
-    AddDirectory(&path_b_, "b", "The other's");
+      : Command(parent,
+                {.name = "diff",
+                 .description = "Where two directories, backups or files of etcd differ. Exit "
+                                "code 1 where they do, 0 where they agree on all that both "
+                                "have",
+                 .example = "raftkv-dump diff data/n1 data/n2"}) {
+    AddInput(&input_a_, "a");
+    AddInput(&input_b_, "b");
+    ConvertIn(&scratch_parent_);
     app()
         ->add_option("--limit", shown_max_,
                      "Show this many differences of the log and of the state (0: all)")
@@ -388,11 +416,13 @@ class DiffCommand : public Command {
   }
 
   Status Run(Report* report) override {
-    Side a{.name = "A", .path = path_a_};
-    Side b{.name = "B", .path = path_b_};
+    Side a{.name = "A", .path = input_a_.given(), .input = &input_a_};
+    Side b{.name = "B", .path = input_b_.given(), .input = &input_b_};
     for (Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(Load(side));
     if (replay_) {
-      const Index through = std::min(a.committed(), b.committed());
+      const bool are_nodes = !input_a_.is_converted() && !input_b_.is_converted();
+      const Index through = are_nodes ? std::min(a.committed(), b.committed())
+                                      : std::max(a.committed(), b.committed());
       RAFTKV_RETURN_IF_ERROR(Replay(&a, *scratch_a_, through, report));
       RAFTKV_RETURN_IF_ERROR(Replay(&b, *scratch_b_, through, report));
     }
@@ -401,8 +431,8 @@ class DiffCommand : public Command {
     return Status::Ok();
   }
 
-  std::string path_a_;
-  std::string path_b_;
+  Input input_a_;
+  Input input_b_;
   bool replay_ = false;
   std::string scratch_parent_;
   uint64_t shown_max_ = 20;

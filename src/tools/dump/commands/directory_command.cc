@@ -2,9 +2,13 @@
 
 namespace raftkv::tools::dump {
 
-DirectoryCommand::DirectoryCommand(CLI::App* parent, const About& about, Live live)
+DirectoryCommand::DirectoryCommand(CLI::App* parent, const About& about, Live live, Needs needs)
     : Command(parent, about) {
-  AddDirectory(&path_);
+  if (needs == Needs::kState) {
+    AddInput(&input_);
+  } else {
+    AddDirectory(&path_);
+  }
   if (live == Live::kRefused) return;
   app()->add_flag("--live", live_,
                   "Look while the node runs, changing nothing: the log up to now, and of the "
@@ -14,6 +18,8 @@ DirectoryCommand::DirectoryCommand(CLI::App* parent, const About& about, Live li
 
 Status DirectoryCommand::Prepare() {
   RAFTKV_RETURN_IF_ERROR(PrepareOptions());
+  if (path_.empty()) path_ = input_.directory();
+  if (input_.is_converted()) live_ = false;
   if (!live_) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(live_scratch_, ScratchDirectory::Make(""));
   return Status::Ok();

@@ -6,7 +6,7 @@
 
 #include "tools/dump/commands/command.h"
 #include "tools/dump/read/directory.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 
@@ -14,9 +14,13 @@ class DirectoryCommand : public Command {
  protected:
   // Says whether the command accepts --live, which lets it read a running node's directory.
   enum class Live { kRefused, kAllowed };
-  DirectoryCommand(CLI::App* parent, const About& about, Live live = Live::kRefused);
+  // A command that needs only the applied state also takes backups and etcd's files.
+  enum class Needs { kState, kNode };
+  DirectoryCommand(CLI::App* parent, const About& about, Live live = Live::kRefused,
+                   Needs needs = Needs::kState);
 
   const std::string& path() const { return path_; }
+  const Input& input() const { return input_; }
   bool live() const { return live_; }
 
  private:
@@ -34,6 +38,7 @@ class DirectoryCommand : public Command {
   Status Prepare() final;
   Status Run(Report* report) final;
 
+  Input input_;
   std::string path_;
   bool live_ = false;
   std::unique_ptr<ScratchDirectory> live_scratch_;

@@ -137,7 +137,8 @@ Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {
 Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& applied,
                             int64_t revision, Report* report) {
   const ExportHeader header{IdText(engine->identity().cluster.value()), revision,
-                            applied.compact_revision, applied.position.index.value()};
+                            applied.compact_revision,
+                            input().is_converted() ? 0 : applied.position.index.value()};
   RAFTKV_RETURN_IF_ERROR(WriteFile(engine, header, report));
   const std::string what = std::to_string(end_.keys) + " keys as of revision " +
                            std::to_string(revision) + ", index " + std::to_string(header.index);

@@ -299,8 +299,10 @@ void HistoryCommand::ReportLog(Report* report) const {
         if (bounds_.first > Index(1)) {
           text += " (cut: entries before " + std::to_string(bounds_.first.value()) + " are gone)";
         }
-        text += ", state at index " + std::to_string(state_.position.index.value()) + " revision " +
-                std::to_string(state_.revision);
+        text += ", state at index " + std::to_string(state_.position.index.value());
+        if (input().is_converted())
+          text = "key " + QuoteText(key_) + ", state at";  // it has no log
+        text += " revision " + std::to_string(state_.revision);
         if (state_.compact_revision > 0) {
           text += ", compacted at revision " + std::to_string(state_.compact_revision) +
                   " (older versions may be gone, and can't be read by clients)";
@@ -348,6 +350,7 @@ std::string HistoryCommand::ByText(const Version& version) const {
   if (version.by != nullptr) {
     return (version.certain ? "by " : "probably by ") + CandidateText(*version.by);
   }
+  if (input().is_converted()) return "";
   if (bounds_.first > Index(1)) return "its entry was cut off the log";
   return "no entry of the log says so (it came with a snapshot or a restore)";
 }

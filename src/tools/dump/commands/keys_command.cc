@@ -12,7 +12,7 @@
 #include "tools/dump/progress.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/rebuild/rebuild.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -183,7 +183,9 @@ Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
   }
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord applied, ReadAppliedOrInitial(engine));
   RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, ChooseRevision(revision_, applied));
-  PrintState(applied, revision, replayed ? replayed->replayed() : 0, report);
+  store::AppliedRecord state = applied;
+  if (input().is_converted()) state.position = {};  // it is that of the scratch directory
+  PrintState(state, revision, replayed ? replayed->replayed() : 0, report);
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(Show(engine, revision, &shown, report));
   if (rebuild_.target.IsNewest() && revision_ == 0) {

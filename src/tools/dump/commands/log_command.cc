@@ -130,7 +130,7 @@ class LogCommand : public DirectoryCommand {
             {.name = "log",
              .description = "The Raft log, entry by entry",
              .example = "raftkv-dump log data/n1 --from 10 --kind command --key config/a --values"},
-            Live::kAllowed) {
+            Live::kAllowed, Needs::kNode) {
     CLI::App* const flags = this->app();
     flags->add_option("--from", options_.from, "First index (default: the first there is)");
     flags->add_option("--to", options_.to, "Last index (default: the last there is)");

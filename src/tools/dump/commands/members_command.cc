@@ -110,7 +110,7 @@ class MembersCommand : public DirectoryCommand {
                  "Every configuration that is in the directory with its position in the log, and "
                  "who belongs to the newest, which is the one in force",
              .example = "raftkv-dump members data/n1"},
-            Live::kAllowed) {}
+            Live::kAllowed, Needs::kNode) {}
 
  private:
   Status RunOn(const NodeDirectory& directory, Report* report) override;

@@ -144,7 +144,7 @@ class MetaCommand : public DirectoryCommand {
                             "whether a node would start on it",
              .example = "raftkv-dump meta data/n1",
              .shape = Shape::kDocument},
-            Live::kAllowed) {
+            Live::kAllowed, Needs::kNode) {
     this->app()->add_flag("--quick", quick_, "Don't read the whole log to verify it");
   }
 

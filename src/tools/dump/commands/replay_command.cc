@@ -14,14 +14,16 @@ class ReplayCommand : public DirectoryCommand {
  public:
   explicit ReplayCommand(CLI::App* app)
       : DirectoryCommand(
-            app, {.name = "replay",
-                  .description =
-                      "Make a new directory with the state as of an index or a revision, for a new "
-                      "cluster: point-in-time recovery. From the stored state and the log; from "
-                      "the log alone where it begins at 1; or from a backup and the log",
-                  .example = "raftkv-dump replay data/n1 --to revision:4711 --out restored \\\n"
-                             "    --initial-cluster-token restored-1",
-                  .shape = Shape::kDocument}) {
+            app,
+            {.name = "replay",
+             .description =
+                 "Make a new directory with the state as of an index or a revision, for a new "
+                 "cluster: point-in-time recovery. From the stored state and the log; from "
+                 "the log alone where it begins at 1; or from a backup and the log",
+             .example = "raftkv-dump replay data/n1 --to revision:4711 --out restored \\\n"
+                        "    --initial-cluster-token restored-1",
+             .shape = Shape::kDocument},
+            Live::kRefused, Needs::kNode) {
     flags_.AddTo(this->app(), /*to_is_required=*/true);
     this->app()->add_option("--out", out_, "The directory to make")->required();
     AddNewClusterOptions(this->app(), &cluster_);

@@ -123,6 +123,40 @@ std::string WalText(const Json& wal) {
   return text;
 }
 
+void AppendState(const Json& json, std::string* out) {
+  const auto line = [&](const std::string& label, const std::string& words) {
+    AppendLine(label, words, out);
+  };
+  const Json& applied = json["applied"];
+  line("revision",
+       applied["revision"].dump() + ", compacted to " + applied["compact_revision"].dump());
+  line("live keys", json["live_keys"].is_null() ? "not counted" : json["live_keys"].dump());
+  line("sessions", applied["sessions"].dump() + " of at most " + applied["sessions_max"].dump() +
+                       ", each for " + applied["session_ttl_ms"].dump() + " ms");
+  line("leases",
+       applied["leases"].dump() + " of " + applied["leases_granted"].dump() + " ever granted");
+  const Json& auth = json["authentication"];
+  line("authentication", auth.is_null() ? "unknown"
+                                        : std::string(auth["enabled"].get<bool>() ? "on" : "off") +
+                                              ", " + auth["users"].dump() + " users, " +
+                                              auth["roles"].dump() + " roles");
+}
+
+// Leaves out what describes the scratch directory rather than the input.
+void PrintConverted(const Input& input, const Json& whole, Report* report) {
+  Json json{{"type", "summary"}, {"path", input.given()}, {"source", input.source()}};
+  for (const char* field : {"applied", "live_keys", "authentication"}) json[field] = whole[field];
+  for (const char* field : {"index", "term"}) json["applied"].erase(field);
+  std::string text;
+  AppendLine("source", input.SourceText(), &text);
+  if (input.source().contains("members")) {
+    json["membership"] = whole["membership"];
+    AppendLine("membership", ConfigText(json["membership"]), &text);
+  }
+  AppendState(json, &text);
+  report->Print(text, json);
+}
+
 std::string SummaryText(const Json& json) {
   std::string out;
   const auto line = [&](const std::string& label, const std::string& words) {
@@ -147,20 +181,7 @@ std::string SummaryText(const Json& json) {
                       ? "nothing was flushed"
                       : "index " + applied["index"].dump() + " term " + applied["term"].dump() +
                             ", durable; its clock " + TimeText(applied["time_ms"].get<uint64_t>()));
-  if (!applied.is_null()) {
-    line("revision",
-         applied["revision"].dump() + ", compacted to " + applied["compact_revision"].dump());
-    line("live keys", json["live_keys"].is_null() ? "not counted" : json["live_keys"].dump());
-    line("sessions", applied["sessions"].dump() + " of at most " + applied["sessions_max"].dump() +
-                         ", each for " + applied["session_ttl_ms"].dump() + " ms");
-    line("leases",
-         applied["leases"].dump() + " of " + applied["leases_granted"].dump() + " ever granted");
-    const Json& auth = json["authentication"];
-    line("authentication",
-         auth.is_null() ? "unknown"
-                        : std::string(auth["enabled"].get<bool>() ? "on" : "off") + ", " +
-                              auth["users"].dump() + " users, " + auth["roles"].dump() + " roles");
-  }
+  if (!applied.is_null()) AppendState(json, &out);
   line("alarms", Words(json["alarms"]));
   for (const Json& family : json["column_families"]) {
     line("family " + family["name"].get<std::string>(), FamilyText(family));
@@ -308,7 +329,11 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory, Report* repo
 
 Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const Json json, Read(directory, report));
-  report->Print(SummaryText(json), json);
+  if (input().is_converted()) {
+    PrintConverted(input(), json, report);
+  } else {
+    report->Print(SummaryText(json), json);
+  }
   for (const std::string& problem : problems_) report->Problem(problem);
   return Status::Ok();
 }

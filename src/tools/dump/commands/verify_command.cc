@@ -10,7 +10,6 @@
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/read/start_outlook.h"
-#include "tools/dump/scratch.h"
 #include "tools/dump/verify/findings.h"
 #include "tools/dump/verify/steps.h"
 #include "tools/dump/verify/verify_files.h"
@@ -18,6 +17,7 @@
 #include "tools/dump/verify/verify_log.h"
 #include "tools/dump/verify/verify_replay.h"
 #include "tools/dump/verify/verify_tables.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -49,7 +49,19 @@ class Verifier {
     }
     // A node that started meanwhile may have changed what was being read.
     RAFTKV_RETURN_IF_ERROR(NodeDirectory::CheckNotRunning(path_));
-    End();
+    End(deep());
+    return Status::Ok();
+  }
+
+  // For a directory that was just converted, whose files and log say nothing about the input.
+  Status RunOnState() {
+    const auto verify = [this](Findings* findings) {
+      if (!Open(findings)) return false;
+      VerifyKv(engine_.get(), findings);
+      return true;
+    };
+    RAFTKV_RETURN_IF_ERROR(RunSteps({{"reading the applied state", verify}}, shown_max_, show_));
+    End(/*saw_all=*/true);
     return Status::Ok();
   }
 
@@ -145,10 +157,10 @@ class Verifier {
                        "backup, or raftkv-dump salvage makes a new cluster of what is here"});
   }
 
-  void End() {
+  void End(bool saw_all) {
     const size_t problems = report_->problems();
-    report_->Print(problems == 0 ? std::string(deep() ? "whole: no problems"
-                                                      : "no problems (--deep looks closer)")
+    report_->Print(problems == 0 ? std::string(saw_all ? "whole: no problems"
+                                                       : "no problems (--deep looks closer)")
                                  : std::to_string(problems) + " problem(s)",
                    Json{{"type", "end"}, {"deep", deep()}, {"problems", problems}});
   }
@@ -172,7 +184,8 @@ class VerifyCommand : public Command {
                                 "files, the Raft log, the applied state, and what they say of each "
                                 "other",
                  .example = "raftkv-dump verify data/n1 --deep"}) {
-    AddDirectory(&path_);
+    AddInput(&input_);
+    ConvertIn(&scratch_parent_);
     app()->add_flag("--deep", deep_,
                     "Also read every block of every table, and make the state anew from the log, "
                     "in a copy, where the log reaches back to the start");
@@ -191,10 +204,16 @@ class VerifyCommand : public Command {
   }
 
   Status Run(Report* report) override {
-    return Verifier(path_, shown_max_, scratch_.get(), report).Run();
+    if (input_.is_converted()) {
+      Json source{{"type", "source"}};
+      source.update(input_.source());
+      report->Print("read and checked: " + input_.SourceText(), source);
+    }
+    Verifier verifier(input_.directory(), shown_max_, scratch_.get(), report);
+    return input_.is_converted() ? verifier.RunOnState() : verifier.Run();
   }
 
-  std::string path_;
+  Input input_;
   bool deep_ = false;
   std::string scratch_parent_;
   uint64_t shown_max_ = 20;

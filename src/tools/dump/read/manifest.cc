@@ -12,7 +12,7 @@
 #include "store/engine/engine_options.h"
 #include "store/files/manifest_check.h"
 #include "tools/dump/child.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "store/engine/kv_kinds.h"
 #include "store/mvcc/whole_records.h"
+#include "store/records/record_frame.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -44,8 +45,11 @@ class Versions {
     records_.Next();
     SkipToVisible();
   }
-  std::string_view key() const { return records_.key(); }
-  std::string_view value() const { return records_.value(); }
+  std::string_view key() const { return floor_key_.empty() ? records_.key() : floor_key_; }
+  // The checksum covers the key.
+  std::string_view value() const {
+    return records_.value().substr(floor_key_.empty() ? 0 : store::kRecordHeaderBytes);
+  }
   Status status() const { return records_.status(); }
 
  private:
@@ -56,6 +60,7 @@ class Versions {
   // Asked once for each, in order.
   bool IsVisible() {
     const std::string_view key = records_.key();
+    floor_key_.clear();
     // What is no version is shown, so that it is compared byte by byte.
     std::string user_key;
     store::Revision revision;
@@ -67,12 +72,17 @@ class Versions {
     if (prefix == at_floor_) return false;
     at_floor_.assign(prefix);
     store::DataRecord record;
-    return !store::DecodeDataRecord(key, records_.value(), &record).ok() || !record.tombstone;
+    if (!store::DecodeDataRecord(key, records_.value(), &record).ok()) return true;
+    floor_key_ = store::DataKey(user_key, {revision.main, 0});
+    return !record.tombstone;
   }
 
   const int64_t floor_;
   const int64_t revision_;
   std::string at_floor_;  // prefix of the key whose version at the floor was met
+  // Set for that version: its key without the place within its transaction. A migration changes that
+  // place if other changes of the transaction are compacted.
+  std::string floor_key_;
   Records records_;
 };
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/random_id.h"
+#include "etcd/import.h"
 #include "replay/replay.h"
 #include "store/files/database_copy.h"
 #include "store/snapshot/snapshot_file.h"
@@ -167,7 +168,7 @@ class RebuiltState::Builder {
     RAFTKV_RETURN_IF_ERROR(store::MakeDirectory(tables));
     store::SnapshotSink sink(tables, std::nullopt);
     RAFTKV_ASSIGN_OR_RETURN(const store::SnapshotFileInfo info,
-                            store::ReadSnapshotFile(options_.snapshot_file, &sink));
+                            etcd::ReadOwnBackup(options_.snapshot_file, &sink));
     RAFTKV_RETURN_IF_ERROR(CheckBackup(info.header));
     RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> made, sink.Finish());
     return Bootstrap(made);

@@ -15,7 +15,7 @@
 #include "store/snapshot/snapshot_source.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/report.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools::dump {

@@ -16,7 +16,7 @@
 #include "store/engine/engine.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/salvage/salvage_tables.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 

@@ -14,7 +14,7 @@
 #include "store/snapshot/snapshot_source.h"
 #include "tools/dump/report.h"
 #include "tools/dump/salvage/salvage_database.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 

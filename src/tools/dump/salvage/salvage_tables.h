@@ -8,7 +8,7 @@
 
 #include "common/status.h"
 #include "tools/dump/read/sst_files.h"
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 

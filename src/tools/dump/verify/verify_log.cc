@@ -80,6 +80,9 @@ Status CheckCommand(std::string_view payload) {
     case store::CommandType::kAuth:
       parses = Parses<rights::Change>(command.body);
       break;
+    case store::CommandType::kCopy:
+      parses = Parses<raftkvpb::CopyRequest>(command.body);
+      break;
     case store::CommandType::kRaiseRevision:
       parses = Parses<raftkvpb::RaiseCommand>(command.body);
       break;

@@ -3,8 +3,8 @@
 
 #include "store/engine/engine.h"
 #include "tools/dump/report.h"
-#include "tools/dump/scratch.h"
 #include "tools/dump/verify/findings.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 

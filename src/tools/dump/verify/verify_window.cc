@@ -88,6 +88,12 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
       change.raises_to = raise.revision();
       break;
     }
+    case store::CommandType::kCopy: {
+      raftkvpb::CopyRequest copy;
+      parsed = parse(&copy);
+      if (!copy.revisions().empty()) change.raises_to = copy.revisions().rbegin()->revision();
+      break;
+    }
     case store::CommandType::kLeaseRevoke:
       change.effect = Effect::kMaybe;
       break;

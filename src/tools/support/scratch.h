@@ -7,7 +7,7 @@
 
 #include "common/status.h"
 
-namespace raftkv::tools::dump {
+namespace raftkv::tools {
 
 // Owns a temporary directory, and removes it with all its contents when this object is destroyed.
 class ScratchDirectory {
@@ -25,4 +25,4 @@ class ScratchDirectory {
   const std::string path_;
 };
 
-}  // namespace raftkv::tools::dump
+}  // namespace raftkv::tools

@@ -1,4 +1,4 @@
-#include "tools/dump/scratch.h"
+#include "tools/support/scratch.h"
 
 #include <cerrno>
 #include <cstdio>
@@ -6,7 +6,7 @@
 #include <cstring>
 #include <filesystem>
 
-namespace raftkv::tools::dump {
+namespace raftkv::tools {
 namespace {
 
 namespace fs = std::filesystem;
@@ -19,7 +19,7 @@ StatusOr<std::unique_ptr<ScratchDirectory>> ScratchDirectory::Make(const std::st
     const char* tmpdir = std::getenv("TMPDIR");
     base = tmpdir != nullptr && *tmpdir != '\0' ? tmpdir : "/tmp";
   }
-  std::string path = base + "/raftkv-dump.XXXXXX";
+  std::string path = base + "/" + program_invocation_short_name + ".XXXXXX";
   if (mkdtemp(path.data()) == nullptr) {
     return Status(Code::kIoError, "no scratch directory in " + base + ": " + std::strerror(errno));
   }
@@ -30,9 +30,9 @@ ScratchDirectory::~ScratchDirectory() {
   std::error_code error;
   fs::remove_all(path_, error);
   if (error) {
-    std::fprintf(stderr, "raftkv-dump: %s is left behind: %s\n", path_.c_str(),
-                 error.message().c_str());
+    std::fprintf(stderr, "%s: %s is left behind: %s\n", program_invocation_short_name,
+                 path_.c_str(), error.message().c_str());
   }
 }
 
-}  // namespace raftkv::tools::dump
+}  // namespace raftkv::tools

@@ -1,0 +1,30 @@
+// Turns etcd's database into raftkv's applied state, with all revisions, leases, users and roles.
+#pragma once
+
+#include <string>
+
+#include "common/status.h"
+#include "etcd/database.h"
+#include "etcd/progress.h"
+#include "store/snapshot/restore.h"
+#include "store/snapshot/snapshot_file.h"
+
+namespace raftkv::etcd {
+
+// Works like store::ReadSnapshotFile.
+StatusOr<store::SnapshotFileInfo> ReadInto(const Database& database, store::SnapshotSink* sink,
+                                           Progress* progress);
+
+// Works like store::ReadSnapshotFile, for a backup of raftkv in either format.
+StatusOr<store::SnapshotFileInfo> ReadOwnBackup(const std::string& path, store::SnapshotSink* sink);
+
+// Works like store::RestoreSnapshot.
+StatusOr<store::SnapshotFileInfo> Import(const Database& database,
+                                         const store::RestoreOptions& options, Progress* progress);
+
+// Checks all that Import would, and says what the database holds. A large one needs room for its
+// keys, twice, in the directory `scratch`.
+StatusOr<store::SnapshotFileInfo> Examine(const Database& database, const std::string& scratch,
+                                          Progress* progress);
+
+}  // namespace raftkv::etcd

@@ -1,0 +1,285 @@
+#include "server/node/etcd_takeover.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/coding.h"
+#include "common/log.h"
+#include "common/random_id.h"
+#include "common/stop.h"
+#include "datadir/markers.h"
+#include "etcd/convert.h"
+#include "etcd/origin.h"
+#include "server/node/node_directory.h"
+#include "server/process/systemd.h"
+#include "store/files/engine_files.h"
+#include "wal/first_start.h"
+#include "wal/log_store.h"
+
+namespace raftkv::server {
+namespace {
+
+using etcd::pb::Origin;
+
+// The database is built here, and gets its name once the members agree.
+constexpr char kConvertingFolder[] = "converting";
+
+bool Exists(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::exists(path, error);
+}
+
+bool IsEtcdLearner(const Origin& origin, NodeId id) {
+  const auto member = std::ranges::find(origin.members(), id.value(), &etcd::pb::Member::id);
+  return member != origin.members().end() && member->is_learner();
+}
+
+// As etcd does at a restart, this ignores what the flags say about the cluster.
+Status AdoptOrigin(const Origin& origin, ServerOptions* options) {
+  options->etcd_origin = origin.SerializeAsString();
+  options->cluster_id = ClusterId(origin.cluster());
+  options->id = NodeId(origin.member());
+  options->initial_cluster.clear();
+  for (const etcd::pb::Member& member : origin.members()) {
+    std::vector<Url> urls;
+    for (const std::string& text : member.peer_urls()) {
+      RAFTKV_ASSIGN_OR_RETURN(urls.emplace_back(), ParseListenUrl(text));
+    }
+    options->initial_cluster.push_back({etcd::NameOfMember(origin, member.id()),
+                                        NodeId(member.id()),
+                                        urls.at(0),
+                                        {urls.begin() + 1, urls.end()}});
+  }
+  return Status::Ok();
+}
+
+// Notices that etcd has run again, or that a snapshot was restored beside the node's data.
+Status CheckEtcdFilesAreOld(const std::string& etcd_path, const std::string& own_path,
+                            const Origin& origin) {
+  if (!Exists(etcd_path + "/member/snap/db")) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const etcd::FilesMark mark, etcd::MarkOfFiles(etcd_path));
+  const std::string choice = "To go on with etcd's data, move " + own_path +
+                             " away on every member. To go on with raftkv's, move " + etcd_path +
+                             "/member away";
+  if (mark.digest != origin.files_digest()) {
+    return {Code::kFailedPrecondition,
+            "etcd's files have changed since raftkv converted them, so each may have writes that "
+            "the other lacks. " +
+                choice};
+  }
+  if (mark.modified_s != origin.files_time()) {
+    LogWarning(
+        "etcd's files were copied or restored since raftkv converted them, and are not used. {}",
+        choice);
+  }
+  return Status::Ok();
+}
+
+// Carries out the first start on etcd's directory. Each step can be repeated after a kill.
+class Takeover {
+ public:
+  Takeover(ServerOptions* options, std::string own_path, const std::stop_token& stop)
+      : options_(options),
+        etcd_path_(options->data_dir),
+        own_path_(std::move(own_path)),
+        converting_(own_path_ + "/" + kConvertingFolder),
+        stop_(stop),
+        progress_(
+            [](const std::string& line) {
+              LogInfo("converting etcd's data: {}", line);
+              NotifySystemd("EXTEND_TIMEOUT_USEC=60000000");
+            },
+            [this] { return stop_.stop_requested() ? ErrStopRequested() : Status::Ok(); }) {
+    engine_.path = datadir::DatabasePath(converting_);
+    engine_.block_cache_bytes = 8 << 20;
+    engine_.merges_tables = false;
+  }
+
+  Status Run(const NodeCertificates& certificates) {
+    LogInfo("converting etcd's data in {}; its files are only read", etcd_path_);
+    RAFTKV_ASSIGN_OR_RETURN(
+        const etcd::DataDirectory directory,
+        etcd::OpenDataDirectory(etcd_path_, options_->etcd_wal_dir, &progress_));
+    RAFTKV_RETURN_IF_ERROR(Describe(directory));
+    RAFTKV_RETURN_IF_ERROR(CheckNotConvertedBefore());
+    RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(own_path_));
+    chmod(own_path_.c_str(), 0700);
+    RAFTKV_ASSIGN_OR_RETURN(const auto lock, store::DirectoryLock::Acquire(own_path_));
+    Status status = ConvertAndAgree(directory, certificates);
+    // Once the origin is written, other members may have heard of this directory.
+    const Status removed = store::RemoveTree(Exists(OriginPath()) ? converting_ : own_path_);
+    return status.ok() ? removed : status;
+  }
+
+ private:
+  std::string OriginPath() const { return own_path_ + "/" + etcd::kOriginFile; }
+  std::string MarkerPath() const { return etcd_path_ + "/" + etcd::kConvertedMarker; }
+
+  Status Describe(const etcd::DataDirectory& directory) {
+    const etcd::Log& log = directory.log;
+    RAFTKV_RETURN_IF_ERROR(etcd::MembershipOf(directory.members).status());
+    if (!directory.members.present.contains(log.member)) {
+      return {
+          Code::kFailedPrecondition,
+          etcd_path_ +
+              " belongs to a member that was removed from etcd's cluster, or had not caught up "
+              "with it yet; to join the cluster, empty the directory and run raftkvctl member add"};
+    }
+    if (log.has_torn_end) LogWarning("a crash cut off the last write to etcd's log");
+    RAFTKV_ASSIGN_OR_RETURN(const etcd::FilesMark mark, etcd::MarkOfFiles(etcd_path_));
+    origin_.set_cluster(log.cluster.value());
+    origin_.set_member(log.member.value());
+    for (const auto& [id, member] : directory.members.present) *origin_.add_members() = member;
+    origin_.set_last_term(log.last.term.value());
+    origin_.set_last_index(
+        std::max(log.last.index, directory.database->facts().applied_index).value());
+    origin_.set_term(std::max(log.term, log.last.term).value());
+    origin_.set_stored_revision(directory.database->facts().revision);
+    origin_.set_files_digest(mark.digest);
+    origin_.set_files_time(mark.modified_s);
+    return Status::Ok();
+  }
+
+  Status ConvertAndAgree(const etcd::DataDirectory& directory,
+                         const NodeCertificates& certificates) {
+    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(converting_));
+    // Nobody waits for a learner, so it can't take part in the decision.
+    const bool votes = !IsEtcdLearner(origin_, directory.log.member);
+    if (votes) {
+      RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(converting_));
+      RAFTKV_ASSIGN_OR_RETURN(const Origin converted,
+                              etcd::Convert(directory, options_->name, engine_, &progress_));
+      origin_.MergeFrom(converted);
+      LogInfo("converted etcd's data revision={} replayed_entries={}", converted.revision(),
+              directory.Tail().size());
+    }
+    RAFTKV_RETURN_IF_ERROR(StoreOrigin());
+    options_->data_dir = own_path_;
+    RAFTKV_RETURN_IF_ERROR(AdoptOrigin(origin_, options_));
+    if (!votes) return BeginEmpty();
+    RAFTKV_ASSIGN_OR_RETURN(const Origin chosen, Agree(certificates));
+    if (chosen.state_digest() != origin_.state_digest()) {
+      LogWarning(
+          "etcd's newest log is that of member {} (revision {}), whose state differs; this one "
+          "fetches the data from there",
+          etcd::NameOfMember(chosen, chosen.member()), chosen.revision());
+      return BeginEmpty();
+    }
+    RAFTKV_RETURN_IF_ERROR(etcd::AdoptSecrets(engine_, chosen));
+    RAFTKV_RETURN_IF_ERROR(MarkConverted());
+    return store::RenameNew(engine_.path, datadir::DatabasePath(own_path_));
+  }
+
+  // Other members may have decided by what an earlier try told them. So this one tells them the same,
+  // or else appears as another directory, which they refuse if they have started.
+  Status StoreOrigin() {
+    RAFTKV_ASSIGN_OR_RETURN(std::optional<Origin> earlier, etcd::ReadOrigin(OriginPath()));
+    if (earlier) {
+      origin_.set_token_key(earlier->token_key());
+      earlier->set_files_digest(origin_.files_digest());
+      earlier->set_files_time(origin_.files_time());
+    }
+    if (!earlier || earlier->SerializeAsString() != origin_.SerializeAsString()) {
+      std::error_code error;
+      std::filesystem::remove(own_path_ + "/" + wal::kFirstStartFile, error);
+      if (error) return {Code::kIoError, "can't write to " + own_path_ + ": " + error.message()};
+      RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(own_path_));
+      origin_.clear_token_key();
+      for (int i = 0; i < 4; ++i) AppendBigEndian64(origin_.mutable_token_key(), RandomId());
+    }
+    return etcd::WriteOrigin(OriginPath(), origin_);
+  }
+
+  StatusOr<Origin> Agree(const NodeCertificates& certificates) const {
+    FirstStartOptions first = MakeFirstStartOptions(*options_, certificates);
+    std::erase_if(first.members, [this](const MemberOptions& member) {
+      return IsEtcdLearner(origin_, member.id);
+    });
+    Origin chosen = origin_;
+    if (first.members.size() == 1) return chosen;
+    first.etcd_origin = options_->etcd_origin;
+    first.take_origins = [&](const std::map<NodeId, std::string>& others) -> Status {
+      std::vector<Origin> origins{origin_};
+      for (const auto& [id, other] : others) {
+        if (!origins.emplace_back().ParseFromString(other)) {
+          return {Code::kCorruption, "another member's origin can't be parsed"};
+        }
+      }
+      RAFTKV_ASSIGN_OR_RETURN(chosen, etcd::ChooseOrigin(origins));
+      return Status::Ok();
+    };
+    RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(first, stop_));
+    return chosen;
+  }
+
+  Status MarkConverted() const { return store::ReplaceFile(MarkerPath(), origin_.files_digest()); }
+
+  // A member that has run must not begin anew: it would forget its writes and its votes.
+  Status CheckNotConvertedBefore() const {
+    if (!Exists(MarkerPath()) || Exists(OriginPath())) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const auto marker, etcd::InputFile::Open(MarkerPath()));
+    std::string digest;
+    RAFTKV_RETURN_IF_ERROR(marker->Read(0, origin_.files_digest().size(), &digest));
+    if (digest != origin_.files_digest()) return Status::Ok();
+    return {
+        Code::kFailedPrecondition,
+        "raftkv has run on " + etcd_path_ + ", but its data (" + own_path_ +
+            ") is gone, and etcd's is older. To replace this member, empty the whole directory, "
+            "and use raftkvctl member replace. To take all members back to etcd's data, delete " +
+            MarkerPath()};
+  }
+
+  Status BeginEmpty() const {
+    RAFTKV_RETURN_IF_ERROR(MarkConverted());
+    store::EngineOptions engine;
+    engine.path = datadir::DatabasePath(own_path_);
+    const store::NodeIdentity identity{
+        .cluster = options_->cluster_id, .node = options_->id, .node_name = options_->name};
+    return store::Engine::Bootstrap(engine, identity, wal::LogStore::BootstrapRecords({}));
+  }
+
+  ServerOptions* const options_;
+  const std::string etcd_path_;
+  const std::string own_path_;
+  const std::string converting_;
+  const std::stop_token stop_;
+  etcd::Progress progress_;
+  store::EngineOptions engine_;
+  Origin origin_;
+};
+
+}  // namespace
+
+Status TakeOverFromEtcd(ServerOptions* options, const NodeCertificates& certificates,
+                        const std::stop_token& stop) {
+  const std::string given = options->data_dir;
+  if (Exists(datadir::DatabasePath(given)) && !Exists(given + "/" + etcd::kOriginFile)) {
+    return Status::Ok();
+  }
+  // The folder may also have been moved out of etcd's directory, or be named directly.
+  const std::string own =
+      Exists(given + "/" + etcd::kOriginFile) ? given : given + "/" + etcd::kConvertedFolder;
+  const bool has_run =
+      Exists(datadir::DatabasePath(own)) || Exists(own + "/" + datadir::kMemberMarker);
+  if (!has_run && etcd::HasEtcdFiles(given)) return Takeover(options, own, stop).Run(certificates);
+  RAFTKV_ASSIGN_OR_RETURN(const std::optional<Origin> origin,
+                          etcd::ReadOrigin(own + "/" + etcd::kOriginFile));
+  if (!origin) return Status::Ok();
+  if (!has_run) {
+    return {Code::kFailedPrecondition,
+            "the conversion of etcd's data into " + own +
+                " was not finished, and etcd's files are gone; put them back"};
+  }
+  RAFTKV_RETURN_IF_ERROR(CheckEtcdFilesAreOld(given, own, *origin));
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(own + "/" + kConvertingFolder));  // after a kill
+  options->data_dir = own;
+  return AdoptOrigin(*origin, options);
+}
+
+}  // namespace raftkv::server

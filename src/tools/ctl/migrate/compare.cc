@@ -1,0 +1,27 @@
+#include "tools/ctl/migrate/compare.h"
+
+#include <algorithm>
+
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+
+StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target, bool with_revisions) {
+  const auto are_equal = [with_revisions](const mvccpb::KeyValue& a, const mvccpb::KeyValue& b) {
+    if (a.key() != b.key() || a.value() != b.value() || a.lease() != b.lease()) return false;
+    return !with_revisions || (a.create_revision() == b.create_revision() &&
+                               a.mod_revision() == b.mod_revision() && a.version() == b.version());
+  };
+  for (int64_t count = 0;; ++count) {
+    RAFTKV_ASSIGN_OR_RETURN(const mvccpb::KeyValue* a, source.Next());
+    RAFTKV_ASSIGN_OR_RETURN(const mvccpb::KeyValue* b, target.Next());
+    if (a == nullptr && b == nullptr) return count;
+    if (a != nullptr && b != nullptr && are_equal(*a, *b)) continue;
+    const bool is_in_source = b == nullptr || (a != nullptr && a->key() < b->key());
+    return Status(Code::kFailedPrecondition, "the clusters differ at key " +
+                                                 QuoteText((is_in_source ? a : b)->key()) +
+                                                 "; did another client write to the target?");
+  }
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,52 @@
+#include "tools/ctl/migrate/late_leases.h"
+
+#include <utility>
+
+namespace raftkv::tools::ctl {
+
+Status LateLeases::Learn(const etcd::Database& snapshot) {
+  return snapshot.ForEachLease([this](const etcd::pb::Lease& lease) {
+    ttls_[lease.id()] = lease.ttl();
+    return Status::Ok();
+  });
+}
+
+void LateLeases::Note(int64_t id) {
+  if (id != 0 && !ttls_.contains(id)) noted_.insert(id);
+}
+
+StatusOr<int64_t> LateLeases::AskForTtl(int64_t id) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(id);
+  RAFTKV_ASSIGN_OR_RETURN(const auto response,
+                          source_->Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request));
+  return response.grantedttl();
+}
+
+Status LateLeases::Refresh() {
+  RAFTKV_ASSIGN_OR_RETURN(const auto list, source_->Call(&etcdserverpb::Lease::Stub::LeaseLeases,
+                                                         etcdserverpb::LeaseLeasesRequest()));
+  std::map<int64_t, int64_t> ttls;
+  for (const etcdserverpb::LeaseStatus& lease : list.leases()) {
+    if (auto known = ttls_.extract(lease.id())) ttls.insert(std::move(known));
+    if (!ttls.contains(lease.id())) noted_.insert(lease.id());
+  }
+  // etcd's list may be stale, but the leader answers for a single lease.
+  for (const auto& [id, ttl] : std::exchange(ttls_, std::move(ttls))) noted_.insert(id);
+  for (const int64_t id : std::exchange(noted_, {})) {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, AskForTtl(id));
+    if (ttl > 0) ttls_[id] = ttl;
+  }
+  return Status::Ok();
+}
+
+StatusOr<std::map<int64_t, int64_t>> LateLeases::Complete() {
+  for (const int64_t id : std::exchange(noted_, {})) {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, AskForTtl(id));
+    // If it has ended since, its keys may still be in the copy, and must end there too.
+    ttls_[id] = ttl > 0 ? ttl : 1;
+  }
+  return ttls_;
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,235 @@
+#include "tools/ctl/migrate/rewrite.h"
+
+#include <algorithm>
+#include <set>
+
+#include "tools/ctl/migrate/change_feed.h"
+#include "tools/ctl/migrate/compare.h"
+#include "tools/ctl/migrate/lease_mirror.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+using Events = std::vector<mvccpb::Event>;
+
+// How far the source may get while the operator prepares another target.
+constexpr int64_t kRoomForChanges = 1'000'000'000;
+
+// Returns puts that build the state at `revision` so that its keys are in the same order, both by
+// creation and by last change. Locks and elections depend on the first.
+StatusOr<Events> ReadState(Side* source, int64_t revision) {
+  Events puts;
+  for (KeyReader reader(source, revision);;) {
+    RAFTKV_ASSIGN_OR_RETURN(const mvccpb::KeyValue* kv, reader.Next());
+    if (kv == nullptr) break;
+    *puts.emplace_back().mutable_kv() = *kv;
+    if (kv->create_revision() == kv->mod_revision()) continue;
+    mvccpb::KeyValue* creation = puts.emplace_back().mutable_kv();
+    creation->set_key(kv->key());
+    creation->set_mod_revision(kv->create_revision());
+  }
+  std::ranges::stable_sort(puts, {},
+                           [](const mvccpb::Event& put) { return put.kv().mod_revision(); });
+  return puts;
+}
+
+// Returns how many revisions the target makes of these puts, at least.
+int64_t CountRevisions(const Events& puts) {
+  int64_t count = 0;
+  int64_t last = 0;
+  for (const mvccpb::Event& put : puts) {
+    if (std::exchange(last, put.kv().mod_revision()) != put.kv().mod_revision()) ++count;
+  }
+  return count;
+}
+
+class Rewrite {
+ public:
+  Rewrite(const MigrationOptions& options, int64_t revision, std::ostream* out)
+      : options_(options),
+        out_(out),
+        source_("source", options.source),
+        target_("target", options.target),
+        leases_(&source_, &target_),
+        feed_(options.source, revision, options.scratch_dir),
+        copied_(revision) {}
+
+  Status Run(const std::stop_token& stop) {
+    const std::stop_callback notice(stop, [this] {
+      *out_ << "finishing; a second Ctrl-C gives up\n" << std::flush;
+    });
+    RAFTKV_RETURN_IF_ERROR(CopyState());
+    if (!options_.once) {
+      *out_ << "following the source; to switch over, stop its clients and then press Ctrl-C"
+            << std::endl;
+      while (!stop.stop_requested()) RAFTKV_RETURN_IF_ERROR(CopyChanges());
+    }
+    return Finish();
+  }
+
+  // Returns whether Run has failed because of the target's revision, before it wrote anything.
+  bool was_refused() const { return was_refused_; }
+
+ private:
+  Status CopyState() {
+    *out_ << "copying the source as of revision " << copied_ << std::endl;
+    RAFTKV_ASSIGN_OR_RETURN(const Events puts, ReadState(&source_, copied_));
+    if (!options_.no_bump_revision) RAFTKV_RETURN_IF_ERROR(RaiseTarget(puts));
+    return Write(puts);
+  }
+
+  // This comes before the first write, so that the revisions of the keys don't go back either. The
+  // target then stays ahead, because it makes at least one revision for each of the source's.
+  Status RaiseTarget(const Events& puts) {
+    RAFTKV_ASSIGN_OR_RETURN(const bool raised, target_.RaiseAbove(copied_));
+    if (raised) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const auto empty, target_.Header());
+    const int64_t reached = empty.revision() + CountRevisions(puts);
+    if (reached >= copied_) return Status::Ok();
+    was_refused_ = true;
+    const std::string source = std::to_string(copied_);
+    return {Code::kFailedPrecondition,
+            "revisions would go back from " + source + " to " + std::to_string(reached) +
+                ", and watchers would miss changes without an error. The target can't raise its "
+                "revision. If it is raftkv, upgrade all its members. If it is etcd, create it from "
+                "an empty cluster's snapshot with 'etcdutl snapshot restore --mark-compacted "
+                "--bump-revision " +
+                std::to_string(copied_ + kRoomForChanges) +
+                "'. Or add --no-bump-revision, and restart every client that remembers a revision"};
+  }
+
+  // The target's history is not the source's. A watcher that comes with a revision of the source
+  // must be told so.
+  Status HideHistory() {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, target_.CompactAll());
+    if (revision < copied_) {
+      return {Code::kFailedPrecondition, "the target is only at revision " +
+                                             std::to_string(revision) + ", below the source's " +
+                                             std::to_string(copied_)};
+    }
+    *out_ << "the target goes on at revision " << revision << "; earlier ones are compacted\n";
+    return Status::Ok();
+  }
+
+  Status WarnIfBehind() {
+    RAFTKV_ASSIGN_OR_RETURN(const auto newest, target_.Header());
+    if (newest.revision() >= copied_) return Status::Ok();
+    *out_ << "warning: revisions go back from " << copied_ << " to " << newest.revision()
+          << "; restart every client that remembers one\n";
+    return Status::Ok();
+  }
+
+  Status CopyChanges() {
+    RAFTKV_ASSIGN_OR_RETURN(const Events events, feed_.Take(std::chrono::milliseconds(100)));
+    RAFTKV_RETURN_IF_ERROR(Write(events));
+    if (!events.empty()) copied_ = events.back().kv().mod_revision();
+    return TendIfDue(copied_);
+  }
+
+  // Writes each revision as one transaction, or as several if it exceeds etcd's default limits or
+  // changes a key twice.
+  Status Write(const Events& events) {
+    constexpr int kOperationsMax = 128;
+    constexpr size_t kBytesMax = 1 << 20;
+    for (auto event = events.begin(); event != events.end();) {
+      const int64_t revision = event->kv().mod_revision();
+      etcdserverpb::TxnRequest txn;
+      std::set<std::string_view> keys;
+      for (size_t bytes = 0; event != events.end() && event->kv().mod_revision() == revision;
+           ++event) {
+        bytes += event->ByteSizeLong();
+        const bool is_full = keys.size() == kOperationsMax || (bytes > kBytesMax && !keys.empty());
+        if (is_full || !keys.insert(event->kv().key()).second) break;
+        RAFTKV_RETURN_IF_ERROR(ToOperation(*event, txn.add_success()));
+      }
+      RAFTKV_RETURN_IF_ERROR(target_.Write(txn));
+      RAFTKV_RETURN_IF_ERROR(TendIfDue(revision - 1));
+    }
+    return Status::Ok();
+  }
+
+  Status ToOperation(const mvccpb::Event& event, etcdserverpb::RequestOp* operation) {
+    if (event.type() == mvccpb::Event::DELETE) {
+      operation->mutable_request_delete_range()->set_key(event.kv().key());
+      return Status::Ok();
+    }
+    etcdserverpb::PutRequest* put = operation->mutable_request_put();
+    put->set_key(event.kv().key());
+    put->set_value(event.kv().value());
+    put->set_lease(event.kv().lease());
+    return put->lease() == 0 ? Status::Ok() : leases_.Add(put->lease());
+  }
+
+  // Updates the leases and reports progress, every two seconds. All up to `revision` is written.
+  Status TendIfDue(int64_t revision) {
+    if (std::chrono::steady_clock::now() < next_tending_) return Status::Ok();
+    RAFTKV_RETURN_IF_ERROR(leases_.Update(revision));
+    RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
+    if (std::exchange(reported_, revision) != revision) {
+      *out_ << "at revision " << revision << ", " << newest.revision() - revision
+            << " behind the source" << std::endl;
+    }
+    next_tending_ = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+    return Status::Ok();
+  }
+
+  // Changes of users can't be watched, so they are copied last.
+  Status Finish() {
+    RAFTKV_RETURN_IF_ERROR(CopyAccountsByApi());
+    RAFTKV_RETURN_IF_ERROR(CatchUp());
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t keys, CompareKeys({&source_, copied_}, {&target_, 0},
+                                                            /*with_revisions=*/false));
+    *out_ << "compared " << keys << " keys: the clusters are equal at revision " << copied_
+          << std::endl;
+    // Leases go on expiring while the comparison runs.
+    const int64_t compared = copied_;
+    RAFTKV_RETURN_IF_ERROR(CatchUp());
+    if (copied_ > compared) {
+      *out_ << "warning: the source is still changing, because a client writes or leases expire; "
+               "changes after revision "
+            << copied_ << " are not copied\n";
+    }
+    RAFTKV_RETURN_IF_ERROR(options_.no_bump_revision ? WarnIfBehind() : HideHistory());
+    *out_ << "done; clients must now renew their " << leases_.size() << " leases at the target"
+          << std::endl;
+    return Status::Ok();
+  }
+
+  Status CopyAccountsByApi() {
+    RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts accounts, AskForAccounts(&source_));
+    return CopyAccounts(accounts, /*has_hashes=*/false, options_.passwords, &target_, out_);
+  }
+
+  Status CatchUp() {
+    RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
+    while (copied_ < newest.revision()) RAFTKV_RETURN_IF_ERROR(CopyChanges());
+    return leases_.Update(copied_);
+  }
+
+  const MigrationOptions& options_;
+  std::ostream* const out_;
+  Side source_;
+  Side target_;
+  LeaseMirror leases_;
+  ChangeFeed feed_;
+  int64_t copied_;  // the source's revision that the target has once CopyState is done
+  int64_t reported_ = 0;
+  bool was_refused_ = false;
+  std::chrono::steady_clock::time_point next_tending_;
+};
+
+}  // namespace
+
+int RunRewrite(const MigrationOptions& options, int64_t revision, const Output& output,
+               const std::stop_token& stop) {
+  Rewrite rewrite(options, revision, output.out);
+  const Status status = rewrite.Run(stop);
+  if (status.ok()) return kExitOk;
+  if (rewrite.was_refused()) return Fail(output, "migrate", status.message());
+  return Fail(output, "migrate",
+              status.message() +
+                  "\nThe source is unchanged. Don't use the target: empty it, and migrate again.",
+              kExitUnknown);
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,161 @@
+// raftkv-dump usage: which prefixes take the space and the writes.
+#include <cmath>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <fmt/core.h>
+
+#include "common/formats/base64.h"
+#include "tools/dump/commands/commands.h"
+#include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/left_out.h"
+#include "tools/dump/progress.h"
+#include "tools/dump/read/state_reader.h"
+#include "tools/dump/usage/prefix_tree.h"
+#include "tools/dump/usage/usage_picture.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::dump {
+namespace {
+
+Json UsageJson(const PrefixUsage& node) {
+  Json parts = Json::array();
+  for (const PrefixUsage& part : node.parts) parts.push_back(UsageJson(part));
+  return {{"prefix", ToBase64(node.prefix)},
+          {"prefix_text", KeyLabel(node.prefix)},
+          {"keys", node.usage.keys},
+          {"live_bytes", node.usage.live_bytes},
+          {"history_bytes", node.usage.history_bytes},
+          {"writes", node.usage.writes},
+          {"parts", parts}};
+}
+
+std::string ShareBar(uint64_t part, uint64_t whole) {
+  constexpr size_t kCells = 10;
+  const double share = whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
+  const auto filled = static_cast<size_t>(std::lround(share * kCells));
+  return fmt::format("{}{} {:3.0f}%", std::string(filled, '#'), std::string(kCells - filled, '.'),
+                     100 * share);
+}
+
+std::string UsageLine(const Usage& usage, const Usage& all, size_t level,
+                      const std::string& label) {
+  return fmt::format("\n{:>7} {} {:>7} {:>9} {:>9} {}  {}{}", HumanBytes(usage.bytes()),
+                     ShareBar(usage.bytes(), all.bytes()), HumanBytes(usage.history_bytes),
+                     usage.keys, usage.writes, ShareBar(usage.writes, all.writes),
+                     std::string(2 * level, ' '), label);
+}
+
+// Parts below one percent of both are left to the picture and to JSON.
+void AppendUsage(const PrefixUsage& node, const Usage& all, size_t level, std::string* text) {
+  *text +=
+      UsageLine(node.usage, all, level, node.prefix.empty() ? "all keys" : KeyLabel(node.prefix));
+  Usage shown;
+  for (const PrefixUsage& part : node.parts) {
+    const bool matters = 100 * part.usage.bytes() >= all.bytes() ||
+                         (part.usage.writes > 0 && 100 * part.usage.writes >= all.writes);
+    if (!matters) continue;
+    AppendUsage(part, all, level + 1, text);
+    shown.Add(part.usage);
+  }
+  const Usage& whole = node.usage;
+  const Usage rest{whole.keys - shown.keys, whole.live_bytes - shown.live_bytes,
+                   whole.history_bytes - shown.history_bytes, whole.writes - shown.writes};
+  if (shown.bytes() > 0 && rest.bytes() > 0) *text += UsageLine(rest, all, level + 1, "(the rest)");
+}
+
+class UsageCommand : public DirectoryCommand {
+ public:
+  explicit UsageCommand(CLI::App* parent)
+      : DirectoryCommand(parent,
+                         {.name = "usage",
+                          .description = "Which prefixes take the space, and which the writes",
+                          .example = "raftkv-dump usage data/n1 --picture usage.svg",
+                          .shape = Shape::kDocument},
+                         Live::kAllowed) {
+    app()->add_option("--prefix", options_.prefix, "Only keys that start so");
+    app()
+        ->add_option("--separator", options_.separator, "What ends a part of a key")
+        ->capture_default_str();
+    app()
+        ->add_option("--depth", options_.depth, "How many parts of a key to tell apart")
+        ->check(CLI::Range(1, 20))
+        ->capture_default_str();
+    app()
+        ->add_option("--top", options_.top,
+                     "Of each prefix, show so many of the largest and of the most written parts")
+        ->check(CLI::Range(1, 10'000))
+        ->capture_default_str();
+    app()->add_option("--picture", picture_, "Also draw it, in this SVG file");
+  }
+
+ private:
+  Status PrepareOptions() override {
+    if (options_.separator.empty()) return InvalidArgument("--separator must not be empty");
+    if (picture_.empty() || picture_.ends_with(".svg")) return Status::Ok();
+    return InvalidArgument("--picture writes SVG; choose a name that ends with .svg");
+  }
+
+  StatusOr<PrefixUsage> AddUp(store::Engine* engine, int64_t compact_revision, Report* report) {
+    PrefixTree tree(options_);
+    Progress progress(report, "adding up", "versions");
+    std::string key;
+    Usage usage;
+    const auto add = [&](const KeyState& version) {
+      const bool is_newest = version.key != key;
+      if (is_newest && !key.empty()) tree.Add(key, std::exchange(usage, {}));
+      key = version.key;
+      const bool is_live = is_newest && !version.record.tombstone;
+      usage.keys += is_live ? 1 : 0;
+      (is_live ? usage.live_bytes : usage.history_bytes) +=
+          key.size() + version.record.value.size();
+      usage.writes += version.mod.main > compact_revision ? 1 : 0;
+      progress.Add();
+      return true;
+    };
+    RAFTKV_RETURN_IF_ERROR(ForEachVersion(
+        engine, DataRange::StartingWith(options_.prefix), add,
+        [this](const KeyState&, const Status& damage) { damage_.push_back(damage); }));
+    if (!key.empty()) tree.Add(key, usage);
+    return tree.Finish();
+  }
+
+  Status RunOn(const NodeDirectory& directory, Report* report) override {
+    RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord applied,
+                            ReadAppliedOrInitial(directory.engine()));
+    RAFTKV_ASSIGN_OR_RETURN(const PrefixUsage all,
+                            AddUp(directory.engine(), applied.compact_revision, report));
+    const std::string revisions = fmt::format(
+        "revisions {} to {}", std::max<int64_t>(applied.compact_revision, 1), applied.revision);
+    if (!picture_.empty()) {
+      std::ofstream file(picture_);
+      file << UsagePicture(all, input().given() + ", " + revisions) << std::flush;
+      if (!file) return SystemError("write " + picture_);
+    }
+    std::string text = fmt::format("{}\n{:>7} {:15} {:>7} {:>9} {:>9} {:15}  PREFIX", revisions,
+                                   "SPACE", "", "HISTORY", "KEYS", "WRITES", "");
+    AppendUsage(all, all.usage, 0, &text);
+    Json json{{"type", "usage"},
+              {"revision", applied.revision},
+              {"compact_revision", applied.compact_revision}};
+    json.update(UsageJson(all));
+    report->Print(text, json);
+    for (const Status& damage : damage_) report->Problem(damage.message());
+    ReportNotStored(directory, kShowTheLog, report);
+    return Status::Ok();
+  }
+
+  PrefixTree::Options options_;
+  std::string picture_;
+  std::vector<Status> damage_;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> MakeUsageCommand(CLI::App* app) {
+  return std::make_unique<UsageCommand>(app);
+}
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,149 @@
+#include "tools/dump/read/input.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include <fmt/core.h>
+
+#include "datadir/open.h"
+#include "etcd/convert.h"
+#include "etcd/import.h"
+#include "tools/dump/child.h"
+#include "tools/dump/rebuild/rebuild.h"
+#include "tools/support/new_cluster.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::dump {
+namespace {
+
+// Returns etcd's --data-dir if `path` is that or its folder `member`, or else "".
+std::string EtcdDirectoryOf(const std::string& path) {
+  if (etcd::HasEtcdFiles(path)) return path;
+  std::error_code error;
+  const std::filesystem::path member = std::filesystem::canonical(path, error);
+  const bool is_member = member.filename() == "member" && etcd::HasEtcdFiles(member.parent_path());
+  return is_member ? member.parent_path().string() : "";
+}
+
+StatusOr<Json> ConvertEtcdDirectory(const std::string& path, const std::string& out,
+                                    etcd::Progress* progress) {
+  RAFTKV_ASSIGN_OR_RETURN(const etcd::DataDirectory directory,
+                          etcd::OpenDataDirectory(path, "", progress));
+  RAFTKV_RETURN_IF_ERROR(
+      etcd::Convert(directory, "etcd", ScratchEngineOptions(datadir::DatabasePath(out)), progress)
+          .status());
+  const etcd::Log& log = directory.log;
+  const etcd::Database::Facts& facts = directory.database->facts();
+  // The stored commit index lags, but a single member commits whatever it has.
+  const Index certain = std::max(log.commit, facts.applied_index);
+  const bool has_doubts = directory.members.present.size() > 1 && log.last.index > certain;
+  return Json{{"kind", "etcd directory"},
+              {"bytes", facts.file_bytes},
+              {"cluster_id", IdText(log.cluster.value())},
+              {"node_id", IdText(log.member.value())},
+              {"members", directory.members.present.size()},
+              {"last_term", log.last.term.value()},
+              {"last_index", log.last.index.value()},
+              {"replayed_entries", directory.Tail().size()},
+              {"unconfirmed_entries", has_doubts ? log.last.index - certain : 0}};
+}
+
+StatusOr<Json> ConvertFile(const std::string& path, const std::string& out,
+                           etcd::Progress* progress) {
+  RAFTKV_ASSIGN_OR_RETURN(
+      store::RestoreOptions options,
+      NewClusterOptions({.name = "file", .bump_revision = 0, .mark_compacted = false}, out));
+  options.engine = ScratchEngineOptions(options.engine.path);
+  RAFTKV_ASSIGN_OR_RETURN(const etcd::FileKind kind, etcd::KindOfFile(path));
+  const auto describe = [](const char* what, const store::SnapshotFileInfo& info) {
+    Json json{{"kind", what}, {"bytes", info.bytes}, {"sha256", Hex(info.digest)}};
+    if (!info.header.cluster.none()) json["cluster_id"] = IdText(info.header.cluster.value());
+    return json;
+  };
+  if (kind == etcd::FileKind::kRaftkvBackup) {
+    RAFTKV_ASSIGN_OR_RETURN(const auto header, store::ReadSnapshotFileHeader(path));
+    options.identity.cluster = header.cluster;
+    RAFTKV_ASSIGN_OR_RETURN(const auto info, store::RestoreSnapshot(path, options));
+    return describe("raftkv backup", info);
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const auto database,
+                          etcd::OpenDatabase(path, etcd::DigestRule::kIfPresent, progress));
+  options.identity.cluster = database->is_own() ? database->facts().own_cluster : ClusterId();
+  RAFTKV_ASSIGN_OR_RETURN(const auto info, etcd::Import(*database, options, progress));
+  if (!database->facts().has_digest) return describe("etcd database", info);
+  return describe(database->is_own() ? "raftkv backup in etcd's format" : "etcd snapshot", info);
+}
+
+}  // namespace
+
+std::string NodeDirectoryIn(const std::string& path) {
+  const std::string own = path + "/" + etcd::kConvertedFolder;
+  std::error_code error;
+  const bool is_taken_over = !std::filesystem::exists(datadir::DatabasePath(path), error) &&
+                             std::filesystem::is_directory(datadir::DatabasePath(own), error);
+  return is_taken_over ? own : path;
+}
+
+bool NeedsConversion(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_regular_file(path, error) || !EtcdDirectoryOf(path).empty();
+}
+
+Status Input::Prepare(const std::string& scratch_parent) {
+  directory_ = NodeDirectoryIn(given_);
+  if (directory_ != given_ && etcd::HasEtcdFiles(given_)) {
+    fmt::print(stderr,
+               "raftkv-dump: note: this is raftkv's data in {}; for etcd's, give {}/member\n",
+               directory_, given_);
+  }
+  if (!NeedsConversion(directory_)) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_parent));
+  directory_ = scratch_->path();
+  return Status::Ok();
+}
+
+// In a process of its own, because some commands fork, which they can't once RocksDB has threads.
+Status Input::Load(Report* report) {
+  if (!is_converted()) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(
+      const std::string source, CallInChild([&]() -> StatusOr<std::string> {
+        etcd::Progress progress([report](const std::string& line) { report->ShowOnTerminal(line); },
+                                nullptr);
+        const std::string etcd_directory = EtcdDirectoryOf(given_);
+        const StatusOr<Json> json =
+            etcd_directory.empty() ? ConvertFile(given_, directory_, &progress)
+                                   : ConvertEtcdDirectory(etcd_directory, directory_, &progress);
+        report->ShowOnTerminal("");
+        if (!json.ok()) return json.status();
+        return json->dump();
+      }));
+  source_ = Json::parse(source);
+  if (source_["kind"] == "etcd database") {
+    fmt::print(
+        stderr,
+        "raftkv-dump: note: {} has no SHA-256, so damage within its values can't be noticed, "
+        "and the last writes may be only in etcd's log\n",
+        given_);
+  }
+  if (const uint64_t unconfirmed = source_.value("unconfirmed_entries", uint64_t{0});
+      unconfirmed > 0) {
+    fmt::print(
+        stderr,
+        "raftkv-dump: note: this includes the last {} entries of etcd's log, which may never "
+        "have been committed\n",
+        unconfirmed);
+  }
+  return Status::Ok();
+}
+
+std::string Input::SourceText() const {
+  std::string text =
+      source_["kind"].get<std::string>() + ", " + HumanBytes(source_["bytes"].get<uint64_t>());
+  for (const auto& [name, value] : source_.items()) {
+    if (name == "kind" || name == "bytes") continue;
+    text += ", " + name + " " + (value.is_string() ? value.get<std::string>() : value.dump());
+  }
+  return text;
+}
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,46 @@
+// Lets the commands that look at the applied state read backups and etcd's files too. These are
+// converted to a node's directory in a scratch directory first.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "common/status.h"
+#include "tools/dump/report.h"
+#include "tools/support/scratch.h"
+
+namespace raftkv::tools::dump {
+
+// Returns raftkv's folder within `path` if a node has taken that directory over from etcd, or else
+// `path`.
+std::string NodeDirectoryIn(const std::string& path);
+
+// Returns whether `path` is a file or etcd's directory, and no node's.
+bool NeedsConversion(const std::string& path);
+
+class Input {
+ public:
+  // The argument of the command line goes here.
+  std::string* argument() { return &given_; }
+  const std::string& given() const { return given_; }
+
+  // Call this in the parent process, which then removes the scratch directory.
+  Status Prepare(const std::string& scratch_parent);
+  // Call this in the child process, before it opens a database. Returns kCorruption for a damaged file.
+  Status Load(Report* report);
+
+  // Returns the node's directory to read.
+  const std::string& directory() const { return directory_; }
+  bool is_converted() const { return scratch_ != nullptr; }
+  // Describes what was converted.
+  const Json& source() const { return source_; }
+  std::string SourceText() const;
+
+ private:
+  std::string given_;
+  std::string directory_;
+  std::unique_ptr<ScratchDirectory> scratch_;
+  Json source_;
+};
+
+}  // namespace raftkv::tools::dump
