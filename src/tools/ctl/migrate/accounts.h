@@ -30,8 +30,9 @@ Status DeleteAccounts(const etcd::Accounts& accounts, Side* target);
 // Gives root at the target its password hash in `accounts`, if it has one. This ends root's logins.
 Status CopyRootPassword(const etcd::Accounts& accounts, Side* target);
 
-// Gives the target these roles and users. A user who exists there keeps the password. Other users get theirs from `passwords`, or else from `accounts` if it
-// `has_hashes`, or else a random one. That case is reported on `out`, without the password.
+// Gives the target these roles and users. A user who exists there keeps the password. Other users get
+// theirs from `passwords`, or else from `accounts` if it `has_hashes`, or else a random one. That case
+// is reported on `out`, without the password.
 Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passwords& passwords,
                     Side* target, std::ostream* out);
 
