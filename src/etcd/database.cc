@@ -44,8 +44,8 @@ std::optional<store::Revision> DecodeRevision(std::string_view bytes) {
 
 }  // namespace
 
-StatusOr<FileKind> KindOfFile(const std::string& path, const std::string& name) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto file, InputFile::Open(path, name));
+StatusOr<FileKind> KindOfFile(const std::string& path) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto file, InputFile::Open(path));
   std::string start;
   RAFTKV_RETURN_IF_ERROR(file->Read(0, std::min<uint64_t>(file->size(), 512), &start));
   if (start.starts_with(store::kSnapshotFileMagic)) return FileKind::kRaftkvBackup;
@@ -153,7 +153,6 @@ Status Database::CheckHistory(Progress* progress) {
   const int64_t compacted = std::max<int64_t>(facts_.compact_revision, 1);
   store::Revision last{compacted, 0};
   RAFTKV_RETURN_IF_ERROR(ForEachVersion([&](const Version* version) {
-    facts_.largest_version_bytes = std::max(facts_.largest_version_bytes, version->bytes);
     const store::Revision revision = version->revision;
     if (revision.main <= compacted) return progress->Add(1);
     if (revision != store::Revision{last.main, last.sub + 1} &&

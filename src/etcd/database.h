@@ -23,9 +23,9 @@ namespace raftkv::etcd {
 enum class FileKind { kRaftkvBackup, kEtcdDatabase };
 
 // Tells the two apart by their first bytes. For any other file, the error says what it seems to be.
-StatusOr<FileKind> KindOfFile(const std::string& path, const std::string& name = "");
+StatusOr<FileKind> KindOfFile(const std::string& path);
 
-// Says how much to ask of the SHA-256 at the end of a snapshot. A copy of member/snap/db has none.
+// Says whether the file must end with a correct SHA-256. A copy of member/snap/db has none.
 enum class DigestRule {
   kRequired,
   kIfPresent,
@@ -50,15 +50,15 @@ class Database {
     int64_t compact_revision = 0;
     Index applied_index;
     uint64_t versions = 0;
-    uint64_t largest_version_bytes = 0;
     uint64_t leases = 0;
     bool has_alarms = false;
     bool has_members = false;
     uint64_t file_bytes = 0;
-    bool has_digest = false;  // a right one
+    bool has_digest = false;  // the file ends with a correct SHA-256
     std::string digest;       // SHA-256 of the database
     uint32_t hash = 0;        // as `etcdutl snapshot status` computes it
-    // Can only be computed from the whole file, and not from its digest.
+    // The seed of the key that signs tokens. It is derived from the whole file, and can't be
+    // computed from `digest`, which tools print.
     std::string secret;
     // These two are set if raftkv wrote the file, and no key has changed since.
     std::optional<store::AppliedRecord> own_applied;

@@ -94,7 +94,8 @@ Status RestoreOwnFile(const RestoreFlags& flags, const std::string& data_dir,
   });
 }
 
-// A backup of raftkv is restored alike in either format. One of etcd is restored as etcdutl does it.
+// If raftkv wrote the file, the revision is raised as for any backup. If etcd wrote it, the revision
+// stays by default, as with etcdutl.
 Status RestoreEtcdFile(const Output& output, const RestoreFlags& flags, const std::string& data_dir,
                        store::RestoreOptions options, store::SnapshotFileInfo* info) {
   etcd::Progress progress = ProgressOn(output);

@@ -13,12 +13,14 @@ namespace fs = std::filesystem;
 
 }  // namespace
 
+std::string ScratchParent(const std::string& parent) {
+  if (!parent.empty()) return parent;
+  const char* tmpdir = std::getenv("TMPDIR");
+  return tmpdir != nullptr && *tmpdir != '\0' ? tmpdir : "/tmp";
+}
+
 StatusOr<std::unique_ptr<ScratchDirectory>> ScratchDirectory::Make(const std::string& parent) {
-  std::string base = parent;
-  if (base.empty()) {
-    const char* tmpdir = std::getenv("TMPDIR");
-    base = tmpdir != nullptr && *tmpdir != '\0' ? tmpdir : "/tmp";
-  }
+  const std::string base = ScratchParent(parent);
   std::string path = base + "/" + program_invocation_short_name + ".XXXXXX";
   if (mkdtemp(path.data()) == nullptr) {
     return Status(Code::kIoError, "no scratch directory in " + base + ": " + std::strerror(errno));

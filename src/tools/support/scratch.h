@@ -9,6 +9,9 @@
 
 namespace raftkv::tools {
 
+// Returns `parent`. If that is empty, returns $TMPDIR, or else /tmp.
+std::string ScratchParent(const std::string& parent);
+
 // Owns a temporary directory, and removes it with all its contents when this object is destroyed.
 class ScratchDirectory {
  public:

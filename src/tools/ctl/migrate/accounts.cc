@@ -29,7 +29,7 @@ Status UnlessItExists(const Status& status) {
   return status.code() == Code::kAlreadyExists ? Status::Ok() : status;
 }
 
-// A call that had to be repeated finds its work done.
+// A delete that was retried fails with "not found" if its first try was applied.
 Status UnlessItIsGone(const Status& status) {
   return status.message().ends_with("not found") ? Status::Ok() : status;
 }
@@ -147,7 +147,7 @@ Status CheckAccountsCanBeCopied(const etcd::Accounts& accounts, const Passwords&
   constexpr size_t kBcryptBytesMax = 72;
   for (const auto& [name, password] : passwords) {
     if (password.size() <= kBcryptBytesMax && password.find('\0') == std::string::npos) continue;
-    return InvalidArgument("--passwords: the one of " + QuoteText(name) +
+    return InvalidArgument("--passwords: the password of " + QuoteText(name) +
                            " has more than 72 bytes, or a zero byte; choose another");
   }
   return RehearseAccounts(accounts);

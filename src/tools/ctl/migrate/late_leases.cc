@@ -15,14 +15,6 @@ void LateLeases::Note(int64_t id) {
   if (id != 0 && !ttls_.contains(id)) noted_.insert(id);
 }
 
-StatusOr<int64_t> LateLeases::AskForTtl(int64_t id) {
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(id);
-  RAFTKV_ASSIGN_OR_RETURN(const auto response,
-                          source_->Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request));
-  return response.grantedttl();
-}
-
 Status LateLeases::Refresh() {
   RAFTKV_ASSIGN_OR_RETURN(const auto list, source_->Call(&etcdserverpb::Lease::Stub::LeaseLeases,
                                                          etcdserverpb::LeaseLeasesRequest()));
@@ -34,7 +26,7 @@ Status LateLeases::Refresh() {
   // etcd's list may be stale, but the leader answers for a single lease.
   for (const auto& [id, ttl] : std::exchange(ttls_, std::move(ttls))) noted_.insert(id);
   for (const int64_t id : std::exchange(noted_, {})) {
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, AskForTtl(id));
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, source_->GrantedTtl(id));
     if (ttl > 0) ttls_[id] = ttl;
   }
   return Status::Ok();
@@ -42,7 +34,7 @@ Status LateLeases::Refresh() {
 
 StatusOr<std::map<int64_t, int64_t>> LateLeases::Complete() {
   for (const int64_t id : std::exchange(noted_, {})) {
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, AskForTtl(id));
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, source_->GrantedTtl(id));
     // If it has ended since, its keys may still be in the copy, and must end there too.
     ttls_[id] = ttl > 0 ? ttl : 1;
   }

@@ -27,12 +27,9 @@ class LateLeases {
   StatusOr<std::map<int64_t, int64_t>> Complete();
 
  private:
-  // Returns 0 if the source has no such lease.
-  StatusOr<int64_t> AskForTtl(int64_t id);
-
   Side* const source_;
   std::map<int64_t, int64_t> ttls_;
-  std::set<int64_t> noted_;  // that are not in ttls_
+  std::set<int64_t> noted_;  // the leases whose TTL is not known yet
 };
 
 }  // namespace raftkv::tools::ctl

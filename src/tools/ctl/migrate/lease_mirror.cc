@@ -16,16 +16,9 @@ LeaseMirror::LeaseMirror(Side* source, Side* target)
         KeepRenewing(options, stop);
       }) {}
 
-StatusOr<int64_t> LeaseMirror::SourceTtl(int64_t id) {
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(id);
-  RAFTKV_ASSIGN_OR_RETURN(const auto response, source_->Call(&LeaseStub::LeaseTimeToLive, request));
-  return response.grantedttl();
-}
-
 Status LeaseMirror::Add(int64_t id) {
   if (ended_by_.contains(id)) return Status::Ok();
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, SourceTtl(id));
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, source_->GrantedTtl(id));
   // A lease that has ended meanwhile is still needed, until the deletion of its keys is copied.
   constexpr int64_t kEndedTtl = 10;
   etcdserverpb::LeaseGrantRequest request;
@@ -41,7 +34,7 @@ Status LeaseMirror::Add(int64_t id) {
 
 StatusOr<int64_t> LeaseMirror::EndedBy(int64_t id) {
   // etcd's list of leases may be stale, but the leader answers this question.
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, SourceTtl(id));
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, source_->GrantedTtl(id));
   if (ttl > 0) return int64_t{0};
   RAFTKV_ASSIGN_OR_RETURN(const auto header, source_->Header());
   return header.revision();

@@ -35,8 +35,6 @@ class LeaseMirror {
     std::chrono::steady_clock::time_point due;
   };
 
-  // Returns the TTL with which the source granted a lease, in seconds; 0 if it has no such lease.
-  StatusOr<int64_t> SourceTtl(int64_t id);
   // Returns a revision of the source by which a lease had ended, or 0 if it has not ended.
   StatusOr<int64_t> EndedBy(int64_t id);
   Status Revoke(int64_t id);

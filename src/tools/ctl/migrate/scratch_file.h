@@ -8,15 +8,15 @@
 #include <string>
 
 #include "common/status.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl {
 
 class ScratchFile {
  public:
-  // If `directory` is empty, uses $TMPDIR, or else /tmp.
-  static StatusOr<std::unique_ptr<ScratchFile>> Make(std::string directory) {
-    const char* const tmpdir = std::getenv("TMPDIR");
-    if (directory.empty()) directory = tmpdir != nullptr && *tmpdir != '\0' ? tmpdir : "/tmp";
+  // Makes the file in ScratchParent(parent).
+  static StatusOr<std::unique_ptr<ScratchFile>> Make(const std::string& parent) {
+    const std::string directory = ScratchParent(parent);
     std::string name = directory + "/raftkvctl.XXXXXX";
     const int fd = mkstemp(name.data());
     if (fd < 0) return SystemError("make a file in " + directory + " (see --scratch-dir)");

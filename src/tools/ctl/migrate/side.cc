@@ -15,14 +15,19 @@ Status Side::ToStatus(const CallResult& result) const {
 }
 
 Status Side::Write(const etcdserverpb::TxnRequest& request) {
-  etcdserverpb::TxnResponse response;
-  const Client::Rpc rpc = Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Txn, request, &response);
-  const CallResult result = client_->Write(rpc);
-  if (result.error.find(ErrSessionUnknown().message()) == std::string::npos)
-    return ToStatus(result);
+  Status status = CallOnce(&etcdserverpb::KV::Stub::Txn, request).status();
+  if (status.message().find(ErrSessionUnknown().message()) == std::string::npos) return status;
   // The session has expired because there was nothing to write for long.
   client_ = std::make_unique<Client>(options(), Clock::Real());
-  return ToStatus(client_->Write(rpc));
+  return CallOnce(&etcdserverpb::KV::Stub::Txn, request).status();
+}
+
+StatusOr<int64_t> Side::GrantedTtl(int64_t id) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(id);
+  RAFTKV_ASSIGN_OR_RETURN(const auto response,
+                          Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request));
+  return response.grantedttl();
 }
 
 StatusOr<bool> Side::RaiseAbove(int64_t revision) {

@@ -28,23 +28,13 @@ class Side {
   // Makes a call that is harmless to repeat.
   template <typename Stub, typename Request, typename Response>
   StatusOr<Response> Call(Method<Stub, Request, Response> method, const Request& request) {
-    Response response;
-    RAFTKV_RETURN_IF_ERROR(
-        ToStatus(client_->Read([&](const auto& channel, grpc::ClientContext* context) {
-          return (Stub(channel).*method)(context, request, &response);
-        })));
-    return response;
+    return CallBy(&Client::Read, method, request);
   }
 
   // Makes a call in a session, so that raftkv applies it once however often it is sent.
   template <typename Stub, typename Request, typename Response>
   StatusOr<Response> CallOnce(Method<Stub, Request, Response> method, const Request& request) {
-    Response response;
-    RAFTKV_RETURN_IF_ERROR(
-        ToStatus(client_->Write([&](const auto& channel, grpc::ClientContext* context) {
-          return (Stub(channel).*method)(context, request, &response);
-        })));
-    return response;
+    return CallBy(&Client::Write, method, request);
   }
 
   // Writes in a session, so that raftkv applies it once however often it is sent.
@@ -59,6 +49,9 @@ class Side {
   // Returns the header of a linearizable read, which has the newest revision.
   StatusOr<etcdserverpb::ResponseHeader> Header();
 
+  // Returns the TTL with which a lease was granted, in seconds; 0 if there is no such lease.
+  StatusOr<int64_t> GrantedTtl(int64_t id);
+
   // Returns up to `limit` keys from `begin` on, as of `revision`; 0 is the newest.
   StatusOr<etcdserverpb::RangeResponse> Page(const std::string& begin, int64_t revision,
                                              int64_t limit);
@@ -67,6 +60,17 @@ class Side {
   const ClientOptions& options() const { return client_->options(); }
 
  private:
+  template <typename Stub, typename Request, typename Response>
+  StatusOr<Response> CallBy(CallResult (Client::*send)(const Client::Rpc&),
+                            Method<Stub, Request, Response> method, const Request& request) {
+    Response response;
+    const Client::Rpc rpc = [&](const auto& channel, grpc::ClientContext* context) {
+      return (Stub(channel).*method)(context, request, &response);
+    };
+    RAFTKV_RETURN_IF_ERROR(ToStatus((client_.get()->*send)(rpc)));
+    return response;
+  }
+
   Status ToStatus(const CallResult& result) const;
 
   const std::string name_;
