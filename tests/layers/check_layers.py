@@ -67,7 +67,7 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "server/replica", "server/watch", "server/lease",
+MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "backup/place", "backup", "server/replica", "server/watch", "server/lease",
           "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
@@ -88,6 +88,8 @@ LAYERS = {
        for folder in STORE[3:]},
     "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)"),
     "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
+    "backup/place": Layer(["backup/place", "common"], r"(curl|openssl|fmt|absl)/.*|(pugixml|tinyxml2|expat)\.h(pp)?"),
+    "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h"),
     "etcd": Layer(["etcd", "raft", "wal", *STORE], STORE_SYSTEM + r"|fmt/core\.h|nlohmann/.*",
                   MESSAGES + r"|etcd_files\.pb\.h"),
     # Judges from the outside: it must not share a mistake with what it judges.
@@ -110,7 +112,8 @@ LAYERS = {
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
-    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", "etcd", *STORE], ANYTHING, ANYTHING),
+    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", "backup/*", "etcd", *STORE],
+                   ANYTHING, ANYTHING),
 }
 
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")

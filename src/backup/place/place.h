@@ -1,0 +1,87 @@
+// Describes a place that keeps the files of a continuous backup: a directory, or a prefix in a bucket.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/status.h"
+
+namespace raftkv::backup {
+
+struct StoredFile {
+  std::string name;    // without its folder
+  uint64_t bytes = 0;  // as stored
+};
+
+// Writes one file, which appears only once it is whole. If this object is destroyed before Finish
+// has succeeded, what was written is dropped. Not thread-safe.
+class Upload {
+ public:
+  virtual ~Upload() = default;
+
+  virtual Status Write(std::string_view bytes) = 0;
+  // Makes the file durable and visible. It replaces a file of the same path.
+  virtual Status Finish() = 0;
+};
+
+// Takes the next bytes of a file. An error ends the reading.
+using TakeBytes = std::function<Status(std::string_view)>;
+
+// Paths are relative to the place, with "/" between their parts, and have only letters, digits and
+// "-_." in a part. Errors name the file and say what to do. All functions are thread-safe, and may
+// wait for a disk or the network.
+class Place {
+ public:
+  virtual ~Place() = default;
+
+  // Returns the place as the user named it, for messages.
+  virtual std::string name() const = 0;
+
+  // Creates the place if it is a directory that does not exist. No other function does, so a
+  // directory that goes away is noticed.
+  virtual Status Prepare() = 0;
+
+  // Begins a file. `bytes_expected` is a guess, which may be too low.
+  virtual StatusOr<std::unique_ptr<Upload>> Begin(const std::string& path,
+                                                  uint64_t bytes_expected) = 0;
+  // Gives each byte of a file to `take` once, in order. Returns kNotFound only if the place is there
+  // and the file is not, kCorruption if the file is known to be damaged, and the error of `take`.
+  virtual Status Read(const std::string& path, const TakeBytes& take) = 0;
+  // Returns the files in `folder` whose names sort after `after`, by name. A folder that does not
+  // exist has none.
+  virtual StatusOr<std::vector<StoredFile>> List(const std::string& folder,
+                                                 const std::string& after) = 0;
+  // Returns the names of the folders at the top of the place, in order.
+  virtual StatusOr<std::vector<std::string>> Folders() = 0;
+  // Removes a file, if it exists, and the folders that this leaves empty.
+  virtual Status Remove(const std::string& path) = 0;
+  // Removes what uploads of other processes have left anywhere below `folder`. Such an upload fails
+  // if it still runs.
+  virtual Status RemoveUnfinished(const std::string& folder) = 0;
+
+  // Makes running and later calls return kCancelled soon.
+  virtual void Cancel() = 0;
+};
+
+inline Status WriteWhole(Place* place, const std::string& path, std::string_view bytes) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::unique_ptr<Upload> upload, place->Begin(path, bytes.size()));
+  RAFTKV_RETURN_IF_ERROR(upload->Write(bytes));
+  return upload->Finish();
+}
+
+// Returns kCorruption if the file has more than `bytes_max`.
+inline StatusOr<std::string> ReadWhole(Place* place, const std::string& path, size_t bytes_max) {
+  std::string whole;
+  RAFTKV_RETURN_IF_ERROR(place->Read(path, [&](std::string_view bytes) -> Status {
+    if (whole.size() + bytes.size() > bytes_max) return {Code::kCorruption, "it is too long"};
+    whole += bytes;
+    return Status::Ok();
+  }));
+  return whole;
+}
+
+}  // namespace raftkv::backup
