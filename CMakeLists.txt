@@ -15,6 +15,7 @@ include(Raftkv)
 # CMake enforces the DAG at link time, tests/layers checks the includes.
 add_subdirectory(proto)
 add_subdirectory(src/common)
+add_subdirectory(src/backup/place)
 add_subdirectory(src/tls)
 add_subdirectory(src/rpc)
 add_subdirectory(src/raft)

@@ -1,0 +1,67 @@
+// Sends requests to one bucket of S3, and repeats those that fail for a passing reason.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "backup/place/place.h"
+#include "backup/place/s3_address.h"
+#include "backup/place/s3_credentials.h"
+#include "backup/place/s3_errors.h"
+#include "backup/place/signed_http.h"
+
+namespace raftkv::backup {
+
+struct S3Patience {
+  // A request is not repeated once this time has passed, except that it always gets a second try.
+  std::chrono::milliseconds retry_time{10'000};
+  std::chrono::milliseconds first_pause{100};  // doubles with each try
+  std::chrono::seconds stall_time{10};
+};
+
+struct S3Request {
+  std::string action;  // completes "can't ... s3://BUCKET/KEY"
+  std::string method;
+  std::string key;  // with the prefix; empty for the bucket
+  S3Query query;
+  std::string_view body;
+  std::string root;      // the XML element of a good answer, if it has one
+  bool is_slow = false;  // the store may work on it for minutes
+};
+
+// Thread-safe.
+class S3Client {
+ public:
+  S3Client(S3Address address, std::unique_ptr<S3CredentialSource> credentials, std::string ca_file,
+           S3Patience patience);
+
+  const S3Address& address() const { return address_; }
+  bool is_cancelled() const { return stop_.stop_requested(); }
+
+  // Has the codes of S3Verdict.
+  StatusOr<HttpAnswer> Call(const S3Request& request);
+  // Tries once and briefly, and for a moment even after Cancel. For cleaning up.
+  void CallOnce(const S3Request& request);
+  // If the connection breaks, it goes on where it was, in the same version of the object.
+  Status Download(const std::string& key, const TakeBytes& take);
+
+  // Returns `why`, with the request's action and object before its message.
+  Status Failed(const S3Request& request, const Status& why) const;
+
+  void Cancel() { stop_.request_stop(); }
+
+ private:
+  HttpCall CallOf(const S3Request& request) const;
+  S3Verdict Try(const HttpCall& call, const std::string& root, HttpAnswer* answer);
+
+  const S3Address address_;
+  const std::unique_ptr<S3CredentialSource> credentials_;
+  const S3Patience patience_;
+  SignedHttp http_;
+  std::stop_source stop_;
+};
+
+}  // namespace raftkv::backup
