@@ -73,7 +73,8 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
     return verdict(
         Code::kPermissionDenied,
         "the credentials from " + origin +
-            " may not do this; allow them s3:ListBucket, s3:GetObject, s3:PutObject, "
+            " may not do this; check the bucket's name, and allow them s3:ListBucket, "
+            "s3:GetObject, s3:PutObject, "
             "s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload");
   }
   if (answer.status == 412) {

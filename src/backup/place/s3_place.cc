@@ -197,7 +197,12 @@ class S3Place final : public Place {
             if (IsPlaceName(folder)) folders.insert(folder);
           }
         }));
-    return std::vector<std::string>(folders.begin(), folders.end());
+    std::vector<std::string> used;
+    for (const std::string& folder : folders) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool has_objects, HasObjects(folder));
+      if (has_objects) used.push_back(folder);
+    }
+    return used;
   }
 
   Status Remove(const std::string& path) override {
@@ -248,6 +253,16 @@ class S3Place final : public Place {
             .method = "GET",
             .query = {{"delimiter", "/"}, {"list-type", "2"}, {"prefix", prefix}},
             .root = "ListBucketResult"};
+  }
+
+  // Stores that have real directories, such as SeaweedFS, list a folder even when it is empty.
+  StatusOr<bool> HasObjects(const std::string& folder) {
+    S3Request request = ListRequest(PrefixOf(folder));
+    request.query.erase("delimiter");
+    request.query["max-keys"] = "1";
+    pugi::xml_document xml;
+    RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page, bucket_->CallForXml(request, &xml));
+    return !page.child("Contents").empty() || page.child("IsTruncated").text().as_bool();
   }
 
   Status ForEachPage(S3Request request, const Markers& markers,
