@@ -18,8 +18,11 @@ class PlaceContract : public PlaceFixture, public ::testing::WithParamInterface<
     options_.place = dir_ + "/place";
     if (GetParam().starts_with("encrypted")) options_.key_file = Save("key", kHexKey);
     if (GetParam().ends_with("s3")) {
-      options_.place = "s3://" + Variable("RAFTKV_TEST_S3_BUCKET") + "/" +
-                       dir_.substr(dir_.rfind('/') + 1) + "/größe 1+1=2&50%?#//";
+      options_.place =
+          "s3://" + Variable("RAFTKV_TEST_S3_BUCKET") + "/" + dir_.substr(dir_.rfind('/') + 1) +
+          "/größe 1=1&50%?#" +
+          (options_.key_file.empty() ? "//"
+                                     : "+");  // with a plus sign, raftkv signs listings itself
       options_.s3_endpoint = Variable("RAFTKV_TEST_S3_ENDPOINT");
       options_.s3_access_key = Variable("RAFTKV_TEST_S3_ACCESS_KEY");
       options_.s3_secret_key = Variable("RAFTKV_TEST_S3_SECRET_KEY");

@@ -1,11 +1,11 @@
 #include "backup/place/signed_http.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 #include <curl/curl.h>
-#include <openssl/sha.h>
 
 #include <utility>
+
+#include "backup/place/own_signature.h"
 
 namespace raftkv::backup {
 namespace {
@@ -46,17 +46,17 @@ size_t OnBodyBytes(char* data, size_t, size_t size, void* context) {
   return 0;
 }
 
-std::string Sha256InHex(std::string_view bytes) {
-  unsigned char digest[SHA256_DIGEST_LENGTH];
-  SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), digest);
-  return absl::BytesToHexString({reinterpret_cast<const char*>(digest), sizeof(digest)});
-}
-
 // Don't remove one of curl's own headers here, as with "Expect:". curl 7.88 would still sign it.
-curl_slist* HeaderList(const HttpCall& call, const S3Credentials& credentials) {
-  std::vector<std::string> lines = call.headers;
+curl_slist* HeaderList(const HttpCall& call, const std::string& region,
+                       const S3Credentials& credentials) {
+  const std::string body_sha256 = Sha256InHex(call.body);
+  std::vector<std::string> lines;
+  if (NeedsOwnSignature(call.url)) {
+    lines = OwnSignatureHeaders(call.method, call.url, body_sha256, region, credentials);
+  }
+  lines.insert(lines.end(), call.headers.begin(), call.headers.end());
   // S3 requires this one. curl 7.88 does not add it, and later versions may leave the body unsigned.
-  lines.push_back("x-amz-content-sha256: " + Sha256InHex(call.body));
+  lines.push_back("x-amz-content-sha256: " + body_sha256);
   if (!credentials.session_token.empty()) {
     lines.push_back("x-amz-security-token: " + credentials.session_token);
   }
@@ -128,8 +128,8 @@ struct SignedHttp::Line {
   }
 };
 
-SignedHttp::SignedHttp(const std::string& region, std::string ca_file)
-    : signing_("aws:amz:" + region + ":s3"), ca_file_(std::move(ca_file)) {
+SignedHttp::SignedHttp(std::string region, std::string ca_file)
+    : region_(std::move(region)), ca_file_(std::move(ca_file)) {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   RAFTKV_CHECK(started == CURLE_OK, "libcurl does not start");
 }
@@ -149,12 +149,14 @@ HttpAnswer SignedHttp::Send(const HttpCall& call, const S3Credentials& credentia
   CURL* easy = line->easy;
   RAFTKV_CHECK(easy != nullptr && line->multi != nullptr, "libcurl has no memory");
   Transfer transfer{call, easy};
-  curl_slist* headers = HeaderList(call, credentials);
+  curl_slist* headers = HeaderList(call, region_, credentials);
   SetRequestOptions(&transfer);
   curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-  curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, signing_.c_str());
-  curl_easy_setopt(easy, CURLOPT_USERNAME, credentials.access_key.c_str());
-  curl_easy_setopt(easy, CURLOPT_PASSWORD, credentials.secret_key.c_str());
+  if (!NeedsOwnSignature(call.url)) {
+    curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, ("aws:amz:" + region_ + ":s3").c_str());
+    curl_easy_setopt(easy, CURLOPT_USERNAME, credentials.access_key.c_str());
+    curl_easy_setopt(easy, CURLOPT_PASSWORD, credentials.secret_key.c_str());
+  }
   if (!ca_file_.empty()) {
     curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_.c_str());
     curl_easy_setopt(easy, CURLOPT_CAPATH, static_cast<const char*>(nullptr));

@@ -45,7 +45,7 @@ struct HttpCall {
 class SignedHttp {
  public:
   // An empty `ca_file` stands for the system's authorities.
-  SignedHttp(const std::string& region, std::string ca_file);
+  SignedHttp(std::string region, std::string ca_file);
   ~SignedHttp();
 
   HttpAnswer Send(const HttpCall& call, const S3Credentials& credentials);
@@ -55,7 +55,7 @@ class SignedHttp {
 
   std::unique_ptr<Line> TakeLine();
 
-  const std::string signing_;
+  const std::string region_;
   const std::string ca_file_;
   std::mutex mutex_;
   std::vector<std::unique_ptr<Line>> idle_;

@@ -36,8 +36,7 @@ def test_contract(store, cases):
     run_cases(f"Store/{cases}", RAFTKV_TEST_S3_ENDPOINT=store.endpoint, RAFTKV_TEST_S3_BUCKET=store.bucket,
               RAFTKV_TEST_S3_ACCESS_KEY=store.access_key, RAFTKV_TEST_S3_SECRET_KEY=store.secret_key)
     keys = store.keys()
-    assert keys and all(re.match(r"raftkv-place-\w+/größe 1\+1=2&50%\?#/\w", key) for key in keys)
-    # An upload that is dropped after Cancel may stay, but the one in these cases has sent nothing.
+    assert keys and all(re.match(r"raftkv-place-\w+/größe 1=1&50%\?#\+?/\w", key) for key in keys)
     assert store.unfinished() == []
 
 

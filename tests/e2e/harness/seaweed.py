@@ -53,7 +53,7 @@ class Seaweed:
         (self.dir / "s3.json").write_text(json.dumps({"identities": [
             {"name": name, "actions": actions, "credentials": [{"accessKey": name, "secretKey": self.secret_key}]}
             for name, actions in [("owner", ["Admin"]), (self.access_key, ["Read", "Write", "List"])]]}))
-        # By default it makes several volumes at once, and after the first, writes wait for 15 s.
+        # By default it makes several volumes for a bucket, and one is enough.
         environment = {"HOME": str(self.dir), "WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"}
         with open(self.dir / "weed.log", "ab") as log:
             self.process = subprocess.Popen(
@@ -137,7 +137,9 @@ class Seaweed:
         try:
             if not self._has_bucket():
                 self._request("PUT", "")
-            self.put("ready", b"x" * 4096)
+            # Version 4.18 takes one write, and then holds all others until it has run for 15 s.
+            for _ in range(2):
+                self.put("ready", b"x" * 4096)
             self.delete("ready")
         except S3Error:
             return False
