@@ -8,6 +8,21 @@ namespace raftkv::datadir {
 inline constexpr char kMemberMarker[] = "member";
 // Marks the directory of a member that was removed from its cluster. It contains the reason.
 inline constexpr char kRemovedMarker[] = "removed";
+// Says that the ids in the database don't follow from the flags, because the member was healed or
+// has made a new cluster. It contains peer URLs of other members, one on each line.
+inline constexpr char kGivenIdMarker[] = "given-id";
+// Says that the running member has found its data damaged. It contains how.
+inline constexpr char kDamagedMarker[] = "damaged";
+// Says that the last run had --heal and went well, so that the next need not read all data first.
+inline constexpr char kSoundMarker[] = "sound";
+// Says that --force-new-cluster was carried out, and has been given at every start since.
+inline constexpr char kForcedMarker[] = "forced";
+// `raftkvctl recover` asks a node through the first of these files, and gets its answer in the
+// second. Whoever may write here needs no login. The words are in recover_request.h.
+inline constexpr char kRecoverRequestFile[] = "recover-request";
+inline constexpr char kRecoverAnswerFile[] = "recover-answer";
+// The folders with the data that a healed member has given up are called so, followed by the time.
+inline constexpr char kSetAsidePrefix[] = "set-aside.";
 // Holds the certificates of --auto-tls and --peer-auto-tls.
 inline constexpr char kSelfSignedFolder[] = "fixtures";
 

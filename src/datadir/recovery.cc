@@ -29,8 +29,17 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   };
   RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_rights));
   const store::NodeIdentity& identity = engine->identity();
-  const StatusOr<std::optional<wal::FenceRecord>> fence = wal::Fence::Read(
-      options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node, options.env);
+  RAFTKV_ASSIGN_OR_RETURN(recovered.former, ReadFormerClusters(engine));
+  const auto read_fence = [&](ClusterId cluster) {
+    return wal::Fence::Read(options.data_dir + "/" + wal::kFenceFile, cluster, identity.node,
+                            options.env);
+  };
+  StatusOr<std::optional<wal::FenceRecord>> fence = read_fence(identity.cluster);
+  for (const ClusterId former : recovered.former.ids) {
+    if (fence.ok() || !read_fence(former).ok()) continue;
+    fence = std::optional<wal::FenceRecord>();
+    recovered.has_former_fence = true;
+  }
   if (!fence.ok()) {
     // A fence of another node, or in a newer format than this program knows, counts as damage.
     const bool is_foreign = fence.status().code() == Code::kFailedPrecondition;
@@ -49,6 +58,11 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
                 Recovered* recovered) {
   const wal::StartVerdict& verdict = recovered->verdict;
   const store::NodeIdentity& identity = engine->identity();
+  if (recovered->has_former_fence) {
+    rocksdb::Env* const env = options.env != nullptr ? options.env : rocksdb::Env::Default();
+    RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
+        env->DeleteFile(options.data_dir + "/" + wal::kFenceFile), "removing the former fence"));
+  }
   RAFTKV_ASSIGN_OR_RETURN(
       recovered->fence,
       wal::Fence::Open(options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node,

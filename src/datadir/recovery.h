@@ -7,6 +7,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "datadir/former_clusters.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "wal/fence.h"
@@ -28,6 +29,9 @@ struct Recovered {
   wal::RecoveredLog log;
   wal::StartVerdict verdict;
   bool found_fence = false;
+  FormerClusters former;
+  // The fence is of a former cluster. Its promises were made to that one, so BeginRun replaces it.
+  bool has_former_fence = false;
   // The index of the last log entry that changes users or roles, if the log has one.
   Index last_rights_change;
 

@@ -8,7 +8,7 @@ raftkv_library(raftkv_server_flags
   SOURCES config/auth_flags.cc config/cluster_flags.cc config/config_file.cc config/default_urls.cc
           config/environment.cc config/etcd_flags.cc config/etcd_yaml.cc config/log_flags.cc
           config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/tls_flags.cc
-          config/toml_file.cc
+          config/recovery_flags.cc config/toml_file.cc
   DEPENDS raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::TOML PkgConfig::YAML)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
@@ -60,13 +60,15 @@ raftkv_library(raftkv_server
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
+    backup/backup_copier.cc backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
+    node/healing.cc node/lost_majority.cc node/recovery_watch.cc peer/recovery_calls.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    raftkv_etcd raftkv_replay PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

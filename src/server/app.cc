@@ -3,11 +3,14 @@
 #include <chrono>
 #include <utility>
 
+#include "backup/place/open_place.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/metrics/part_metrics.h"
 #include "server/node/etcd_takeover.h"
+#include "server/node/healing.h"
+#include "server/node/lost_majority.h"
 #include "server/process/exposure.h"
 
 namespace raftkv::server {
@@ -34,9 +37,12 @@ Status App::Start() {
   // Start the event loop before anything can fail, because stopping the other parts needs it.
   event_loop_->Start();
   RAFTKV_RETURN_IF_ERROR(member_->Start());
-  RAFTKV_RETURN_IF_ERROR(front_ends_->Start(certificates_, event_loop_.get()));
+  RAFTKV_RETURN_IF_ERROR(
+      front_ends_->Start(certificates_, event_loop_.get(),
+                         std::bind_front(&Housekeeping::OnNotes, housekeeping_.get())));
   member_->StartRaft();
   housekeeping_->Start();
+  recovery_watch_->Start();
   has_started_ = true;
   LogServing();
   return Status::Ok();
@@ -46,13 +52,12 @@ Status App::Open() {
   // Certificates come first, so that an unusable file is reported at once.
   RAFTKV_ASSIGN_OR_RETURN(certificates_, OpenCertificates(options_, &metrics_));
   RAFTKV_ASSIGN_OR_RETURN(descriptors_, ClaimDescriptors());
-  RAFTKV_RETURN_IF_ERROR(TakeOverFromEtcd(&options_, certificates_, stop_));
-  RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
-  RAFTKV_ASSIGN_OR_RETURN(
-      directory_, OpenNodeDirectory(options_, certificates_, descriptors_.tables_max, stop_));
-  const store::NodeIdentity& identity = directory_.data.engine->identity();
-  options_.id = identity.node;
-  options_.cluster_id = identity.cluster;
+  if (backup::PlaceOptions place = options_.backup.to; !place.place.empty()) {
+    // The backup may share a disk with the data, which must never run out for its sake.
+    place.keep_free_bytes = 2 * options_.free_space_reserve_bytes;
+    RAFTKV_ASSIGN_OR_RETURN(backup_place_, backup::OpenPlace(place));
+  }
+  RAFTKV_RETURN_IF_ERROR(OpenDirectory());
   RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, &metrics_));
   RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.data));
   // Entries that are not applied yet may turn authentication on, and their secrets are in memory
@@ -62,6 +67,29 @@ Status App::Open() {
       recovered.last_rights_change > recovered.kv_store->applied().position.index) {
     ForbidCoreFiles();
   }
+  return Status::Ok();
+}
+
+Status App::OpenDirectory() {
+  const auto adopt_ids = [this] {
+    options_.id = directory_.data.engine->identity().node;
+    options_.cluster_id = directory_.data.engine->identity().cluster;
+  };
+  const int tables_max = descriptors_.tables_max;
+  RAFTKV_RETURN_IF_ERROR(TakeOverFromEtcd(&options_, certificates_, stop_));
+  RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
+  RAFTKV_RETURN_IF_ERROR(CheckHasDataToForce(options_));
+  RAFTKV_ASSIGN_OR_RETURN(directory_, OpenOrHeal(options_, certificates_, tables_max, stop_));
+  adopt_ids();
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_forced, ForceIfAsked(options_, &directory_.data,
+                                                             certificates_.peer.dialer, stop_));
+  if (!is_forced) return Status::Ok();
+  {
+    const NodeDirectory closed = std::move(directory_);
+  }
+  RAFTKV_ASSIGN_OR_RETURN(directory_,
+                          OpenNodeDirectory(options_, certificates_, tables_max, stop_));
+  adopt_ids();
   return Status::Ok();
 }
 
@@ -86,6 +114,7 @@ void App::Assemble() {
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().last_rights_change;
   parts.metrics = [this] { return metrics_.Collect(); };
+  parts.complete_report = [this](auto* report) { housekeeping_->AddToReport(report); };
   api_ = std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
   AddMetrics(&metrics_, [this] { return api_->watch().stats(); });
@@ -96,10 +125,14 @@ void App::Assemble() {
   });
 
   Tokens* const tokens = authentication_.logins->tokens();
-  housekeeping_ = std::make_unique<Housekeeping>(options_, member_.get(), api_.get(), tokens,
-                                                 certificates_.peer.dialer, &metrics_);
+  housekeeping_ =
+      std::make_unique<Housekeeping>(options_, member_.get(), api_.get(), tokens,
+                                     certificates_.peer.dialer, backup_place_.get(), &metrics_);
   front_ends_ = std::make_unique<FrontEnds>(options_, descriptors_, member_.get(), api_.get(),
                                             tokens, &metrics_);
+  recovery_watch_ =
+      std::make_unique<RecoveryWatch>(options_, member_.get(), certificates_.peer.dialer, &metrics_,
+                                      std::bind_front(&App::End, this));
 }
 
 MaintenanceWork App::MakeMaintenanceWork() {
@@ -152,11 +185,14 @@ void App::LookForLeader() { api_->leases().LookForLeader(); }
 
 void App::OnRemoved(const std::string& reason) {
   MarkRemoved(options_, reason);
+  End("this member was removed from the cluster (" + reason + ")");
+}
+
+void App::End(const std::string& reason) {
   {
     std::lock_guard lock(end_mutex_);
     if (!end_reason_.empty()) return;
-    end_reason_ = "this member was removed from the cluster (" + reason +
-                  "); to join again, remove its data directory and add it as a new member";
+    end_reason_ = reason;
   }
   LogError("can't go on: {}", end_reason());
   if (on_end_) on_end_();
@@ -173,6 +209,7 @@ Status App::Stop() {
   if (stopping_.exchange(true)) return Status::Ok();
   if (member_) {
     const auto deadline = std::chrono::system_clock::now() + kCallsBound;
+    recovery_watch_->Stop();
     housekeeping_->BeginStop();
     if (has_started_) {
       front_ends_->SetServing(false);

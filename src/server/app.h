@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string>
 
+#include "backup/place/place.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
 #include "server/api/node_api.h"
@@ -17,6 +18,7 @@
 #include "server/node/housekeeping.h"
 #include "server/node/member.h"
 #include "server/node/node_directory.h"
+#include "server/node/recovery_watch.h"
 #include "server/node/security.h"
 
 namespace raftkv::server {
@@ -25,7 +27,8 @@ namespace raftkv::server {
 class App final : private MemberListener {
  public:
   // Creates a node without starting it. `on_end` is called once, on any thread, when the node can't
-  // go on and must be stopped; end_reason() then says why. `on_end` must not block. `stop`
+  // go on as the member that it is; end_reason() then says why. It must be stopped, and the next
+  // start decides what becomes of it. `on_end` must not block. `stop`
   // interrupts Start.
   explicit App(ServerOptions options, std::function<void()> on_end = nullptr,
                std::stop_token stop = {});
@@ -51,6 +54,8 @@ class App final : private MemberListener {
 
  private:
   Status Open();
+  Status OpenDirectory();
+  void End(const std::string& reason);
   void Assemble();
   MaintenanceWork MakeMaintenanceWork();
   void LogServing() const;
@@ -78,14 +83,16 @@ class App final : private MemberListener {
   Metrics metrics_;
   NodeCertificates certificates_;
   DescriptorShares descriptors_;
+  std::unique_ptr<backup::Place> backup_place_;  // null without --backup-to
   Authentication authentication_;
   NodeDirectory directory_;
-  // Assemble creates these five together; before that all are null.
+  // Assemble creates these six together; before that all are null.
   std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Member> member_;
   std::unique_ptr<NodeApi> api_;
   std::unique_ptr<Housekeeping> housekeeping_;
   std::unique_ptr<FrontEnds> front_ends_;
+  std::unique_ptr<RecoveryWatch> recovery_watch_;
 };
 
 }  // namespace raftkv::server

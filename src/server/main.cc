@@ -5,6 +5,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 
 #include <absl/synchronization/mutex.h>
 #include "common/formats/terminal.h"
@@ -23,6 +24,16 @@ namespace {
 
 // How long the end of the process waits for its last lines to be taken from stderr.
 constexpr auto kLogPatience = std::chrono::seconds(1);
+
+// The process keeps its id, so a supervisor notices nothing. Returns only if that fails.
+void StartAgain(char** argv) {
+  constexpr char kSelf[] = "/proc/self/exe";
+  // The process would be called "exe" if it were started by that link.
+  std::error_code error;
+  execv(std::filesystem::read_symlink(kSelf, error).c_str(), argv);
+  execv(kSelf, argv);
+  std::perror("raftkvd: can't start again");
+}
 
 int Main(int argc, char** argv, StopSignals* signals) {
   const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ, MemoryLimitBytes());
@@ -62,5 +73,7 @@ int main(int argc, char** argv) {
   const int exit_code = raftkv::server::Main(argc, argv, &signals);
   signals.Ending();
   raftkv::server::EndStderrRelay(raftkv::server::kLogPatience);
-  return exit_code;
+  if (exit_code != raftkv::server::kStartAgain) return exit_code;
+  raftkv::server::StartAgain(argv);
+  return 1;
 }

@@ -1,5 +1,6 @@
 #include "server/run_node.h"
 
+#include <atomic>
 #include <memory>
 
 #include "common/log.h"
@@ -13,8 +14,13 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
   const std::stop_token stop = signals->token();
   LogInfo("starting raftkvd version={} name={} node={:x} cluster={:x} dir={}", Version(),
           options.name, options.id.value(), options.cluster_id.value(), options.data_dir);
-  // A node that can't go on ends as if it had been asked to, but with another exit code.
-  auto app = std::make_unique<App>(options, [signals] { signals->StopItself(); }, stop);
+  // A node that can't go on stops as if it had been asked to.
+  std::atomic<bool> starts_again{false};
+  const auto on_end = [&] {
+    starts_again = !stop.stop_requested();
+    signals->StopItself();
+  };
+  auto app = std::make_unique<App>(options, on_end, stop);
   if (const Status status = app->Start(); !status.ok()) {
     const bool asked = status.code() == Code::kCancelled && stop.stop_requested();
     if (asked) {
@@ -39,7 +45,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
   const int exit_code = app->end_reason().empty() ? 0 : 1;
   app.reset();  // "stopped" promises that the directory is closed
   LogInfo("stopped");
-  return exit_code;
+  return starts_again ? kStartAgain : exit_code;
 }
 
 }  // namespace raftkv::server

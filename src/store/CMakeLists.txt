@@ -27,4 +27,5 @@ raftkv_library(raftkv_store
     copy_applier.cc records/copy_mark.cc mvcc/value_mover.cc mvcc/whole_records.cc snapshot/record_tally.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc
+    records/calendar.cc records/times.cc tables/revision_times.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto)

@@ -70,14 +70,36 @@ void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) 
                Name(entry) + " does not follow the applied index " +
                    std::to_string(applied_.position.index.value()));
   RAFTKV_CHECK(entry.term >= applied_.position.term, Name(entry) + " is of an older term");
+  const int64_t revision_before = writer_.begin_revision();
+  if (entry.term != applied_.position.term) {
+    term_start_ = {entry.term, applied_.position.index, revision_before};
+  }
   applied_.position = entry.position();
   if (entry.kind == EntryKind::kCommand) {
     StatusOr<Command> command = DecodeCommand(entry.bytes());
     RAFTKV_CHECK(command.ok(), Name(entry) + ": " + command.status().ToString());
     ApplyCommand(*command, awaited, result);
+    TimeRevisions(*command, revision_before);
   } else if (entry.kind == EntryKind::kConfig) {
     Configure(entry);
   }
+}
+
+void BatchApplier::TimeRevisions(const Command& command, int64_t revision_before) {
+  const int64_t revision = writer_.begin_revision();
+  // Copied revisions were made in another cluster, at times that it does not tell.
+  if (revision == revision_before || command.type == CommandType::kCopy) return;
+  const int64_t first =
+      command.type == CommandType::kRaiseRevision ? revision : revision_before + 1;
+  if (first != timed_.last + 1 || applied_.time_ms != timed_.clock_ms) {
+    StoreTimes();
+    timed_ = {first, revision, applied_.time_ms};
+  }
+  timed_.last = revision;
+}
+
+void BatchApplier::StoreTimes() {
+  if (timed_.clock_ms != 0) Put(TimesKey(timed_.last), EncodeTimesRecord(timed_));
 }
 
 void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResult* result) {
@@ -287,6 +309,11 @@ void BatchApplier::StoreMember(const etcdserverpb::Member& member) {
   const std::string key = MemberKey(NodeId(member.id()));
   Put(key, EncodeMemberRecord(key, member.SerializeAsString()));
   cluster_changed_ = true;
+  // The note is no command of its own, so that older versions can pass over it.
+  if (const std::optional<ClockNote> note = DecodeClockNote(member.clock_note())) {
+    cluster_->calendar.Add(*note, applied_.time_ms, writer_.begin_revision());
+    Put(CalendarKey(), EncodeCalendarRecord(cluster_->calendar));
+  }
 }
 
 void BatchApplier::Configure(const Entry& entry) {
@@ -363,6 +390,7 @@ void BatchApplier::Finish(bool may_keep_values_apart) {
   if (writer_.Finish(may_keep_values_apart) && applied_.layout == ValueLayout::kInline) {
     applied_.layout = ValueLayout::kMixed;
   }
+  StoreTimes();
   sessions_->Flush(writer_.batch());
   leases_->Flush(writer_.batch());
   if (!Mutated(Mutation::kAppliedApart)) Put(AppliedKey(), EncodeAppliedRecord(applied_));

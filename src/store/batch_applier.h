@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "common/types.h"
@@ -17,6 +18,7 @@
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
+#include "store/records/times.h"
 #include "store/rights_applier.h"
 #include "store/tables/cluster_state.h"
 #include "store/tables/lease_table.h"
@@ -55,6 +57,8 @@ class BatchApplier {
   const ScanFindings& findings() { return writer_.view()->findings(); }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
+  // Returns the start of the last term that began in this batch, if one did.
+  const std::optional<TermStart>& term_start() const { return term_start_; }
   // Works like CopyApplier::has_gaps.
   bool has_gaps() const { return copy_applier_.has_gaps(); }
   // Returns what happened to leases, in order.
@@ -83,6 +87,8 @@ class BatchApplier {
   Status Compact(int64_t revision, etcdserverpb::CompactionResponse* response);
   void RaiseRevision(const raftkvpb::RaiseCommand& raise);
   void StoreMember(const etcdserverpb::Member& member);
+  void TimeRevisions(const Command& command, int64_t revision_before);
+  void StoreTimes();
   void Configure(const Entry& entry);
   void ChangeAlarms(const etcdserverpb::AlarmRequest& request,
                     etcdserverpb::AlarmResponse* response);
@@ -95,6 +101,8 @@ class BatchApplier {
   ClusterState* cluster_;
   AppliedRecord applied_;
   bool cluster_changed_ = false;
+  std::optional<TermStart> term_start_;
+  TimedRevisions timed_;  // the last revisions, whose record is not in the batch yet
   size_t answer_bytes_ = 0;
   google::protobuf::Arena arena_;  // requests: the writer's overlay points into them
   BatchWriter writer_;

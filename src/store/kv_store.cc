@@ -219,6 +219,10 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   applying_->counts.Follow(applier.written(), current_.revision);
   NoteObstacles(applier.findings(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());
+  if (applier.term_start()) {
+    std::lock_guard lock(mutex_);
+    term_start_ = *applier.term_start();
+  }
   if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
   if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
@@ -341,7 +345,8 @@ KvStore::RaisedAlarms KvStore::raised_alarms() const {
 Status KvStore::NoteDamage(Status status) const {
   // Only the first is logged, because clients may repeat the read without end.
   if (status.code() == Code::kCorruption && damaged_reads_.fetch_add(1) == 0) {
-    LogError("this member's data is damaged, so replace the member: {}", status.message());
+    LogError("this member's data is damaged, so heal it (raftkvctl member heal): {}",
+             status.message());
   }
   return status;
 }
@@ -364,6 +369,20 @@ std::shared_ptr<const AuthState> KvStore::auth() const {
 std::optional<Membership> KvStore::Configuration() const {
   std::lock_guard lock(mutex_);
   return published_cluster_.configuration;
+}
+
+Calendar KvStore::calendar() const {
+  std::lock_guard lock(mutex_);
+  return published_cluster_.calendar;
+}
+
+TermStart KvStore::term_start() const {
+  std::lock_guard lock(mutex_);
+  return term_start_;
+}
+
+StatusOr<std::unique_ptr<RevisionTimes>> KvStore::ReadTimes() const {
+  return RevisionTimes::Open(engine_->db(), Serve()->kv);
 }
 
 std::vector<etcdserverpb::AlarmMember> KvStore::Alarms() const {

@@ -36,6 +36,7 @@
 #include "store/rights/auth_state.h"
 #include "store/tables/cluster_state.h"
 #include "store/tables/lease_table.h"
+#include "store/tables/revision_times.h"
 #include "store/tables/session_table.h"
 
 namespace raftkv::store {
@@ -137,6 +138,12 @@ class KvStore {
 
   // Returns the last configuration applied, or nothing before the first.
   std::optional<Membership> Configuration() const;
+  // Returns the calendar, which is empty until a leader has noted the time.
+  Calendar calendar() const;
+  // Returns the start of the last term whose first entry was applied since Open.
+  TermStart term_start() const;
+  // Returns a reader for the times of revisions.
+  StatusOr<std::unique_ptr<RevisionTimes>> ReadTimes() const;
   // Returns the alarms that are raised.
   std::vector<etcdserverpb::AlarmMember> Alarms() const;
 
@@ -300,6 +307,7 @@ class KvStore {
   std::shared_ptr<Served> served_;
   AppliedRecord published_;
   ClusterState published_cluster_;
+  TermStart term_start_;
   std::shared_ptr<const AuthState> auth_;
 };
 

@@ -15,6 +15,8 @@ inline constexpr std::string_view kMembershipKey = "membership";
 // Where the log begins: the position just before its first entry, (0, 0) in a log that was never
 // cut. It bounds every scan, so that entries whose deletion was lost can't come back.
 inline constexpr std::string_view kLogStartKey = "log_start";
+// The clusters that this member has left by force (datadir/force_new_cluster.h).
+inline constexpr std::string_view kFormerClustersKey = "former_clusters";
 
 inline constexpr size_t kLogKeyBytes = 8;
 

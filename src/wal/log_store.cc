@@ -151,8 +151,7 @@ Status LogStore::RecoverEntries(const std::stop_token& stop, const OnCommand& on
 }
 
 Status LogStore::CheckApplied(const LogPosition& applied, const RecoveredLog& log) const {
-  const std::string advice =
-      "; restore this node from a copy, or remove its data and let it join again as a new member";
+  const std::string advice = "; this member must get its data again";
   const std::string index = std::to_string(applied.index.value());
   if (applied.index > log.last) {
     return Status(Code::kCorruption, "the applied state is at index " + index +

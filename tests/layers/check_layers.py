@@ -70,7 +70,7 @@ STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc",
 MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "backup/place", "backup", "server/replica", "server/watch", "server/lease",
           "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
-          "server/loop", "server/upkeep", "server/metrics", "server/api", "server/grpc",
+          "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|unistd\.h)")
@@ -86,10 +86,10 @@ LAYERS = {
     "wal": Layer(["wal", "raft", *ENGINE], r"rocksdb/.*"),
     **{folder: Layer(STORE[:STORE.index(folder) + 1], STORE_SYSTEM, MESSAGES)
        for folder in STORE[3:]},
-    "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)"),
+    "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)", MESSAGES),
     "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
-    "backup/place": Layer(["backup/place", "common"], r"(curl|openssl|fmt|absl)/.*|(pugixml|tinyxml2|expat)\.h(pp)?"),
-    "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h"),
+    "backup/place": Layer(["backup/place", "common"], r"(CLI|curl|openssl|fmt|absl)/.*|(pugixml|tinyxml2|expat)\.h(pp)?"),
+    "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h|absl/time/.*"),
     "etcd": Layer(["etcd", "raft", "wal", *STORE], STORE_SYSTEM + r"|fmt/core\.h|nlohmann/.*",
                   MESSAGES + r"|etcd_files\.pb\.h"),
     # Judges from the outside: it must not share a mistake with what it judges.

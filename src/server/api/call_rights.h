@@ -11,6 +11,7 @@
 #include "election.pb.h"
 #include "lock.pb.h"
 #include "monitor.pb.h"
+#include "recovery.pb.h"
 #include "revisions.pb.h"
 #include "rpc.pb.h"
 #include "store/rights/auth_state.h"
@@ -192,6 +193,12 @@ template <>
 struct Right<raftkvpb::RaiseRequest> : RootOnly {};
 template <>
 struct Right<raftkvpb::CopyRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::AtRequest> : AnyUser {};
+template <>
+struct Right<raftkvpb::TimesRequest> : AnyUser {};
+template <>
+struct Right<raftkvpb::HealRequest> : RootOnly {};
 
 // --- How recent the rights must be ------------------------------------------------------------
 
@@ -204,7 +211,7 @@ template <typename Request>
 constexpr bool kNeedsLatestRights =
     kIsOneOf<Request, etcdserverpb::MemberAddRequest, etcdserverpb::MemberRemoveRequest,
              etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberPromoteRequest,
-             etcdserverpb::MoveLeaderRequest>;
+             etcdserverpb::MoveLeaderRequest, raftkvpb::HealRequest>;
 
 // Says whether a call only reports how members are doing. Operators need these calls most while a
 // member catches up, so the member checks them against whatever rights it knows.

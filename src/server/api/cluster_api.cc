@@ -9,10 +9,25 @@
 
 #include "common/etcd_errors.h"
 #include "common/identity.h"
+#include "common/random_id.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
 
 namespace raftkv::server {
+namespace {
+
+// An answer that the leader has made names its new member already.
+Done<etcdserverpb::MemberAddResponse> NamingTheNewMember(
+    NodeId id, Done<etcdserverpb::MemberAddResponse> done) {
+  return [id, done = std::move(done)](Status status, etcdserverpb::MemberAddResponse&& response) {
+    for (const etcdserverpb::Member& member : response.members()) {
+      if (status.ok() && member.id() == id.value()) *response.mutable_member() = member;
+    }
+    done(std::move(status), std::move(response));
+  };
+}
+
+}  // namespace
 
 ClusterApi::ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
                        store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers,
@@ -146,18 +161,22 @@ void ClusterApi::MemberAdd(etcdserverpb::MemberAddRequest request, const Request
   const std::vector<std::string> urls{request.peerurls().begin(), request.peerurls().end()};
   const NodeId id = NewMemberId(options_.cluster_id, urls,
                                 std::chrono::system_clock::now().time_since_epoch().count());
-  Done<etcdserverpb::MemberAddResponse> name_the_new_one =
-      [id, done = std::move(done)](Status status, etcdserverpb::MemberAddResponse&& response) {
-        for (const etcdserverpb::Member& member : response.members()) {
-          if (status.ok() && member.id() == id.value()) *response.mutable_member() = member;
-        }
-        done(std::move(status), std::move(response));
-      };
   Change(
       "/etcdserverpb.Cluster/MemberAdd", request, context,
       [id, urls, learner = request.islearner(), max = options_.max_learners](
           const ClusterView& view) { return AddMember(view, id, urls, learner, max); },
-      std::move(name_the_new_one));
+      NamingTheNewMember(id, std::move(done)));
+}
+
+void ClusterApi::Heal(raftkvpb::HealRequest request, const RequestContext& context,
+                      Done<etcdserverpb::MemberAddResponse> done) {
+  const NodeId id(RandomId());
+  Change(
+      "/raftkvpb.Recovery/Heal", request, context,
+      [id, old = NodeId(request.id())](const ClusterView& view) {
+        return ReplaceInPlace(view, old, id);
+      },
+      NamingTheNewMember(id, std::move(done)));
 }
 
 void ClusterApi::MemberRemove(etcdserverpb::MemberRemoveRequest request,
@@ -212,18 +231,31 @@ void ClusterApi::UpdateFeatureLevel() {
   raft_loop_->SetFeatureLevel(FeatureLevel());
 }
 
+etcdserverpb::Member ClusterApi::OwnAttributes() const {
+  etcdserverpb::Member self;
+  self.set_id(options_.id.value());
+  self.set_name(options_.name);
+  self.set_feature_level(store::kFeatureLevel);
+  for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
+  return self;
+}
+
+void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
+                              std::function<void(Status)> done) {
+  etcdserverpb::Member self = OwnAttributes();
+  self.set_clock_note(store::EncodeClockNote(note));
+  path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(), std::move(done),
+                   term);
+}
+
 void ClusterApi::PublishAttributes() {
   if (publishing_.exchange(true)) return;
   // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
   readers_->Post([this] {
-    etcdserverpb::Member self;
-    self.set_id(options_.id.value());
-    self.set_name(options_.name);
-    self.set_feature_level(store::kFeatureLevel);
-    for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
-    const std::string body = self.SerializeAsString();
-    for (const etcdserverpb::Member& member : store_->Members()) {
-      if (member.id() == self.id() && member.SerializeAsString() == body) {
+    const std::string body = OwnAttributes().SerializeAsString();
+    for (etcdserverpb::Member& member : store_->Members()) {
+      member.clear_clock_note();
+      if (member.SerializeAsString() == body) {
         publishing_ = false;
         return;
       }

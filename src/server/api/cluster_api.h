@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/membership.h"
+#include "recovery.pb.h"
 #include "rpc.pb.h"
 #include "server/api/gate.h"
 #include "server/api/request_context.h"
@@ -39,6 +40,8 @@ class ClusterApi {
                     Done<etcdserverpb::MemberUpdateResponse> done);
   void MemberPromote(etcdserverpb::MemberPromoteRequest request, const RequestContext& context,
                      Done<etcdserverpb::MemberPromoteResponse> done);
+  void Heal(raftkvpb::HealRequest request, const RequestContext& context,
+            Done<etcdserverpb::MemberAddResponse> done);
 
   // Returns the configuration as of the applied position.
   Membership AppliedConfiguration() const;
@@ -58,6 +61,8 @@ class ClusterApi {
   // Publishes this member's name, client URLs and feature level through the log, unless that was
   // done before. Call it after each leader change; it tries until it succeeds or the node stops.
   void PublishAttributes();
+  // Publishes them again with `note`, if this member still leads in `term`.
+  void PublishClock(const store::ClockNote& note, Term term, std::function<void(Status)> done);
 
  private:
   // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
@@ -65,6 +70,7 @@ class ClusterApi {
   void Change(const char* method, const Request& request, const RequestContext& context,
               ConfigChange change, Done<Response> done);
   std::string LeaderClientUrl() const;
+  etcdserverpb::Member OwnAttributes() const;
   etcdserverpb::MemberListResponse Members() const;
 
   const ServerOptions options_;

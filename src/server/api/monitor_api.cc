@@ -57,6 +57,7 @@ raftkvpb::ReportResponse MonitorApi::OwnReport() const {
   if (parts_.metrics) {
     for (const prometheus::MetricFamily& family : parts_.metrics()) AddToReport(family, &report);
   }
+  if (parts_.complete_report) parts_.complete_report(&report);
   return report;
 }
 

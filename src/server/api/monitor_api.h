@@ -19,6 +19,8 @@ namespace raftkv::server {
 
 // Returns the node's current metrics. May wait for the disk.
 using CollectMetrics = std::function<std::vector<prometheus::MetricFamily>()>;
+// Fills in what other parts of the node have to report.
+using CompleteReport = std::function<void(raftkvpb::ReportResponse*)>;
 
 // All functions are thread-safe. They don't block unless their comment says so.
 class MonitorApi {
@@ -30,9 +32,10 @@ class MonitorApi {
     const store::KvStore* store = nullptr;
     RaftLoop* raft_loop = nullptr;
     WorkerPool* readers = nullptr;
-    WorkerPool* admin = nullptr;  // waits for the other members
-    Dialer dialer;                // connects to their client URLs
-    CollectMetrics metrics;       // empty: reports have no metrics
+    WorkerPool* admin = nullptr;     // waits for the other members
+    Dialer dialer;                   // connects to their client URLs
+    CollectMetrics metrics;          // empty: reports have no metrics
+    CompleteReport complete_report;  // may be empty
   };
   // Keeps the parts, which must outlive this object.
   explicit MonitorApi(Parts parts) : parts_(std::move(parts)) {}

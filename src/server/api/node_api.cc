@@ -131,7 +131,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                parts.readers}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, parts.readers,
-                &admin_, parts.dialer, parts.metrics}),
+                &admin_, parts.dialer, parts.metrics, parts.complete_report}),
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}
@@ -235,6 +235,9 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
       Unary("/raftkvpb.Revisions/Raise", kChange, &revisions_, &RevisionApi::Raise),
       Unary("/raftkvpb.Revisions/Copy", kChange, &revisions_, &RevisionApi::Copy),
+      Unary("/raftkvpb.Revisions/At", kRead, &revisions_, &RevisionApi::At),
+      Unary("/raftkvpb.Revisions/Times", kRead, &revisions_, &RevisionApi::Times),
+      Unary("/raftkvpb.Recovery/Heal", kChange, &cluster_, &ClusterApi::Heal),
   };
 }
 

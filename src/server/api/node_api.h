@@ -42,6 +42,7 @@ class NodeApi {
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
+    CompleteReport complete_report = nullptr;
     Index last_rights_change = {};  // see Recovered
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.

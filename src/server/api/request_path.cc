@@ -27,11 +27,11 @@ void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
 }
 
 void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
-                            std::function<void(Status)> done) {
+                            std::function<void(Status)> done, Term only_in) {
   raft_loop_->Write(
       store::EncodeCommand(type, NextRequestId(), {}, body, ToLog(OwnContext().caller)),
       [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
-      /*internal=*/true);
+      /*internal=*/true, only_in);
 }
 
 void RequestPath::Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout) {

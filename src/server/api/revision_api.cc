@@ -39,6 +39,46 @@ void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& cont
   path_->Submit(store::CommandType::kCopy, request, context, std::move(done));
 }
 
+void RevisionApi::At(raftkvpb::AtRequest request, const RequestContext& /*context*/,
+                     Done<raftkvpb::AtResponse> done) {
+  const auto read = [this, time_ms = request.time_ms()]() -> StatusOr<raftkvpb::AtResponse> {
+    RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
+    RAFTKV_ASSIGN_OR_RETURN(const store::RevisionAtTime found, times->At(time_ms));
+    raftkvpb::AtResponse response;
+    response.mutable_header()->set_revision(times->revision());
+    response.set_revision(found.revision);
+    response.set_time_ms(found.time_ms);
+    response.set_is_estimate(found.is_estimate);
+    return response;
+  };
+  path_->Read<raftkvpb::AtResponse>(/*serializable=*/false,
+                                    {.read = read, .done = std::move(done)});
+}
+
+void RevisionApi::Times(raftkvpb::TimesRequest request, const RequestContext& /*context*/,
+                        Done<raftkvpb::TimesResponse> done) {
+  // Each takes a seek on a thread that small reads share.
+  constexpr int kRevisionsMax = 1000;
+  if (request.revisions_size() > kRevisionsMax) {
+    done(InvalidArgument("raftkv: ask for the times of at most " + std::to_string(kRevisionsMax) +
+                         " revisions at once"),
+         {});
+    return;
+  }
+  const auto read = [this, asked = std::move(request)]() -> StatusOr<raftkvpb::TimesResponse> {
+    RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
+    raftkvpb::TimesResponse response;
+    response.mutable_header()->set_revision(times->revision());
+    for (const int64_t revision : asked.revisions()) {
+      RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms, times->TimeOf(revision));
+      response.add_times_ms(time_ms);
+    }
+    return response;
+  };
+  path_->Read<raftkvpb::TimesResponse>(/*serializable=*/false,
+                                       {.read = read, .done = std::move(done)});
+}
+
 void RevisionApi::RaiseIfRestored() {
   if (store_->applied().awaits_raise) path_->Barrier([](const Status& /*status*/) {});
 }

@@ -20,6 +20,11 @@ class RevisionApi {
              Done<etcdserverpb::CompactionResponse> done);
   void Copy(raftkvpb::CopyRequest request, const RequestContext& context,
             Done<etcdserverpb::CompactionResponse> done);
+  // These two are linearizable reads.
+  void At(raftkvpb::AtRequest request, const RequestContext& context,
+          Done<raftkvpb::AtResponse> done);
+  void Times(raftkvpb::TimesRequest request, const RequestContext& context,
+             Done<raftkvpb::TimesResponse> done);
 
   // Raises the revision of a restored cluster before any client asks for it. If this fails, the
   // first call of a client tries again.

@@ -86,9 +86,6 @@ constexpr EtcdFlag kFlags[] = {
     {"--discovery", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-endpoints", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-token", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
-    {"--force-new-cluster", Kind::kSwitch, "false", Otherwise::kRefused,
-     "to go on with one member's data, save it with raftkvctl snapshot save and start a new "
-     "cluster with raftkvctl snapshot restore"},
     {"--unsafe-no-fsync", Kind::kSwitch, "false", Otherwise::kIgnored,
      "every write is synced to the disk before it is confirmed"},
     {"--enable-pprof", Kind::kSwitch, "false", Otherwise::kIgnored,

@@ -15,6 +15,7 @@
 #include "server/config/etcd_flags.h"
 #include "server/config/log_flags.h"
 #include "server/config/memory_defaults.h"
+#include "server/config/recovery_flags.h"
 #include "server/config/tls_flags.h"
 
 namespace raftkv::server {
@@ -305,6 +306,7 @@ void DefineAllFlags(CLI::App* app, ServerOptions* options, RawOptions* raw) {
   DefineTlsFlags(app, options, &raw->tls);
   DefineAuthFlags(app, options, &raw->auth);
   DefineUpkeepFlags(app, options, raw);
+  DefineRecoveryFlags(app, options);
   app->set_version_flag("--version", "raftkvd " + Version());
   app->add_option("--config-file", options->config_file,
                   "Read flags from this file, raftkv's TOML or etcd's YAML; the command line wins")

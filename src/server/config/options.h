@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/place/place_options.h"
 #include "common/identity.h"
 #include "common/status.h"
 #include "common/types.h"
@@ -35,6 +36,15 @@ struct MemberOptions {
 struct AutoCompaction {
   uint64_t period_ms = 0;  // keeps what is newer than this
   uint64_t revisions = 0;  // keeps this many of the latest revisions
+};
+
+// Holds the flags of the continuous backup.
+struct BackupOptions {
+  backup::PlaceOptions to;  // its place is empty if there is no such backup
+  uint64_t lag_ms = 10'000;
+  uint64_t full_every_ms = 24ull * 3600 * 1000;
+  uint64_t retention_ms = 7 * 24ull * 3600 * 1000;
+  uint64_t log_bytes_max = 256ull << 20;  // that a member keeps while the backup is behind
 };
 
 // Says where the log goes.
@@ -115,6 +125,9 @@ struct ServerOptions {
   // "etcd" or "raftkv": the format of backups for clients that don't ask for one.
   std::string snapshot_format = "etcd";
   AutoCompaction auto_compaction;
+  BackupOptions backup;
+  bool heals = false;
+  bool forces_new_cluster = false;
   AuthOptions auth;
   uint64_t defrag_rate_bytes = 32ull << 20;  // per second; 0: no limit
   uint32_t max_learners = 3;

@@ -12,7 +12,7 @@ ClientApi::ClientApi(const Methods& methods)
     : reflection_({"etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease",
                    "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
                    "v3lockpb.Lock", "v3electionpb.Election", "raftkvpb.Monitor",
-                   "raftkvpb.Revisions", "grpc.health.v1.Health",
+                   "raftkvpb.Revisions", "raftkvpb.Recovery", "grpc.health.v1.Health",
                    "grpc.reflection.v1alpha.ServerReflection"}),
       methods_(methods) {
   health_.AddTo(&methods_);

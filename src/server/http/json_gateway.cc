@@ -76,6 +76,8 @@ constexpr GatewayPath kPaths[] = {
     {"raftkv/report", "/raftkvpb.Monitor/Report"},
     {"raftkv/overview", "/raftkvpb.Monitor/Overview"},
     {"raftkv/log", "/raftkvpb.Monitor/Log"},
+    {"raftkv/at", "/raftkvpb.Revisions/At"},
+    {"raftkv/times", "/raftkvpb.Revisions/Times"},
 };
 constexpr std::string_view kPrefixes[] = {"/v3/", "/v3beta/"};
 

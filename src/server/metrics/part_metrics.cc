@@ -295,6 +295,26 @@ void AddMetrics(Metrics* metrics, const Upkeep* upkeep) {
   });
 }
 
+void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_ms) {
+  metrics->Add([backup, lag_ms](Metrics* out) {
+    const BackupStats stats = backup->stats();
+    out->SetGauge("raftkv_backup_age_seconds",
+                  "Age of the newest moment that can be restored; without one, of this process",
+                  stats.age_seconds);
+    out->SetGauge("raftkv_backup_restorable_timestamp_seconds",
+                  "The newest moment that can be restored; 0 if none is known",
+                  static_cast<double>(stats.restorable_ms) / 1000);
+    out->SetGauge("raftkv_backup_lag_limit_seconds", "How far the backup may be behind",
+                  static_cast<double>(lag_ms) / 1000);
+    out->SetCounter("raftkv_backup_failures_total", "Tries of this member to back up that failed",
+                    stats.failures);
+    out->SetCounter("raftkv_backup_full_copies_total", "Full copies that this member has written",
+                    stats.copies);
+    out->SetCounter("raftkv_backup_written_bytes_total",
+                    "Bytes of full copies and changes that this member has written", stats.bytes);
+  });
+}
+
 void AddMetrics(Metrics* metrics, const ReplicaCheck* check) {
   metrics->Add([check](Metrics* out) {
     out->SetCounter("raftkv_replica_checks_total",

@@ -9,6 +9,7 @@
 #include "common/worker_pool.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
+#include "server/backup/continuous_backup.h"
 #include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
 #include "server/metrics/metrics.h"
@@ -39,6 +40,7 @@ void AddMetrics(Metrics* metrics, store::Engine* engine);
 void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space);
 void AddMetrics(Metrics* metrics, const Upkeep* upkeep);
 void AddMetrics(Metrics* metrics, const ReplicaCheck* check);
+void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_ms);
 void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const Logins* logins);

@@ -41,6 +41,12 @@ grpc::Status RemovedRefusal(NodeId id) {
                       kRemovedMessage, id.value())};
 }
 
+grpc::Status LeftOutRefusal() {
+  return {grpc::StatusCode::PERMISSION_DENIED,
+          fmt::format("{}: {}; start it with --heal to join the recovered cluster", kRemovedMessage,
+                      kLeftOutMessage)};
+}
+
 bool IsRemovedStatus(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
          status.error_message().starts_with(kRemovedMessage);

@@ -202,7 +202,7 @@ class Takeover {
       return IsEtcdLearner(origin_, member.id);
     });
     Origin chosen = origin_;
-    if (first.members.size() == 1) return chosen;
+    if (first.members.size() == 1 || options_->forces_new_cluster) return chosen;
     first.etcd_origin = options_->etcd_origin;
     first.take_origins = [&](const std::map<NodeId, std::string>& others) -> Status {
       std::vector<Origin> origins{origin_};
@@ -231,7 +231,7 @@ class Takeover {
         Code::kFailedPrecondition,
         "raftkv has run on " + etcd_path_ + ", but its data (" + own_path_ +
             ") is gone, and etcd's is older. To replace this member, empty the whole directory, "
-            "and use raftkvctl member replace. To take all members back to etcd's data, delete " +
+            "and start with --heal. To take all members back to etcd's data, delete " +
             MarkerPath()};
   }
 

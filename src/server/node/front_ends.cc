@@ -37,9 +37,11 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
   AddMetrics(metrics, "peer", &peer_connections_);
 }
 
-Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop) {
-  PeerHandlers handlers = HandlersForPeers();
+Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
+                        OnNotes on_notes) {
+  PeerHandlers handlers = HandlersForPeers(std::move(on_notes));
   handlers.caller_rules = certificates.caller_rules;
+  handlers.caller_rules.former_clusters = member_->recovered().former.ids;
   peer_service_ =
       std::make_unique<PeerService>(options_.cluster_id, options_.id, std::move(handlers));
   RAFTKV_RETURN_IF_ERROR(peer_service_->Listen(options_.listen_peer_urls, event_loop,
@@ -57,12 +59,16 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
   return Status::Ok();
 }
 
-PeerHandlers FrontEnds::HandlersForPeers() {
+PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
   PeerHandlers handlers;
   handlers.snapshots = member_->snapshot_receiver();
-  handlers.on_batch = [raft = &member_->raft_loop()](NodeId from, peer::v1::FrameBatch&& batch) {
-    raft->OnPeerBatch(from, std::move(batch));
+  handlers.on_batch = [raft = &member_->raft_loop(), take_notes = std::move(on_notes)](
+                          NodeId from, peer::v1::FrameBatch&& batch) {
+    if (batch.has_notes()) take_notes(from, batch.notes());
+    if (batch.frames_size() > 0) raft->OnPeerBatch(from, std::move(batch));
   };
+  handlers.heal = std::bind_front(&FrontEnds::Heal, this);
+  handlers.standing = std::bind_front(&FrontEnds::Standing, this);
   handlers.members = std::bind_front(&FrontEnds::AnswerMembers, this);
   handlers.token_uses = [this] { return tokens_->EncodeUses(Tokens::Clock::now()); };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
@@ -93,6 +99,39 @@ PeerHandlers FrontEnds::HandlersForPeers() {
     member_->transport().AddContact(from, url);
   };
   return handlers;
+}
+
+void FrontEnds::Heal(const peer::v1::HealRequest& request,
+                     const std::function<void(Status)>& done) {
+  HealRequest heal{{request.peer_urls().begin(), request.peer_urls().end()},
+                   NodeId(request.new_id()),
+                   request.was_left_out()};
+  // A node that joins with an empty directory has no cluster id by which it could be told.
+  const Membership& left = member_->recovered().former.left_behind;
+  for (const auto& [id, info] : left.info) {
+    if (left.Contains(id) && std::ranges::is_permutation(info.peer_urls, heal.peer_urls)) {
+      heal.was_left_out = true;
+    }
+  }
+  member_->raft_loop().ChangeMembers(
+      [heal](const ClusterView& view) { return HealMember(view, heal); },
+      [done](const StatusOr<Membership>& result) {
+        done(result.status().code() == Code::kAlreadyExists ? Status::Ok() : result.status());
+      });
+}
+
+peer::v1::StandingResponse FrontEnds::Standing() const {
+  const RaftStatus status = member_->raft_loop().status();
+  // Before the raft loop runs, its status is empty.
+  const LogPosition last = status.membership != nullptr ? LogPosition{status.last, status.last_term}
+                                                        : wal::EndOf(member_->recovered().log);
+  peer::v1::StandingResponse response;
+  response.set_cluster(options_.cluster_id.value());
+  response.set_name(options_.name);
+  response.set_leader(status.leader.value());
+  response.mutable_last()->set_index(last.index.value());
+  response.mutable_last()->set_term(last.term.value());
+  return response;
 }
 
 // Uses a linearizable read. A member with an empty directory may join only while it is a learner, and

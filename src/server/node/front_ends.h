@@ -28,7 +28,9 @@ class FrontEnds {
 
   // Binds the addresses, and serves on `event_loop`. Call it after Member::Start.
   // The servers must be stopped even if this fails.
-  Status Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop);
+  // `on_notes` gets what other members tell this one outside Raft, and must not block.
+  using OnNotes = std::function<void(NodeId from, const peer::v1::Notes&)>;
+  Status Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop, OnNotes on_notes);
 
   // These two are thread-safe, and may be called once Start has succeeded.
   // Sets what gRPC's health service answers.
@@ -42,7 +44,9 @@ class FrontEnds {
   void StopServingMembers();
 
  private:
-  PeerHandlers HandlersForPeers();
+  PeerHandlers HandlersForPeers(OnNotes on_notes);
+  void Heal(const peer::v1::HealRequest& request, const std::function<void(Status)>& done);
+  peer::v1::StandingResponse Standing() const;
   void AnswerMembers(const PeerHandlers::MembersDone& done);
   JoinedCluster KnownCluster() const;
 

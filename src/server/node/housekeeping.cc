@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/log.h"
+#include "common/utf8.h"
 #include "server/metrics/part_metrics.h"
 #include "server/peer/peer_hash.h"
 #include "server/upkeep/catch_up_hold.h"
@@ -24,6 +25,9 @@ constexpr uint64_t kIdleLogTailBytes = 16 << 20;
 constexpr uint64_t kLogFlushEntries = 10'000;
 constexpr uint64_t kLogFlushBytes = 64 << 20;
 
+// A path may be any bytes, but a client can't read a message with a string that is not UTF-8.
+std::string AsProtoText(const std::string& text) { return IsUtf8(text) ? text : "(not UTF-8)"; }
+
 UpkeepOptions OptionsForUpkeep(const ServerOptions& options) {
   UpkeepOptions upkeep;
   upkeep.flush = {options.replay_entries_max, options.replay_bytes_max,
@@ -39,7 +43,8 @@ UpkeepOptions OptionsForUpkeep(const ServerOptions& options) {
 }  // namespace
 
 Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi* api,
-                           Tokens* tokens, const Dialer& peers, Metrics* metrics)
+                           Tokens* tokens, const Dialer& peers, backup::Place* backup_place,
+                           Metrics* metrics)
     : options_(options),
       member_(member),
       api_(api),
@@ -47,6 +52,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       metrics_(metrics),
       backups_(member->engine(), options.data_dir),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
+      timekeeper_(options.id, HooksForTimekeeper()),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
       defragmenter_(member->engine(), member->state(),
                     {options.defrag_rate_bytes, options.free_space_reserve_bytes},
@@ -59,6 +65,14 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
   if (options.max_sessions || options.session_ttl_ms) {
     session_limits_.emplace(options.max_sessions, options.session_ttl_ms, HooksForSessionLimits());
   }
+  if (backup_place != nullptr) {
+    const datadir::Recovered& recovered = member->recovered();
+    continuous_backup_.emplace(
+        options, ContinuousBackup::Parts{backup_place, member->engine(), member->state(),
+                                         recovered.log_store.get(), recovered.log.bytes,
+                                         &member->raft_loop(), &member->transport(), &space_});
+    AddMetrics(metrics, &*continuous_backup_, options.backup.lag_ms);
+  }
   AddPeriodicJobs();
   AddMetrics(metrics, &upkeep_);
   AddMetrics(metrics, &replica_check_);
@@ -68,18 +82,75 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
 void Housekeeping::Start() {
   upkeep_.Start();
   if (!options_.auth.jwt) token_use_sync_.Start();
+  if (continuous_backup_) continuous_backup_->Start();
   periodic_.Start();
+}
+
+void Housekeeping::BeginStop() {
+  constexpr auto kBackupPatience = std::chrono::milliseconds(300);
+  if (!stopping_.exchange(true) && continuous_backup_) continuous_backup_->Finish(kBackupPatience);
 }
 
 void Housekeeping::Stop() {
   BeginStop();
   periodic_.Stop();
+  if (continuous_backup_) continuous_backup_->Stop();
   defragmenter_.Stop();
   upkeep_.Stop();
 }
 
 void Housekeeping::OnApplied() {
   if (session_limits_) session_limits_->OnApplied(member_->state()->applied());
+}
+
+void Housekeeping::OnNotes(NodeId from, const peer::v1::Notes& notes) {
+  if (notes.wall_ms() > 0) timekeeper_.OnClock(from, notes.wall_ms(), Timekeeper::Clock::now());
+  if (notes.has_backup() && continuous_backup_ && from == member_->raft_loop().status().leader) {
+    continuous_backup_->OnNote(notes.backup());
+  }
+}
+
+void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
+  if (!continuous_backup_) return;
+  report->set_backup_place(AsProtoText(options_.backup.to.place));
+  report->set_backup_error(AsProtoText(continuous_backup_->stats().error));
+}
+
+void Housekeeping::KeepTime() {
+  const store::KvStore& state = *member_->state();
+  TimekeeperView view;
+  // Read first, so that the cluster's clock has followed what was applied before the term.
+  view.term_start = state.term_start();
+  const RaftStatus raft = member_->raft_loop().status();
+  if (raft.membership == nullptr) return;
+  if (raft.applied <= view.term_start.after_index) view.term_start = {};
+  view.term = raft.term;
+  view.leader = raft.leader;
+  view.voters = raft.membership->voters;
+  if (const store::Calendar calendar = state.calendar(); !calendar.empty()) {
+    view.offset_ms = calendar.offset_ms();
+  }
+  const store::AppliedRecord applied = state.applied();
+  view.applied = applied.position.index;
+  view.revision = applied.revision;
+  view.now = Timekeeper::Clock::now();
+  view.wall_ms = static_cast<int64_t>(WallClockMs());
+  if (raft.clock.known()) view.cluster_ms = raft.clock.Read(view.now);
+  timekeeper_.Step(view);
+}
+
+TimekeeperHooks Housekeeping::HooksForTimekeeper() {
+  TimekeeperHooks hooks;
+  hooks.tell = [this](NodeId leader, int64_t wall_ms) {
+    peer::v1::Notes notes;
+    notes.set_wall_ms(wall_ms);
+    member_->transport().SendNotes(leader, notes);
+  };
+  hooks.propose = [this](const store::ClockNote& note, Term term,
+                         std::function<void(Status)> done) {
+    api_->cluster().PublishClock(note, term, std::move(done));
+  };
+  return hooks;
 }
 
 void Housekeeping::AddPeriodicJobs() {
@@ -96,6 +167,8 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
+  periodic_.Add([this](Time) { KeepTime(); });
+  if (continuous_backup_) periodic_.Add([this](Time now) { continuous_backup_->TellMembers(now); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
   }
@@ -204,6 +277,9 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
     // A follower may become the leader of a member that is behind.
     if (status.role != raft::Role::kLeader) return std::max(status.first, status.held_by_all + 1);
     return FirstNeeded(status.peers, status.first);
+  };
+  hooks.first_for_backup = [this] {
+    return continuous_backup_ ? continuous_backup_->FirstNeeded() : Index();
   };
   hooks.flush = [this] { return member_->engine()->FlushKv(); };
   hooks.flush_log = [this] { return member_->engine()->FlushLog(); };

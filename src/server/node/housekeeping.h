@@ -8,6 +8,7 @@
 
 #include "common/status.h"
 #include "server/api/node_api.h"
+#include "server/backup/continuous_backup.h"
 #include "server/config/options.h"
 #include "server/metrics/metrics.h"
 #include "server/net/dialer.h"
@@ -20,6 +21,7 @@
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
 #include "server/upkeep/space_watch.h"
+#include "server/upkeep/timekeeper.h"
 #include "server/upkeep/token_use_sync.h"
 #include "server/upkeep/upkeep.h"
 
@@ -28,13 +30,14 @@ namespace raftkv::server {
 // One thread starts and stops it.
 class Housekeeping {
  public:
-  // All arguments must outlive this object. `peers` connects to other members.
+  // All arguments must outlive this object. `peers` connects to other members. `backup_place` is
+  // null if there is no continuous backup.
   Housekeeping(const ServerOptions& options, Member* member, NodeApi* api, Tokens* tokens,
-               const Dialer& peers, Metrics* metrics);
+               const Dialer& peers, backup::Place* backup_place, Metrics* metrics);
 
   void Start();
-  // Starts no more long work, and interrupts comparisons. Does not wait.
-  void BeginStop() { stopping_ = true; }
+  // Starts no more long work, and interrupts comparisons. Waits briefly for the continuous backup.
+  void BeginStop();
   // Stops all work, except recording when login tokens were last used. May wait for a flush.
   // Idempotent.
   void Stop();
@@ -43,6 +46,10 @@ class Housekeeping {
 
   // Runs on the apply thread after each batch.
   void OnApplied();
+  // Takes what another member has told this one. Thread-safe; does not block.
+  void OnNotes(NodeId from, const peer::v1::Notes& notes);
+  // Adds what metrics can't say. Thread-safe.
+  void AddToReport(raftkvpb::ReportResponse* report) const;
 
   BackupTransfers& backups() { return backups_; }
   Defragmenter& defragmenter() { return defragmenter_; }
@@ -56,6 +63,8 @@ class Housekeeping {
   AutoCompactorHooks HooksForAutoCompactor();
   SessionLimitsHooks HooksForSessionLimits();
   UpkeepHooks HooksForUpkeep();
+  TimekeeperHooks HooksForTimekeeper();
+  void KeepTime();
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
   void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
@@ -69,6 +78,8 @@ class Housekeeping {
 
   BackupTransfers backups_;
   SpaceWatch space_;
+  std::optional<ContinuousBackup> continuous_backup_;
+  Timekeeper timekeeper_;
   Upkeep upkeep_;
   Defragmenter defragmenter_;
   LayoutMigration migration_;

@@ -69,17 +69,19 @@ Status RemoveCheckpoints(const std::string& data_dir) {
 }
 
 // A new member of a new cluster knows who it is from its flags; one that joins asks the others.
+// Those are `rejoin_at` if that is not empty, whatever the flags say.
 Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& certificates,
-                          const store::EngineOptions& engine, const std::stop_token& stop) {
+                          const store::EngineOptions& engine, const std::vector<Url>& rejoin_at,
+                          const std::stop_token& stop) {
   store::NodeIdentity identity;
   identity.cluster = options.cluster_id;
   identity.node = options.id;
   identity.node_name = options.name;
   Membership membership;
-  if (options.join_existing) {
-    std::vector<Url> others;
+  if (options.join_existing || !rejoin_at.empty()) {
+    std::vector<Url> others = rejoin_at;
     for (const MemberOptions& member : options.initial_cluster) {
-      if (member.name == options.name) continue;
+      if (member.name == options.name || !rejoin_at.empty()) continue;
       for (const Url& url : member.peer_urls()) others.push_back(url);
     }
     LogInfo("joining a cluster: asking {} of its members who this node is", others.size());
@@ -110,7 +112,9 @@ Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& 
 Status CheckIdentity(const ServerOptions& options, const store::NodeIdentity& found) {
   // The cluster gave this node its id, and may have had other members when it was made.
   // And DNS is asked only at the first start.
-  const bool has_given_id = options.join_existing || !options.discovery_srv.empty();
+  const bool has_given_id = options.join_existing || !options.discovery_srv.empty() ||
+                            options.forces_new_cluster ||
+                            fs::exists(options.data_dir + "/" + datadir::kGivenIdMarker);
   if (has_given_id && found.node_name == options.name) return Status::Ok();
   if (found.node == options.id && found.cluster == options.cluster_id) return Status::Ok();
   // Ids follow from the token too, so another cluster's node of the same name has another id.
@@ -140,13 +144,36 @@ Status CheckMarkers(const std::string& data_dir) {
   // A node that lost its log must not come back empty, with the same vote.
   if (!fs::exists(datadir::DatabasePath(data_dir)) &&
       (has(datadir::kMemberMarker) || has(wal::kFenceFile))) {
-    return {
-        Code::kCorruption,
-        data_dir +
-            " belonged to a node, but its database (db) is gone; restore it "
-            "from a copy. Starting empty under the same identity could lose acknowledged writes"};
+    return {Code::kCorruption, data_dir +
+                                   " belonged to a node, but its database (db) is gone. Starting "
+                                   "empty under the same identity could lose acknowledged writes"};
   }
   return Status::Ok();
+}
+
+StatusOr<NodeDirectory> OpenOrRejoin(const ServerOptions& options,
+                                     const NodeCertificates& certificates, int tables_max,
+                                     const std::vector<Url>& rejoin_at,
+                                     const std::stop_token& stop) {
+  const std::string& path = options.data_dir;
+  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options));
+  RAFTKV_RETURN_IF_ERROR(MakeDirectory(path));
+  NodeDirectory directory;
+  RAFTKV_ASSIGN_OR_RETURN(directory.lock, store::DirectoryLock::Acquire(path));
+  if (rejoin_at.empty()) RAFTKV_RETURN_IF_ERROR(CheckMarkers(path));
+  const store::EngineOptions engine = MakeEngineOptions(options, tables_max);
+  if (!fs::exists(engine.path)) {
+    RAFTKV_RETURN_IF_ERROR(BootstrapDirectory(options, certificates, engine, rejoin_at, stop));
+  }
+  RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(path));
+  const auto check_identity = [&options](const store::NodeIdentity& found) {
+    return CheckIdentity(options, found);
+  };
+  RAFTKV_ASSIGN_OR_RETURN(directory.data, datadir::Open({path, datadir::Purpose::kStart, engine,
+                                                         check_identity, stop}));
+  RAFTKV_RETURN_IF_ERROR(WriteMarkerFile(path + "/" + datadir::kMemberMarker,
+                                         directory.data.engine->identity().node_name + "\n"));
+  return directory;
 }
 
 }  // namespace
@@ -179,25 +206,14 @@ Status DiscoverMembers(ServerOptions* options) {
 StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
                                           const NodeCertificates& certificates, int tables_max,
                                           const std::stop_token& stop) {
-  const std::string& path = options.data_dir;
-  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options));
-  RAFTKV_RETURN_IF_ERROR(MakeDirectory(path));
-  NodeDirectory directory;
-  RAFTKV_ASSIGN_OR_RETURN(directory.lock, store::DirectoryLock::Acquire(path));
-  RAFTKV_RETURN_IF_ERROR(CheckMarkers(path));
-  const store::EngineOptions engine = MakeEngineOptions(options, tables_max);
-  if (!fs::exists(engine.path)) {
-    RAFTKV_RETURN_IF_ERROR(BootstrapDirectory(options, certificates, engine, stop));
-  }
-  RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(path));
-  const auto check_identity = [&options](const store::NodeIdentity& found) {
-    return CheckIdentity(options, found);
-  };
-  RAFTKV_ASSIGN_OR_RETURN(directory.data, datadir::Open({path, datadir::Purpose::kStart, engine,
-                                                         check_identity, stop}));
-  RAFTKV_RETURN_IF_ERROR(WriteMarkerFile(path + "/" + datadir::kMemberMarker,
-                                         directory.data.engine->identity().node_name + "\n"));
-  return directory;
+  return OpenOrRejoin(options, certificates, tables_max, /*rejoin_at=*/{}, stop);
+}
+
+StatusOr<NodeDirectory> RejoinInDirectory(const ServerOptions& options,
+                                          const NodeCertificates& certificates, int tables_max,
+                                          const std::vector<Url>& others,
+                                          const std::stop_token& stop) {
+  return OpenOrRejoin(options, certificates, tables_max, others, stop);
 }
 
 Status RecordStart(const ServerOptions& options, datadir::Directory* data) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "common/status.h"
 #include "datadir/open.h"
@@ -35,6 +36,13 @@ Status DiscoverMembers(ServerOptions* options);
 // `tables_max` limits the open tables. Returns kCancelled if `stop` interrupts it.
 StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
                                           const NodeCertificates& certificates, int tables_max,
+                                          const std::stop_token& stop);
+
+// Works like OpenNodeDirectory for a directory whose data was just set aside. The node joins as the
+// new member that `others` have in its place.
+StatusOr<NodeDirectory> RejoinInDirectory(const ServerOptions& options,
+                                          const NodeCertificates& certificates, int tables_max,
+                                          const std::vector<Url>& others,
                                           const std::stop_token& stop);
 
 // Records in the directory that the node runs from now on, and logs what was recovered.

@@ -107,13 +107,15 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
                  "; run the same raftkv version on all members");
 }
 
-grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller) const {
+grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,
+                                        const std::vector<std::string>& peer_urls) const {
   const grpc::Status version = CheckVersion(caller);
-  return Logged(caller, version.ok() ? CheckCertificate(caller) : version);
+  return Logged(caller, version.ok() ? CheckCertificate(caller, peer_urls) : version);
 }
 
 grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
   if (const grpc::Status version = CheckVersion(caller); !version.ok()) return version;
+  if (rules_.former_clusters.contains(ClusterId(caller.cluster))) return LeftOutRefusal();
   if (caller.cluster != cluster_.value()) {
     return Refusal("cluster id mismatch; check --initial-cluster and --initial-cluster-token");
   }
@@ -121,13 +123,14 @@ grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
   return CheckCertificate(caller);
 }
 
-grpc::Status CallerCheck::CheckCertificate(const PeerCaller& caller) const {
+grpc::Status CallerCheck::CheckCertificate(const PeerCaller& caller,
+                                           std::vector<std::string> urls) const {
   if (!caller.has_certificate || rules_.admits_any_host) return grpc::Status::OK;
   const X509* const certificate = caller.certificate.get();
   if (certificate == nullptr) return Refusal("the certificate can't be read");
   const std::vector<std::string> hosts = tls::Hosts(certificate);
   if (hosts.empty() && rules_.admits_no_host) return grpc::Status::OK;
-  const auto urls = peer_urls_ ? peer_urls_(caller.from) : std::vector<std::string>();
+  if (urls.empty() && peer_urls_) urls = peer_urls_(caller.from);
   // The sender may be a new leader that this node does not know yet.
   if (urls.empty() && tls::IsForServers(certificate)) return grpc::Status::OK;
   for (const std::string& text : urls) {

@@ -37,7 +37,8 @@ struct CallerRules {
   bool admits_any_host = false;
   // Certificates without any host are usually those of clients, and often from the same CA.
   bool admits_no_host = false;
-  bool looks_up_names = false;  // admits those with a DNS name of the caller's address
+  bool looks_up_names = false;               // admits those with a DNS name of the caller's address
+  std::set<ClusterId> former_clusters = {};  // their members are told to stop
 };
 
 // Checks the identity of callers. Thread-safe.
@@ -56,8 +57,9 @@ class CallerCheck {
   // log.
   grpc::Status CheckSender(const PeerCaller& caller) const;
   // Checks a call from a node that has no id yet: only its protocol version and its certificate.
-  // Logs a refusal.
-  grpc::Status CheckNewcomer(const PeerCaller& caller) const;
+  // If it claims `peer_urls`, the certificate must be one for a member with these. Logs a refusal.
+  grpc::Status CheckNewcomer(const PeerCaller& caller,
+                             const std::vector<std::string>& peer_urls = {}) const;
 
   // Sets which members were removed from the cluster.
   void SetRemoved(std::set<NodeId> removed);
@@ -67,7 +69,7 @@ class CallerCheck {
   static grpc::Status CheckVersion(const PeerCaller& caller);
   grpc::Status FindFault(const PeerCaller& caller) const;
   // Returns an error if the caller's certificate belongs to another member or to a client.
-  grpc::Status CheckCertificate(const PeerCaller& caller) const;
+  grpc::Status CheckCertificate(const PeerCaller& caller, std::vector<std::string> urls = {}) const;
 
   const ClusterId cluster_;
   const NodeId self_;

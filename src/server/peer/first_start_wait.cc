@@ -69,7 +69,7 @@ StatusOr<peer::v1::FirstStartResponse> Ask(const FirstStartOptions& options,
 }
 
 Status LostDirectory(const MemberOptions& witness, NodeId self) {
-  return {Code::kFailedPrecondition,
+  return {Code::kCorruption,
           "this member belongs to a cluster that has started already, as member " + witness.name +
               " says, and its data directory is gone. " + HowToReplaceLostMember(self) +
               ". If the cluster has never served a request, remove the data directories of all "

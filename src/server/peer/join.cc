@@ -26,32 +26,6 @@ std::vector<std::string> Sorted(std::vector<std::string> urls) {
   return urls;
 }
 
-StatusOr<JoinedCluster> AskMembers(const Url& url, Clock::duration patience,
-                                   const std::stop_token& stop, const Dialer& dialer) {
-  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
-  grpc::ClientContext context;
-  context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
-  context.set_deadline(std::chrono::system_clock::now() +
-                       std::chrono::duration_cast<std::chrono::milliseconds>(patience));
-  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
-  peer::v1::MembersResponse response;
-  RAFTKV_RETURN_IF_ERROR(
-      FromPeerStatus(stub->Members(&context, {}, &response), "asking " + url.ToString()));
-  JoinedCluster cluster{
-      ClusterId(response.cluster()), NodeId(response.from()), NodeId(response.leader()), {}};
-  for (const auto& in : response.members()) {
-    cluster.members.push_back({NodeId(in.id()),
-                               in.name(),
-                               {in.peer_urls().begin(), in.peer_urls().end()},
-                               in.learner(),
-                               in.removed()});
-  }
-  if (cluster.cluster.none() || cluster.self.none()) {
-    return Status(Code::kUnavailable, "asking " + url.ToString() + ": it has no cluster yet");
-  }
-  return cluster;
-}
-
 // What is known after asking some nodes.
 class Search {
  public:
@@ -89,7 +63,7 @@ class Search {
   Status Verdict() const {
     if (!votes_.none()) {
       // Members are added as learners, and vote once they have the data.
-      return {Code::kFailedPrecondition,
+      return {Code::kCorruption,
               "the member with the peer URLs " + Join(own_, ",") +
                   " votes in the cluster already, so it has run before, and its data directory is "
                   "gone. " +
@@ -123,11 +97,37 @@ class Search {
 
 }  // namespace
 
+StatusOr<JoinedCluster> AskMembers(const Url& url, Clock::duration patience,
+                                   const std::stop_token& stop, const Dialer& dialer) {
+  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
+  grpc::ClientContext context;
+  context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
+  context.set_deadline(std::chrono::system_clock::now() +
+                       std::chrono::duration_cast<std::chrono::milliseconds>(patience));
+  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
+  peer::v1::MembersResponse response;
+  RAFTKV_RETURN_IF_ERROR(
+      FromPeerStatus(stub->Members(&context, {}, &response), "asking " + url.ToString()));
+  JoinedCluster cluster{
+      ClusterId(response.cluster()), NodeId(response.from()), NodeId(response.leader()), {}};
+  for (const auto& in : response.members()) {
+    cluster.members.push_back({NodeId(in.id()),
+                               in.name(),
+                               {in.peer_urls().begin(), in.peer_urls().end()},
+                               in.learner(),
+                               in.removed()});
+  }
+  if (cluster.cluster.none() || cluster.self.none()) {
+    return Status(Code::kUnavailable, "asking " + url.ToString() + ": it has no cluster yet");
+  }
+  return cluster;
+}
+
 std::string HowToReplaceLostMember(NodeId id) {
   return fmt::format(
-      "Starting empty under the same id could lose acknowledged writes. To bring it back as a new "
-      "member: run raftkvctl member remove {:x}, then raftkvctl member add, then start it with an "
-      "empty data directory and --initial-cluster-state existing",
+      "Starting empty under the same id could lose acknowledged writes. Members of version 0.2.0 "
+      "can't heal it: with them, run raftkvctl member remove {:x}, then raftkvctl member add, then "
+      "start it with an empty data directory and --initial-cluster-state existing",
       id.value());
 }
 

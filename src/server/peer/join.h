@@ -35,10 +35,15 @@ struct JoinedCluster {
 // It is for a member that ran before and lost its data directory.
 std::string HowToReplaceLostMember(NodeId id);
 
+// Asks the node at `url` for the members. It answers only if a majority has confirmed them.
+StatusOr<JoinedCluster> AskMembers(const Url& url, std::chrono::steady_clock::duration patience,
+                                   const std::stop_token& stop, const Dialer& dialer);
+
 // Asks the nodes at `ask` until one of them lists a member whose peer URLs are exactly `own`, in
 // any order. Skips own URLs in `ask`. Blocks until `timeout` or `stop`. Errors:
 //   kUnavailable         no node answered
 //   kNotFound            no node lists such a member: it must be added first
+//   kCorruption          that member votes already, so it has lost its data
 //   kFailedPrecondition  that member was removed, or the nodes have another version
 //   kCancelled           a stop was requested
 StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::vector<Url>& own,

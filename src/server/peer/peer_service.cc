@@ -202,6 +202,8 @@ void PeerService::Start() {
   AcceptSnapshot();
   AcceptMembers();
   AcceptFirstStart();
+  AcceptHeal();
+  AcceptStanding();
   AcceptHashKv();
   AcceptTokenUses();
 }
@@ -296,6 +298,45 @@ void PeerService::AcceptMembers() {
           call->FinishAs(ToGrpc(cluster.status()),
                          cluster.ok() ? Describe(*cluster) : peer::v1::MembersResponse());
         });
+      });
+}
+
+void PeerService::AcceptHeal() {
+  using Call = UnaryCall<peer::v1::HealRequest, peer::v1::HealResponse>;
+  Call::Start(
+      loop_.open(),
+      [this](auto* context, auto* request, auto* writer, void* tag) {
+        service_.RequestHeal(context, request, writer, loop_.queue(), loop_.queue(), tag);
+      },
+      [this](Call* call) {
+        const auto& urls = call->request().peer_urls();
+        grpc::Status fault =
+            check_.CheckNewcomer(ReadPeerCaller(call->context()), {urls.begin(), urls.end()});
+        if (fault.ok() && !handlers_.heal) {
+          fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
+        }
+        if (!fault.ok()) {
+          call->FinishAs(fault, {});
+          return;
+        }
+        handlers_.heal(call->request(),
+                       [call](const Status& status) { call->FinishAs(ToGrpc(status), {}); });
+      });
+}
+
+void PeerService::AcceptStanding() {
+  using Call = UnaryCall<peer::v1::StandingRequest, peer::v1::StandingResponse>;
+  Call::Start(
+      loop_.open(),
+      [this](auto* context, auto* request, auto* writer, void* tag) {
+        service_.RequestStanding(context, request, writer, loop_.queue(), loop_.queue(), tag);
+      },
+      [this](Call* call) {
+        grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
+        if (fault.ok() && !handlers_.standing) {
+          fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
+        }
+        call->FinishAs(fault, fault.ok() ? handlers_.standing() : peer::v1::StandingResponse());
       });
 }
 

@@ -44,6 +44,9 @@ struct PeerHandlers {
   // members (`self` is this node), or with an error if this node can't find out.
   using MembersDone = std::function<void(StatusOr<JoinedCluster>)>;
   std::function<void(MembersDone done)> members;
+  // Asks for a new member in the place of one without data. `done` is called once, on any thread.
+  std::function<void(const peer::v1::HealRequest&, std::function<void(Status)> done)> heal;
+  std::function<peer::v1::StandingResponse()> standing;
   // Answers a member that starts for the first time.
   std::function<wal::FirstStartAnswer(NodeId asker)> first_start;
   std::string etcd_origin;  // goes with each such answer; see ServerOptions
@@ -104,6 +107,8 @@ class PeerService {
   void AcceptStream();
   void AcceptSnapshot();
   void AcceptMembers();
+  void AcceptHeal();
+  void AcceptStanding();
   void AcceptFirstStart();
   void AcceptHashKv();
   void AcceptTokenUses();

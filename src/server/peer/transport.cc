@@ -210,6 +210,12 @@ void Transport::SendFrame(NodeId to, const peer::v1::Frame& frame) {
   SendEncoded(to, batch, /*need_stream=*/false);
 }
 
+void Transport::SendNotes(NodeId to, const peer::v1::Notes& notes) {
+  peer::v1::FrameBatch batch;
+  *batch.mutable_notes() = notes;
+  SendEncoded(to, {batch.SerializeAsString(), {}}, /*need_stream=*/true);
+}
+
 bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
   EncodedMessage batch;
   EncodeForward(std::move(payloads), &batch);

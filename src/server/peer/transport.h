@@ -70,6 +70,8 @@ class Transport {
   bool Forward(NodeId leader, std::vector<std::string> payloads);
   // Sends a frame that may be lost.
   void SendFrame(NodeId to, const peer::v1::Frame& frame);
+  // Sends notes, which may be lost too.
+  void SendNotes(NodeId to, const peer::v1::Notes& notes);
 
   void Stop();
 

@@ -38,7 +38,8 @@ Status CheckNotForeign(const ServerOptions& options) {
   // A file or a pipe "db" is no node's; nor is a directory "member", which etcd has.
   std::error_code error;
   if (fs::is_directory(data_dir + "/db", error)) return Status::Ok();
-  for (const char* marker : {datadir::kMemberMarker, datadir::kRemovedMarker}) {
+  for (const char* marker :
+       {datadir::kMemberMarker, datadir::kRemovedMarker, datadir::kGivenIdMarker}) {
     if (fs::is_regular_file(data_dir + "/" + marker, error)) return Status::Ok();
   }
   fs::directory_iterator it(data_dir, error);

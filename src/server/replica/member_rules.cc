@@ -82,6 +82,40 @@ StatusOr<Membership> PromoteMember(const ClusterView& view, NodeId id) {
   return target;
 }
 
+StatusOr<Membership> ReplaceInPlace(const ClusterView& view, NodeId old, NodeId fresh) {
+  RAFTKV_ASSIGN_OR_RETURN(Membership target, RemoveMember(view, old));
+  if (fresh.none() || target.Contains(fresh) || target.removed.contains(fresh)) {
+    return ErrMemberExists();
+  }
+  const MemberInfo info = target.info[old];
+  if (info.peer_urls.empty()) return ErrBadMemberUrls();
+  target.learners.insert(fresh);
+  target.info[fresh] = {info.peer_urls, info.promote || view.membership.IsVoter(old)};
+  return target;
+}
+
+StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& request) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> urls, CheckPeerUrls(request.peer_urls));
+  if (view.membership.Contains(request.fresh)) return Status(Code::kAlreadyExists, "it is done");
+  size_t former_members = 0;
+  for (const auto& [id, info] : view.membership.info) {
+    if (!std::ranges::is_permutation(info.peer_urls, urls)) continue;
+    if (!view.membership.Contains(id)) {
+      ++former_members;
+    } else if (view.active.contains(id)) {
+      return Status(Code::kUnavailable, "the member with these peer URLs is still running");
+    } else {
+      return ReplaceInPlace(view, id, request.fresh);
+    }
+  }
+  if (request.was_left_out && former_members > 0) {
+    return AddMember(view, request.fresh, urls, /*learner=*/false, SIZE_MAX);
+  }
+  return Status(Code::kNotFound, former_members > 0
+                                     ? "the member with these peer URLs was removed on purpose"
+                                     : "no member has exactly these peer URLs");
+}
+
 NodeId LearnerToPromote(const ClusterView& view) {
   for (const NodeId id : view.membership.learners) {
     const auto info = view.membership.info.find(id);

@@ -36,6 +36,24 @@ StatusOr<Membership> UpdateMember(const ClusterView& view, NodeId id,
                                   const std::vector<std::string>& peer_urls);
 StatusOr<Membership> PromoteMember(const ClusterView& view, NodeId id);
 
+// Returns the configuration in which the learner `fresh` has the peer URLs of `old`, which is removed.
+// A member that has lost its data may have forgotten votes and acknowledgements, so it must not come
+// back under its id. The new one is promoted once it has caught up, unless the old one was a learner
+// by choice.
+StatusOr<Membership> ReplaceInPlace(const ClusterView& view, NodeId old, NodeId fresh);
+
+// Holds what a node without usable data asks of the leader.
+struct HealRequest {
+  std::vector<std::string> peer_urls;
+  NodeId fresh;
+  bool was_left_out = false;  // the cluster was recovered from a lost majority without this node
+};
+
+// Works like ReplaceInPlace, for the member that has these URLs. Returns kAlreadyExists if that was
+// done before, kUnavailable while that member still answers, and kNotFound if there is none. A member
+// that an operator has removed stays out.
+StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& request);
+
 // Returns the learner to promote automatically, or none.
 NodeId LearnerToPromote(const ClusterView& view);
 

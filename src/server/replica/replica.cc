@@ -412,6 +412,7 @@ ReplicaStatus Replica::status() const {
   status.applied = core_->applied();
   status.first = core_->first_index();
   status.last = core_->last_index();
+  status.last_term = core_->log().last_position().term;
   status.durable = core_->durable_index();
   status.held_by_all = core_->held_by_all();
   status.leader_changes = leader_changes_;
@@ -425,6 +426,7 @@ ReplicaStatus Replica::status() const {
   status.lost_acknowledged = core_->acknowledged().lost();
   status.log_cuts = log_cuts_;
   status.snapshots_installed = snapshots_installed_;
+  status.clock = cluster_clock_;
   return status;
 }
 

@@ -46,6 +46,7 @@ struct ReplicaStatus {
   Index applied;
   Index first;
   Index last;
+  Term last_term;
   Index durable;
   Index held_by_all;              // raft::Core::held_by_all
   uint64_t leader_changes = 0;    // how often a new leader became known
@@ -59,6 +60,7 @@ struct ReplicaStatus {
   bool lost_acknowledged = false;  // the log lacks entries that this node acknowledged
   uint64_t log_cuts = 0;
   uint64_t snapshots_installed = 0;
+  store::ClusterClock clock;
 };
 
 // Holds a client's write: an encoded command, and the function that receives its result. `done` is

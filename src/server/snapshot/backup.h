@@ -40,6 +40,8 @@ class Backup {
   ~Backup();
 
   uint64_t id() const { return id_; }
+  // Says which state a backup in raftkv's format holds.
+  const store::SnapshotHeader& header() const { return source_->header(); }
   // Gives the backup to `write` piece by piece, as SnapshotFileWriter::WriteFrom does. In etcd's
   // format it works like etcd::Export, and `chunk` is ignored.
   Status WriteFrom(uint64_t chunk, const WriteBackupPiece& write,

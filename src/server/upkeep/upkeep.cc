@@ -114,6 +114,10 @@ void Upkeep::CutIfDue() {
   state.tail = TailEntries();
   state.step_min = std::max<uint64_t>(1, state.tail / 4);
   state.step_max = std::max(kCutStepMax, state.step_min);
+  const Index for_backup = hooks_.first_for_backup ? hooks_.first_for_backup() : Index();
+  if (!for_backup.none() && for_backup <= durable_) {
+    state.tail = std::max(state.tail, durable_ - for_backup + 1);
+  }
   const Index target = CutTarget(state);
   // One that was asked for and does not show yet is on its way.
   if (hooks_.hold_cut() || target.none() || target <= cut_asked_) return;

@@ -34,7 +34,7 @@ struct UpkeepOptions {
 // Names the tasks whose duration is measured. kCut is the part that the log writer does.
 enum class UpkeepTask { kFlush, kFlushLog, kCut, kSpace };
 
-// Holds the functions that Upkeep uses. All must be set; none is called before Start (or Step).
+// Holds the functions that Upkeep uses. None is called before Start (or Step).
 struct UpkeepHooks {
   std::function<Index()> applied;
   std::function<StatusOr<Index>()> durable_applied;
@@ -44,6 +44,8 @@ struct UpkeepHooks {
   // Returns the first log entry that a follower may still ask for, or none if there is no such
   // entry.
   std::function<Index()> first_needed;
+  // The same for the continuous backup, which bounds by itself what it asks for. May be empty.
+  std::function<Index()> first_for_backup;
   std::function<Status()> flush;      // may take long
   std::function<Status()> flush_log;  // may take long
   std::function<void(Index)> cut;

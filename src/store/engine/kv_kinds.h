@@ -16,6 +16,7 @@ inline constexpr char kMemberKind = 'm';
 inline constexpr char kRoleKind = 'o';
 inline constexpr char kRevisionKind = 'r';
 inline constexpr char kSessionKind = 's';
+inline constexpr char kTimeKind = 't';
 inline constexpr char kUserKind = 'u';
 inline constexpr char kValueKind = 'v';
 inline constexpr char kAlarmKind = 'w';

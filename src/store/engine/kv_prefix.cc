@@ -40,7 +40,8 @@ class KvInsertHintTransform : public rocksdb::SliceTransform {
   const char* Name() const override { return "raftkv.KvInsertHint.2"; }
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return {key.data(), 1}; }
   bool InDomain(const rocksdb::Slice& key) const override {
-    return !key.empty() && (key[0] == kRevisionKind || key[0] == kDataKind || key[0] == kValueKind);
+    return !key.empty() && (key[0] == kRevisionKind || key[0] == kDataKind ||
+                            key[0] == kValueKind || key[0] == kTimeKind);
   }
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "store/records/times.h"
 #include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
 
@@ -37,14 +38,21 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
                                       : Revision{revision.main + 1, 0};
   }
   RAFTKV_CHECK(it->status().ok(), it->status().ToString());
-  if (it->Valid()) {
-    // Revisions before the next one are done, whatever their number of changes.
-    applied->compacted_to = std::max(applied->compacted_to, next_.main - 1);
-    return true;
+  // Revisions before the next one are done, whatever their number of changes.
+  const int64_t done_to = it->Valid() ? std::max(applied->compacted_to, next_.main - 1) : target_;
+  RemoveTimes(applied->compacted_to, done_to, batch);
+  applied->compacted_to = done_to;
+  if (!it->Valid()) target_ = 0;
+  return it->Valid();
+}
+
+void Compactor::RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch) {
+  const BoundedIterator it(db_, kv_.get(), TimesKey(below));
+  for (it->Seek(TimesKey(from)); it->Valid(); it->Next()) {
+    const rocksdb::Status status = batch->Delete(kv_.get(), it->key());
+    RAFTKV_CHECK(status.ok(), status.ToString());
   }
-  applied->compacted_to = target_;
-  target_ = 0;
-  return false;
+  RAFTKV_CHECK(it->status().ok(), it->status().ToString());
 }
 
 void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart,

@@ -43,6 +43,7 @@ class Compactor {
  private:
   void Remove(std::string_view user_key, Revision revision, bool may_be_apart,
               rocksdb::WriteBatch* batch);
+  void RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch);
   bool MayExist(const std::string& key) const;
 
   rocksdb::DB* db_;

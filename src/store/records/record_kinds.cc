@@ -14,6 +14,7 @@
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
+#include "store/records/times.h"
 #include "store/records/value_record.h"
 
 namespace raftkv::store {
@@ -105,6 +106,11 @@ Status CheckSessionTimeRecord(std::string_view key, std::string_view record) {
   return DecodeEmptyRecord(key, record);
 }
 
+Status CheckTimesRecord(std::string_view key, std::string_view record) {
+  return key == CalendarKey() ? DecodeCalendarRecord(record).status()
+                              : DecodeTimesRecord(key, record).status();
+}
+
 constexpr RecordKind kBuiltInKinds[] = {
     {.letter = kAppliedKind,
      .name = "applied records",
@@ -161,6 +167,12 @@ constexpr RecordKind kBuiltInKinds[] = {
      .decoded_in_snapshots = false,
      .salvaged_alone = false,
      .count = &AppliedRecord::sessions},
+    {.letter = kTimeKind,
+     .name = "times of revisions",
+     .check = CheckTimesRecord,
+     .replicated = false,  // they follow each member's batches
+     .decoded_in_snapshots = false,
+     .salvaged_alone = false},
     {.letter = kUserKind,
      .name = "users",
      .check = CheckRightsRecord,

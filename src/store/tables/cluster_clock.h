@@ -32,9 +32,10 @@ class ClusterClock {
   // is `wall_ms`, milliseconds since 1970, so that times in the log can be read as dates.
   uint64_t Stamp(Steady::time_point now, uint64_t wall_ms);
 
- private:
+  // Returns the time at `now`. It must be known, or have been stamped.
   uint64_t Read(Steady::time_point now) const;
 
+ private:
   bool known_ = false;
   uint64_t base_ms_ = 0;  // what this clock showed at base_at_; 0: it was never set
   Steady::time_point base_at_{};

@@ -9,6 +9,7 @@
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/times.h"
 #include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
@@ -20,6 +21,11 @@ StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv)
   if (!status.IsNotFound()) {
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read the configuration"));
     RAFTKV_ASSIGN_OR_RETURN(state.configuration, DecodeConfigRecord(bytes));
+  }
+  const rocksdb::Status dated = db->Get(rocksdb::ReadOptions(), kv.get(), CalendarKey(), &bytes);
+  if (!dated.IsNotFound()) {
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(dated, "kv: read the calendar"));
+    RAFTKV_ASSIGN_OR_RETURN(state.calendar, DecodeCalendarRecord(bytes));
   }
   const BoundedIterator it(db, kv.get(), std::string(1, kAlarmKind + 1));
   for (it->Seek(std::string(1, kAlarmKind)); it->Valid(); it->Next()) {

@@ -11,6 +11,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
+#include "store/records/calendar.h"
 
 namespace raftkv::store {
 
@@ -21,12 +22,20 @@ struct Alarm {
   auto operator<=>(const Alarm&) const = default;
 };
 
-// Holds the configuration and the alarms. They are replicated, so they are equal on every node that
-// applied the same entries.
+// Says where the store stood before the first entry of a term.
+struct TermStart {
+  Term term;
+  Index after_index;
+  int64_t after_revision = 0;
+};
+
+// Holds the configuration, the alarms and the calendar. They are equal on every node that applied the
+// same entries.
 struct ClusterState {
   // The last configuration applied; none before the first.
   std::optional<Membership> configuration;
   std::set<Alarm> alarms;  // the alarms that are raised
+  Calendar calendar;
 
   bool WasRemoved(NodeId member) const {
     return configuration && configuration->removed.contains(member);

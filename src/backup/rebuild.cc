@@ -1,0 +1,289 @@
+#include "backup/rebuild.h"
+
+#include <algorithm>
+#include <ranges>
+#include <span>
+#include <utility>
+
+#include "common/formats/moment.h"
+#include "replay/replay.h"
+#include "store/files/engine_files.h"
+#include "store/records/command.h"
+#include "store/snapshot/snapshot_file.h"
+#include "wal/log_store.h"
+
+namespace raftkv::backup {
+namespace {
+
+class EntriesAsLog final : public raft::LogReader {
+ public:
+  explicit EntriesAsLog(std::span<const Entry> entries) : entries_(entries) {}
+
+  Status Read(Index from, Index to, uint64_t /*bytes_max*/,
+              std::vector<Entry>* out) const override {
+    std::ranges::copy(entries_.subspan(from - entries_.front().index, to - from + 1),
+                      std::back_inserter(*out));
+    return Status::Ok();
+  }
+
+ private:
+  const std::span<const Entry> entries_;
+};
+
+bool IsAtOrBefore(const Moment& moment, const Target& target) {
+  return moment.time_ms <= target.time_ms.value_or(INT64_MAX) &&
+         moment.revision <= target.revision.value_or(INT64_MAX);
+}
+
+bool MayHold(const Series& series, const Target& target) {
+  if (series.copies.empty() || !IsAtOrBefore(series.MomentOf(series.copies.front()), target)) {
+    return false;
+  }
+  if (!series.latest || series.latest->last_file.last < series.end()) return true;
+  return target.time_ms.value_or(0) <= series.latest->time_ms() &&
+         target.revision.value_or(0) <= series.latest->revision;
+}
+
+Status ErrNotHeld(Place* place, const std::vector<Series>& catalog, const Target& target) {
+  std::string message = place->name() + " does not hold " +
+                        (target.time_ms ? FormatMoment(*target.time_ms)
+                                        : "revision " + std::to_string(*target.revision));
+  for (const Series& series : catalog) {
+    RAFTKV_ASSIGN_OR_RETURN(const Survey survey, SurveySeries(place, series));
+    for (const Span& span : survey.spans) {
+      message += "; it holds " + Describe(span.from) + " to " + Describe(span.to);
+    }
+    for (const std::string& fault : survey.faults) message += "; " + fault;
+  }
+  return {Code::kOutOfRange, message};
+}
+
+// Returns the series to try, the newest first.
+StatusOr<std::vector<const Series*>> ChooseSeries(Place* place, const std::vector<Series>& catalog,
+                                                  const Target& target) {
+  const Series& newest = catalog.back();
+  const bool is_latest = !target.time_ms && !target.revision;
+  if (is_latest && newest.copies.empty()) {
+    return Status(Code::kNotFound, FaultsOfLatest(*place, newest).front());
+  }
+  std::vector<const Series*> chosen;
+  for (const Series& series : std::views::reverse(catalog)) {
+    const bool ran_beside_newest =
+        series.cluster != newest.cluster && series.latest && !newest.copies.empty() &&
+        series.latest->time_ms() > newest.MomentOf(newest.copies.front()).time_ms;
+    if (is_latest ? &series == &newest || ran_beside_newest : MayHold(series, target)) {
+      chosen.push_back(&series);
+    }
+  }
+  if (chosen.empty()) return ErrNotHeld(place, catalog, target);
+  for (const Series* other : std::span(chosen).subspan(1)) {
+    // A series whose end is not known can't claim a later one's moments. And a cluster that was
+    // made anew gives out the same revisions again.
+    const bool has_known_end = other->latest && other->latest->last_file.last == other->end();
+    if (!is_latest && !has_known_end) continue;
+    if (other->cluster == chosen.front()->cluster && !target.revision) continue;
+    return InvalidArgument("both " + chosen.front()->name + " and " + other->name +
+                           " could be meant; choose one with --series");
+  }
+  return chosen;
+}
+
+StatusOr<std::unique_ptr<RebuiltState>> LoadNewestCopy(
+    Place* place, const Series& series, const Target& target, const RebuildOptions& options,
+    const std::function<void(const std::string&)>& warn) {
+  Status fault(Code::kNotFound, "no full copy is old enough");
+  bool has_failed = false;
+  for (const FullCopy& copy : std::views::reverse(series.copies)) {
+    if (!IsAtOrBefore(series.MomentOf(copy), target)) continue;
+    if (has_failed) warn(fault.message() + "; an older copy is used");
+    StatusOr<std::unique_ptr<RebuiltState>> state =
+        RebuiltState::Load(place, &series, copy, options);
+    if (state.ok() || !IsFaultOfFile(state.status())) return state;
+    fault = state.status();
+    has_failed = true;
+  }
+  return fault;
+}
+
+StatusOr<std::unique_ptr<RebuiltState>> RebuildFrom(
+    Place* place, const Series& series, const Target& target, const RebuildOptions& options,
+    const std::function<void(const std::string&)>& warn) {
+  RAFTKV_ASSIGN_OR_RETURN(auto state, LoadNewestCopy(place, series, target, options, warn));
+  Status status = state->AdvanceTo(target);
+  if (status.ok() && !target.time_ms && !target.revision && !series.latest) {
+    status = {Code::kCorruption, FaultsOfLatest(*place, series).front()};
+  }
+  if (status.ok()) return state;
+  if (!IsFaultOfFile(status) && status.code() != Code::kOutOfRange) return status;
+  const Moment last = state->last_moment();
+  return Status(status.code(), status.message() +
+                                   ". The last moment before that can be restored is " +
+                                   Describe(last) + ": use --to " + std::to_string(last.revision));
+}
+
+}  // namespace
+
+RebuiltState::RebuiltState(Place* place, const Series* series, const RebuildOptions& options)
+    : place_(place), series_(series), options_(options) {
+  options_.engine.path = options.directory + "/db";
+}
+
+RebuiltState::~RebuiltState() {
+  state_.reset();
+  engine_.reset();
+  // It lies in a temporary directory, which its owner removes too.
+  (void)store::RemoveTree(options_.directory, options_.engine.env);
+}
+
+StatusOr<std::unique_ptr<RebuiltState>> RebuiltState::Load(Place* place, const Series* series,
+                                                           const FullCopy& copy,
+                                                           const RebuildOptions& options) {
+  std::unique_ptr<RebuiltState> state(new RebuiltState(place, series, options));
+  RAFTKV_RETURN_IF_ERROR(state->LoadCopy(copy));
+  return state;
+}
+
+Status RebuiltState::LoadCopy(const FullCopy& copy) {
+  rocksdb::Env* const env = options_.engine.env ? options_.engine.env : rocksdb::Env::Default();
+  const std::string tables_directory = options_.directory + "/tables";
+  for (const std::string& directory : {options_.directory, tables_directory}) {
+    const rocksdb::Status made = env->CreateDir(directory);
+    if (!made.ok()) return {Code::kIoError, "can't make " + directory + ": " + made.ToString()};
+  }
+  const std::string path = copy.Path(series_->name);
+  store::SnapshotSink sink(tables_directory, std::nullopt, nullptr, options_.engine.env);
+  store::SnapshotFileReader reader("it", &sink);
+  Status read = place_->Read(path, [&](std::string_view bytes) {
+    if (options_.on_read) options_.on_read(bytes.size());
+    return reader.Add(bytes);
+  });
+  if (read.ok()) read = reader.Finish().status();
+  if (read.code() == Code::kInvalidArgument) read = {Code::kCorruption, read.message()};
+  if (read.ok() && (sink.header().cluster != series_->cluster ||
+                    sink.header().applied.position != copy.position ||
+                    sink.header().applied.revision != copy.revision ||
+                    sink.header().applied.time_ms != copy.clock_ms)) {
+    read = {Code::kCorruption, "it holds another state than its name says"};
+  }
+  const StatusOr<std::vector<std::string>> tables = read.ok() ? sink.Finish() : read;
+  if (!tables.ok()) return AboutFile(*place_, path, tables.status());
+  membership_ = sink.header().membership;
+  const store::NodeIdentity identity{.cluster = series_->cluster, .node = NodeId(1)};
+  RAFTKV_RETURN_IF_ERROR(store::Engine::Bootstrap(
+      options_.engine, identity, wal::LogStore::BootstrapRecords(membership_), *tables));
+  RAFTKV_ASSIGN_OR_RETURN(engine_, store::Engine::Open(options_.engine));
+  RAFTKV_ASSIGN_OR_RETURN(state_, store::KvStore::Open(engine_.get()));
+  return Status::Ok();
+}
+
+Moment RebuiltState::moment() const {
+  const store::AppliedRecord applied = state_->applied();
+  return series_->MomentOf({applied.position, applied.revision, applied.time_ms});
+}
+
+Moment RebuiltState::last_moment() const {
+  Moment last = moment();
+  const std::optional<Latest>& latest = series_->latest;
+  if (latest && state_->applied().position.index >= latest->last_file.last) {
+    last.time_ms = std::max(last.time_ms, latest->time_ms());
+  }
+  return last;
+}
+
+StatusOr<Changes> RebuiltState::ReadNext() {
+  const LogPosition at = state_->applied().position;
+  Status fault;
+  const auto later = std::ranges::upper_bound(series_->changes, at.index, {}, &ChangesFile::last);
+  for (const ChangesFile& file : std::span(later, series_->changes.end())) {
+    if (file.first > at.index + 1) continue;
+    StatusOr<Changes> changes = ReadChanges(place_, series_->name, file);
+    if (options_.on_read) options_.on_read(file.bytes);
+    if (changes.ok() && changes->entries[at.index + 1 - file.first].term < at.term) {
+      changes = AboutFile(*place_, file.Path(series_->name),
+                          {Code::kCorruption, "it does not continue the files before it"});
+    }
+    if (changes.ok() || !IsFaultOfFile(changes.status())) return changes;
+    if (fault.ok()) fault = changes.status();
+  }
+  if (!fault.ok()) return fault;
+  return AboutFile(*place_, series_->MissingAfter(at.index).Path(series_->name),
+                   {Code::kNotFound, ""});
+}
+
+StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target) {
+  const store::AppliedRecord applied = state_->applied();
+  const Index end = changes.entries.back().index;
+  replay::Options replay{.last = std::min(end, target.index.value_or(end)),
+                         .revision = target.revision.value_or(0)};
+  const store::Calendar& calendar =
+      series_->calendar.empty() ? changes.calendar : series_->calendar;
+  uint64_t clock_ms = applied.time_ms;
+  for (const Entry& entry : changes.entries) {
+    if (!target.time_ms) break;
+    if (entry.index <= applied.position.index || entry.kind != EntryKind::kCommand) continue;
+    clock_ms = std::max(clock_ms, store::DecodeCommand(entry.bytes())->time_ms);
+    if (calendar.TimeOfEntry(entry.index, clock_ms) <= *target.time_ms) continue;
+    replay.last = entry.index - 1;
+    break;
+  }
+  const Status status =
+      replay::ApplyLog(EntriesAsLog(changes.entries), replay, state_.get()).status();
+  if (!status.ok()) return InvalidArgument(status.message());
+  // Keeps the database as small as the cluster's was.
+  constexpr size_t kVersionsAtOnce = 10'000;
+  while (state_->CompactStep(kVersionsAtOnce)) {
+  }
+  return replay.last < end;
+}
+
+Status RebuiltState::AdvanceTo(const Target& target) {
+  while (true) {
+    const Index at = state_->applied().position.index;
+    if (state_->revision() == target.revision || (target.index && at >= *target.index)) {
+      return Status::Ok();
+    }
+    if (at >= series_->end()) break;
+    // A file that is lost does not matter for the time before it.
+    const std::optional<Latest>& latest = series_->latest;
+    const StatusOr<Changes> changes = ReadNext();
+    if (!changes.ok()) {
+      const bool is_complete = latest && target.time_ms && at >= latest->last_file.last &&
+                               *target.time_ms <= latest->time_ms();
+      return is_complete && IsFaultOfFile(changes.status()) ? Status::Ok() : changes.status();
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_reached, Apply(*changes, target));
+    if (is_reached) return Status::Ok();
+  }
+  if (target.revision || target.time_ms > last_moment().time_ms) {
+    return {Code::kOutOfRange, "the backup ends earlier"};
+  }
+  return Status::Ok();
+}
+
+StatusOr<std::unique_ptr<store::SnapshotSource>> RebuiltState::ToSnapshot() {
+  RAFTKV_RETURN_IF_ERROR(engine_->FlushAll());
+  state_.reset();
+  engine_.reset();
+  RAFTKV_ASSIGN_OR_RETURN(auto engine, store::Engine::OpenReadOnly(options_.engine));
+  return store::SnapshotSource::Open(std::move(engine), membership_, /*id=*/1);
+}
+
+StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
+    Place* place, const std::vector<Series>& catalog, const Target& target,
+    const RebuildOptions& options, const std::function<void(const std::string&)>& warn) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<const Series*> chosen,
+                          ChooseSeries(place, catalog, target));
+  Status first_fault;
+  for (const Series* series : chosen) {
+    if (series->cluster != chosen.front()->cluster) continue;
+    StatusOr<std::unique_ptr<RebuiltState>> state =
+        RebuildFrom(place, *series, target, options, warn);
+    if (state.ok()) return state;
+    if (first_fault.ok()) first_fault = state.status();
+    // Only a time means the same in two series.
+    if (!target.time_ms) break;
+  }
+  return first_fault;
+}
+
+}  // namespace raftkv::backup

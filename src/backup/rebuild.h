@@ -1,0 +1,80 @@
+// Rebuilds the state of a past moment: loads a full copy, and applies the changes after it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/catalog.h"
+#include "backup/place/place.h"
+#include "common/status.h"
+#include "store/engine/engine.h"
+#include "store/kv_store.h"
+#include "store/snapshot/snapshot_source.h"
+
+namespace raftkv::backup {
+
+// Says where to stop. With no field set, that is the end of the series.
+struct Target {
+  std::optional<int64_t> time_ms;
+  std::optional<int64_t> revision;
+  std::optional<Index> index;
+};
+
+struct RebuildOptions {
+  // A directory that does not exist, in one that does. It is removed with the state.
+  std::string directory;
+  store::EngineOptions engine = {};                       // its path is not used
+  std::function<void(uint64_t bytes)> on_read = nullptr;  // for showing progress
+};
+
+// Holds a state in a database of its own. Not thread-safe.
+class RebuiltState {
+ public:
+  // Loads `copy`. `place` and `series` must outlive the result. For errors, see IsFaultOfFile.
+  static StatusOr<std::unique_ptr<RebuiltState>> Load(Place* place, const Series* series,
+                                                      const FullCopy& copy,
+                                                      const RebuildOptions& options);
+  ~RebuiltState();
+
+  // Applies changes up to `target`. After a fault of a file, the state is whole as of moment().
+  // Returns kOutOfRange if the series ends before the target.
+  Status AdvanceTo(const Target& target);
+
+  const Series& series() const { return *series_; }
+  const store::KvStore& state() const { return *state_; }
+  // Returns the time of the state's last command, and its revision.
+  Moment moment() const;
+  // Returns the latest time at which the cluster is known to have been in this state.
+  Moment last_moment() const;
+
+  // Closes the state, and opens it as a snapshot. That must be destroyed before this object.
+  StatusOr<std::unique_ptr<store::SnapshotSource>> ToSnapshot();
+
+ private:
+  RebuiltState(Place* place, const Series* series, const RebuildOptions& options);
+
+  Status LoadCopy(const FullCopy& copy);
+  // Reads a file that has the next entry.
+  StatusOr<Changes> ReadNext();
+  // Returns whether the target was reached.
+  StatusOr<bool> Apply(const Changes& changes, const Target& target);
+
+  Place* const place_;
+  const Series* const series_;
+  RebuildOptions options_;
+  Membership membership_;
+  std::unique_ptr<store::Engine> engine_;
+  std::unique_ptr<store::KvStore> state_;
+};
+
+// Rebuilds `target` from the series in `catalog` that holds it. `warn` is told of damaged files that
+// it could do without. An error says what can be restored instead.
+StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
+    Place* place, const std::vector<Series>& catalog, const Target& target,
+    const RebuildOptions& options, const std::function<void(const std::string&)>& warn);
+
+}  // namespace raftkv::backup

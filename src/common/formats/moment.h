@@ -1,0 +1,31 @@
+// Reads and writes points in time as people do, for all programs. Times are milliseconds since 1970.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "common/status.h"
+
+namespace raftkv {
+
+int64_t NowMs();
+
+// Parses a time in the past, such as "2027-01-05 14:03", "2027-01-05T13:03:07.5Z", "14:03",
+// "yesterday 14:03", "1h30m ago", "2 days ago", "@1799154180" or "now". A time without a zone is
+// local. Returns kInvalidArgument, and says what to write instead, if the text is no time, could
+// mean two, or lies in the future.
+StatusOr<int64_t> ParseMoment(std::string_view text, int64_t now_ms);
+
+// Parses a duration such as "1h30m", "7d" or "90 minutes".
+std::optional<int64_t> ParseSpanMs(std::string_view text);
+
+// Return a text such as "2027-01-05 14:03:07.500 +01:00", which ParseMoment reads.
+std::string FormatMoment(int64_t time_ms);
+std::string FormatMomentInUtc(int64_t time_ms);
+
+// Returns a rough text such as "8 s", "5 min", "3 h" or "12 days".
+std::string FormatSpan(int64_t span_ms);
+
+}  // namespace raftkv

@@ -1,0 +1,69 @@
+#include "server/backup/backup_progress.h"
+
+#include "common/log.h"
+
+namespace raftkv::server {
+
+void BackupProgress::SetShipped(Index end) {
+  std::lock_guard lock(mutex_);
+  if (end != end_) has_let_go_ = false;
+  end_ = end;
+}
+
+void BackupProgress::SetRestorable(int64_t time_ms, Clock::time_point at) {
+  std::lock_guard lock(mutex_);
+  stats_.restorable_ms = time_ms;
+  restorable_at_ = time_ms == 0 ? start_.time : at;
+}
+
+void BackupProgress::AddWritten(uint64_t bytes, uint64_t copies) {
+  std::lock_guard lock(mutex_);
+  stats_.bytes += bytes;
+  stats_.copies += copies;
+}
+
+void BackupProgress::SetError(Work work, const std::string& error) {
+  std::lock_guard lock(mutex_);
+  (work == Work::kChanges ? stats_.error : copy_error_) = error;
+  if (!error.empty()) ++stats_.failures;
+}
+
+peer::v1::BackupNote BackupProgress::ToNote(Clock::time_point now) const {
+  std::lock_guard lock(mutex_);
+  peer::v1::BackupNote note;
+  note.set_index(end_.value());
+  note.set_restorable_ms(stats_.restorable_ms);
+  note.set_age_ms((now - restorable_at_) / std::chrono::milliseconds(1));
+  return note;
+}
+
+void BackupProgress::TakeNote(const peer::v1::BackupNote& note, Clock::time_point now) {
+  if (note.index() == 0) return;  // that leader knows nothing yet
+  SetShipped(Index(note.index()));
+  SetRestorable(note.restorable_ms(), now - std::chrono::milliseconds(note.age_ms()));
+}
+
+Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes_applied) {
+  std::lock_guard lock(mutex_);
+  applied_bytes_.Sample(applied, bytes_applied);
+  const bool is_needed = !has_let_go_ && (end_.none() || end_ + 1 >= log_first);
+  const Index needed = is_needed ? std::max(end_, log_first) : applied;
+  const uint64_t held_bytes =
+      applied_bytes_.After(needed) + (needed < start_.applied ? start_.log_bytes : 0);
+  if (!is_needed) return {};
+  if (held_bytes <= held_bytes_max_) return needed;
+  has_let_go_ = true;
+  LogWarning("the backup is {} MiB behind, so this member no longer keeps its log for it",
+             held_bytes >> 20);
+  return {};
+}
+
+BackupStats BackupProgress::stats(Clock::time_point now) const {
+  std::lock_guard lock(mutex_);
+  BackupStats stats = stats_;
+  if (stats.error.empty()) stats.error = copy_error_;
+  stats.age_seconds = std::chrono::duration<double>(now - restorable_at_).count();
+  return stats;
+}
+
+}  // namespace raftkv::server

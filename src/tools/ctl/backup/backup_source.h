@@ -1,0 +1,57 @@
+// Opens the continuous backup that a command line names, and rebuilds states from it.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "backup/place/place_options.h"
+#include "backup/rebuild.h"
+#include "common/status.h"
+#include "tools/ctl/commands.h"
+#include "tools/support/scratch.h"
+
+namespace CLI {
+class App;
+}
+
+namespace raftkv::tools::ctl {
+
+struct BackupSourceFlags {
+  backup::PlaceOptions place;
+  std::string series;  // the beginning of a series' name; empty: any
+  std::string scratch_dir;
+};
+
+// Adds all flags but the one that names the place.
+void AddBackupSourceFlags(CLI::App* command, BackupSourceFlags* flags);
+
+// Must outlive the states that it makes. Progress and warnings go to the output's error stream.
+class BackupSource {
+ public:
+  // Returns kInvalidArgument if the flags are wrong. `output` must outlive the result.
+  static StatusOr<std::unique_ptr<BackupSource>> Open(const BackupSourceFlags& flags,
+                                                      const Output& output);
+
+  backup::Place* place() const { return place_.get(); }
+  const std::vector<backup::Series>& catalog() const { return catalog_; }
+  // Leaves only the series of this cluster in the catalog, if it has any.
+  void Prefer(ClusterId cluster);
+
+  // Returns options for a state in the scratch directory.
+  StatusOr<backup::RebuildOptions> NewStateOptions();
+  StatusOr<std::unique_ptr<backup::RebuiltState>> Rebuild(const backup::Target& target);
+
+ private:
+  BackupSource(const Output& output, std::string scratch_parent)
+      : output_(output), scratch_parent_(std::move(scratch_parent)) {}
+
+  const Output& output_;
+  const std::string scratch_parent_;
+  std::unique_ptr<backup::Place> place_;
+  std::vector<backup::Series> catalog_;
+  std::unique_ptr<ScratchDirectory> scratch_;
+  int states_ = 0;
+};
+
+}  // namespace raftkv::tools::ctl
