@@ -79,3 +79,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within two weeks. Renew it."
+
+      - alert: RaftkvBackupBehind
+        expr: min by (job) (raftkv_backup_age_seconds - raftkv_backup_lag_limit_seconds) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest moment that can be restored is too old. Run raftkvctl doctor."
+
+      - alert: RaftkvBackupFails
+        expr: increase(raftkv_backup_failures_total[20m]) > 1
+        for: 25m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to write to its backup. Run raftkvctl doctor."
+
+      - alert: RaftkvFormerMembersRun
+        expr: raftkv_former_members_running > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Members from before a recovery are running, and can form a second cluster. The log of {{ $labels.instance }} names them."

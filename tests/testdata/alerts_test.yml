@@ -29,7 +29,15 @@ tests:
       - {series: 'raftkv_connections_refused_total{job="raftkv-sick"}', values: '0+1x30'}
       - {series: 'raftkv_peer_certificate_expiry_seconds{job="raftkv-well"}', values: '9000000x30'}
       - {series: 'raftkv_peer_certificate_expiry_seconds{job="raftkv-sick"}', values: '90000x30'}
+      - {series: 'raftkv_backup_age_seconds{job="raftkv-well"}', values: '3x30'}
+      - {series: 'raftkv_backup_age_seconds{job="raftkv-sick"}', values: '0+60x30'}
+      - {series: 'raftkv_backup_lag_limit_seconds{job="raftkv-well"}', values: '10x30'}
+      - {series: 'raftkv_backup_lag_limit_seconds{job="raftkv-sick"}', values: '10x30'}
+      - {series: 'raftkv_backup_failures_total{job="raftkv-well"}', values: '4x30'}
+      - {series: 'raftkv_backup_failures_total{job="raftkv-sick"}', values: '0+9x30'}
+      - {series: 'raftkv_former_members_running{job="raftkv-well"}', values: '0x30'}
+      - {series: 'raftkv_former_members_running{job="raftkv-sick"}', values: '2x30'}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 30m
-        exp_samples: [{labels: '{job="raftkv-sick"}', value: 11}]
+        exp_samples: [{labels: '{job="raftkv-sick"}', value: 14}]

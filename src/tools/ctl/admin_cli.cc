@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/ctl/backup/backup_cli.h"
 #include "tools/ctl/maintenance_commands.h"
 #include "tools/ctl/member_commands.h"
 #include "tools/ctl/snapshot_commands.h"
@@ -18,7 +19,10 @@ struct AdminCli : Subcommands {
     AddMembers(app);
     AddMaintenance(app);
     AddSnapshot(app);
+    bad_days.AddTo(app, this);
   }
+
+  bool has_password() const override { return bad_days.has_secret(); }
 
   // The arguments of the subcommands.
   uint64_t member = 0;
@@ -30,6 +34,7 @@ struct AdminCli : Subcommands {
   std::string format = "raftkv";
   std::string unused;
   RestoreFlags restore;
+  BackupCli bad_days;
 
   void AddMembers(CLI::App* app);
   void AddMaintenance(CLI::App* app);

@@ -131,7 +131,8 @@ class Replacement {
       if (found->id() == old_id_) {
         return Fail(
             "the new member can't have the peer URLs of the old one while that is a member; "
-            "give it others (member update changes them later)");
+            "to keep the address, use 'raftkvctl member heal " +
+            IdText(old_id_) + "'");
       }
       new_id_ = found->id();
       Say("Member " + IdText(new_id_) + " was added before: going on with it");

@@ -7,6 +7,7 @@
 #include <set>
 #include <sstream>
 
+#include "common/formats/moment.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/overview.h"
@@ -16,6 +17,8 @@ namespace raftkv::tools::ctl {
 namespace {
 
 using raftkvpb::MemberOverview;
+
+constexpr char kRestorable[] = "raftkv_backup_restorable_timestamp_seconds";
 
 // Runs the checks on one overview.
 class Examination {
@@ -28,6 +31,9 @@ class Examination {
           &Examination::Quorum);
     Check("alarms", "no alarm is raised", &Examination::Alarms);
     Check("data", "no read has met damaged data", &Examination::Damage);
+    Check("old members", "no member of a former cluster is seen running", &Examination::Former);
+    Check("backup", "", &Examination::Backup);
+    Check("history", "history is compacted, or short", &Examination::History);
     Check("versions", "the members run the same version", &Examination::Versions);
     Check("replication", "the members are up to date", &Examination::Replication);
     Check("clock", "the clocks agree within a second", &Examination::Clocks);
@@ -68,9 +74,10 @@ class Examination {
   void Members() {
     for (const MemberOverview& member : overview_.members()) {
       if (member.has_report()) continue;
-      Problem(NameOf(member) + ": " + member.error(),
-              "Start it, or check that the other members can reach its client URL. If it is gone "
-              "for good, use 'raftkvctl member replace'.");
+      Problem(
+          NameOf(member) + ": " + member.error(),
+          "Start it, or check that the other members can reach its client URL. If it is gone "
+          "for good, use 'raftkvctl member replace'; if only its data is, start it with --heal.");
     }
   }
 
@@ -90,7 +97,7 @@ class Examination {
     if (!has_leader) {
       Problem("there is no leader; " + counts,
               "Nothing can be written until a majority runs and its members reach each other. If a "
-              "majority is lost for good, use 'raftkvctl snapshot restore'.");
+              "majority is lost for good, run 'raftkvctl recover DATA-DIR' on a survivor.");
     } else if (answering <= majority) {
       Warning(counts,
               "One more failure stops all writes. Bring missing members back before you restart "
@@ -109,8 +116,75 @@ class Examination {
                   ? "Puts are refused. Free space on its disk, or use 'raftkvctl compact' and "
                     "'raftkvctl defrag'."
                   : "Its data differs from the others', so all writes are refused. Use 'raftkvctl "
-                    "member replace'.");
+                    "member heal'.");
     }
+  }
+
+  void Former(const MemberOverview& member) {
+    const double running = MetricOf(member, "raftkv_former_members_running");
+    if (running == 0) return;
+    Problem(fmt::format("{} sees {:.0f} members of the cluster that it was recovered from",
+                        NameOf(member), running),
+            "They can form a second cluster and take writes. Its log names them. Stop them, and "
+            "start them with --heal once they can reach it.");
+  }
+
+  void Backup() {
+    const MemberOverview* freshest = nullptr;
+    std::string without;
+    std::string error;
+    for (const MemberOverview& member : overview_.members()) {
+      if (!member.has_report()) continue;
+      if (member.report().backup_place().empty()) {
+        without += (without.empty() ? "" : ", ") + NameOf(member);
+        continue;
+      }
+      if (error.empty()) error = member.report().backup_error();
+      if (freshest == nullptr || MetricOf(member, kRestorable) > MetricOf(*freshest, kRestorable)) {
+        freshest = &member;
+      }
+    }
+    if (freshest == nullptr) {
+      // Many take backups by other means, so scripts that look for warnings must not get a new one.
+      findings_.push_back({Finding::Level::kOk, check_,
+                           "there is no continuous backup; --backup-to makes one", ""});
+      return;
+    }
+    BackupAge(*freshest, error.empty() ? "" : ": " + error);
+    if (without.empty()) return;
+    Warning("there is no --backup-to on " + without,
+            "Only the leader backs up. Give all members the same flags.");
+  }
+
+  void BackupAge(const MemberOverview& member, const std::string& error) {
+    const std::string& place = member.report().backup_place();
+    const double age = MetricOf(member, "raftkv_backup_age_seconds");
+    if (MetricOf(member, kRestorable) == 0) {
+      const std::string fact = "nothing is known to be restorable from " + place + error;
+      if (error.empty()) Warning(fact, "The first full copy is not finished yet.");
+      if (!error.empty()) Problem(fact, "Mend that, and the backup begins by itself.");
+      return;
+    }
+    const std::string fact = "the newest moment that can be restored from " + place + " is " +
+                             FormatSpan(static_cast<int64_t>(age * 1000)) + " old" + error;
+    if (age > MetricOf(member, "raftkv_backup_lag_limit_seconds")) {
+      Problem(fact,
+              "Later writes are in no backup. Check that there is a leader, and that it can write "
+              "to this place; the backup then goes on by itself.");
+    } else if (!error.empty()) {
+      Warning(fact, "It is tried again. The leader's log tells more.");
+    } else {
+      findings_.push_back({Finding::Level::kOk, check_, fact, ""});
+    }
+  }
+
+  void History(const MemberOverview& member) {
+    constexpr double kRevisionsMax = 1'000'000;
+    const auto revision = static_cast<double>(member.report().status().header().revision());
+    const bool was_compacted = MetricOf(member, "raftkv_compact_revision") > 0;
+    if (!Leads(member) || was_compacted || revision < kRevisionsMax) return;
+    Warning(fmt::format("none of {:.0f} revisions was ever compacted", revision),
+            "Old versions take ever more space. Set --auto-compaction-retention.");
   }
 
   void Versions() {
@@ -165,7 +239,7 @@ class Examination {
     const double reads = MetricOf(member, "raftkv_damaged_reads_total");
     if (reads == 0) return;
     Problem(fmt::format("{} has damaged data: {:.0f} of its reads failed", NameOf(member), reads),
-            "Its log names the file. Use 'raftkvctl member replace', and check its disk.");
+            "Its log names the file. Use 'raftkvctl member heal', and check its disk.");
   }
 
   void Space(const MemberOverview& member) {

@@ -1,0 +1,247 @@
+#include "tools/ctl/backup/backup_commands.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
+#include <absl/strings/strip.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <vector>
+
+#include "backup/verify.h"
+#include "common/formats/moment.h"
+#include "rpc.grpc.pb.h"
+#include "store/files/engine_files.h"
+#include "store/snapshot/snapshot_file.h"
+#include "tools/ctl/call.h"
+#include "tools/support/output_file.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+int FailBy(const Output& output, const char* command, const Status& status) {
+  return Fail(output, command, status.message(),
+              status.code() == Code::kInvalidArgument ? kExitUsage : kExitFailed);
+}
+
+// Prints what was found in each series, as text or as one JSON object at the end.
+class SeriesPrinter {
+ public:
+  SeriesPrinter(const Output& output, bool as_json) : out_(*output.out), as_json_(as_json) {}
+
+  void Add(const backup::Series& series, const backup::Survey& survey,
+           const std::vector<std::string>& checks = {}) {
+    has_faults_ = has_faults_ || !survey.faults.empty();
+    if (!survey.spans.empty()) newest_ = survey.spans.back().to;
+    nlohmann::ordered_json spans = nlohmann::ordered_json::array();
+    std::string text = "series " + series.name + ": " + HumanBytes(series.bytes()) +
+                       ", full copies: " + std::to_string(series.copies.size()) +
+                       ", files of changes: " + std::to_string(series.changes.size()) + "\n";
+    for (const backup::Span& span : survey.spans) {
+      spans.push_back({{"from_ms", span.from.time_ms},
+                       {"from_revision", span.from.revision},
+                       {"to_ms", span.to.time_ms},
+                       {"to_revision", span.to.revision}});
+      text += "  can be restored from " + Describe(span.from) + " to " + Describe(span.to) + "\n";
+    }
+    for (const std::string& check : checks) text += "  " + check + "\n";
+    for (const std::string& fault : survey.faults) text += "  FAULT: " + fault + "\n";
+    if (!as_json_) out_ << text << std::flush;
+    all_.push_back({{"name", series.name},
+                    {"cluster_id", IdText(series.cluster.value())},
+                    {"bytes", series.bytes()},
+                    {"full_copies", series.copies.size()},
+                    {"files_of_changes", series.changes.size()},
+                    {"spans", spans},
+                    {"checks", checks},
+                    {"faults", survey.faults}});
+  }
+
+  int Finish() {
+    if (as_json_) {
+      const nlohmann::ordered_json whole = {{"series", all_}};
+      out_ << whole.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+    } else if (newest_) {
+      out_ << "The last moment that can be restored is " << Describe(*newest_) << ", "
+           << FormatSpan(std::max<int64_t>(NowMs() - newest_->time_ms, 0)) << " ago.\n";
+    } else {
+      out_ << "Nothing can be restored.\n";
+    }
+    return has_faults_ ? kExitFailed : kExitOk;
+  }
+
+ private:
+  std::ostream& out_;
+  const bool as_json_;
+  nlohmann::ordered_json all_ = nlohmann::ordered_json::array();
+  std::optional<backup::Moment> newest_;
+  bool has_faults_ = false;
+};
+
+// Returns a line for the report. A difference is kCorruption.
+StatusOr<std::string> CompareWithCluster(Client* client, const backup::RebuiltState& restored) {
+  etcdserverpb::HashKVRequest request;
+  request.set_revision(restored.state().revision());
+  etcdserverpb::HashKVResponse response;
+  const CallResult result = client->Read(Bind<etcdserverpb::Maintenance>(
+      &etcdserverpb::Maintenance::Stub::HashKV, request, &response));
+  if (result.verdict != Verdict::kDone) {
+    return Status(Code::kUnavailable, "can't compare with the running cluster: " + result.error);
+  }
+  if (response.header().cluster_id() != restored.series().cluster.value()) {
+    return Status(Code::kUnavailable, "the newest series is not of the cluster at --endpoints");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash own,
+                          restored.state().HashAt(0, [] { return false; }));
+  const std::string keys = "its keys at revision " + std::to_string(own.revision);
+  if (own.hash == response.hash()) return keys + " equal those of the running cluster";
+  return Status(Code::kCorruption, keys + " differ from those of " + result.endpoint);
+}
+
+StatusOr<backup::Target> ParseTarget(const std::string& to) {
+  absl::string_view text = absl::StripAsciiWhitespace(to);
+  if (text.empty() || text == "latest" || text == "last" || text == "now") return backup::Target();
+  absl::ConsumePrefix(&text, "revision:");
+  if (int64_t revision = 0; absl::SimpleAtoi(text, &revision)) {
+    if (revision < 1) return InvalidArgument("--to: revisions begin at 1");
+    return backup::Target{.revision = revision};
+  }
+  const StatusOr<int64_t> time_ms = ParseMoment(to, NowMs());
+  if (!time_ms.ok()) return InvalidArgument("--to: " + time_ms.status().message());
+  return backup::Target{.time_ms = *time_ms};
+}
+
+Status WriteBackupFile(store::SnapshotSource* snapshot, const OutputPlace& place) {
+  const RemovedOnSignal removed_on_signal(place.part);
+  const int fd = open(place.part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  if (fd < 0) return SystemError("make " + place.part);
+  Status status = store::WriteSnapshotFile(snapshot, [&](std::string_view piece) {
+    while (!piece.empty()) {
+      const ssize_t written = write(fd, piece.data(), piece.size());
+      if (written < 0) return SystemError("write " + place.part);
+      piece.remove_prefix(static_cast<size_t>(written));
+    }
+    return Status::Ok();
+  });
+  if (status.ok() && fsync(fd) != 0) status = SystemError("sync " + place.part);
+  close(fd);
+  if (status.ok() && std::rename(place.part.c_str(), place.path.c_str()) != 0) {
+    status = SystemError("rename to " + place.path);
+  }
+  if (status.ok()) return store::SyncDirectory(std::filesystem::absolute(place.path).parent_path());
+  unlink(place.part.c_str());
+  return status;
+}
+
+// Rebuilds the target, gives it to `use`, and returns its moment.
+StatusOr<backup::Moment> WithRebuiltState(
+    const Output& output, const BackupSourceFlags& flags, const backup::Target& target,
+    const std::function<Status(store::SnapshotSource*)>& use) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, BackupSource::Open(flags, output));
+  RAFTKV_ASSIGN_OR_RETURN(const auto state, source->Rebuild(target));
+  const backup::Moment moment = state->moment();
+  if (!target.time_ms && !target.revision) {
+    *output.err << "raftkvctl: the backup ends at " << FormatMoment(state->last_moment().time_ms)
+                << "; later writes are not in it\n";
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, state->ToSnapshot());
+  RAFTKV_RETURN_IF_ERROR(use(snapshot.get()));
+  return moment;
+}
+
+StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags source,
+                                         const backup::Target& target,
+                                         const BackupRestoreFlags& flags) {
+  const std::string data_dir = flags.data_dir.empty() ? flags.name + ".raftkv" : flags.data_dir;
+  RAFTKV_ASSIGN_OR_RETURN(const store::RestoreOptions options, NewClusterOptions(flags, data_dir));
+  // That disk is sure to be meant for this much data.
+  if (source.scratch_dir.empty()) source.scratch_dir = data_dir;
+  const auto restore = [&options](store::SnapshotSource* snapshot) {
+    RAFTKV_RETURN_IF_ERROR(
+        CheckNewCluster(snapshot->header().cluster, options.identity.cluster, "the backup"));
+    return store::RestoreFrom(snapshot, options).status();
+  };
+  backup::Moment moment;
+  RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(data_dir, [&]() -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, restore));
+    return Status::Ok();
+  }));
+  std::string text = "restored revision " + std::to_string(moment.revision) + ", last changed " +
+                     FormatMoment(moment.time_ms) + ", into " + data_dir + "; ";
+  // "1h ago" and "the newest" mean something else a minute later.
+  if (flags.initial_cluster.find(',') != std::string::npos && !target.revision) {
+    text += "all members need the same state, so give the others --to '" +
+            FormatMoment(moment.time_ms) + "'; ";
+  }
+  return text + HowToStart(flags, data_dir);
+}
+
+StatusOr<std::string> RestoreToFile(const Output& output, const BackupSourceFlags& source,
+                                    const backup::Target& target, const std::string& path) {
+  RAFTKV_ASSIGN_OR_RETURN(const OutputPlace file, PlaceOutput(path));
+  RAFTKV_ASSIGN_OR_RETURN(const backup::Moment moment,
+                          WithRebuiltState(output, source, target, [&file](auto* snapshot) {
+                            return WriteBackupFile(snapshot, file);
+                          }));
+  return "wrote revision " + std::to_string(moment.revision) + ", last changed " +
+         FormatMoment(moment.time_ms) + ", to " + path;
+}
+
+}  // namespace
+
+int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_json) {
+  const auto source = BackupSource::Open(flags, output);
+  if (!source.ok()) return FailBy(output, "backup list", source.status());
+  SeriesPrinter printer(output, as_json);
+  for (const backup::Series& series : (*source)->catalog()) {
+    const StatusOr<backup::Survey> survey = backup::SurveySeries((*source)->place(), series);
+    if (!survey.ok()) return FailBy(output, "backup list", survey.status());
+    printer.Add(series, *survey);
+  }
+  return printer.Finish();
+}
+
+int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
+                    bool as_json) {
+  const auto opened = BackupSource::Open(flags, output);
+  if (!opened.ok()) return FailBy(output, "backup verify", opened.status());
+  BackupSource& source = **opened;
+  SeriesPrinter printer(output, as_json);
+  for (const backup::Series& series : source.catalog()) {
+    const StatusOr<backup::RebuildOptions> options = source.NewStateOptions();
+    StatusOr<backup::Verified> verified =
+        options.ok() ? backup::VerifySeries(source.place(), series, *options) : options.status();
+    if (!verified.ok()) return FailBy(output, "backup verify", verified.status());
+    std::vector<std::string> checks;
+    if (verified->state != nullptr) {
+      checks.push_back("restored it; later full copies compared with the result: " +
+                       std::to_string(verified->copies_compared));
+    }
+    if (verified->state != nullptr && client != nullptr && &series == &source.catalog().back()) {
+      const StatusOr<std::string> compared = CompareWithCluster(client, *verified->state);
+      if (compared.ok()) checks.push_back(*compared);
+      if (!compared.ok()) verified->survey.faults.push_back(compared.status().message());
+    }
+    printer.Add(series, verified->survey, checks);
+  }
+  return printer.Finish();
+}
+
+int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
+                     const BackupRestoreFlags& flags) {
+  const StatusOr<backup::Target> target = ParseTarget(flags.to);
+  if (!target.ok()) return FailBy(output, "backup restore", target.status());
+  const StatusOr<std::string> done = flags.out.empty()
+                                         ? RestoreToDirectory(output, source, *target, flags)
+                                         : RestoreToFile(output, source, *target, flags.out);
+  if (!done.ok()) return FailBy(output, "backup restore", done.status());
+  *output.err << "raftkvctl: " << *done << "\n";
+  return kExitOk;
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,27 @@
+// Lists, verifies and restores a continuous backup. Every function prints and returns the exit code.
+#pragma once
+
+#include <string>
+
+#include "tools/ctl/backup/backup_source.h"
+#include "tools/ctl/commands.h"
+#include "tools/support/new_cluster.h"
+
+namespace raftkv::tools::ctl {
+
+int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_json);
+
+// If `client` is not null, also compares the newest state with that of the running cluster.
+int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
+                    bool as_json);
+
+struct BackupRestoreFlags : NewClusterFlags {
+  std::string to;        // a revision or a time; empty: the newest moment
+  std::string data_dir;  // empty: <name>.raftkv
+  std::string out;       // a backup file to write in place of a directory
+};
+
+int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
+                     const BackupRestoreFlags& flags);
+
+}  // namespace raftkv::tools::ctl

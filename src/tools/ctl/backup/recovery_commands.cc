@@ -1,0 +1,176 @@
+#include "tools/ctl/backup/recovery_commands.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <optional>
+#include <thread>
+
+#include "datadir/force_new_cluster.h"
+#include "datadir/markers.h"
+#include "datadir/open.h"
+#include "etcd/data_directory.h"
+#include "recovery.grpc.pb.h"
+#include "store/engine/directory_lock.h"
+#include "tools/ctl/call.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+constexpr const char* kRecover = "recover";
+
+// Returns the node's own directory, which is a folder in that of etcd after a takeover.
+StatusOr<std::string> OwnDirectory(const std::string& given) {
+  for (const std::string& path : {given, given + "/" + etcd::kConvertedFolder}) {
+    std::error_code error;
+    if (std::filesystem::is_directory(datadir::DatabasePath(path), error)) return path;
+  }
+  return Status(Code::kNotFound, given +
+                                     " holds no member's data that this user may read; name "
+                                     "the --data-dir of a surviving member");
+}
+
+bool IsInUse(const std::string& data_dir) {
+  const auto holder = store::DirectoryLock::Holder(data_dir);
+  return holder.ok() && holder->has_value();
+}
+
+Status Request(const std::string& data_dir, const datadir::RecoverRequest& request) {
+  // The node may run as another user, and must be able to read it.
+  const mode_t mask = umask(022);
+  Status written = datadir::WriteRecoverRequest(data_dir, request);
+  umask(mask);
+  return written;
+}
+
+StatusOr<datadir::Survivor> ExamineStopped(const std::string& data_dir) {
+  RAFTKV_ASSIGN_OR_RETURN(const datadir::Directory directory,
+                          datadir::Open({data_dir, datadir::Purpose::kInspect}));
+  RAFTKV_ASSIGN_OR_RETURN(const datadir::Recovered recovered,
+                          datadir::Recover(directory.engine.get(), {data_dir}));
+  return datadir::ExamineSurvivor(directory.engine.get(), recovered);
+}
+
+int RecoverStopped(const Output& output, const std::vector<std::string>& directories,
+                   const RecoverFlags& flags) {
+  std::optional<datadir::Survivor> best;
+  std::string best_directory;
+  for (const std::string& directory : directories) {
+    const StatusOr<datadir::Survivor> survivor = ExamineStopped(directory);
+    if (!survivor.ok()) {
+      *output.out << directory << " can't be used: " << survivor.status().message() << "\n";
+      continue;
+    }
+    if (best && best->identity.cluster != survivor->identity.cluster) {
+      return Fail(output, kRecover,
+                  directory + " and " + best_directory + " are of different clusters");
+    }
+    *output.out << directory << ": " << EscapeText(survivor->identity.node_name)
+                << " has the log up to entry " << survivor->last.index.value() << " of term "
+                << survivor->last.term.value() << "\n";
+    if (best && datadir::IsAtLeastAsGood(best->last, survivor->last)) continue;
+    best = *survivor;
+    best_directory = directory;
+  }
+  if (!best) {
+    return Fail(output, kRecover,
+                "no survivor is intact; restore a backup, or try raftkv-dump salvage");
+  }
+  *output.out << datadir::DescribeLoss(*best, flags.request.keeps_revisions);
+  if (flags.is_dry_run) return kExitOk;
+  if (const Status asked = Request(best_directory, flags.request); !asked.ok()) {
+    return Fail(output, kRecover, asked.message());
+  }
+  *output.out
+      << "Now start " << EscapeText(best->identity.node_name) << " (" << best_directory
+      << ") as usual: it becomes a cluster of one member, unless it finds a better survivor "
+         "or a majority. Then start the other members with --heal.\nTo call this off, "
+         "remove "
+      << best_directory << "/" << datadir::kRecoverRequestFile << "\n";
+  return kExitOk;
+}
+
+// Returns kOutcomeUnknown if the node has not answered, and may still act.
+StatusOr<std::string> AskRunning(const std::string& data_dir,
+                                 const datadir::RecoverRequest& request) {
+  // It asks the other members twice, and starts again in between.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  RAFTKV_RETURN_IF_ERROR(Request(data_dir, request));
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (auto answer = datadir::TakeRecoverAnswer(data_dir)) return *std::move(answer);
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  return Status(Code::kOutcomeUnknown,
+                "the node has not answered; see its log, and start it again with this version if "
+                "it has ended or is older. To call this off, remove " +
+                    data_dir + "/" + datadir::kRecoverRequestFile);
+}
+
+int RecoverRunning(const Output& output, const std::vector<std::string>& directories,
+                   const RecoverFlags& flags) {
+  StatusOr<std::string> answer = std::string();
+  for (const std::string& directory : directories) {
+    answer = AskRunning(directory, flags.request);
+    if (answer.status().code() != Code::kOutOfRange) break;
+  }
+  if (!answer.ok()) {
+    return Fail(output, kRecover, answer.status().message(),
+                answer.status().code() == Code::kOutcomeUnknown ? kExitUnknown : kExitFailed);
+  }
+  *output.out << *answer;
+  return kExitOk;
+}
+
+}  // namespace
+
+int RunRecover(const Output& output, const RecoverFlags& flags) {
+  std::vector<std::string> directories;
+  for (const std::string& given : flags.data_dirs) {
+    const StatusOr<std::string> own = OwnDirectory(given);
+    if (!own.ok()) return Fail(output, kRecover, own.status().message());
+    directories.push_back(*own);
+  }
+  const auto running = static_cast<size_t>(std::ranges::count_if(directories, IsInUse));
+  if (running == 0) return RecoverStopped(output, directories, flags);
+  if (flags.is_dry_run) return Fail(output, kRecover, "--dry-run reads stopped members only");
+  if (running < directories.size()) {
+    return Fail(output, kRecover,
+                "some of these members run and some don't; start all of them, or stop all");
+  }
+  return RecoverRunning(output, directories, flags);
+}
+
+int RunMemberHeal(Client* client, const Output& output, const std::string& member) {
+  constexpr const char* kCommand = "member heal";
+  etcdserverpb::MemberListResponse list;
+  if (const int code = Report(ListMembers(client, &list), kCommand, output); code != kExitOk) {
+    return code;
+  }
+  const auto is_meant = [&member](const etcdserverpb::Member& each) {
+    return each.name() == member || IdText(each.id()) == member;
+  };
+  if (std::ranges::count_if(list.members(), is_meant) != 1) {
+    return Fail(output, kCommand,
+                "not exactly one member has the name or id " + QuoteText(member) +
+                    " (see raftkvctl member list)");
+  }
+  raftkvpb::HealRequest request;
+  request.set_id(std::ranges::find_if(list.members(), is_meant)->id());
+  etcdserverpb::MemberAddResponse response;
+  const CallResult result =
+      client->Change(Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::Heal, request, &response));
+  if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
+    return Fail(output, kCommand, "this server can't do that; use member remove and member add");
+  }
+  if (const int code = Report(result, kCommand, output); code != kExitOk) return code;
+  *output.out << "Member " << IdText(request.id()) << " is replaced by member "
+              << IdText(response.member().id())
+              << " at the same address, which votes once it has caught up.\nIf its node is not "
+                 "running, start it as usual. It sets its old data aside by itself.\n";
+  return kExitOk;
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,26 @@
+// Recovers from a lost majority, and heals a member. Every function prints and returns the exit code.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "datadir/recover_request.h"
+#include "tools/ctl/commands.h"
+
+namespace raftkv::tools::ctl {
+
+struct RecoverFlags {
+  std::vector<std::string> data_dirs;
+  datadir::RecoverRequest request;
+  bool is_dry_run = false;
+};
+
+// Asks the best of the survivors in these directories to go on alone. The node does that itself,
+// because only it has the certificates to ask the other members: at once, or at its next start.
+int RunRecover(const Output& output, const RecoverFlags& flags);
+
+// `member` is a name or an id.
+int RunMemberHeal(Client* client, const Output& output, const std::string& member);
+
+}  // namespace raftkv::tools::ctl
