@@ -59,7 +59,6 @@ TEST(EtcdFlags, OneDashIsAsGoodAsTwo) {
 TEST(EtcdFlags, WhatWouldHarmIsRefused) {
   ExpectBadFlags({"--proxy=on"}, "ask any member");
   ExpectBadFlags({"--discovery=https://discovery.etcd.io/x"}, "--initial-cluster");
-  ExpectBadFlags({"--force-new-cluster"}, "snapshot restore");
   ExpectBadFlags({"--peer-auto-tls", "--peer-client-cert-auth"}, "raftkvctl certs");
   ExpectBadFlags({"--discovery-srv=a.example", "--initial-cluster=default=http://a:1"}, "give one");
 }
@@ -79,7 +78,7 @@ TEST(EtcdFlags, SwitchesAreWrittenInAnyWayThatGoTakes) {
   const auto parsed = ParseFlags({"--force-new-cluster=False", "--enable-grpc-gateway=0"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_FALSE(parsed->options.serves_gateway);
-  ExpectBadFlags({"--force-new-cluster=T"}, "snapshot restore");
+  EXPECT_TRUE(ParseFlags({"--force-new-cluster=T"})->options.forces_new_cluster);
 }
 
 TEST(EtcdFlags, AnEmptyValueDoesNotSwallowTheNextFlag) {

@@ -88,7 +88,7 @@ TEST(AskToJoin, OneThatVotesHasLostItsDirectory) {
   knows.members.back().learner = false;
   AskedMember leader(knows);
   const auto joined = AskToJoin({leader.url()}, kOwn, std::chrono::seconds(20));
-  EXPECT_EQ(joined.status().code(), Code::kFailedPrecondition);
+  EXPECT_EQ(joined.status().code(), Code::kCorruption);
   EXPECT_NE(joined.status().message().find("member remove 5"), std::string::npos);
 }
 

@@ -166,7 +166,13 @@ Status WithRemedy(const ServerOptions& options, const Status& refusal, const Sta
   if (!healing.message().empty()) {
     text += ". It can't be healed, and its files are untouched: " + healing.message();
   }
-  if (refusal.code() != Code::kCorruption) return {refusal.code(), text};
+  if (refusal.code() != Code::kCorruption) {
+    // An emptied member that was healed before calls the others by the id in its flags.
+    if (!options.heals && removal.empty() && !Mentions(text, "--heal")) {
+      text += ". If it was healed before and has lost its data again, start it with --heal";
+    }
+    return {refusal.code(), text};
+  }
   if (!options.heals) {
     text = "this member's data is damaged or gone: " + text +
            ". To get the data from the other members, start it with --heal, or run raftkvctl "

@@ -11,6 +11,7 @@ import threading
 import urllib.parse
 
 import pytest
+from harness.backups import QUICK, moment, restored, verified, wait_backed_up
 from harness.cluster import BIN_DIR
 from harness.seaweed import Seaweed
 
@@ -38,6 +39,24 @@ def test_contract(store, cases):
     keys = store.keys()
     assert keys and all(re.match(r"raftkv-place-\w+/größe 1=1&50%\?#\+?/\w", key) for key in keys)
     assert store.unfinished() == []
+
+
+def test_a_cluster_backs_up_to_a_bucket_and_is_restored_from_it(store, make_cluster):
+    place = store.place("a cluster")
+    cluster = make_cluster(3, backup_to=place, **QUICK)
+    for node in cluster.nodes:
+        node.own_environment.update(store.environment)
+    first = cluster.start().leader()
+    wait_backed_up(first)
+    first.client.put(b"k", b"1")
+    when = moment()
+    first.kill()
+    second = cluster.leader_other_than(first)
+    second.client.put(b"k", b"2")
+    wait_backed_up(second)
+    [series] = verified(place, second, *store.flags)
+    assert len(series["spans"]) == 1 and not series["faults"]
+    assert restored(place, "--to", when, *store.flags) == {b"k": b"1"}
 
 
 def test_the_harness_reaches_objects_and_the_store_listens_on_loopback_only(store):

@@ -53,7 +53,7 @@ def test_alerts_fire_when_they_should():
 
 
 def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
-    node, ca = make_cluster(1).nodes[0], Authority(tmp_path / "ca")
+    node, ca = make_cluster(1, backup_to=tmp_path / "backup").nodes[0], Authority(tmp_path / "ca")
     certificate = ca.issue("n1")
     node.cluster.credentials = ca.credentials()
     node.serve_https(certificate, peer_cert_file=certificate.cert, peer_key_file=certificate.key,

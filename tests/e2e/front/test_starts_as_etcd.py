@@ -16,7 +16,7 @@ from harness.wait import wait_until
 pytestmark = pytest.mark.raftkv_only
 
 # Ignoring these would start a cluster of its own, or leave a port open that is believed to be closed.
-REFUSED_WHEN_ON = {"--force-new-cluster", "--client-cert-auth", "--peer-client-cert-auth"}
+REFUSED_WHEN_ON = {"--client-cert-auth", "--peer-client-cert-auth"}
 
 
 def flags_of_etcd():

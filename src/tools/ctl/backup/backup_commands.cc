@@ -91,10 +91,10 @@ StatusOr<std::string> CompareWithCluster(Client* client, const backup::RebuiltSt
   const CallResult result = client->Read(Bind<etcdserverpb::Maintenance>(
       &etcdserverpb::Maintenance::Stub::HashKV, request, &response));
   if (result.verdict != Verdict::kDone) {
-    return Status(Code::kUnavailable, "can't compare with the running cluster: " + result.error);
+    return "NOT compared with the running cluster: " + result.error;
   }
   if (response.header().cluster_id() != restored.series().cluster.value()) {
-    return Status(Code::kUnavailable, "the newest series is not of the cluster at --endpoints");
+    return std::string("NOT compared with the running cluster, which is another one");
   }
   RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash own,
                           restored.state().HashAt(0, [] { return false; }));

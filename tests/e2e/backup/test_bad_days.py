@@ -1,0 +1,181 @@
+"""Runs the commands of docs/operate/bad-days.md, and tries what that page promises about them."""
+
+import re
+import shlex
+import shutil
+
+import pytest
+from harness import auth
+from harness.backups import QUICK, moment, values, wait_backed_up
+from harness.cluster import REPO
+from harness.tools import member_by_url, members, raftkvctl, run_raftkvctl
+from harness.wait import wait_until
+
+PAGE = (REPO / "docs/operate/bad-days.md").read_text().replace("\\\n", "")
+
+
+def type_page(heading, nodes, meaning, stdin=b""):
+    """Runs the raftkvctl commands under a heading, with some of their words replaced."""
+    section = PAGE.split(f"## {heading}\n")[1].split("\n## ")[0]
+    commands = re.findall(r"^    raftkvctl (.*)$", section, re.MULTILINE)
+    assert commands
+    return "".join(raftkvctl(nodes, *(meaning.get(word, word) for word in shlex.split(command)), stdin=stdin)
+                   for command in commands)
+
+
+def fill(cluster, count=20):
+    for i in range(count):
+        cluster.leader().client.put(b"config/%d" % i, b"%d" % i * 100)
+    cluster.wait_converged()
+    return values(cluster.leader())
+
+
+def wait_votes_again(cluster, node, old_id):
+    def votes():
+        member = member_by_url(cluster.others(node), node.peer_url)
+        return member and member["ID"] != old_id and not member.get("isLearner")
+    wait_until(votes, f"{node} votes under a new id", 40, poll_s=0.1)
+    node.drop_client()
+    node.wait_ready()
+
+
+def refusal(node, **flags):
+    before = len(node.log_text())
+    assert node.start(**flags).process.wait(30) == 1
+    return node.log_text()[before:]
+
+
+def start_without_majority(node):
+    starts = node.log_text().count("serving client")
+    node.start()
+    wait_until(lambda: node.log_text().count("serving client") > starts, f"{node} serves")
+
+
+def damage_tables(node):
+    for table in node.db_dir.glob("*.sst"):
+        table.write_bytes(bytes(100) + table.read_bytes()[100:])
+
+
+def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    cluster = make_cluster(1, backup_to=place, heal="true", **QUICK).start()
+    node = cluster.nodes[0]
+    wait_backed_up(node)
+    state = fill(cluster)
+    meaning = {"/mnt/backup": place, "1h ago": moment(), "/var/lib/raftkv/restored": tmp_path / "restored",
+               "http://10.0.0.1:2380": node.peer_url}
+    node.client.compact(node.client.delete(b"config/", b"config0").header.revision)
+    wait_backed_up(node)
+    type_page("Before one comes", [node], meaning)
+    type_page("Keys were deleted or overwritten", [node], meaning, stdin=b"y\n")
+    assert values(node) == state
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    type_page("Everything is lost", [], meaning)
+    assert values(node.start(data_dir=tmp_path / "restored", initial_cluster_token="restored-1").wait_ready()) == state
+
+
+def test_a_member_is_healed_by_one_command_or_by_itself(make_cluster):
+    cluster = make_cluster(3).start()
+    state, node = fill(cluster), cluster["n2"]
+
+    def heals(harm, remedy):
+        old_id = node.status().header.member_id
+        node.stop()
+        harm()
+        assert "--heal" in refusal(node)
+        remedy()
+        wait_votes_again(cluster, node, old_id)
+        assert values(node) == state and len(members(cluster.nodes)) == 3
+
+    def by_command():
+        type_page("A member is damaged or has lost its data", cluster.others(node), {})
+        node.start()
+
+    heals(lambda: damage_tables(node), by_command)
+    assert len(list(node.data_dir.glob("set-aside.*/db"))) == 1
+    heals(lambda: shutil.rmtree(node.data_dir), lambda: node.start(heal="true"))
+    heals(lambda: (node.db_dir / "CURRENT").unlink(), lambda: node.start(heal="true"))
+
+    # A running member heals too, here because its data is said to differ.
+    old_id = node.status().header.member_id
+    cluster["n1"].client.invoke("Maintenance/Alarm", action=1, memberID=old_id, alarm=2)
+    wait_votes_again(cluster, node, old_id)
+    cluster["n1"].client.put(b"writes", b"work again")
+
+    # A member that was removed on purpose stays out.
+    raftkvctl(cluster.others(node), "member", "remove", f"{node.status().header.member_id:x}")
+    assert node.process.wait(60) == 1 and "on purpose" in node.log_text()
+
+
+def test_a_single_damaged_node_is_left_as_it_is(make_cluster):
+    cluster = make_cluster(1).start()
+    node = cluster.nodes[0]
+    fill(cluster)
+    node.stop()
+    damage_tables(node)
+    assert "restore a backup" in refusal(node, heal="true") and not list(node.data_dir.glob("set-aside.*"))
+
+
+def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(make_cluster):
+    cluster = make_cluster(3).start()
+    state = fill(cluster)
+    auth.secure(cluster)
+    survivor, (old, emptied) = cluster["n1"], cluster.others(cluster["n1"])
+    assert "has a majority" in raftkvctl([], "recover", survivor.data_dir, code=1)
+    seen = survivor.client.put(b"last", b"write").header.revision
+    old.kill()
+    emptied.kill()
+    assert "may be missing" in type_page("A majority is lost", [], {"/var/lib/raftkv/data": survivor.data_dir})
+    survivor.drop_client()
+    survivor.wait_ready()
+    cluster.metadata = auth.log_in_root(survivor.client).metadata
+    assert values(survivor) == {**state, b"last": b"write"}
+    assert survivor.client.put(b"k", b"v").header.revision > seen + 1000
+
+    assert "recovered from a lost majority" in refusal(old)
+    shutil.rmtree(emptied.data_dir)
+    for node in (old, emptied):
+        node.start(heal="true")
+    wait_until(lambda: [member.isLearner for member in survivor.client.members().members] == [False] * 3, "three vote", 40)
+    survivor.kill()
+    assert wait_until(lambda: auth.outcome(emptied.client.put, b"k", b"w") == "OK", "the others go on alone", 30)
+
+
+@pytest.mark.parametrize("running", [True, False])
+def test_the_best_survivor_is_taken(make_cluster, running):
+    cluster = make_cluster(5).start()
+    fill(cluster, 2)
+    behind, best = cluster.others(cluster.leader())[:2]
+    behind.kill()
+    best.client.put(b"newest", b"write")
+    cluster.kill()
+    if running:
+        start_without_majority(best)
+        assert f"the survivor {best.name}" in refusal(behind, force_new_cluster="true")
+        start_without_majority(behind)
+    assert f"{best.name} keeps every write" in raftkvctl([], "recover", behind.data_dir, best.data_dir)
+    if not running:
+        best.start()
+    best.drop_client()
+    assert values(best.wait_ready())[b"newest"] == b"write"
+
+
+def test_force_new_cluster_acts_once_and_a_second_cluster_is_noticed(make_cluster):
+    cluster = make_cluster(3).start()
+    state, survivor = fill(cluster), cluster["n1"]
+    cluster.kill()
+    # At another address, the old members can't find it.
+    moved = cluster.prepare_node("n1")
+    survivor.peer_port, survivor.peer_view = moved.peer_port, {"n1": moved.peer_port}
+    cluster.nodes = [node for node in cluster.nodes if node is not moved]
+    assert values(survivor.start(force_new_cluster="true").wait_ready()) == state
+    survivor.client.member_add("http://127.0.0.1:1")
+    survivor.stop()
+    survivor.start(force_new_cluster="true").wait_ready().wait_for_log("has no effect")
+    assert len(survivor.client.members().members) == 2
+
+    for node in cluster.others(survivor):
+        node.start()
+    wait_until(lambda: survivor.metric("raftkv_former_members_running") == 2, "the old members are noticed", 30)
+    assert "members of the cluster that it was recovered from" in run_raftkvctl([survivor], "doctor").stdout.decode()

@@ -1,0 +1,78 @@
+#include "server/upkeep/timekeeper.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "server/backup/backup_progress.h"
+
+namespace raftkv::server {
+namespace {
+
+class TimekeeperTest : public testing::Test {
+ protected:
+  static constexpr int64_t kYearMs = 365ll * 24 * 3600 * 1000;
+
+  TimekeeperTest() {
+    view_.cluster_ms = 10 * kYearMs;
+    view_.term = view_.term_start.term = Term(2);
+    view_.term_start.after_revision = 7;
+    view_.leader = NodeId(1);
+    view_.voters = {NodeId(1), NodeId(2), NodeId(3)};
+    view_.offset_ms = 0;
+    view_.revision = 9;
+  }
+
+  // Runs for five seconds. Member i + 1 has a clock that is `offsets[i]` ahead of the cluster's.
+  void Run(const std::vector<int64_t>& offsets) {
+    for (int step = 0; step < 50; ++step) {
+      view_.now += std::chrono::milliseconds(100);
+      *view_.cluster_ms += 100;
+      const auto cluster_ms = static_cast<int64_t>(*view_.cluster_ms);
+      view_.wall_ms = cluster_ms + offsets[0];
+      for (size_t i = 1; i < offsets.size(); ++i) {
+        keeper_.OnClock(NodeId(i + 1), cluster_ms + offsets[i], view_.now);
+      }
+      keeper_.Step(view_);
+    }
+  }
+
+  TimekeeperView view_;
+  std::vector<store::ClockNote> notes_;
+  Timekeeper keeper_{NodeId(1), {nullptr, [this](const auto& note, Term, const auto& done) {
+                                   notes_.push_back(note);
+                                   view_.offset_ms = note.offset_ms;
+                                   done(Status::Ok());
+                                 }}};
+};
+
+TEST_F(TimekeeperTest, OneWrongClockChangesNothingAlsoWhileAMemberIsDown) {
+  Run({kYearMs, 0, 0});
+  Run({0, -kYearMs, 0});
+  Run({kYearMs, 0});
+  EXPECT_TRUE(notes_.empty());
+}
+
+TEST_F(TimekeeperTest, DowntimeIsNotedOnceAndHoldsFromTheStartOfTheTerm) {
+  Run({60'000, 60'010, kYearMs});
+  EXPECT_EQ(notes_, (std::vector<store::ClockNote>{{60'000, 7, Index()}}));
+}
+
+TEST_F(TimekeeperTest, AStepOfAllClocksHoldsFromWhenTheyWereLastRight) {
+  Run({0, 0, 0});
+  Run({-9000, -9000, -9000});
+  EXPECT_EQ(notes_, (std::vector<store::ClockNote>{{-9000, 9, Index()}}));
+}
+
+TEST(BackupProgressTest, KeepsTheLogUpToALimitAndAgainOnceTheBackupGoesOn) {
+  BackupProgress progress({{}, Index(10), /*log_bytes=*/300}, /*held_bytes_max=*/1000);
+  EXPECT_EQ(progress.FirstNeeded(Index(1), Index(10), 0), Index(1));
+  progress.SetShipped(Index(10));
+  EXPECT_EQ(progress.FirstNeeded(Index(1), Index(20), 1000), Index(10));
+  EXPECT_EQ(progress.FirstNeeded(Index(1), Index(21), 1001), Index());
+  progress.SetShipped(Index(21));
+  EXPECT_EQ(progress.FirstNeeded(Index(15), Index(22), 1100), Index(21));
+}
+
+}  // namespace
+}  // namespace raftkv::server
