@@ -43,14 +43,17 @@ void BackupProgress::TakeNote(const peer::v1::BackupNote& note, Clock::time_poin
   SetRestorable(note.restorable_ms(), now - std::chrono::milliseconds(note.age_ms()));
 }
 
-Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes_applied) {
+Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes_applied,
+                                  bool is_disk_low) {
+  // Enough for a backup that works, so that a full disk makes no gap by itself.
+  constexpr uint64_t kHeldBytesWhenLow = 16 << 20;
   std::lock_guard lock(mutex_);
   applied_bytes_.Sample(applied, bytes_applied);
   const bool is_needed = !has_let_go_ && (end_.none() || end_ + 1 >= log_first);
   const Index needed = is_needed ? std::max(end_, log_first) : applied;
   const uint64_t held_bytes =
       applied_bytes_.After(needed) + (needed < start_.applied ? start_.log_bytes : 0);
-  if (!is_needed) return {};
+  if (!is_needed || (is_disk_low && held_bytes > kHeldBytesWhenLow)) return {};
   if (held_bytes <= held_bytes_max_) return needed;
   has_let_go_ = true;
   LogWarning("the backup is {} MiB behind, so this member no longer keeps its log for it",

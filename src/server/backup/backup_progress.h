@@ -54,7 +54,7 @@ class BackupProgress {
 
   // Returns the first entry that the log must keep, or none. Once too much has gathered it is none,
   // and the backup will have a gap. `bytes_applied` counts from the start. Call it regularly.
-  Index FirstNeeded(Index log_first, Index applied, uint64_t bytes_applied);
+  Index FirstNeeded(Index log_first, Index applied, uint64_t bytes_applied, bool is_disk_low);
 
   BackupStats stats(Clock::time_point now) const;
 

@@ -215,9 +215,9 @@ void ContinuousBackup::TellMembers(Clock::time_point now) {
 }
 
 Index ContinuousBackup::FirstNeeded() {
-  const Index needed = progress_.FirstNeeded(log_first(), parts_.state->applied().position.index,
-                                             parts_.raft_loop->bytes_applied());
-  return parts_.space->level() == DiskSpace::kPlenty ? needed : Index();
+  return progress_.FirstNeeded(log_first(), parts_.state->applied().position.index,
+                               parts_.raft_loop->bytes_applied(),
+                               parts_.space->level() != DiskSpace::kPlenty);
 }
 
 }  // namespace raftkv::server

@@ -59,6 +59,30 @@ class MonitorTest : public testing::Test {
   raftkvpb::OverviewResponse cluster_;
 };
 
+TEST_F(MonitorTest, DoctorJudgesTheBackupByItsNewestMoment) {
+  for (const int n : {1, 2}) {
+    Report(n).set_backup_place("/b");
+    Metric(n, "raftkv_backup_lag_limit_seconds") = 10;
+  }
+  EXPECT_EQ(Trouble(),
+            "nothing is known to be restorable from /b\nthere is no --backup-to on n3\n");
+  Report(3).set_backup_place("/b");
+  Metric(1, "raftkv_backup_restorable_timestamp_seconds") = 1000;
+  Metric(1, "raftkv_backup_age_seconds") = 3;
+  EXPECT_EQ(Trouble(), "");
+  Metric(1, "raftkv_backup_age_seconds") = 300;
+  Report(1).set_backup_error("no room");
+  EXPECT_EQ(Trouble(),
+            "problem: the newest moment that can be restored from /b is 5 min old: no room\n");
+}
+
+TEST_F(MonitorTest, DoctorWarnsOfLongHistoryThatWasNeverCompacted) {
+  Report(1).mutable_status()->mutable_header()->set_revision(2'000'000);
+  EXPECT_EQ(Trouble(), "none of 2000000 revisions was ever compacted\n");
+  Metric(1, "raftkv_compact_revision") = 5;
+  EXPECT_EQ(Trouble(), "");
+}
+
 TEST_F(MonitorTest, DoctorCountsOnlyVotersForTheQuorum) {
   EXPECT_EQ(Trouble(), "");
   AddMember();
