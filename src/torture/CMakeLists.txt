@@ -8,6 +8,7 @@ raftkv_library(raftkv_torture_lib
           foreign/compare.cc foreign/mounted_disk.cc foreign/socket_owner.cc foreign/start_command.cc
           judges/answers.cc judges/lease_judge.cc judges/store_history.cc judges/stream_proof.cc judges/watch_judge.cc
           reports/machine.cc reports/report.cc reports/report_html.cc
+          backup/backup_proof.cc backup/backup_tools.cc judges/restore_judge.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_torture_lib PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")

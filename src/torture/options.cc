@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <map>
 #include <random>
@@ -68,6 +69,16 @@ std::string Check(const Options& options) {
 
 }  // namespace
 
+bool Options::HasNodeFlag(const std::string& name) const {
+  return std::ranges::any_of(node_flags, [&name](const std::string& flag) {
+    return flag == name || flag.starts_with(name + "=");
+  });
+}
+
+int Options::RestoreCount() const {
+  return restores > 0 ? restores : std::max(2, static_cast<int>(seconds / 10));
+}
+
 std::string FaultName(Fault fault) { return kFaultNames.at(fault); }
 
 std::vector<std::string> FaultNames(const std::set<Fault>& faults) {
@@ -93,6 +104,8 @@ std::string ReplayCommand(const Options& options) {
   if (options.ignore_progress) command += " --ignore-progress";
   if (options.secure) command += " --secure";
   if (options.lying_disk) command += " --lying-disk";
+  if (options.no_backup) command += " --no-backup";
+  if (options.restores > 0) command += " --restores " + std::to_string(options.restores);
   return command;
 }
 
@@ -155,6 +168,11 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                "and passwords change");
   app.add_flag("--lying-disk", o.lying_disk,
                "Syncs do nothing: to see the run fail when the power does");
+  app.add_flag("--no-backup", o.no_backup,
+               "Don't have raftkv's nodes keep a continuous backup, and restore nothing");
+  app.add_option("--restores", o.restores,
+                 "Random moments to which the backup is restored after the run; default: one for "
+                 "every 10 of --seconds, and at least 2");
   app.add_option("--system", o.system, "The system to test; etcd is looked for in PATH")
       ->check(CLI::IsMember({"raftkv", "etcd"}))
       ->capture_default_str();
@@ -186,6 +204,14 @@ ParsedOptions ParseOptions(int argc, char** argv) {
     if (app.count("--faults") == 0) faults = "none";
     if (faults != "none") problem = "--faults: none are made in a cluster that is there";
     if (o.secure) problem = "--secure: not with a cluster that is there";
+  }
+  if (app.count("--restores") > 0) {
+    if (o.restores < 1) problem = "--restores: at least 1; for none, use --no-backup";
+    if (o.no_backup || !endpoints.empty() || !(o.is_raftkv() || o.compare)) {
+      problem =
+          "--restores: only raftkv's nodes that this program starts keep a backup, and not "
+          "with --no-backup";
+    }
   }
   if (problem.empty()) problem = ReadFaults(faults, &o);
   if (problem.empty()) problem = Check(o);

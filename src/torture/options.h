@@ -30,6 +30,10 @@ struct Options {
   bool is_raftkv() const { return system == "raftkv"; }
   // Returns how many groups the clients form. A group has at most ten, and keys of its own.
   int groups() const { return (clients + 9) / 10; }
+  // Returns whether --node-flag sets the flag `name`, such as "--backup-to".
+  bool HasNodeFlag(const std::string& name) const;
+  // Returns to how many random moments the backup is restored.
+  int RestoreCount() const;
 
   std::string system = "raftkv";  // or "etcd", or "other"
   std::string start;              // the shell command that starts a node of another system
@@ -58,6 +62,8 @@ struct Options {
   bool secure = false;
   // Whether syncs do nothing. A power cut then loses acknowledged writes, so the run must fail.
   bool lying_disk = false;
+  bool no_backup = false;
+  int restores = 0;  // 0: it depends on `seconds`
 };
 
 // Holds the options, or an exit code if the program must end at once (--help, a wrong flag).

@@ -20,6 +20,7 @@
 
 #include "check/history_file.h"
 #include "check/picture.h"
+#include "torture/backup/backup_proof.h"
 #include "torture/clients/observer.h"
 #include "torture/clients/recorder.h"
 #include "torture/clients/workload.h"
@@ -254,7 +255,10 @@ class TortureRun {
     if (!options().is_raftkv()) {
       RAFTKV_ASSIGN_OR_RETURN(libraries.disk, Library(kDiskName, {Fault::kPower}));
     }
-    RAFTKV_ASSIGN_OR_RETURN(cluster_, Cluster::Make(options(), options().directory, libraries));
+    RAFTKV_RETURN_IF_ERROR(PrepareBackup());
+    Options of_nodes = options();
+    if (backup_) of_nodes.node_flags = backup_->NodeFlags();
+    RAFTKV_ASSIGN_OR_RETURN(cluster_, Cluster::Make(of_nodes, options().directory, libraries));
     if (const Status mounted = cluster_->TryDisk(); !mounted.ok()) {
       RAFTKV_RETURN_IF_ERROR(LeaveOut(Fault::kPower, mounted.message()));
     }
@@ -264,6 +268,24 @@ class TortureRun {
     }
     if (cluster_->small_disk() >= 0) return Status::Ok();
     return LeaveOut(Fault::kDisk, "this user may not mount a tmpfs");
+  }
+
+  // A run goes on without a backup that can't be had, unless --restores asks for it.
+  Status PrepareBackup() {
+    if (!options().is_raftkv() || options().no_backup) return Status::Ok();
+    StatusOr<BackupTools> tools =
+        options().HasNodeFlag("--backup-to")
+            ? Status(Code::kNotFound, "--node-flag names a place of its own")
+            : BackupTools::Make(options().raftkvd, ProgramDirectory(), options().directory);
+    if (tools.ok()) {
+      backup_.emplace(options(), std::move(*tools));
+      report_.backup.is_kept = true;
+      return Status::Ok();
+    }
+    if (tools.status().code() != Code::kNotFound) return tools.status();
+    report_.backup.why_not = tools.status().message();
+    if (options().restores == 0) return Status::Ok();
+    return {Code::kInvalidArgument, "--restores: " + report_.backup.why_not};
   }
 
   Status Start() {
@@ -334,7 +356,8 @@ class TortureRun {
       workload_->Stop();
       (void)(Proven(workload_->ReadAll()) && Proven(streams_->EndLeases(kSettleSeconds)) &&
              Proven(streams_->EndWatches(kSettleSeconds)) && options().is_raftkv() &&
-             Proven(CompareHashes(endpoints_, kSettleSeconds)));
+             Proven(CompareHashes(endpoints_, kSettleSeconds)) && backup_ &&
+             Proven(backup_->WaitUntilItHas(streams_->history().last, kSettleSeconds)));
     }
     workload_->Stop();
     streams_->Stop();
@@ -396,6 +419,7 @@ class TortureRun {
     Say("checking watches and leases");
     report_.streams = streams_->Judge(history);
     for (const std::string& wrong : report_.streams.wrong) Problem(wrong);
+    if (backup_ && all_well()) JudgeBackup(history);
     Say("checking " + std::to_string(history.size()) + " operations");
     check::ExpandRanges(&history);
     check::CheckOptions options;
@@ -418,6 +442,15 @@ class TortureRun {
               check::Picture(history, report_.check, report_.history));
   }
 
+  void JudgeBackup(const check::History& operations) {
+    Say("restoring the backup");
+    meter_.emplace(network());
+    const Status judged = backup_->Judge(
+        {workload_->prefix(), streams_->history(), operations, report_.faults}, &report_.backup);
+    for (const std::string& wrong : report_.backup.wrong) Problem(wrong);
+    if (!judged.ok()) WentWrong(judged);
+  }
+
   int Finish() {
     const std::string text = TextReport(report_);
     const bool written = WriteFile(options().report + ".txt", text) &&
@@ -436,6 +469,7 @@ class TortureRun {
           fs::remove_all(temporary_ + "/n" + std::to_string(i) + ending, error);
         }
       }
+      if (backup_) fs::remove_all(backup_->home(), error);
       if (!wanted) fs::remove_all(temporary_, error);
     }
     if (fs::exists(options().report + ".html", error)) {
@@ -452,6 +486,7 @@ class TortureRun {
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Security> security_;  // null: no TLS, no users
+  std::optional<BackupProof> backup_;
   std::unique_ptr<Observer> observer_;
   std::unique_ptr<Workload> workload_;
   std::unique_ptr<StreamProof> streams_;

@@ -29,6 +29,16 @@ Report Good() {
   return report;
 }
 
+TEST(Report, ABackupProvesNothingUntilItIsRestored) {
+  Report report = Good();
+  report.backup.is_kept = true;
+  EXPECT_EQ(ExitCode(report), 3);
+  report.backup.times = 1;
+  report.backup.gaps = {"40 ms between revisions 7 and 9"};
+  EXPECT_EQ(ExitCode(report), 0);
+  EXPECT_NE(TextReport(report).find("backup: a gap of 40 ms"), std::string::npos);
+}
+
 TEST(Report, OnlyOkIsAPass) {
   Report report = Good();
   EXPECT_EQ(ExitCode(report), 0);

@@ -53,6 +53,8 @@ class StreamProof {
   // Judges what is known. Call it after Stop. The report is complete if EndWatches succeeded.
   // `operations` is the history of the other clients.
   StreamReport Judge(const check::History& operations) const;
+  // Returns the events of all keys. Call it after EndWatches or Stop.
+  const StoreHistory& history() const { return historian_.history(); }
 
  private:
   StreamProof(const Options& options, const std::vector<std::string>& endpoints,

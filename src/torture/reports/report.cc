@@ -101,6 +101,9 @@ std::vector<std::string> NotProven(const Report& report) {
   if (counts.contains(FaultName(Fault::kPower)) && report.power.changes == 0) {
     why.emplace_back("no power cut took anything back: raise --seconds or --rate");
   }
+  if (report.backup.is_kept && report.backup.revisions + report.backup.times == 0) {
+    why.emplace_back("the backup was restored to no moment");
+  }
   return why;
 }
 
@@ -188,6 +191,14 @@ std::string TextReport(const Report& report) {
       "leases: {}, promised {} times; the latest was seen to end {:.1f} s after its last promise\n",
       streams.leases, streams.promises, static_cast<double>(streams.latest_end_ns) / 1e9);
   out += "locks: held and checked " + std::to_string(streams.locks) + " times\n";
+  const BackupReport& backup = report.backup;
+  if (backup.is_kept) {
+    out +=
+        fmt::format("backup: restored to {} revisions and {} times, {} of them with wrong clocks\n",
+                    backup.revisions, backup.times, backup.loose_times);
+  }
+  if (!backup.why_not.empty()) out += "backup: none, because " + backup.why_not + "\n";
+  for (const std::string& gap : backup.gaps) out += "backup: a gap of " + gap + "\n";
   out += "history: " + report.history + "\n";
   for (const std::string& problem : report.problems) out += "PROBLEM: " + problem + "\n";
   const int code = ExitCode(report);
@@ -219,6 +230,12 @@ std::string JsonReport(const Report& report) {
                    {"promises", report.streams.promises},
                    {"latest_end_ns", report.streams.latest_end_ns}};
   out["locks"] = report.streams.locks;
+  out["backup"] = {{"kept", report.backup.is_kept},
+                   {"why_not", report.backup.why_not},
+                   {"revisions", report.backup.revisions},
+                   {"times", report.backup.times},
+                   {"times_with_wrong_clocks", report.backup.loose_times},
+                   {"gaps", report.backup.gaps}};
   out["errors"] = report.errors;
   out["machine"] = {{"links_late", report.machine.links_late},
                     {"processors_busy", report.machine.processors_busy},

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "check/checker.h"
+#include "torture/backup/backup_proof.h"
 #include "torture/clients/recorder.h"
 #include "torture/faults/undo_log.h"
 #include "torture/judges/stream_proof.h"
@@ -29,6 +30,7 @@ struct Report {
   check::CheckReport check;
   bool checked = false;
   StreamReport streams;
+  BackupReport backup;
   uint64_t operations = 0;
   double check_seconds = 0;
   std::vector<std::string> problems;  // failures besides the checker's; empty in a pass

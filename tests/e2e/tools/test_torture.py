@@ -20,6 +20,7 @@ _ALL = {"kill", "pause", "cut", "delay", "power", "clock", "disk", "wipe"}
 _FORGETFUL = """#!/bin/bash
 for flag; do
   case $flag in
+    --help) exec RAFTKVD --help ;;
     --data-dir=*) data=${flag#*=} ;;
     --name=*) name=${flag#*=} ;;
     --initial-advertise-peer-urls=*) url=${flag#*=} ;;
@@ -38,6 +39,16 @@ if [ -e "$started" ] && [ ! -e "$data" ]; then
 fi
 touch "$started"
 exec RAFTKVD "$@"
+"""
+
+
+# raftkvctl, but for one thing: asked for a time, it restores the end of the backup.
+_IGNORES_TIMES = """#!/bin/bash
+for flag; do
+  shift
+  [[ $flag == --to=@* ]] || set -- "$@" "$flag"
+done
+exec RAFTKVCTL "$@"
 """
 
 
@@ -105,6 +116,7 @@ def test_a_run_with_every_fault_passes(tmp_path):
     assert set(report["enabled"]) == _ALL - left_out
     assert {fault["name"] for fault in report["faults"]} == set(report["enabled"])
     assert report["power"]["taken_back"] > 0 or "power" in left_out
+    assert report["backup"]["revisions"] > 0 and report["backup"]["times"] > 0
     page = (tmp_path / "run/report.html").read_text()
     assert "<svg" in page and not re.search(r"(src|href)=", page)
     # The file says what was judged: another look at it comes to the same.
@@ -204,6 +216,18 @@ def test_a_member_that_starts_without_its_data_is_found_out(tmp_path):
     assert re.search(r"^PROBLEM: n\d started without its data", done.stdout, re.M)
 
 
+@pytest.mark.deadline(120)
+def test_a_restore_to_the_wrong_moment_is_found_out(tmp_path):
+    (tmp_path / "raftkvd").symlink_to(BIN_DIR / "raftkvd")
+    program = tmp_path / "raftkvctl"
+    program.write_text(_IGNORES_TIMES.replace("RAFTKVCTL", str(BIN_DIR / "raftkvctl")))
+    program.chmod(0o755)
+    done = torture(tmp_path / "run", "--seed", 1, "--seconds", 3, "--nodes", 1, "--faults", "none", "--restores", 20,
+                   "--lease-holders", 0, "--lockers", 0, "--raftkvd", tmp_path / "raftkvd", timeout_s=110)
+    assert done.returncode == 1, done.stdout[-3000:] + done.stderr
+    assert re.search(r"^PROBLEM: the restore .* to @.* must have none after", done.stdout, re.M)
+
+
 def test_a_cluster_that_is_there(tmp_path, make_cluster):
     cluster = make_cluster(3).start()
     endpoints = ",".join(node.address for node in cluster.nodes)
@@ -219,6 +243,9 @@ def test_what_can_not_be_done_is_said(tmp_path):
                        (["--faults", "kill", "--lying-disk"], "--lying-disk"),
                        (["--endpoints", "127.0.0.1:1", "--faults", "kill"], "--faults"),
                        (["--nodes", "1", "--faults", "cut"], "one node has no links"),
+                       (["--restores", "0"], "use --no-backup"),
+                       (["--restores", "3", "--no-backup"], "--restores"),
+                       (["--restores", "3", "--raftkvd", "/bin/true"], "has no --backup-to"),
                        (["--raftkvd", "/nowhere"], "/nowhere")):
         done = torture(tmp_path / "run", *args)
         assert done.returncode == 2 and said in done.stderr
