@@ -1,5 +1,6 @@
 // Shows the cluster at a glance: its health, its members, and plots.
 import {call, permissions} from "./api.js";
+import {describeBackup} from "./backup.js";
 import {idText, sizeText} from "./bytes.js";
 import {el, repeat, report, table, update} from "./dom.js";
 import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
@@ -46,6 +47,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
       mayManage && addButton()),
     table(["Member", "Role", "Term", "Entries behind", "On disk", "Disk free", "Memory", "Watches", "Version", ""],
       members.map(row)),
+    describeBackup(members.filter(each => each.report)),
     alarms.map(alarm => el("p.problem",
       `${alarm.alarm}: ${nameOf(find(alarm.memberID)?.member ?? {ID: alarm.memberID ?? 0})} ${ALARMS[alarm.alarm]} `,
       mayManage && disarmButton(alarm))),

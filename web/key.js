@@ -1,7 +1,10 @@
 // Shows one key with its history, and changes it with compare-and-swap.
 import {call, change, OUT_OF_RANGE, revisions, watch} from "./api.js";
 import {fromBase64, fromHex, fromText, idText, readable, sizeText, toHex, toJson, toText} from "./bytes.js";
+import {differences} from "./diff.js";
 import {address, ask, button, el, field, table, update} from "./dom.js";
+import {timesOf} from "./times.js";
+import {askUndo} from "./undo.js";
 
 const RECENT_VERSIONS = 10;
 const VERSIONS_MAX = 200;
@@ -48,6 +51,7 @@ export class KeyPanel {
   #mayWrite = false;
   #format = null;  // null: whichever fits the value
   #versions = new Map();  // the beginning of each value, by revision; null for a deletion
+  #times = new Map();  // as text, by revision
   #searching = false;
 
   // `place` holds the parameters of the address. Calls end when `signal` is aborted.
@@ -60,6 +64,7 @@ export class KeyPanel {
     this.#mayWrite = mayWrite;
     this.#kv = await this.#read(this.#place.revision || 0);
     if (!this.#searching) await this.#readRecentVersions();
+    await this.#readTimes();
     this.#draw();
   }
 
@@ -71,6 +76,26 @@ export class KeyPanel {
     const preview = type === "DELETE" ? null : readable(fromBase64(kv.value)).slice(0, 80);
     this.#versions.set(Number(kv.mod_revision), preview);
     if (this.#versions.size > VERSIONS_MAX) this.#versions.delete(Math.min(...this.#versions.keys()));
+  }
+
+  async #readTimes() {
+    for (const revision of this.#times.keys()) if (!this.#versions.has(revision)) this.#times.delete(revision);
+    const missing = [...this.#versions.keys()].filter(revision => !this.#times.has(revision));
+    (await timesOf(missing, this.#signal)).forEach((time, i) => this.#times.set(missing[i], time));
+  }
+
+  /** @param {number} revision */
+  async #showChange(revision) {
+    const valueAt = at => this.#read(at).then(kv => kv ? fromBase64(kv.value) : null);
+    const content = await Promise.all([revision - 1, revision].map(valueAt)).then(values => differences(...values), error => {
+      if (error.code !== OUT_OF_RANGE) throw error;
+      return el("p", "What came before this version has been compacted.");
+    });
+    const title = `What revision ${revision} changed in ${readable(this.#place.key)}`;
+    const dialog = el("dialog.card.wide", {ariaLabel: title, onclose: () => dialog.remove()},
+      el(".stack", el("h2", title), content, el(".row", button("Close", () => dialog.close()))));
+    document.body.append(dialog);
+    dialog.showModal();
   }
 
   // Steps back from version to version. That is cheap, but ends where the key was last created.
@@ -92,9 +117,11 @@ export class KeyPanel {
       const {oldest} = await revisions(this.#signal);
       const kv = await this.#read(oldest);
       if (kv) this.#remember({kv});
+      await this.#readTimes();
       this.#draw();
       for await (const events of watch({key: btoa(this.#place.key), start_revision: oldest + 1}, this.#signal)) {
         events.forEach(event => this.#remember(event));
+        await this.#readTimes();
         this.#draw();
       }
     } finally {
@@ -118,20 +145,23 @@ export class KeyPanel {
       el("p.muted", `${sizeText(bytes.length)}, version ${kv.version}, created at revision ${kv.create_revision}`,
         kv.lease && [", lease ", el("a", {href: address("leases", {id: kv.lease})}, idText(kv.lease))]),
       el(".row", el(".row.grow", Object.keys(FORMATS).map(choice)),
-        this.#mayWrite && [button("Edit", () => editKey(kv, format === "Hex")), button("Delete", () => deleteKey(kv))]),
+        this.#mayWrite && !this.#place.revision && [button("Edit", () => editKey(kv, format === "Hex")), button("Delete", () => deleteKey(kv))]),
       el("pre", {tabIndex: 0}, FORMATS[format](bytes))];
   }
 
   #draw() {
+    const undo = revision => askUndo({name: this.#place.key, isFolder: false}, String(revision));
     const rows = [...this.#versions].sort(([a], [b]) => b - a).map(([revision, preview]) => [
       el("a", {href: address("keys", {...this.#place, revision})}, revision),
-      preview === null ? el("i.muted", "deleted") : el("span.bytes", preview)]);
+      el("span.muted", {title: this.#times.get(revision) ?? ""}, this.#times.get(revision)?.slice(0, 19) || "not known"),
+      preview === null ? el("i.muted", "deleted") : el("span.bytes", preview),
+      [button("Changes", () => this.#showChange(revision)), this.#mayWrite && button("Go back", () => undo(revision))]]);
     update(this.element,
       el("h2", readable(this.#place.key)),
       this.#kv ? this.#value(this.#kv) : el("p.muted", "This key does not exist."),
-      el(".row", el("h2.grow", "History"), this.#searching
+      el(".row", el("h2.grow", "History"), this.#mayWrite && button("Undo key", () => undo(this.#place.revision)), this.#searching
         ? el("span.muted", `up to ${VERSIONS_MAX} changes, as they are found`)
         : button("Search all history", () => this.#searchHistory())),
-      rows.length > 0 && table(["Revision", "Value"], rows));
+      rows.length > 0 && el(".history", table(["Revision", "Time", "Value", ""], rows)));
   }
 }

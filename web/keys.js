@@ -4,6 +4,8 @@ import {fromText, prefixEnd, readable} from "./bytes.js";
 import {address, button, el, field, form, repeat, report, update} from "./dom.js";
 import {createKey, KeyPanel} from "./key.js";
 import {contains, folderOf, listKeys, readableRanges} from "./key_list.js";
+import {ESTIMATE_NOTE, findRevision, isRevision, POINT_EXAMPLES, timesOf} from "./times.js";
+import {askUndo} from "./undo.js";
 
 // Each watch takes one of the browser's six connections to the node.
 const WATCHES_MAX = 3;
@@ -45,37 +47,51 @@ function nextChange(ranges, revision, signal) {
   return Promise.race(watches.map(([kind, bytes]) => awaitChange(kind, bytes, revision + 1, signal)));
 }
 
-export function showKeys(root, signal, {key = "", prefix = "", search = "", from = "", revision = ""}) {
+export function showKeys(root, signal, {key = "", prefix = "", search = "", from = "", revision = "", estimate = ""}) {
   const place = {prefix, search, from, key, revision};
   const state = el("p.muted"), list = el(".entries.bytes");
   const newKey = button("New key", () => createKey(prefix, created => {
     location.hash = address("keys", {prefix: folderOf(created), key: created});
   }));
   newKey.hidden = true;
+  const undo = button("Undo folder", () => askUndo({name: prefix, isFolder: true}, revision));
+  undo.hidden = true;
   const panel = key && new KeyPanel(place, signal);
-  const go = values => {
-    location.hash = address("keys", {...place, from: "", search: fromText(values.search), revision: values.revision});
+  // The address holds the revision, because "1h ago" would mean another one at each click.
+  const addressAt = async (point, changes) => {
+    const found = point.trim() ? await findRevision(point, signal) : {};
+    return address("keys", {...place, ...changes, revision: found.revision, estimate: found.isEstimate});
+  };
+  const go = async values => {
+    location.hash = await addressAt(values.revision, {from: "", search: fromText(values.search)});
   };
   root.append(
     form(".row", go,
       field("Search the names in this folder", {name: "search", type: "search", value: readable(search)}),
-      field("At revision", {name: "revision", type: "number", min: 1, placeholder: "now", value: revision}),
-      el("button", "Show"), newKey),
+      field("At revision or time", {name: "revision", placeholder: `now, ${POINT_EXAMPLES}`, value: revision}),
+      el("button", "Show"), newKey, undo),
     state,
     el(".browser", el("section.card.stack", breadcrumbs(place), list),
       panel ? panel.element : el("p.card.muted", "Select a key to see its value and history.")));
 
+  if (revision && !isRevision(revision)) {
+    addressAt(revision).then(hash => location.replace(hash), report);
+    return;
+  }
   const finished = new AbortController();
   signal.addEventListener("abort", () => finished.abort());
   repeat(search ? 3000 : 500, finished.signal, async round => {
     const limits = await permissions(round);
     const {oldest, newest} = await revisions(round);
+    const [time] = revision ? await timesOf([Number(revision)], round) : [];
     update(state, revision
-      ? [el("b.warning", `The store as it was at revision ${revision}. `),
+      ? [el("b.warning", `The store as it was at revision ${revision}`, time && `, made ${time}`, ". ",
+        estimate && ESTIMATE_NOTE + " "),
         el("a", {href: address("keys", {...place, revision: ""})}, "Back to now"), "."]
       : "Live.", ` Revisions ${oldest} to ${newest} can be shown.`);
-    const writable = revision ? [] : limits?.filter(each => each.writes) ?? readableRanges("", null);
-    newKey.hidden = !writable.length;
+    const writable = limits?.filter(each => each.writes) ?? readableRanges("", null);
+    newKey.hidden = Boolean(revision) || !writable.length;
+    undo.hidden = !writable.some(range => contains(range, prefix || "\0"));
     const ranges = readableRanges(prefix, limits);
     const isFirst = !list.hasChildNodes();
     update(list, entryLinks(await listKeys(ranges, {...place, revision: revision || 0}, round), place));

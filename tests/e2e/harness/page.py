@@ -36,6 +36,10 @@ class Page:
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {
             "features": [{"name": "prefers-color-scheme", "value": scheme}]})
 
+    def set_time_zone(self, name: str) -> None:
+        """An empty name gives the browser the machine's zone again."""
+        self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": name})
+
     def open(self, node, view=""):
         self.driver.get(f"http://{node.address}/#{view}")
 
@@ -77,6 +81,9 @@ class Page:
     def fill(self, label, text):
         self._use(f"//label[starts-with(., '{label}')]/*",
                   lambda field: (field.clear(), field.send_keys(text)))
+
+    def toggle(self, label: str) -> None:
+        self._use(f"//label[starts-with(., '{label}')]/input", lambda box: box.click())
 
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()

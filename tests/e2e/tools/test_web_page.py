@@ -1,5 +1,7 @@
 """Uses the built-in web page in a real browser."""
 
+import time
+
 import pytest
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
@@ -7,6 +9,7 @@ from harness.gateway import ask
 from harness.lease import Leases
 from harness.page import Page
 from harness.tools import member_by_url
+from harness.wait import wait_until
 from selenium.webdriver.common.keys import Keys
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
@@ -21,6 +24,7 @@ def browser():
 @pytest.fixture
 def page(browser):
     browser.emulate()
+    browser.set_time_zone("")
     yield browser
     browser.driver.get("about:blank")
     assert browser.errors() == []
@@ -42,6 +46,7 @@ def test_the_cluster_view_follows_failures(page, cluster):
     page.open(leader)
     page.shows("Healthy")
     page.shows(f"{leader.name} (this node)\tleader")
+    page.shows("There is no continuous backup")
     page.wait(lambda: leader.client.put(b"k", b"v") and page.text(".plots").count("highest now") == 6,
               "all plots have values")
     first, second = cluster.others(leader)
@@ -172,7 +177,8 @@ def test_history_and_earlier_revisions(page, node):
     page.open(node, "keys?key=k")
     page.shows("second", "tbody")
     page.click("Search all history")
-    page.wait(lambda: page.text("tbody").split() == "6 third 5 second 4 deleted 2 first".split(),
+    page.wait(lambda: page.run("return [...document.querySelectorAll('td:nth-child(odd)')].map(td => td.innerText)")
+              == "6 third 5 second 4 deleted 2 first".split(),
               "the history is complete")
     page.fill("At revision", "3\n")
     page.lists("gone", "k")
@@ -180,6 +186,162 @@ def test_history_and_earlier_revisions(page, node):
     assert "Edit" not in page.text()
     page.fill("At revision", "1\n")
     page.shows("has been compacted")
+
+
+def test_times_are_read_in_the_zone_of_the_browser(page, node):
+    page.set_time_zone("Europe/Berlin")
+    page.open(node, "keys")
+    expected = {
+        "2025-01-05 14:03": "2025-01-05T13:03:00.000Z",
+        "2025/07/05 14:03:07,5": "2025-07-05T12:03:07.500Z",
+        "2025-01-05T14:03:07z": "2025-01-05T14:03:07.000Z",
+        "2025-01-05 14:03 UTC": "2025-01-05T14:03:00.000Z",
+        "2025-01-05 14:03 -00:30": "2025-01-05T14:33:00.000Z",
+        "2025-01-05 14:03:00 +0100 CET": "2025-01-05T13:03:00.000Z",
+        "2025-10-26 02:30 CEST": "2025-10-26T00:30:00.000Z",
+        "2025-01-05": "2025-01-04T23:00:00.000Z",
+        "0:10": "2025-11-30T23:10:00.000Z",
+        "yesterday 14:03": "2025-11-30T13:03:00.000Z",
+        "1h30m ago": "2025-11-30T22:00:00.000Z",
+        " 2 days ago ": "2025-11-28T23:30:00.000Z",
+        "an hour ago": "2025-11-30T22:30:00.000Z",
+        "@1700000000.25": "2023-11-14T22:13:20.250Z",
+        "2025-10-26 02:30": "twice; write '2025-10-26 02:30:00.000 +02:00' or '2025-10-26 02:30:00.000 +01:00'",
+        "2025-03-30 02:30": "never came",
+        "14:03": "is in the future: it is now 2025-12-01 00:30:00.000 +01:00",
+        "2025-01-05 2:03 PM": "PM is not the local time zone",
+        "2025-02-30 10:00": "is no time",
+        "05/01/2025": "is no time",
+        "3 moons ago": "is no time",
+        "1h": "add 'ago'",
+    }
+    answers = page.run("""return import("./web/moment.js").then(({parseMoment}) => arguments[0].map(text => {
+                            try {
+                              return new Date(parseMoment(text, Date.parse("2025-11-30T23:30Z"))).toISOString();
+                            } catch (error) {
+                              return error.message;
+                            }
+                          }))""", list(expected))
+    assert [(text, answer) for text, answer in zip(expected, answers) if expected[text] not in answer] == []
+    page.fill("At revision or time", "2025-10-26 02:30\n")
+    page.shows("it came twice")
+
+
+def time_of(node, revision: int) -> str:
+    """Returns when the newest revision was made, as the page writes it in UTC. Later ones get a later time."""
+    def made() -> int:
+        return int(ask(node, "/v3/raftkv/times", {"revisions": [revision]}).json()["times_ms"][0])
+    time_ms = wait_until(made, "the revision has a time")
+    wait_until(lambda: time.time() * 1000 > time_ms + 200, "that time has passed")
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time_ms // 1000)) + f".{time_ms % 1000:03} UTC"
+
+
+def test_a_key_has_times_and_differences_and_comes_back(page, node):
+    node.client.put(b"k", b'{"a":1,"b":2,"c":3}')
+    then = time_of(node, node.client.put(b"k", b'{"a":0,"b":2,"c":4}').header.revision)
+    node.client.delete(b"k")
+    page.set_time_zone("UTC")
+    page.open(node, "keys?key=k")
+    page.fill("At revision or time", then + "\n")
+    page.shows(f"as it was at revision 3, made {then}")
+    page.shows(f"3\t{then[:19]}", "tbody")
+    page.click("Changes", row='"c":4')
+    page.shows('-   "a": 1,\n+   "a": 0,\n    "b": 2,\n-   "c": 3\n+   "c": 4', "dialog")
+    page.confirm("Close")
+    page.click("Undo key")
+    page.click("Show changes")
+    page.shows("deleted: put back", "dialog")
+    assert node.client.get(b"k") is None
+    page.click("Undo")
+    page.shows("Undid the changes to 1 of 1 key.")
+    page.confirm("Close")
+    assert node.client.get(b"k") == b'{"a":0,"b":2,"c":4}'
+
+    node.client.compact(5)
+    page.fill("At revision or time", then + "\n")
+    page.shows("the revision of that time is compacted")
+    page.open(node, "keys?prefix=it's/")
+    page.shows("No keys here")
+    page.click("Undo folder")
+    page.fill("Back to", then + "\n")
+    page.shows(f"raftkvctl undo --prefix 'it'\\''s/' --at '{then}'", "dialog")
+
+
+def test_undo_of_a_folder_minds_leases_and_other_writers(page, node):
+    client, leases = node.client, Leases(node.client)
+    alive, ended = leases.grant(600).ID, leases.grant(600).ID
+    client.put(b"d/<img src=x>", b"one\n<img src=x>\nthree")
+    client.put(b"d/alive", b"a", lease=alive)
+    client.put(b"d/ended", b"e", lease=ended)
+    client.put(b"d/raced", b"old")
+    revision = client.put(b"d/same", b"s").header.revision
+    leases.revoke(ended)
+    client.delete(b"d/alive")
+    client.delete(b"d/raced")
+    for key, value in (b"d/<img src=x>", b"one\ntwo\nthree"), (b"d/new", b"n"), (b"d/same", b"s"), (b"e", b"outside"):
+        client.put(key, value)
+    page.open(node, "keys?prefix=d/")
+
+    def preview() -> None:
+        page.click("Undo folder")
+        page.fill("Back to", f"{revision}\n")
+
+    preview()
+    page.shows("puts back 3 keys and deletes 1")
+    page.shows("leaves out 1 key whose lease has ended")
+    page.shows("  one\n- two\n+ <img src=x>\n  three", "dialog")
+    assert page.run("return document.querySelector('dialog img')") is None
+    page.toggle("Delete the 1 key")
+    client.put(b"d/raced", b"theirs")
+    page.click("Undo")
+    page.shows("Undid the changes to 2 of 3 keys.")
+    page.shows("d/raced: somebody else has changed it")
+    page.confirm("Close")
+
+    def stored() -> dict[bytes, tuple[bytes, int]]:
+        return {kv.key: (kv.value, kv.lease) for kv in client.invoke("KV/Range", key=b"d", range_end=b"f").kvs}
+
+    kept = {b"d/<img src=x>": (b"one\n<img src=x>\nthree", 0), b"d/alive": (b"a", alive), b"d/same": (b"s", 0),
+            b"e": (b"outside", 0)}
+    assert stored() == {**kept, b"d/new": (b"n", 0), b"d/raced": (b"theirs", 0)}
+    preview()
+    page.toggle("Put back the 1 key")
+    page.click("Undo")
+    page.shows("Undid the changes to 3 of 3 keys.")
+    assert stored() == {**kept, b"d/ended": (b"e", 0), b"d/raced": (b"old", 0)}
+
+
+def test_undo_of_a_deleted_folder_keeps_to_the_limits(page, node):
+    for first in range(0, 10_100, 100):
+        node.client.txn(success=[op_put(b"d/%05d" % i, b"") for i in range(first, first + 100)])
+    values = {b"d/000%02d" % i: bytes([i]) * 600_000 for i in range(97, 100)}
+    for key, value in values.items():
+        revision = node.client.put(key, value).header.revision
+    node.client.delete(b"d/", b"d0")
+    page.open(node, f"keys?prefix=d/&revision={revision}")
+    page.click("Undo folder")
+    page.click("Show changes")
+    page.shows(f"raftkvctl undo --prefix d/ --rev {revision}", "dialog")
+    page.confirm("Close")
+    page.open(node, "keys?prefix=d/00")
+    page.shows("No keys here")
+    page.click("Undo folder")
+    page.fill("Back to", f"{revision}\n")
+    page.click("Undo")
+    page.shows("Undid the changes to 1000 of 1000 keys.")
+    assert node.client.invoke("KV/Range", key=b"d/", range_end=b"d0", count_only=True).count == 1000
+    assert all(node.client.get(key) == value for key, value in values.items())
+
+
+def test_the_cluster_view_tells_the_age_of_the_backup(page, make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    node = make_cluster(1, backup_to=place, backup_lag="1s").start().nodes[0]
+    page.open(node)
+    page.shows(f"Backup to {place}: the newest restorable moment is")
+    place.rename(tmp_path / "moved")
+    place.write_text("no directory")
+    page.shows(f"{node.name} can't back up")
+    page.shows("more than the limit of 1 s", "p.warning")
 
 
 def test_an_edit_overwrites_no_other_change_and_keeps_the_lease(page, node):
