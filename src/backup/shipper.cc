@@ -6,6 +6,7 @@
 
 #include "backup/catalog.h"
 #include "common/log.h"
+#include "common/mutation.h"
 
 namespace raftkv::backup {
 namespace {
@@ -76,6 +77,7 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
     series_ = folder;
     last_file_ = *last;
     next_ = last->last + 1;
+    if (Mutated(Mutation::kShipFromApplied)) next_ = applied.position.index + 1;
     LogInfo("the backup goes on series={} index={}", series_, next_.value());
     return Status::Ok();
   }
@@ -107,6 +109,7 @@ Status Shipper::BeginSeries(const store::AppliedRecord& applied) {
 }
 
 StatusOr<bool> Shipper::ShipFile(Index applied) {
+  if (Mutated(Mutation::kShipUncommitted) && ReadLog(applied + 1, applied + 1, 0).ok()) ++applied;
   Changes changes;
   // Entries after the last command wait for the next one. They change no data.
   for (Index from = next_; from <= applied && std::ranges::none_of(changes.entries, IsCommand);
@@ -119,6 +122,7 @@ StatusOr<bool> Shipper::ShipFile(Index applied) {
   changes.calendar = source_->calendar();
   const ChangesFile file{next_, changes.entries.back().index};
   const std::string bytes = EncodeChanges(changes);
+  if (Mutated(Mutation::kFailedPutCounts)) next_ = file.last + 1;
   RAFTKV_RETURN_IF_ERROR(WriteWhole(place_, file.Path(series_), bytes));
   last_file_ = file;
   next_ = file.last + 1;

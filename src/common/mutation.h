@@ -47,6 +47,14 @@ enum class Mutation : uint8_t {
   kExpiryAnyTerm,        // a command that ends leases is proposed, and takes effect, in any term
   kRightsAtArrival,      // rights are not checked again when a write is applied
   kReadErrorDropped,     // a scan takes a read error at the start of a table for the end
+  kShipFromApplied,    // a new leader's backup goes on from its applied index, not the series' end
+  kShipUncommitted,    // entries go to the backup before they are committed
+  kFailedPutCounts,    // entries count as shipped although their file could not be written
+  kHealSameId,         // a node that is healed comes back under its old id
+  kHealAsVoter,        // a node that is healed comes back as a voter at once
+  kRecoveryDropsTail,  // a forced new cluster drops the entries after the stored commit index
+  kRevisionNotRaised,  // a forced new cluster goes on with the survivor's revision
+  kClusterIdKept,      // a forced new cluster has the id of the old one
   kCount,
 };
 
@@ -84,7 +92,15 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "lease-short",
     "expiry-any-term",
     "rights-at-arrival",
-    "read-error-dropped"};
+    "read-error-dropped",
+    "ship-from-applied",
+    "ship-uncommitted",
+    "failed-put-counts",
+    "heal-same-id",
+    "heal-as-voter",
+    "recovery-drops-tail",
+    "revision-not-raised",
+    "cluster-id-kept"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

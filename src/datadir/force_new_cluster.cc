@@ -6,6 +6,7 @@
 
 #include "common/formats/moment.h"
 #include "common/membership_codec.h"
+#include "common/mutation.h"
 #include "datadir/former_clusters.h"
 #include "revisions.pb.h"
 #include "store/engine/identity_codec.h"
@@ -64,7 +65,7 @@ Status LeaveCluster(store::Engine* engine, const Survivor& survivor, ClusterId n
   former.ids.insert(survivor.identity.cluster);
   former.left_behind = survivor.membership;
   store::NodeIdentity identity = survivor.identity;
-  identity.cluster = new_cluster;
+  if (!Mutated(Mutation::kClusterIdKept)) identity.cluster = new_cluster;
   auto status = batch->Put(engine->raft_meta(), store::kIdentityKey, EncodeIdentity(identity));
   if (status.ok()) {
     status = batch->Put(engine->raft_meta(), wal::kFormerClustersKey, EncodeFormerClusters(former));
@@ -119,8 +120,10 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
 
   const Term term = recovered->verdict.hard_state.term + 1;
   raft::AppendTask task;
+  if (Mutated(Mutation::kRecoveryDropsTail)) task.truncate_from = recovered->ReplayTo() + 1;
+  const Index first = task.truncate_from.none() ? survivor.last.index + 1 : task.truncate_from;
   const auto append = [&](EntryKind kind, std::string payload) {
-    task.entries.push_back({survivor.last.index + (task.entries.size() + 1), term, kind,
+    task.entries.push_back({first + task.entries.size(), term, kind,
                             std::make_shared<const std::string>(std::move(payload))});
   };
   append(EntryKind::kConfig, EncodeMembership(alone));
@@ -128,7 +131,7 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
   if (!survivor.IsOnlyVoter()) {
     RAFTKV_RETURN_IF_ERROR(LeaveCluster(engine, survivor, options.new_cluster, &batch));
     RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(*recovered));
-    if (!options.keeps_revisions) {
+    if (!options.keeps_revisions && !Mutated(Mutation::kRevisionNotRaised)) {
       append(EntryKind::kCommand, RaiseCommand(*recovered, options, stamp_ms));
     }
   }

@@ -79,7 +79,9 @@ Cluster::Cluster(const Plan& plan, bool trace)
       kv_clients_(this, &rng_, &network_, &requests_, &faults_, &checker_),
       watch_clients_(this, &network_, &checker_.history()),
       lease_clients_(this, &network_, &requests_),
-      list_clients_(this, &requests_, &checker_.history()) {
+      list_clients_(this, &requests_, &checker_.history()),
+      backups_(this, &dice_, &network_, &checker_),
+      lost_majority_(this, &dice_, &checker_) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
   for (size_t i = 0; i < plan.nodes + plan.spares; ++i) {
     Host* const host = hosts_.Add(plan.node, rng_.Next(), &checker_);
@@ -96,10 +98,13 @@ RunSummary Cluster::Run() {
   lease_clients_.Start();
   list_clients_.Start();
   faults_.Start();
+  backups_.Start();
   while (summary_.steps < plan_.steps) StepOnce();
+  lost_majority_.ChooseSurvivors();
   Heal();
   Converge();
   CheckQuiet();
+  lost_majority_.Recover();
   return summary();
 }
 
@@ -210,8 +215,7 @@ void Cluster::Start(Host* host) {
     }
     if (!by_fault) {
       Trace(host->node.name() + " lost: " + status.message());
-      ++summary_.refused;
-      host->lost = true;
+      GiveUp(host);
       return;
     }
     Ended(host, status.message());
@@ -267,9 +271,8 @@ void Cluster::Ended(Host* host, const std::string& why) {
   Trace(host->node.name() + " ends: " + why);
   const bool by_power = host->node.disk().power_failed();
   if (!by_power && host->damaged) {
-    ++summary_.refused;
     Crash(host, CrashKind::kProcess, 0);
-    host->lost = true;
+    GiveUp(host);
     return;
   }
   if (!FailedByFault(*host)) {
@@ -305,7 +308,7 @@ void Cluster::Maintain(Host* host) {
   if (plan_.flush_every_us > 0) {
     On(host, rng_.Between(1, 2 * plan_.flush_every_us), [this, host] {
       if (rng_.Percent(60)) host->node.FlushKv();
-      if (plan_.cuts_log && rng_.Percent(60)) host->node.CutLog();
+      if (plan_.cuts_log && rng_.Percent(60)) host->node.CutLog(backups_.FirstNeeded(host));
       host->node.DeleteLeftovers();
       if (plan_.of(Fault::kLostTail) > 0 && rng_.Percent(30)) {
         host->copy = host->node.disk().CopyOf(SimNode::kDatabase);

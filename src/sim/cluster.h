@@ -25,6 +25,8 @@
 #include "sim/network.h"
 #include "sim/node/node.h"
 #include "sim/plan.h"
+#include "sim/recovery/backups.h"
+#include "sim/recovery/lost_majority.h"
 #include "sim/world.h"
 
 namespace raftkv::sim {
@@ -117,6 +119,13 @@ class Cluster final : private World {
   void AskToStart(Host* host, Host* other);
   void TakeFirstStartAnswer(Host* host, NodeId from, const wal::FirstStartAnswer& answer);
 
+  // healing.cc: a node that can't use its directory is lost, or comes back under a new id.
+  void GiveUp(Host* host);
+  void AskToHeal(Host* host);
+  void TakeHealAnswer(Host* host, const Membership& members);
+  // Returns whether a node that asked to be healed is no voter yet.
+  bool IsHealing() const;
+
   // quiet.cc: after the faults.
   void Heal();
   void Converge();
@@ -146,6 +155,8 @@ class Cluster final : private World {
   WatchClients watch_clients_;
   LeaseClients lease_clients_;
   ListClients list_clients_;
+  Backups backups_;
+  LostMajority lost_majority_;
 };
 
 }  // namespace raftkv::sim

@@ -164,7 +164,8 @@ void Faults::AfterLeaderTookWrite(Host* leader) {
 // Marks the node as one whose disk may lose synced data. Returns false if that would leave no
 // majority of nodes that were never marked.
 bool Faults::PutAtRisk(Host* host) {
-  if (host == nullptr) return false;
+  // Only the first members can tell a directory that is gone from a first start.
+  if (host == nullptr || host->node.id().value() > plan_.nodes) return false;
   const auto at_risk =
       std::count_if(hosts_.begin(), hosts_.end(), [](const auto& other) { return other->at_risk; });
   if (!host->at_risk && 2 * (static_cast<size_t>(at_risk) + 1) >= plan_.nodes) return false;

@@ -61,8 +61,7 @@ void Cluster::TakeFirstStartAnswer(Host* host, NodeId from, const wal::FirstStar
       throw Crashed(host->node.name() + " refuses its first start: " + taken.message());
     }
     Trace(host->node.name() + " does not start: " + taken.message());
-    ++summary_.refused;
-    host->lost = true;
+    GiveUp(host);
   } else if (!taken.ok()) {
     Ended(host, taken.message());
   } else if (host->node.first_start()->may_start()) {

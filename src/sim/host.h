@@ -21,16 +21,17 @@ struct Host {
   uint64_t tick_us = 0;           // the length of a tick on this node's steady clock
   uint64_t wake_at = UINT64_MAX;  // the next wake-up, on the node's steady clock
   int64_t clock_offset_us = 0;
-  uint64_t slow_until = 0;   // the time until which its disk is slow
-  bool disk_failed = false;  // an operation has failed since the start
-  bool at_risk = false;      // its disk loses synced data: the node may refuse to start
-  bool damaged = false;      // synced data was damaged: the node may also end when it notices
-  bool rotten = false;       // bits flipped or files disappeared
-  SimDisk::Copy copy;        // an older copy of its database
-  bool must_refuse = false;  // the node must not open what is left of the database
-  bool must_start = false;   // the database is intact, only old
-  bool was_short = false;    // the node started without entries that it had acknowledged
-  bool lost = false;         // refused to start or was removed: the node stays away
+  uint64_t slow_until = 0;    // the time until which its disk is slow
+  bool disk_failed = false;   // an operation has failed since the start
+  bool at_risk = false;       // its disk loses synced data: the node may refuse to start
+  bool damaged = false;       // synced data was damaged: the node may also end when it notices
+  bool rotten = false;        // bits flipped or files disappeared
+  SimDisk::Copy copy;         // an older copy of its database
+  bool must_refuse = false;   // the node must not open what is left of the database
+  bool must_start = false;    // the database is intact, only old
+  bool was_short = false;     // the node started without entries that it had acknowledged
+  bool lost = false;          // refused to start or was removed: the node stays away
+  Host* successor = nullptr;  // the same machine under a new id, if it is healed
   bool log_scheduled = false;
   bool apply_scheduled = false;
   bool report_scheduled = false;

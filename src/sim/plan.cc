@@ -15,7 +15,7 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "pause",       "partition", "loss",       "duplicate",  "slow",       "sync-error",
     "write-error", "no-space",  "skew",       "clock-jump", "transfer",   "membership",
     "isolate",     "flaky",     "read-error", "slow-disk",  "short-read", "session-limits",
-    "wiped",       "rights",    "bad-table"};
+    "wiped",       "rights",    "bad-table",  "backup",     "heal",       "lost-majority"};
 
 // Tiny limits make watches fall behind and their responses come in parts.
 server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
@@ -169,6 +169,9 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
     node.scans = ChooseScanLimits(&rng, plan.value_bytes);
     node.counts = ChooseCountLimits(&rng);
   }
+  sometimes(Fault::kBackup, 20, 200 * kMillisecond, 2 * kSecond);
+  sometimes(Fault::kHeal, 50, 200 * kMillisecond, 2 * kSecond);
+  sometimes(Fault::kLostMajority, 25, 1, 1);
   return plan;
 }
 

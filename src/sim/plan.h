@@ -42,6 +42,9 @@ enum class Fault : uint8_t {
   kWiped,          // a node's whole directory is gone; only on the minority of kHarshLoss
   kRights,         // users, roles and passwords change; authentication goes on and off
   kBadTable,       // one of several tables of a level can't be read, while the node reads its keys
+  kBackup,         // leaders ship their logs to a place that fails now and then; counts hand-overs
+  kHeal,           // a node that refuses its directory comes back as a new member
+  kLostMajority,   // a survivor becomes a cluster of its own; any amount means once, at the end
   kCount,
 };
 inline constexpr size_t kFaultKinds = static_cast<size_t>(Fault::kCount);

@@ -50,7 +50,8 @@ void Cluster::Converge() {
   lease_clients_.Stop();
   list_clients_.Stop();
   while (kv_clients_.AreBusy() || list_clients_.AreBusy() || !HasConverged() ||
-         !watch_clients_.AreServed() || checker_.history().leases() > 0) {
+         !watch_clients_.AreServed() || checker_.history().leases() > 0 || backups_.IsBehind() ||
+         IsHealing()) {
     if (now_ > patience + 120 * kSecond) {
       std::string state;
       for (const auto& host : hosts_) {
@@ -68,6 +69,8 @@ void Cluster::Converge() {
       }
       state += " " + std::to_string(checker_.history().leases()) + " leases;";
       if (list_clients_.AreBusy()) state += " a scan never ends;";
+      if (backups_.IsBehind()) state += " the backup is behind;";
+      if (IsHealing()) state += " a healed node does not vote;";
       state += watch_clients_.ToString();
       throw Stuck("the nodes did not come to agree after the faults had stopped:" + state);
     }

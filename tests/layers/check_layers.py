@@ -107,7 +107,7 @@ LAYERS = {
        for folder in ("server/api", "server/api/locks")},
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/http/*"], ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
-    "sim": Layer(["sim/*", *MEMBER], ANYTHING, ANYTHING),
+    "sim": Layer(["sim/*", "backup/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),

@@ -59,10 +59,12 @@ TEST(SimClusterTest, FixedSeeds) {
 }
 
 TEST(SimClusterTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
-  // Lists would make this another run than the one that found the bug.
+  // Lists or a backup would make this another run than the one that found the bug.
   Plan plan = MakePlan(3052253601, {});
   plan.has_lists = false;
   plan.node.counts.reset();
+  for (const Fault later : {Fault::kBackup, Fault::kHeal})
+    plan.faults[static_cast<size_t>(later)] = 0;
   const RunResult result = RunApart(plan, /*trace=*/false);
   EXPECT_EQ(result.outcome, Outcome::kOk) << result.message;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/etcd_errors.h"
+#include "common/mutation.h"
 #include "common/url.h"
 
 namespace raftkv::server {
@@ -84,12 +85,13 @@ StatusOr<Membership> PromoteMember(const ClusterView& view, NodeId id) {
 
 StatusOr<Membership> ReplaceInPlace(const ClusterView& view, NodeId old, NodeId fresh) {
   RAFTKV_ASSIGN_OR_RETURN(Membership target, RemoveMember(view, old));
+  if (Mutated(Mutation::kHealSameId)) target.removed.erase(fresh = old);
   if (fresh.none() || target.Contains(fresh) || target.removed.contains(fresh)) {
     return ErrMemberExists();
   }
   const MemberInfo info = target.info[old];
   if (info.peer_urls.empty()) return ErrBadMemberUrls();
-  target.learners.insert(fresh);
+  (Mutated(Mutation::kHealAsVoter) ? target.voters : target.learners).insert(fresh);
   target.info[fresh] = {info.peer_urls, info.promote || view.membership.IsVoter(old)};
   return target;
 }

@@ -282,11 +282,25 @@ void Checker::Learn(const SimNode& node, const Entry& entry) {
     if (entry.kind == EntryKind::kCommand) CheckTime(node, entry);
     return;
   }
-  const GhostEntry& known = ghost_[at];
-  if (known.term != entry.term || known.kind != entry.kind || known.bytes != entry.bytes()) {
+  if (!IsCommitted(entry)) {
     Fail(node, "another entry is committed at " + Text(entry.position()) + ", known is term " +
-                   std::to_string(known.term.value()));
+                   std::to_string(ghost_[at].term.value()));
   }
+}
+
+bool Checker::IsCommitted(const Entry& entry) const {
+  if (entry.index > committed()) return false;
+  const GhostEntry& known = ghost_[entry.index.value() - 1];
+  return known.term == entry.term && known.kind == entry.kind && known.bytes == entry.bytes();
+}
+
+Index Checker::LastCommand(Index index) const {
+  while (!index.none() && ghost_[index.value() - 1].kind != EntryKind::kCommand) index = index - 1;
+  return index;
+}
+
+int64_t Checker::RevisionAt(Index index) const {
+  return std::prev(revisions_.upper_bound(index))->second;
 }
 
 // Stamps say how much time has passed, whatever the nodes' wall clocks do. Else a clock that jumps
@@ -387,6 +401,7 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
   const int64_t before = history_.revision();
   if (const auto wrong = history_.Apply(entry.position(), *command, result)) Fail(node, *wrong);
   if (history_.revision() == before) return;
+  revisions_[entry.index] = history_.revision();
   for (const KeyChange& change : history_.At(before + 1)) {
     if (!change.value) continue;
     if (!applied_values_.try_emplace(*change.value, entry.index).second) {
@@ -454,8 +469,7 @@ void Checker::CheckLog(const SimNode& node) const {
   }
   for (const Entry& entry : entries) {
     if (entry.index > committed()) break;
-    const GhostEntry& ghost = ghost_[entry.index.value() - 1];
-    if (ghost.term != entry.term || ghost.kind != entry.kind || ghost.bytes != entry.bytes()) {
+    if (!IsCommitted(entry)) {
       Fail(node, "its disk has another entry than was committed as " + Text(entry.position()));
     }
   }

@@ -84,6 +84,12 @@ class Checker : public NodeObserver {
   const KeyHistory& history() const { return history_; }
   std::vector<int64_t> TakeEndedLeases() { return history_.TakeEndedLeases(); }
   Index committed() const { return Index(ghost_.size()); }
+  // Returns whether the committed log has exactly this entry.
+  bool IsCommitted(const Entry& entry) const;
+  // Returns the last committed command up to `index`, or none.
+  Index LastCommand(Index index) const;
+  // Returns the revision that the committed log up to `index` leads to.
+  int64_t RevisionAt(Index index) const;
   uint64_t acknowledged() const { return acknowledged_; }
   uint64_t hashes_compared() const { return hashes_compared_; }
   uint64_t leaders() const { return leaders_.size(); }
@@ -121,6 +127,7 @@ class Checker : public NodeObserver {
   // content.
   std::map<std::pair<Index, Term>, std::pair<Term, size_t>> stored_entries_;
   KeyHistory history_;
+  std::map<Index, int64_t> revisions_{{Index(), 1}};  // by the entry that made each
   RightsModel rights_;
   std::map<std::string, Index> applied_values_;
   std::set<std::string> never_applied_;

@@ -23,11 +23,8 @@
 namespace raftkv::sim {
 namespace {
 
-constexpr char kDirectory[] = "/node";
 constexpr char kSnapshotIn[] = "/node/snapshot.in";
 constexpr char kSnapshotOut[] = "/node/snapshot.out";
-
-constexpr ClusterId kCluster(1);
 
 // Batches end at multiples of this, so that nodes can be compared at the same positions.
 constexpr uint64_t kCompareEvery = 64;
@@ -307,17 +304,18 @@ void SimNode::Write(uint64_t request, std::string command) {
 }
 
 void SimNode::ReadKey(uint64_t request, std::string key) {
-  const SimEnv::Scope scope(&env_);
-  server::ReplicaRead read;
-  read.ready = [this, request, key = std::move(key)](const Status& status) {
+  ReadBarrier([this, request, key = std::move(key)](const Status& status) {
     if (status.ok()) {
       GiveValue(request, key);
     } else {
       process_->answers.push_back({.request = request, .status = status});
     }
-  };
-  read.deadline = Deadline();
-  process_->replica->Read(std::move(read));
+  });
+}
+
+void SimNode::ReadBarrier(std::function<void(Status)> ready) {
+  const SimEnv::Scope scope(&env_);
+  process_->replica->Read({std::move(ready), Deadline()});
   AfterInput();
 }
 
@@ -464,9 +462,9 @@ void SimNode::ApplyEntries(store::ApplyBatch batch) {
 
 void SimNode::RunBackgroundWork() { env_.RunOne(); }
 
-Status SimNode::ReadLog(Index from, Index to, std::vector<Entry>* out) const {
+Status SimNode::ReadLog(Index from, Index to, std::vector<Entry>* out, uint64_t bytes_max) const {
   const SimEnv::Scope scope(const_cast<SimEnv*>(&env_));
-  return process_->recovered.log_store->Read(from, to, UINT64_MAX, out);
+  return process_->recovered.log_store->Read(from, to, bytes_max, out);
 }
 
 StatusOr<uint32_t> SimNode::HashRecords() const {
@@ -506,13 +504,14 @@ void SimNode::FlushKv() {
   OrFail(process_->collector->Collect(/*garbage_share=*/1.0 / 3, &canceled));
 }
 
-void SimNode::CutLog() {
+void SimNode::CutLog(Index first_needed) {
   const SimEnv::Scope scope(&env_);
   const StatusOr<store::AppliedRecord> durable = store().DurableApplied();
   OrFail(durable.status());
   const uint64_t index = durable->position.index.value();
   if (index <= options_.log_tail_entries) return;
-  process_->replica->CutLog(Index(index - options_.log_tail_entries));
+  const Index last_cut(index - options_.log_tail_entries);
+  process_->replica->CutLog(first_needed.none() ? last_cut : std::min(last_cut, first_needed - 1));
   AfterInput();
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "common/rng.h"
+#include "datadir/force_new_cluster.h"
 #include "datadir/recovery.h"
 #include "raft/core.h"
 #include "server/replica/replica.h"
@@ -63,6 +65,12 @@ struct SnapshotData {
   std::vector<std::string> chunks;
 };
 
+// Holds what is in the directory of a node that is down.
+struct SurvivorState {
+  datadir::Survivor survivor;
+  std::vector<Entry> log;
+};
+
 // These structs hold the messages between nodes.
 struct ForwardedWrites {
   std::vector<std::string> commands;
@@ -110,6 +118,8 @@ class DiskFailed : public std::runtime_error {
 // simulator does not test these.
 class SimNode : private server::ReplicaIo {
  public:
+  static constexpr ClusterId kCluster{1};
+  static constexpr char kDirectory[] = "/node";
   static constexpr char kDatabase[] = "/node/db";
   static constexpr char kFence[] = "/node/fence";
   static constexpr char kFirstStart[] = "/node/first-start";
@@ -130,7 +140,8 @@ class SimNode : private server::ReplicaIo {
   const raft::Core& core() const { return process_->replica->core(); }
   const store::KvStore& store() const { return *process_->recovered.kv_store; }
   // Reads entries of the log as it is on disk.
-  Status ReadLog(Index from, Index to, std::vector<Entry>* out) const;
+  Status ReadLog(Index from, Index to, std::vector<Entry>* out,
+                 uint64_t bytes_max = UINT64_MAX) const;
   // Returns a hash of the session limits and of every record of the applied state, except versions
   // of keys, because nodes delete old versions at different times.
   StatusOr<uint32_t> HashRecords() const;
@@ -148,6 +159,10 @@ class SimNode : private server::ReplicaIo {
   // Deletes everything in the node's directory, without the node's knowledge. The node must be
   // down.
   void Wipe();
+  // These open the directory of a node that is down, as a recovery from a lost majority does. Call
+  // Crash afterwards. The power goes after `changes_max` changes that the recovery makes to the disk.
+  StatusOr<SurvivorState> Examine();
+  Status ForceNewCluster(const datadir::ForceOptions& options, uint64_t changes_max);
 
   // Crashes the node by a power loss or by killing the process. The node is down afterwards.
   void Crash(CrashKind kind);
@@ -160,6 +175,8 @@ class SimNode : private server::ReplicaIo {
   // Sends a client's write, an encoded command. It always gets an answer.
   void Write(uint64_t request, std::string command);
   void ReadKey(uint64_t request, std::string key);
+  // Calls `ready` with OK once the node has applied all that was committed before this call.
+  void ReadBarrier(std::function<void(Status)> ready);
   void RenewLease(uint64_t request, int64_t id);
   void ChangeMembers(server::ConfigChange change, server::ConfigDone done);
   void TransferLeadership(NodeId to);
@@ -193,7 +210,7 @@ class SimNode : private server::ReplicaIo {
   void WorkOnScans();
   // These do the work of Upkeep.
   void FlushKv();
-  void CutLog();
+  void CutLog(Index first_needed = {});
   void DeleteLeftovers();
 
   // Reads all keys while a table can't be read (bad_table.h). Returns false if there is no such
@@ -236,6 +253,7 @@ class SimNode : private server::ReplicaIo {
 
   Status OpenDirectory(Process* process, const Membership& bootstrap);
   Status Recover(Process* process);
+  Status WithDirectory(const std::function<Status(Process*)>& use);
   // Checks that every WAL file that a start would need is durable, and its name too.
   Status CheckLogIsDurable(store::Engine* engine) const;
   // Runs after each input to the replica.
