@@ -115,8 +115,11 @@ void FrontEnds::Heal(const peer::v1::HealRequest& request,
   }
   member_->raft_loop().ChangeMembers(
       [heal](const ClusterView& view) { return HealMember(view, heal); },
-      [done](const StatusOr<Membership>& result) {
-        done(result.status().code() == Code::kAlreadyExists ? Status::Ok() : result.status());
+      [this, done, fresh = heal.fresh](const StatusOr<Membership>& result) {
+        if (result.status().code() != Code::kAlreadyExists) return done(result.status());
+        // An earlier call has proposed the change, but it could still be undone.
+        const bool is_applied = api_->cluster().AppliedConfiguration().Contains(fresh);
+        done(is_applied ? Status::Ok() : Status(Code::kUnavailable, "the change is under way"));
       });
 }
 
