@@ -6,6 +6,7 @@ raftkv_library(raftkv_ctl
           printer_json.cc printer_text.cc raise_revision.cc requests.cc snapshot_commands.cc subcommands.cc
           backup_download.cc txn_parser.cc watch_command.cc
           locks/contender.cc locks/lock_commands.cc locks/session.cc
+          undo/carry_out.cc undo/moments.cc undo/old_state.cc undo/plan.cc undo/steps.cc undo/summary.cc undo/undo_cli.cc
           ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
           ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc
           ../client/watch_client.cc

@@ -12,6 +12,7 @@
 #include "tools/ctl/lease_commands.h"
 #include "tools/ctl/locks/lock_commands.h"
 #include "tools/ctl/subcommands.h"
+#include "tools/ctl/undo/moments.h"
 #include "tools/ctl/watch_command.h"
 #include "tools/support/stop_on_signal.h"
 
@@ -80,9 +81,21 @@ int CoordinationCli::RunWatchWords(const Context& context) const {
   WatchFlags flags = watch;
   flags.keys.key = keys_given[0];
   if (keys_given.size() == 2) flags.keys.range_end = keys_given[1];
-  const StatusOr<etcdserverpb::WatchCreateRequest> request = ToWatch(flags, context.words);
+  StatusOr<etcdserverpb::WatchCreateRequest> request = ToWatch(flags, context.words);
   if (!request.ok()) return UsageError(context.output, "watch: " + request.status().message());
-  return RunWatch(context.client, context.output, *request, {command_start, given.end()});
+  const WatchTimes form = context.json ? WatchTimes::kJson : WatchTimes::kText;
+  const auto run = [&] {
+    return RunWatch(context.client, context.output, *request, {command_start, given.end()},
+                    flags.times ? form : WatchTimes::kNone);
+  };
+  if (!flags.at) return run();
+  if (const Status whole = CheckAtIsWhole(*flags.at, flags.keys); !whole.ok()) {
+    return UsageError(context.output, "watch: " + whole.message());
+  }
+  return WithRevisionAt(context.client, context.output, "watch", *flags.at, [&](int64_t revision) {
+    request->set_start_revision(revision + 1);
+    return run();
+  });
 }
 
 int CoordinationCli::WithLease(const Context& context,

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <iterator>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 #include "tools/client/client.h"
 #include "tools/client/password.h"
 #include "tools/client/tls_flags.h"
+#include "tools/ctl/call.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/migrate/migrate_cli.h"
 #include "tools/ctl/monitor/monitor_cli.h"
@@ -23,6 +25,7 @@
 #include "tools/ctl/requests.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/ctl/txn_parser.h"
+#include "tools/ctl/undo/moments.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -41,7 +44,8 @@ struct Flags {
   PutFlags put;
   GetFlags get;
   DelFlags del;
-  int64_t compact_revision = 0;
+  std::string compact_revision;
+  std::optional<std::string> compact_at;
   bool compact_physical = false;
   std::string move_leader_to;
 };
@@ -86,19 +90,57 @@ int WithRequest(const Context& c, const StatusOr<Request>& request,
   return run(c.client, c.output, *request);
 }
 
+int Get(const Context& c, const Flags& flags) {
+  const auto run = flags.get.stream && flags.write_out != "table" ? RunStreamedGet : RunGet;
+  GetFlags timeless = flags.get;
+  timeless.at.reset();
+  StatusOr<etcdserverpb::RangeRequest> request = ToRange(timeless, c.words);
+  if (!flags.get.at || !request.ok()) return WithRequest(c, request, run);
+  if (const Status whole = CheckAtIsWhole(*flags.get.at, flags.get.keys); !whole.ok()) {
+    return UsageError(c.output, "get: " + whole.message());
+  }
+  return WithRevisionAt(c.client, c.output, "get", *flags.get.at, [&](int64_t revision) {
+    request->set_revision(revision);
+    return run(c.client, c.output, *request);
+  });
+}
+
+int Compact(const Context& c, const Flags& flags) {
+  const auto run = [&](int64_t revision) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    request.set_physical(flags.compact_physical);
+    return RunCompact(c.client, c.output, request);
+  };
+  if (flags.compact_at)
+    return WithRevisionAt(c.client, c.output, "compact", *flags.compact_at, run);
+  if (flags.compact_revision == "now") {
+    // Any read tells the newest revision. That needs no clock, and works with etcd too.
+    etcdserverpb::RangeRequest request;
+    request.set_key("now");
+    request.set_count_only(true);
+    etcdserverpb::RangeResponse response;
+    const CallResult result =
+        c.client->Read(Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, request, &response));
+    if (const int code = Report(result, "compact", c.output); code != kExitOk) return code;
+    return run(response.header().revision());
+  }
+  int64_t revision = 0;
+  if (!CLI::detail::lexical_cast(flags.compact_revision, revision)) {
+    return UsageError(c.output, "compact: give a revision, 'now', or --at TIME");
+  }
+  return run(revision);
+}
+
 void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   CLI::App* put = commands->Add(
       app, "put", "Set a key", "raftkvctl put greeting hello", [flags](const Context& c) {
         return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
       });
   AddPutArguments(put, &flags->put);
-  CLI::App* get = commands->Add(
-      app, "get", "Read a key, a range or a prefix", "raftkvctl get --prefix config/ --limit 10",
-      [flags](const Context& c) {
-        return WithRequest(
-            c, ToRange(flags->get, c.words),
-            flags->get.stream && flags->write_out != "table" ? RunStreamedGet : RunGet);
-      });
+  CLI::App* get = commands->Add(app, "get", "Read a key, a range or a prefix",
+                                "raftkvctl get --prefix config/ --limit 10",
+                                [flags](const Context& c) { return Get(c, *flags); });
   AddGetArguments(get, &flags->get);
   CLI::App* del = commands->Add(
       app, "del", "Delete a key, a range or a prefix", "raftkvctl del --prefix config/ --prev-kv",
@@ -144,16 +186,15 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
                       return RunMoveLeader(c.client, c.output, *target);
                     });
   move_leader->add_option("id", flags->move_leader_to, "The member's id, hexadecimal")->required();
-  CLI::App* compact = commands->Add(app, "compact", "Give up the history before a revision",
-                                    "raftkvctl compact 1000", [flags](const Context& c) {
-                                      etcdserverpb::CompactionRequest request;
-                                      request.set_revision(flags->compact_revision);
-                                      request.set_physical(flags->compact_physical);
-                                      return RunCompact(c.client, c.output, request);
-                                    });
+  CLI::App* compact =
+      commands->Add(app, "compact", "Give up the history before a revision or a time",
+                    "raftkvctl compact 1000\n  raftkvctl compact --at '1h ago'",
+                    [flags](const Context& c) { return Compact(c, *flags); });
   compact->alias("compaction");
-  compact->add_option("revision", flags->compact_revision, "Older revisions can't be read after")
-      ->required();
+  CLI::Option* revision =
+      compact->add_option("revision", flags->compact_revision,
+                          "Older revisions can't be read after; 'now' is the newest");
+  AddAtOption(compact, &flags->compact_at, "Keep the history since this time")->excludes(revision);
   compact->add_flag("--physical", flags->compact_physical,
                     "Answer only when the old versions are gone");
 }
@@ -209,6 +250,7 @@ int Main(int argc, char** argv) {
   Subcommands basic;
   AddKeyCommands(&app, &flags, &basic);
   AddClusterCommands(&app, &flags, &basic);
+  const auto undo = AddUndoCommand(&app);
   const auto coordination = AddCoordinationCommands(&app);
   const auto admin = AddAdminCommands(&app);
   const auto certs = AddCertsCommands(&app);
@@ -223,7 +265,8 @@ int Main(int argc, char** argv) {
     return app.exit(error) == 0 ? kExitOk : kExitUsage;
   }
   const size_t after_dashes = WordsAfterDashes(argc, argv);
-  if (flags.login.has_password() || auth->has_password() || migrate.has_password())
+  if (flags.login.has_password() || auth->has_password() || migrate.has_password() ||
+      undo->has_password())
     HideArguments(argc, argv);
   const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
   const Output no_printer{nullptr, &std::cout, &std::cerr};
@@ -236,8 +279,9 @@ int Main(int argc, char** argv) {
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
   const Output output{printer->get(), &std::cout, &std::cerr};
-  const Context context{&client, output, words, after_dashes};
+  const Context context{&client, output, words, after_dashes, flags.write_out == "json"};
   std::optional<int> ran = basic.Run(context);
+  if (!ran) ran = undo->Run(context);
   if (!ran) ran = admin->Run(context);
   if (!ran) ran = coordination->Run(context);
   if (!ran) ran = auth->Run(context);

@@ -7,6 +7,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/formats/moment.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -93,6 +94,28 @@ StatusOr<std::string> DecodeWord(const std::string& word, WordEncoding encoding)
   return *std::move(bytes);
 }
 
+CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at,
+                         const std::string& description) {
+  // Bound directly, an empty time would look like none.
+  return app
+      ->add_option_function<std::string>(
+          "--at", [at](const std::string& text) { *at = text; },
+          description + ", such as '2027-01-05 14:03' or '1h ago'")
+      ->type_name("TIME");
+}
+
+Status CheckAtIsWhole(const std::string& at, const KeyFlags& keys) {
+  if (!keys.range_end || at.find(':') != std::string::npos) return Status::Ok();
+  for (const std::string& word : {keys.key, *keys.range_end}) {
+    const size_t colon = word.find_first_not_of("0123456789");
+    if ((colon == 1 || colon == 2) && word[colon] == ':' &&
+        ParseMoment(at + " " + word, NowMs()).ok()) {
+      return InvalidArgument("put the time in quotes: --at '" + at + " " + word + "'");
+    }
+  }
+  return Status::Ok();
+}
+
 void AddPutArguments(CLI::App* app, PutFlags* flags) {
   app->add_option("key", flags->key, "The key")->required();
   app->add_option("value", flags->value, "The value; without it, all of standard input");
@@ -105,7 +128,9 @@ void AddPutArguments(CLI::App* app, PutFlags* flags) {
 void AddGetArguments(CLI::App* app, GetFlags* flags) {
   AddKeyArguments(app, &flags->keys, "Get");
   app->add_option("--limit", flags->limit, "At most so many keys (0: all)");
-  app->add_option("--rev", flags->revision, "As of this revision (0: the newest)");
+  CLI::Option* revision =
+      app->add_option("--rev", flags->revision, "As of this revision (0: the newest)");
+  AddAtOption(app, &flags->at, "As of this time")->excludes(revision);
   app->add_flag("--keys-only", flags->keys_only, "Keys without values");
   app->add_flag("--count-only", flags->count_only, "Only how many keys there are");
   app->add_flag("--print-value-only", flags->print_value_only,
@@ -126,8 +151,10 @@ void AddDelArguments(CLI::App* app, DelFlags* flags) {
 
 void AddWatchOptions(CLI::App* app, WatchFlags* flags) {
   AddRangeFlags(app, &flags->keys, "Watch");
-  app->add_option("--rev", flags->revision,
-                  "Start with the changes of this revision (0: from now)");
+  CLI::Option* revision = app->add_option("--rev", flags->revision,
+                                          "Start with the changes of this revision (0: from now)");
+  AddAtOption(app, &flags->at, "Start with the first change after this time")->excludes(revision);
+  app->add_flag("--times", flags->times, "Also print when each change was made");
   app->add_flag("--prev-kv", flags->prev_kv, "Also print the key and value before each change");
   app->add_flag("--progress-notify", flags->progress_notify,
                 "Print the revision now and then when nothing has changed");
@@ -155,6 +182,7 @@ StatusOr<etcdserverpb::PutRequest> ToPut(const PutFlags& flags, WordEncoding enc
 }
 
 StatusOr<RangeRequest> ToRange(const GetFlags& flags, WordEncoding encoding) {
+  if (flags.at) return InvalidArgument("--at can't be used in a transaction; use --rev");
   RangeRequest request;
   RAFTKV_ASSIGN_OR_RETURN(KeyRange range, ToKeyRange(flags.keys, encoding));
   request.set_key(std::move(range.key));

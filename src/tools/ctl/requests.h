@@ -12,7 +12,8 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace raftkv::tools::ctl {
 
@@ -37,6 +38,8 @@ struct GetFlags {
   KeyFlags keys;
   int64_t limit = 0;
   int64_t revision = 0;
+  std::optional<std::string>
+      at;  // a time; ToRange refuses it, because only a server can look it up
   bool keys_only = false;
   bool count_only = false;
   bool print_value_only = false;
@@ -54,9 +57,17 @@ struct DelFlags {
 struct WatchFlags {
   KeyFlags keys;
   int64_t revision = 0;
+  std::optional<std::string> at;  // a time, which the caller of ToWatch looks up
+  bool times = false;
   bool prev_kv = false;
   bool progress_notify = false;
 };
+
+// Adds --at, which takes a time. Examples of times are added to `description`.
+CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at,
+                         const std::string& description);
+// Refuses a time that the shell has split, so that its second half was taken for a key.
+Status CheckAtIsWhole(const std::string& at, const KeyFlags& keys);
 
 void AddPutArguments(CLI::App* app, PutFlags* flags);
 void AddGetArguments(CLI::App* app, GetFlags* flags);

@@ -35,6 +35,7 @@ class Subcommands {
     const Output& output;
     WordEncoding words;
     size_t after_dashes;  // the number of words after --
+    bool json = false;    // -w json was given
   };
   // Runs a subcommand, and returns its exit code.
   using Runner = std::function<int(const Context&)>;
@@ -58,6 +59,8 @@ class Subcommands {
 
 // Adds watch, lease, lock and elect (coordination_cli.cc).
 std::unique_ptr<Subcommands> AddCoordinationCommands(CLI::App* app);
+// Adds undo (undo/undo_cli.cc).
+std::unique_ptr<Subcommands> AddUndoCommand(CLI::App* app);
 // Adds member, alarm, defrag, hashkv and snapshot (admin_cli.cc).
 std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app);
 // Adds certs, which works on files alone and uses no client or printer (certs_cli.cc).

@@ -1,8 +1,15 @@
 #include "tools/ctl/watch_command.h"
 
+#include <map>
+
+#include <nlohmann/json.hpp>
+
+#include "common/formats/moment.h"
 #include "common/utf8.h"
 #include "tools/client/watch_client.h"
+#include "tools/ctl/call.h"
 #include "tools/ctl/child_process.h"
+#include "tools/ctl/undo/moments.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -25,18 +32,55 @@ bool RunForEvent(const Output& output, const mvccpb::Event& event,
   return false;
 }
 
+// Returns what the printer makes of `response`, with a line before each event or a field in it.
+std::string EventsWithTimes(Client* client, const Output& output,
+                            const etcdserverpb::WatchResponse& response, WatchTimes form) {
+  StatusOr<std::map<int64_t, int64_t>> times = AskTimesOfEvents(client, response);
+  if (!times.ok()) {
+    // The changes matter more than their times.
+    *output.err << "raftkvctl: watch: no times for these changes: " << times.status().message()
+                << "\n";
+    times = std::map<int64_t, int64_t>();
+  }
+  if (form == WatchTimes::kJson) {
+    auto json = nlohmann::ordered_json::parse(output.printer->Watch(response));
+    for (int i = 0; i < response.events_size(); ++i) {
+      const auto time = times->find(response.events(i).kv().mod_revision());
+      if (time != times->end()) json["Events"][static_cast<size_t>(i)]["time_ms"] = time->second;
+    }
+    return json.dump() + "\n";
+  }
+  std::string text;
+  for (const mvccpb::Event& event : response.events()) {
+    const auto time = times->find(event.kv().mod_revision());
+    etcdserverpb::WatchResponse one;
+    *one.add_events() = event;
+    text += time == times->end() ? "time unknown" : FormatMoment(time->second);
+    text += " (revision " + std::to_string(event.kv().mod_revision()) + ")\n" +
+            output.printer->Watch(one);
+  }
+  return text;
+}
+
 }  // namespace
 
 int RunWatch(Client* client, const Output& output, const etcdserverpb::WatchCreateRequest& request,
-             const std::vector<std::string>& command) {
+             const std::vector<std::string>& command, WatchTimes times) {
+  if (times != WatchTimes::kNone) {
+    const Status known = AskTimesOfEvents(client, {}).status();
+    if (!known.ok()) return Fail(output, "watch", known.message());
+  }
   bool command_failed = false;
   WatchHandlers handlers;
   handlers.notice = [&](const std::string& text) {
     *output.err << "raftkvctl: watch: " << text << std::endl;
   };
   handlers.response = [&](const etcdserverpb::WatchResponse& response) {
+    const bool is_timed = times != WatchTimes::kNone && !response.events().empty();
     // Flushed, since who reads it through a pipe waits for it; and a closed pipe ends the watch.
-    *output.out << output.printer->Watch(response) << std::flush;
+    *output.out << (is_timed ? EventsWithTimes(client, output, response, times)
+                             : output.printer->Watch(response))
+                << std::flush;
     if (!command.empty()) {
       for (const auto& event : response.events()) {
         command_failed = command_failed || !RunForEvent(output, event, command);

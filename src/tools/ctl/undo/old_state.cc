@@ -1,0 +1,164 @@
+#include "tools/ctl/undo/old_state.h"
+
+#include <utility>
+
+#include <absl/strings/str_replace.h>
+
+#include "common/etcd_errors.h"
+#include "monitor.grpc.pb.h"
+#include "tools/client/range_reader.h"
+#include "tools/ctl/call.h"
+#include "tools/ctl/undo/moments.h"
+
+namespace raftkv::tools::ctl::undo {
+namespace {
+
+Status AppendKeys(const etcdserverpb::RangeResponse& part, StepFile* file) {
+  for (const mvccpb::KeyValue& kv : part.kvs()) RAFTKV_RETURN_IF_ERROR(file->Append({.kv = kv}));
+  return Status::Ok();
+}
+
+// Returns kOutOfRange if history does not have the target, but a backup might.
+StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
+                                    etcdserverpb::RangeRequest range, const backup::Target& target,
+                                    const BackupSourceFlags& flags) {
+  OldState old;
+  if (target.revision) {
+    old.revision = *target.revision;
+  } else {
+    RAFTKV_ASSIGN_OR_RETURN(old.revision, AskRevisionAt(client, output, *target.time_ms));
+    if (old.revision == 1) {
+      // The cluster may be a new one, in the place of the one that made the backup.
+      const std::string why = "nothing had been written to this cluster by that time";
+      if (!flags.place.place.empty()) return Status(Code::kOutOfRange, why);
+      *output.err << "raftkvctl: warning: " << why << "\n";
+    }
+  }
+  RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));
+  range.set_revision(old.revision);
+  Status stored;
+  const CallResult read =
+      ReadInParts(client, range, [&](const etcdserverpb::RangeResponse& part, bool, bool) {
+        stored = AppendKeys(part, old.keys.get());
+        return stored.ok();
+      }).call;
+  RAFTKV_RETURN_IF_ERROR(stored);
+  if (read.error.starts_with(ErrCompacted().message())) {
+    return Status(Code::kOutOfRange, "revision " + std::to_string(old.revision) + " is compacted");
+  }
+  if (read.verdict != Verdict::kDone) return Status(Code::kUnavailable, read.error);
+  RAFTKV_RETURN_IF_ERROR(old.keys->Rewind());
+  return old;
+}
+
+// Returns an empty text if the member keeps no backup.
+StatusOr<std::string> AskBackupPlace(Client* client) {
+  const raftkvpb::ReportRequest request;
+  raftkvpb::ReportResponse report;
+  const CallResult result =
+      client->Read(Bind<raftkvpb::Monitor>(&raftkvpb::Monitor::Stub::Report, request, &report));
+  if (result.verdict != Verdict::kDone && result.code != grpc::StatusCode::UNIMPLEMENTED) {
+    return Status(Code::kUnavailable, result.error);
+  }
+  return report.backup_place();
+}
+
+// Reads from `range`, so that a user without the right to it is refused before the long rebuild.
+StatusOr<ClusterId> AskClusterId(Client* client, etcdserverpb::RangeRequest range) {
+  range.set_limit(1);
+  range.set_keys_only(true);
+  range.set_skip_count(true);
+  etcdserverpb::RangeResponse response;
+  const CallResult result =
+      client->Read(Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, range, &response));
+  if (result.verdict != Verdict::kDone) return Status(Code::kUnavailable, result.error);
+  return ClusterId(response.header().cluster_id());
+}
+
+// Returns whether the target belongs to the series of `cluster`. If not, it may be in those of the
+// cluster from which this one was restored.
+StatusOr<bool> IsMomentOf(ClusterId cluster, const BackupSource& source,
+                          const backup::Target& target) {
+  const int64_t wanted = target.revision ? *target.revision : *target.time_ms;
+  const auto measure = [&](const backup::Moment& moment) {
+    return target.revision ? moment.revision : moment.time_ms;
+  };
+  // The backup lags. What it has yet to store must not be taken from another cluster's series.
+  bool is_after_end = false;
+  for (const backup::Series& series : source.catalog()) {
+    if (series.cluster != cluster) continue;
+    RAFTKV_ASSIGN_OR_RETURN(const backup::Survey survey,
+                            backup::SurveySeries(source.place(), series));
+    for (const backup::Span& span : survey.spans) {
+      is_after_end = wanted > measure(span.to);
+      if (!is_after_end && wanted >= measure(span.from)) return true;
+    }
+  }
+  return is_after_end;
+}
+
+Status CopyRange(const store::KvStore& state, etcdserverpb::RangeRequest range, StepFile* file) {
+  range.set_limit(1000);
+  range.set_skip_count(true);
+  for (;;) {
+    RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse page,
+                            state.Range(range, {.page_bytes = 1 << 20}));
+    RAFTKV_RETURN_IF_ERROR(AppendKeys(page, file));
+    if (!page.more()) return file->Rewind();
+    range.set_key(page.kvs(page.kvs_size() - 1).key() + '\0');
+  }
+}
+
+StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
+                                   const etcdserverpb::RangeRequest& range,
+                                   const backup::Target& target, const BackupSourceFlags& flags) {
+  RAFTKV_ASSIGN_OR_RETURN(const ClusterId cluster, AskClusterId(client, range));
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, BackupSource::Open(flags, output));
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_own, IsMomentOf(cluster, *source, target));
+  if (is_own) source->Prefer(cluster);
+  RAFTKV_ASSIGN_OR_RETURN(const auto rebuilt, source->Rebuild(target));
+  if (rebuilt->series().cluster != cluster) {
+    *output.err << "raftkvctl: warning: the keys come from the series " << rebuilt->series().name
+                << ", which a cluster with another id has written\n";
+  }
+  OldState old{nullptr, rebuilt->state().revision(), source->place()->name()};
+  RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));
+  RAFTKV_RETURN_IF_ERROR(CopyRange(rebuilt->state(), range, old.keys.get()));
+  return old;
+}
+
+}  // namespace
+
+StatusOr<OldState> FetchOldState(Client* client, const Output& output,
+                                 const etcdserverpb::RangeRequest& range,
+                                 const backup::Target& target, const BackupSourceFlags& flags) {
+  StatusOr<OldState> old = FetchFromHistory(client, output, range, target, flags);
+  if (old.ok()) return old;
+  const Status why = old.status();
+  const bool is_named = !flags.place.place.empty();
+  if (why.code() != Code::kOutOfRange && !(is_named && why.code() == Code::kUnimplemented)) {
+    return why;
+  }
+  BackupSourceFlags chosen = flags;
+  if (!is_named) {
+    RAFTKV_ASSIGN_OR_RETURN(chosen.place.place, AskBackupPlace(client));
+  }
+  if (chosen.place.place.empty()) {
+    return Status(why.code(), why.message() +
+                                  ". This member keeps no continuous backup (--backup-to); if "
+                                  "there is one, name it with --backup PLACE");
+  }
+  *output.err << "raftkvctl: undo: " << why.message() << ". Reading the backup in "
+              << chosen.place.place << "\n";
+  StatusOr<OldState> restored = FetchFromBackup(client, output, range, target, chosen);
+  if (restored.ok()) return restored;
+  // The advice is worded for `backup restore`.
+  std::string message =
+      absl::StrReplaceAll(restored.status().message(), {{": use --to ", ": use --rev "}});
+  if (!is_named && restored.status().code() != Code::kOutOfRange) {
+    message += ". If this machine has the backup in another place, name it with --backup PLACE";
+  }
+  return Status(restored.status().code(), message);
+}
+
+}  // namespace raftkv::tools::ctl::undo

@@ -1,0 +1,138 @@
+// Defines the subcommand undo.
+#include <iostream>
+#include <optional>
+#include <string>
+
+#include <absl/strings/ascii.h>
+#include <CLI/CLI.hpp>
+
+#include "common/formats/moment.h"
+#include "tools/ctl/call.h"
+#include "tools/ctl/subcommands.h"
+#include "tools/ctl/undo/carry_out.h"
+#include "tools/ctl/undo/old_state.h"
+#include "tools/ctl/undo/plan.h"
+#include "tools/ctl/undo/summary.h"
+
+namespace raftkv::tools::ctl::undo {
+namespace {
+
+bool IsConfirmed(std::ostream* err) {
+  *err << "Go on? [y/N] " << std::flush;
+  std::string answer;
+  if (!std::getline(std::cin, answer)) *err << "\n";
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  return answer == "y" || answer == "yes";
+}
+
+class UndoCli : public Subcommands {
+ public:
+  explicit UndoCli(CLI::App* app) {
+    CLI::App* command =
+        Add(app, "undo",
+            "Make a key or a prefix what it was at an earlier time, with new writes. Shows what "
+            "would change, and asks. Reads history, or else the continuous backup. A key that "
+            "changes meanwhile is left alone; then the exit code is 1, though others were written",
+            "raftkvctl undo --prefix config/ --at '10m ago'\n"
+            "  raftkvctl undo config/log-level --rev 1200 --yes",
+            [this](const Context& c) { return Undo(c); });
+    command->add_option("key", keys_.key, "The key, or the prefix")->required();
+    command->add_flag("--prefix", keys_.prefix, "Undo every key that starts with KEY");
+    CLI::Option* revision = command->add_option("--rev", revision_, "Go back to this revision");
+    AddAtOption(command, &at_, "Go back to this time")->excludes(revision);
+    command->add_flag("-y,--yes", is_confirmed_, "Don't ask");
+    command->add_flag("--dry-run", is_dry_run_, "List all that would change, and change nothing");
+    command->add_flag("--keep-new", choices_.keep_new, "Don't delete keys that were created since");
+    command->add_flag("--restore-expired", choices_.restore_expired,
+                      "Also put back keys whose lease has ended, without a lease");
+    command->add_option("--backup", backup_.place.place,
+                        "The backup to read if history does not reach back so far: DIR or "
+                        "s3://BUCKET/PREFIX (default: the cluster's --backup-to)");
+    AddBackupSourceFlags(command, &backup_);
+  }
+
+  bool has_password() const override { return !backup_.place.s3_secret_key.empty(); }
+
+ private:
+  StatusOr<backup::Target> ToTarget() const {
+    backup::Target target;
+    if (at_) {
+      const StatusOr<int64_t> time_ms = ParseMoment(*at_, NowMs());
+      if (!time_ms.ok()) return InvalidArgument("--at: " + time_ms.status().message());
+      target.time_ms = *time_ms;
+    } else if (revision_ > 0) {
+      target.revision = revision_;
+    } else {
+      return InvalidArgument("say how far to go back, with --at TIME or --rev N (at least 1)");
+    }
+    return target;
+  }
+
+  int Undo(const Context& c) const {
+    const auto fail = [&](const Status& status, int code = kExitFailed) {
+      return Fail(c.output, "undo", status.message(), code);
+    };
+    GetFlags get;
+    get.keys = keys_;
+    const StatusOr<etcdserverpb::RangeRequest> range = ToRange(get, c.words);
+    if (!range.ok()) return fail(range.status(), kExitUsage);
+    if (range->key().empty()) {
+      return fail(InvalidArgument("the key is empty (--prefix '' is every key)"), kExitUsage);
+    }
+    const StatusOr<backup::Target> target = ToTarget();
+    if (!target.ok()) return fail(target.status(), kExitUsage);
+
+    StatusOr<OldState> old = FetchOldState(c.client, c.output, *range, *target, backup_);
+    if (!old.ok()) return fail(old.status());
+    const StatusOr<Plan> plan =
+        MakePlan(c.client, *range, old->keys.get(), choices_, backup_.scratch_dir);
+    if (!plan.ok()) return fail(plan.status());
+    old->keys.reset();
+    // Standard output has nothing but the JSON, and still nobody answers without seeing the plan.
+    std::ostream* text = c.json ? c.output.err : c.output.out;
+    if (at_) *text << "Going back to " << FormatMoment(*target->time_ms) << ".\n";
+    if (const Status shown = ShowPlan(*old, *plan, is_dry_run_, text); !shown.ok()) {
+      return fail(shown);
+    }
+
+    if (is_dry_run_ || plan->tally.writes() == 0) {
+      *text << (is_dry_run_ ? "Nothing was changed (--dry-run).\n" : "There is nothing to undo.\n");
+      if (c.json) *c.output.out << SummaryAsJson(*old, *plan, nullptr);
+      return kExitOk;
+    }
+    if (!is_confirmed_ && !IsConfirmed(c.output.err)) {
+      return Fail(c.output, "undo", "nothing was changed; answer y, or use --yes");
+    }
+
+    const Outcome outcome = CarryOut(c.client, *plan, choices_, c.output.err);
+    ShowOutcome(*plan, outcome, DecodeWord(keys_.key, c.words).value(), keys_.prefix, text);
+    if (c.json) *c.output.out << SummaryAsJson(*old, *plan, &outcome);
+    if (outcome.stopped.ok()) {
+      return outcome.changed_meanwhile + outcome.refused == 0 ? kExitOk : kExitFailed;
+    }
+    // A time such as '10m ago' would be another one by then.
+    const std::string same = at_ ? ", with --at '" + FormatMoment(*target->time_ms) + "'" : "";
+    return Fail(c.output, "undo",
+                outcome.stopped.message() + ". It is safe to run the undo again" + same,
+                outcome.stopped.code() == Code::kOutcomeUnknown ? kExitUnknown : kExitFailed);
+  }
+
+  KeyFlags keys_;
+  std::optional<std::string> at_;
+  int64_t revision_ = 0;
+  bool is_confirmed_ = false;
+  bool is_dry_run_ = false;
+  Choices choices_;
+  BackupSourceFlags backup_;
+};
+
+}  // namespace
+}  // namespace raftkv::tools::ctl::undo
+
+namespace raftkv::tools::ctl {
+
+std::unique_ptr<Subcommands> AddUndoCommand(CLI::App* app) {
+  return std::make_unique<undo::UndoCli>(app);
+}
+
+}  // namespace raftkv::tools::ctl
