@@ -110,7 +110,13 @@ Client::Client(ClientOptions options, Clock* clock)
 
 CallResult Client::Write(const Rpc& rpc) {
   ++sequence_;
-  return Call(CallKind::kWrite, options_.endpoints, rpc);
+  CallResult result = Call(CallKind::kWrite, options_.endpoints, rpc);
+  // A first write that was refused may not have opened the session, and no later one can.
+  if (sequence_ == 1 && result.verdict == Verdict::kFailed) {
+    id_ = NewClientId();
+    sequence_ = 0;
+  }
+  return result;
 }
 
 CallResult Client::ReadAtLength(size_t first_endpoint, const LongRpc& rpc) {

@@ -128,7 +128,7 @@ class Client {
   const ClientOptions options_;
   Clock* const clock_;
   std::shared_ptr<grpc::ChannelCredentials> tls_;  // created for the first endpoint that needs them
-  const std::string id_ = NewClientId();           // names the session of its writes
+  std::string id_ = NewClientId();                 // names the session of its writes
   uint64_t sequence_ = 0;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
 };
