@@ -6,12 +6,12 @@ import json
 import re
 import shlex
 import subprocess
-import time
 import types
 
 import grpc
 import pytest
 from harness import auth
+from harness.backups import QUICK, moment, wait_backed_up
 from harness.client import op_put, prefix_end
 from harness.cluster import BIN_DIR, Cluster
 from harness.lease import Leases
@@ -25,14 +25,6 @@ pytestmark = pytest.mark.raftkv_only
 def node():
     with Cluster(1) as cluster:
         yield cluster.start().nodes[0]
-
-
-def moment():
-    """Returns a time that lies between the last write and the next."""
-    time.sleep(0.05)
-    now = f"@{time.time():.3f}"
-    time.sleep(0.05)
-    return now
 
 
 def contents(client, prefix):
@@ -213,8 +205,8 @@ def test_a_write_without_an_answer_is_an_unknown_outcome(node, client, prefix):
 def test_a_user_undoes_from_the_backup_after_a_compaction(make_cluster, tmp_path):
     place = tmp_path / "backup"
     place.mkdir()
-    node = make_cluster(1, backup_to=place, backup_lag="1s", max_txn_ops=100).start().nodes[0]
-    wait_until(lambda: list(place.glob("*/latest")), "the backup has begun")
+    node = make_cluster(1, backup_to=place, max_txn_ops=100, **QUICK).start().nodes[0]
+    wait_backed_up(node)
     root, _ = auth.enable(node.client)
     user = ("--user", f"u:{auth.PASSWORD}")
     fill(root, b"a/", 1100)
@@ -233,3 +225,11 @@ def test_a_user_undoes_from_the_backup_after_a_compaction(make_cluster, tmp_path
     assert '"b/read-only" was refused: etcdserver: permission denied' in error
     assert "permission denied" in undo(node, b"c/", "--rev", revision, "--dry-run", *user, code=1)
     assert "does not hold" in undo(node, b"a/", "--at", "1h ago", "--backup", place, "--yes", *user, code=1)
+
+    # A new cluster takes the place of the first, whose series has the moment.
+    node.stop()
+    other = make_cluster(1, backup_to=place, initial_cluster_token="other", **QUICK).start().nodes[0]
+    wait_backed_up(other)
+    assert "another id" in undo(other, b"a/", "--at", then, "--backup", place, stdin=b"n\n", code=1)
+    undo(other, b"a/", "--at", then, "--backup", place, "--yes")
+    assert contents(other.client, b"a/") == before
