@@ -11,6 +11,7 @@
 #include "common/membership_codec.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/mvcc.h"
+#include "store/records/times.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
 
@@ -214,8 +215,16 @@ std::map<std::string, std::string> TestNode::RawContent() {
 std::map<std::string, std::string> TestNode::LogicalContent() {
   std::map<std::string, std::string> content;
   WholeRecords records(engine_->db(), engine_->kv().get(), {});
+  const int64_t oldest = store_->applied().compact_revision;
   for (records.Seek(""); records.Valid(); records.Next()) {
-    content.emplace(records.key(), records.value());
+    if (records.key().front() != kTimeKind || records.key() == CalendarKey()) {
+      content.emplace(records.key(), records.value());
+      continue;
+    }
+    const TimedRevisions run = DecodeTimesRecord(records.key(), records.value()).value();
+    for (int64_t each = std::max(run.first, oldest); each <= run.last; ++each) {
+      content.emplace(TimesKey(each), EncodeTimesRecord({each, each, run.clock_ms}));
+    }
   }
   RAFTKV_CHECK(records.status().ok(), records.status().ToString());
   auto it = content.find(AppliedKey());

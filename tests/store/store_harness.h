@@ -94,7 +94,8 @@ class TestNode {
 
   // All of kv, as bytes. Without what may differ between replicas: see LogicalContent.
   std::map<std::string, std::string> RawContent();
-  // The same with whole versions, and with the applied record's local part cleared.
+  // The same with whole versions, and with the applied record's local part cleared. Times
+  // follow the batches, so here each revision that is not compacted gets a record of its own.
   std::map<std::string, std::string> LogicalContent();
   // How many keys of a kind (mvcc.h) kv holds.
   size_t CountKind(char kind);
