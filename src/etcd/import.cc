@@ -14,6 +14,7 @@
 #include "store/records/lease.h"
 #include "store/records/member.h"
 #include "store/records/record_kinds.h"
+#include "store/records/times.h"
 
 namespace raftkv::etcd {
 namespace {
@@ -98,11 +99,12 @@ StatusOr<store::SnapshotHeader> HeaderOf(const Database& database) {
   return header;
 }
 
-// Returns whether a record of kOwnBucket still holds after etcd has had the file.
+// Returns whether a record of kOwnBucket still holds after etcd has had the file. Times don't,
+// because nothing says when etcd made its revisions, or whether it made any.
 bool OutlastsEtcd(std::string_view key) {
   const store::RecordKind* const kind = store::FindRecordKind(key);
-  return kind == nullptr ||
-         (kind->on_restore == store::OnRestore::kKeep && kind->letter != store::kLeaseKind);
+  return kind == nullptr || (kind->on_restore == store::OnRestore::kKeep &&
+                             kind->letter != store::kLeaseKind && kind->letter != store::kTimeKind);
 }
 
 // etcd has the history in the order of revisions, and raftkv in the order of keys. So this sorts
@@ -174,6 +176,11 @@ class Importer {
       const char kind = own.key.front();
       if (kind <= store::kAppliedKind || IsInKeyBucket(kind)) return Status::Ok();
       if (!database_->is_own() && !OutlastsEtcd(own.key)) return Status::Ok();
+      // The compaction counts as finished, so nothing would remove these later.
+      if (own.key > store::CalendarKey() &&
+          own.key < store::TimesKey(database_->facts().compact_revision)) {
+        return Status::Ok();
+      }
       if (kind > store::kDataKind) return others_.Add(std::string(own.key), std::string(own.value));
       before_versions_.emplace(own.key, own.value);
       return Status::Ok();
