@@ -65,6 +65,7 @@ raftkv_library(raftkv_dump
     verify/version_check.cc
     commands/wal_command.cc
     read/wal_records.cc
+    rebuild/timeline.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
           nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_dump PRIVATE ${RAFTKV_TOOL_CODE})

@@ -8,6 +8,7 @@
 #include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
+#include "store/records/calendar.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
@@ -77,6 +78,11 @@ Json Describe(const etcdserverpb::Member& member, const DescribeOptions&) {
   Json json{{"op", "member-attributes"}, {"member", IdText(member.id())}, {"name", member.name()}};
   json["client_urls"] = Json::array();
   for (const std::string& url : member.clienturls()) json["client_urls"].push_back(url);
+  if (const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note())) {
+    json["clock_note"] = {{"offset_ms", note->offset_ms},
+                          {"after_revision", note->after_revision},
+                          {"after_index", note->after_index.value()}};
+  }
   return json;
 }
 
@@ -281,6 +287,10 @@ std::string OpText(const Json& op) {
            EscapeText(op["name"].get_ref<const std::string&>()) + ", clients";
     for (const Json& url : op["client_urls"]) {
       out += " " + EscapeText(url.get_ref<const std::string&>());
+    }
+    if (op.contains("clock_note")) {
+      out += ", clock offset " + op["clock_note"]["offset_ms"].dump() + " ms after revision " +
+             op["clock_note"]["after_revision"].dump();
     }
     return out;
   }

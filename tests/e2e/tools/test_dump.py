@@ -10,7 +10,9 @@ import pytest
 from harness.client import RpcFailed
 from harness.cluster import BIN_DIR, REPO
 from harness.dump import kill_all_mid_load, run_dump
+from harness.etcd_files import ETCD_PROGRAM, etcdctl, restore_with_etcdctl
 from harness.tools import raftkvctl
+from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -231,3 +233,75 @@ def test_a_node_starts_on_the_golden_directory(make_cluster):
         (b"a", b"2"), (b"b\0\xff", b"two\nlines"), (b"d", b"newest"), (b"s", b"once"),
         (b"txn", b"yes")]
     assert node.client.delete(b"d").deleted == 1
+
+
+def read_with_every_command(directory, out):
+    for command in ("summary", "meta", "log", "members", "usage", "wal", "files"):
+        dump(command, directory)
+    dump("verify", directory, "--deep")
+    out.mkdir()
+    dump("export", directory, "--out", out / "keys")
+    dump("replay", directory, "--to", "last", "--out", out / "replayed")
+    dump("salvage", directory, "--out", out / "salvaged")
+
+
+def test_after_a_forced_new_cluster_and_a_heal(make_cluster, tmp_path):
+    cluster = make_cluster(3).start()
+    survivor, healed, other = cluster.nodes
+    survivor.client.put(b"k", b"old")
+    healed.stop()
+    (healed.db_dir / "CURRENT").write_text("damaged")
+    healed.start(heal="true").wait_ready()
+    cluster.leader()
+    survivor.client.put(b"k", b"new")
+    cluster.wait_converged()
+    cluster.stop()
+    notes = [r for r in dump("verify", healed.data_dir) if "set-aside." in json.dumps(r)]
+    assert [note["type"] for note in notes] == ["note"]
+    read_with_every_command(healed.data_dir, tmp_path / "healed")
+    dump("diff", survivor.data_dir, healed.data_dir, "--replay")
+
+    # Members store times in different records, and must still agree on them.
+    def times(node):
+        return [r["time_ms"] for r in dump("history", node.data_dir, "k") if r["type"] == "version"]
+
+    old_ms, new_ms = times(survivor)
+    assert times(healed) == [old_ms, new_ms]
+
+    former_fence = (survivor.data_dir / "fence").read_bytes()
+    survivor.start(force_new_cluster="true").wait_ready()
+    survivor.stop()
+    read_with_every_command(survivor.data_dir, tmp_path / "forced")
+    # History is compacted now, but the log still leads there.
+    at = f"@{(new_ms - 1) / 1000}"
+    dump("export", survivor.data_dir, "--at", at, "--out", tmp_path / "keys")
+    assert '"value":"old"' in (tmp_path / "keys").read_text()
+    # The members that were left behind must not mix with a cluster that is made from this one.
+    for command in (["replay", "--to", "last"], ["salvage"]):
+        dump(*command, survivor.data_dir, "--out", tmp_path / "same", "--name", other.name,
+             "--initial-cluster", other.flags()["initial-cluster"], "--initial-cluster-token", "e2e",
+             "--initial-advertise-peer-urls", other.peer_url, code=2)
+    # A crash just after the change leaves the former cluster's fence.
+    (survivor.data_dir / "fence").write_bytes(former_fence)
+    read_with_every_command(survivor.data_dir, tmp_path / "fenced")
+
+
+def test_times_last_in_etcds_format_until_etcd_has_had_it(make_cluster, tmp_path):
+    (node,) = make_cluster(1).start().nodes
+    node.client.put(b"k", b"v")
+
+    def times(source):
+        return [r.get("time_ms") for r in dump("history", source, "k") if r["type"] == "version"]
+
+    def save_with_a_time():
+        etcdctl("snapshot", "save", tmp_path / "backup", node=node)
+        return times(tmp_path / "backup")[0]
+
+    time_ms = wait_until(save_with_a_time, "the leader has noted the clock")
+    node.stop()
+    assert times(node.data_dir) == [time_ms]
+    (other,) = make_cluster(1, etcd=ETCD_PROGRAM).nodes
+    restore_with_etcdctl(other, tmp_path / "backup")
+    other.start().wait_ready().client.put(b"k", b"by etcd")
+    other.stop()
+    assert times(other.data_dir) == [None, None]

@@ -277,7 +277,7 @@ TEST_F(NewRecordKindDeathTest, EveryBuiltInKindChecksItsOwnRecords) {
     return letters;
   });
   ASSERT_TRUE(checked.ok()) << checked.status().ToString();
-  EXPECT_EQ(*checked, "acdhklmorsuwx");
+  EXPECT_EQ(*checked, "acdhklmorstuwx");
 }
 
 }  // namespace

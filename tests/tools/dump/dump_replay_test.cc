@@ -6,7 +6,9 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/moment.h"
 #include "common/identity.h"
+#include "store/records/calendar.h"
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/dump/dump_fixture.h"
@@ -71,6 +73,128 @@ class DumpReplayTest : public DumpTest {
     return path;
   }
 };
+
+// Puts "1", "2" and "3" into "a", at 3, 10 and 20 ms after kTimeMs by the cluster's clock.
+// The wall clock is an hour ahead of that. Only the first value is flushed.
+class DumpAtTest : public DumpReplayTest {
+ protected:
+  static constexpr int64_t kWallMs = kTimeMs + 3'600'000;
+
+  DumpAtTest() {
+    etcdserverpb::Member leader;
+    leader.set_id(0xa1);
+    leader.set_clock_note(store::EncodeClockNote({kWallMs - kTimeMs, 1, Index()}));
+    std::vector<Entry> entries = {
+        Noop(1, 1), CommandEntry(2, 1, store::CommandType::kMemberAttributes, leader)};
+    for (const uint64_t index : {3, 10, 20}) {
+      while (entries.size() + 1 < index) entries.push_back(Noop(entries.size() + 1, 1));
+      entries.push_back(Put(index, 1, "a", std::to_string(index / 10 + 1)));
+    }
+    node_ = std::make_unique<Node>(directory_);
+    node_->Append(entries, {Term(1), NodeId(0xa1), Index(10)});
+    node_->Apply({entries.begin(), entries.begin() + 3});
+    node_->FlushKv();
+    node_->Apply({entries.begin() + 3, entries.end()});
+  }
+
+  static std::string At(int64_t ms) { return FormatMomentInUtc(kWallMs + ms); }
+
+  ProgramResult Run(const std::string& input, std::vector<std::string> arguments) {
+    arguments.insert(arguments.begin() + 1, input);
+    arguments.insert(arguments.end(), {"-o", "jsonl"});
+    return RunProgram(RAFTKV_DUMP, arguments, temp_.path());
+  }
+
+  static std::vector<int64_t> Field(const ProgramResult& result, const std::string& type,
+                                    const std::string& field) {
+    EXPECT_EQ(result.exit_code, kExitFine) << result.out << result.err;
+    std::vector<int64_t> values;
+    for (const json& record : Lines(result.out)) {
+      if (record["type"] == type) values.push_back(record.value(field, int64_t{0}));
+    }
+    return values;
+  }
+
+  const std::string out_ = temp_.path() + "/out";
+};
+
+TEST_F(DumpAtTest, ATimeMeansTheSameInADirectoryAndInItsBackup) {
+  using testing::ElementsAre;
+  const std::string backup = BackUp("backup");
+  Crash();
+  for (const std::string& input : {directory_, backup}) {
+    SCOPED_TRACE(input);
+    EXPECT_THAT(Field(Run(input, {"keys", "--at", At(9)}), "key", "mod_revision"), ElementsAre(2));
+    EXPECT_THAT(Field(Run(input, {"keys", "--at", At(10)}), "key", "mod_revision"), ElementsAre(3));
+    EXPECT_THAT(Field(Run(input, {"export", "--to", "time:" + At(19), "--out", out_}), "exported",
+                      "revision"),
+                ElementsAre(3));
+    EXPECT_THAT(Field(Run(input, {"history", "a"}), "version", "time_ms"),
+                ElementsAre(kWallMs + 3, kWallMs + 10, kWallMs + 20));
+    EXPECT_THAT(Field(Run(input, {"history", "a", "--at", At(19)}), "version", "revision"),
+                ElementsAre(2, 3));
+  }
+}
+
+TEST_F(DumpAtTest, EntriesThatAreOnlyInTheLogCount) {
+  Crash();
+  const auto before = Snapshot(directory_);
+  const ProgramResult uncertain = Dump({"keys", "--at", "now"});
+  EXPECT_EQ(uncertain.exit_code, kExitCouldNotRun);
+  EXPECT_THAT(uncertain.err, HasSubstr("--through last"));
+  EXPECT_THAT(Dump({"keys", "--at", "now", "--through", "last"}).out, HasSubstr("mod 4"));
+  const ProgramResult replayed = Dump({"replay", "--at", At(15), "--out", out_});
+  ASSERT_EQ(replayed.exit_code, kExitFine) << replayed.err;
+  EXPECT_THAT(replayed.err, HasSubstr("is revision 3, made " + FormatMoment(kWallMs + 10)));
+  EXPECT_EQ(NewNode(out_).Keys().at("a"), "2");
+  EXPECT_THAT(Dump({"history", "a"}).out, HasSubstr("  at " + FormatMoment(kWallMs + 20)));
+  EXPECT_THAT(Dump({"log"}).out, HasSubstr("clock offset 3600000 ms after revision 1"));
+  EXPECT_EQ(Snapshot(directory_), before);
+}
+
+TEST_F(DumpAtTest, ARunningNodeAnswersOnlyForWhatItHasFlushed) {
+  const ProgramResult early = Dump({"keys", "--live", "--at", At(15)});
+  EXPECT_EQ(early.exit_code, kExitCouldNotRun);
+  EXPECT_THAT(early.err, HasSubstr("ask the node"));
+  node_->FlushKv();
+  EXPECT_THAT(Dump({"keys", "--live", "--at", At(15)}).out, HasSubstr("mod 3"));
+}
+
+TEST_F(DumpAtTest, TheLogLeadsToATimeThatIsCompacted) {
+  node_->Append({Compact(21, 1, 4)}, {Term(1), NodeId(0xa1), Index(21)});
+  Crash();
+  const ProgramResult keys = Dump({"keys", "--at", At(15)});
+  EXPECT_EQ(keys.exit_code, kExitCouldNotRun);
+  EXPECT_THAT(keys.err, HasSubstr("compacted"));
+  const ProgramResult replayed = Dump({"replay", "--at", At(15), "--out", out_});
+  ASSERT_EQ(replayed.exit_code, kExitFine) << replayed.err;
+  EXPECT_EQ(NewNode(out_).Keys().at("a"), "2");
+}
+
+TEST_F(DumpAtTest, BadTimesAreRefused) {
+  Crash();
+  const std::vector<std::pair<std::vector<std::string>, std::string>> cases = {
+      {{"keys", "--at", "1h"}, "add 'ago'"},
+      {{"keys", "--at", ""}, "is no time"},
+      {{"keys", "--at", "now", "--revision", "2"}, "excludes"},
+      {{"history", "a", "--at", "2999-01-01 00:00"}, "in the future"},
+      {{"export", "--out", out_, "--at", "now", "--to", "last"}, "excludes"},
+      {{"replay", "--out", out_}, "--to is required, or --at"}};
+  for (const auto& [arguments, message] : cases) {
+    const ProgramResult result = Dump(arguments);
+    EXPECT_EQ(result.exit_code, kExitCouldNotRun) << message;
+    EXPECT_THAT(result.err, HasSubstr(message));
+  }
+}
+
+TEST_F(DumpReplayTest, WithoutANoteOfTheClockThereAreNoTimes) {
+  MakeNode();
+  Crash();
+  const ProgramResult result = Dump({"keys", "--at", "now"});
+  EXPECT_EQ(result.exit_code, kExitCouldNotRun);
+  EXPECT_THAT(result.err, HasSubstr("give a revision instead"));
+  EXPECT_FALSE(Lines(Dump({"history", "a", "-o", "jsonl"}).out).at(1).contains("time_ms"));
+}
 
 TEST_F(DumpReplayTest, EveryPointOfALogThatBeginsAtOne) {
   MakeNode();

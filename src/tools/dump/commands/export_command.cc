@@ -114,6 +114,7 @@ Status ExportCommand::PrepareOptions() {
 }
 
 Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  RAFTKV_RETURN_IF_ERROR(flags_.FindTarget(directory, report));
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord stored,
                           ReadAppliedOrInitial(directory.engine()));
   // An older revision may still be there as such, without any replay.

@@ -9,6 +9,7 @@
 
 #include "common/crc32c.h"
 #include "common/formats/base64.h"
+#include "common/formats/moment.h"
 #include "store/engine/iterator.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/command.h"
@@ -46,8 +47,9 @@ struct Version {
   int64_t version = 0;
   uint64_t value_bytes = 0;
   uint32_t value_crc = 0;
-  int64_t lease = 0;  // of a tombstone: the one whose end deleted the key
-  std::string value;  // with --values
+  int64_t lease = 0;    // of a tombstone: the one whose end deleted the key
+  std::string value;    // with --values
+  int64_t time_ms = 0;  // when it was made; 0: not known
   const Candidate* by = nullptr;
   bool certain = false;  // by replay, not by what the entry says alone
 };
@@ -75,6 +77,9 @@ class HistoryCommand : public DirectoryCommand {
   Status ReadLog(const NodeDirectory& directory, Report* report);
   Status ReadVersions(store::Engine* engine, Report* report);
   Status Replay(const NodeDirectory& directory, Report* report);
+  bool IsTargetStored();
+  void DropTheLater();
+  Status ReadTimes(const NodeDirectory& directory, Report* report);
   void MatchTheOlder();
   void FindEndedLeases();
   void ReportLog(Report* report) const;
@@ -103,15 +108,24 @@ Status HistoryCommand::PrepareOptions() {
 }
 
 Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  RAFTKV_RETURN_IF_ERROR(flags_.FindTarget(directory, report));
   RAFTKV_RETURN_IF_ERROR(ReadVersions(directory.engine(), report));
   RAFTKV_RETURN_IF_ERROR(ReadLog(directory, report));
   if (const Status status = Replay(directory, report); status.code() == Code::kCorruption) {
     report->Problem("what the log adds to the stored state can't be had: " + status.message());
+  } else if (status.code() == Code::kOutOfRange && IsTargetStored()) {
+    state_.revision = static_cast<int64_t>(flags_.options().target.value);
   } else if (!status.ok()) {
     return status;
   }
   MatchTheOlder();
   FindEndedLeases();
+  if (!flags_.options().target.IsNewest()) DropTheLater();
+  // Damage that was reported already is the likely reason, and the versions are worth showing.
+  if (const Status status = ReadTimes(directory, report); !status.ok() && report->problems() == 0) {
+    if (status.code() != Code::kCorruption) return status;
+    report->Problem("the times of the versions can't be read: " + status.message());
+  }
   ReportLog(report);
   auto idle = candidates_.begin();
   const auto report_idle_before = [&](Index index) {
@@ -123,7 +137,7 @@ Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
     if (version.by != nullptr) report_idle_before(version.by->index);
     ReportVersion(revision, version, report);
   }
-  report_idle_before(bounds_.last);
+  report_idle_before(flags_.options().target.IsNewest() ? bounds_.last : state_.position.index);
   report->Print(
       std::to_string(versions_.size()) + " versions",
       Json{{"type", "end"}, {"versions", versions_.size()}, {"problems", report->problems()}});
@@ -250,6 +264,28 @@ Status HistoryCommand::Replay(const NodeDirectory& directory, Report* report) {
   return Status::Ok();
 }
 
+// An older revision needs no log as long as it is not compacted.
+bool HistoryCommand::IsTargetStored() {
+  const RebuildOptions& options = flags_.options();
+  const auto revision = static_cast<int64_t>(options.target.value);
+  return options.target.kind == Target::Kind::kRevision && options.snapshot_file.empty() &&
+         revision >= state_.compact_revision && revision <= state_.revision;
+}
+
+// The stored state may be newer than the target.
+void HistoryCommand::DropTheLater() {
+  versions_.erase(versions_.lower_bound({state_.revision + 1, 0}), versions_.end());
+}
+
+Status HistoryCommand::ReadTimes(const NodeDirectory& directory, Report* report) {
+  if (versions_.empty()) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const auto timeline, flags_.OpenTimeline(directory, report));
+  for (auto& [revision, version] : versions_) {
+    RAFTKV_ASSIGN_OR_RETURN(version.time_ms, timeline->TimeOf(revision.main));
+  }
+  return Status::Ok();
+}
+
 // Versions that were applied before what was replayed: the entry is the last one that could have
 // made it, from the newest version backwards.
 void HistoryCommand::MatchTheOlder() {
@@ -371,6 +407,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
           if (version.lease != 0) text += " lease " + ctl::LeaseIdText(version.lease);
           if (values_) text += " " + QuoteText(version.value);
         }
+        if (version.time_ms != 0) text += "  at " + FormatMoment(version.time_ms);
         return text + "  " + ByText(version);
       },
       [&] {
@@ -385,6 +422,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
           json["value_bytes"] = version.value_bytes;
           if (values_) json["value"] = ToBase64(version.value);
         }
+        if (version.time_ms != 0) json["time_ms"] = version.time_ms;
         json["by"] = version.by != nullptr ? CandidateJson(*version.by) : Json(nullptr);
         if (version.by != nullptr) json["certain"] = version.certain;
         return json;

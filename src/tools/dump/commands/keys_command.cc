@@ -5,25 +5,28 @@
 #include <vector>
 
 #include "common/formats/base64.h"
+#include "common/formats/moment.h"
 #include "tools/ctl/printer.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/commands/left_out.h"
 #include "tools/dump/progress.h"
 #include "tools/dump/read/state_reader.h"
-#include "tools/dump/rebuild/rebuild.h"
+#include "tools/dump/rebuild/rebuild_flags.h"
 #include "tools/support/scratch.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
 namespace {
 
-StatusOr<int64_t> ChooseRevision(int64_t asked, const store::AppliedRecord& applied) {
+StatusOr<int64_t> ChooseRevision(int64_t asked, const store::AppliedRecord& applied,
+                                 bool is_replayed) {
   if (asked == 0) return applied.revision;
   if (asked > applied.revision) {
     return Status(Code::kOutOfRange, "the newest revision here is " +
                                          std::to_string(applied.revision) +
-                                         " (keys --replay may show newer ones)");
+                                         (is_replayed ? " (--through last may show newer ones)"
+                                                      : " (keys --replay may show newer ones)"));
   }
   if (asked < applied.compact_revision) {
     return Status(
@@ -109,6 +112,8 @@ class KeysCommand : public DirectoryCommand {
     options->add_flag("--values", values_, "Show the bytes of values");
     options->add_option("--limit", limit_, "At most so many");
     options->add_option("--revision", revision_, "As of this revision (0: the newest)");
+    CLI::Option* const at = AddAtOption(options, &at_)->excludes("--revision");
+    at->description(at->get_description() + ". Implies --replay, except with --live");
     options->add_flag("--replay", replay_,
                       "Apply the log after the applied state, as far as it is known to be "
                       "committed: what a restarted node serves before it hears from others");
@@ -131,6 +136,8 @@ class KeysCommand : public DirectoryCommand {
   bool values_ = false;
   std::optional<uint64_t> limit_;
   int64_t revision_ = 0;
+  std::optional<std::string> at_;
+  int64_t at_ms_ = 0;
   bool replay_ = false;
   std::string through_;
   std::string scratch_dir_;
@@ -140,6 +147,10 @@ class KeysCommand : public DirectoryCommand {
 
 Status KeysCommand::PrepareOptions() {
   if (revision_ < 0) return Status(Code::kInvalidArgument, "--revision can't be negative");
+  if (at_) {
+    RAFTKV_ASSIGN_OR_RETURN(at_ms_, ParseMoment(*at_, NowMs()));
+    if (!live()) replay_ = true;
+  }
   if (live() && replay_) {
     return Status(Code::kInvalidArgument,
                   "--replay works in a copy, which can't be made of a running node's directory");
@@ -174,6 +185,11 @@ Status KeysCommand::SetThrough() {
 }
 
 Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  if (at_) {
+    RAFTKV_ASSIGN_OR_RETURN(const auto timeline,
+                            Timeline::Open(directory, scratch_.get(), "", report));
+    RAFTKV_ASSIGN_OR_RETURN(revision_, timeline->RevisionAt(at_ms_));
+  }
   store::Engine* engine = directory.engine();
   std::unique_ptr<RebuiltState> replayed;
   if (replay_) {
@@ -182,7 +198,7 @@ Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
     engine = replayed->engine();
   }
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord applied, ReadAppliedOrInitial(engine));
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, ChooseRevision(revision_, applied));
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, ChooseRevision(revision_, applied, replay_));
   store::AppliedRecord state = applied;
   if (input().is_converted()) state.position = {};  // it is that of the scratch directory
   PrintState(state, revision, replayed ? replayed->replayed() : 0, report);

@@ -1,4 +1,5 @@
 // raftkv-dump replay: the state as of an earlier point, as the directory of a new cluster's node.
+#include "datadir/former_clusters.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/commands/left_out.h"
@@ -17,8 +18,8 @@ class ReplayCommand : public DirectoryCommand {
             app,
             {.name = "replay",
              .description =
-                 "Make a new directory with the state as of an index or a revision, for a new "
-                 "cluster: point-in-time recovery. From the stored state and the log; from "
+                 "Make a new directory with the state as of a time, an index or a revision, for a "
+                 "new cluster: point-in-time recovery. From the stored state and the log; from "
                  "the log alone where it begins at 1; or from a backup and the log",
              .example = "raftkv-dump replay data/n1 --to revision:4711 --out restored \\\n"
                         "    --initial-cluster-token restored-1",
@@ -48,6 +49,13 @@ class ReplayCommand : public DirectoryCommand {
 Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(CheckNewCluster(directory.engine()->identity().cluster,
                                          restore_.identity.cluster, "the directory"));
+  // Members that a forced new cluster has left behind may come back.
+  RAFTKV_ASSIGN_OR_RETURN(const datadir::FormerClusters former,
+                          datadir::ReadFormerClusters(directory.engine()));
+  for (const ClusterId id : former.ids) {
+    RAFTKV_RETURN_IF_ERROR(CheckNewCluster(id, restore_.identity.cluster, "the directory"));
+  }
+  RAFTKV_RETURN_IF_ERROR(flags_.FindTarget(directory, report));
   flags_.options().report = report;
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), flags_.options()));

@@ -1,14 +1,29 @@
 // raftkv-dump salvage: what can still be proven of a damaged directory, as the directory of a new
 // cluster's node.
+#include <set>
+
+#include "datadir/former_clusters.h"
+#include "store/engine/engine_options.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/rebuild/out_directory.h"
 #include "tools/dump/salvage/salvage_state.h"
 #include "tools/support/new_cluster.h"
 #include "tools/support/text.h"
+#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
+
+// Returns the clusters that the member has left by force, if their record is intact.
+std::set<ClusterId> FormerClustersIn(const SalvagedDatabase& database) {
+  std::string record;
+  rocksdb::ColumnFamilyHandle* const meta = database.family(store::kRaftMetaFamily);
+  if (meta == nullptr || !database.db()->Get({}, meta, wal::kFormerClustersKey, &record).ok())
+    return {};
+  const StatusOr<datadir::FormerClusters> former = datadir::DecodeFormerClusters(record);
+  return former.ok() ? former->ids : std::set<ClusterId>();
+}
 
 class SalvageCommand : public Command {
  public:
@@ -64,6 +79,9 @@ Status SalvageCommand::Run(Report* report) {
   if (state_->identity()) {
     RAFTKV_RETURN_IF_ERROR(
         CheckNewCluster(state_->identity()->cluster, restore_.identity.cluster, "the directory"));
+  }
+  for (const ClusterId id : FormerClustersIn(*database_)) {
+    RAFTKV_RETURN_IF_ERROR(CheckNewCluster(id, restore_.identity.cluster, "the directory"));
   }
   RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(out_, [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(const auto source, state_->TakeSource());

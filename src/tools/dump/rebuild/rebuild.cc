@@ -33,7 +33,7 @@ StatusOr<Target> ParseTarget(const std::string& text) {
   }
   return Status(Code::kInvalidArgument, "'" + text +
                                             "' is not index:NUMBER (of the log), revision:NUMBER "
-                                            "(of the store), commit or last");
+                                            "(of the store), time:TIME, commit or last");
 }
 
 store::EngineOptions ScratchEngineOptions(const std::string& path) {

@@ -1,17 +1,32 @@
 #include "tools/dump/rebuild/rebuild_flags.h"
 
+#include <string_view>
+
+#include "common/formats/moment.h"
+
 namespace raftkv::tools::dump {
+
+// CLI11 would take an empty text, such as that of an unset shell variable, for no option at all.
+CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at) {
+  return app->add_option_function<std::string>(
+      "--at", [at](const std::string& text) { *at = text; },
+      "As of this time, such as '2027-01-05 14:03', '14:03' or '1h ago'; local, unless it names a "
+      "zone");
+}
 
 void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
   CLI::Option* const to = app->add_option(
       "--to", to_,
-      "As of what: index:NUMBER (of the log), revision:NUMBER (of the store), commit (the commit "
-      "index on disk, which may lag what was acknowledged) or last (the end of the log)");
+      "As of what: index:NUMBER (of the log), revision:NUMBER (of the store), time:TIME (as --at), "
+      "commit (the commit index on disk, which may lag what was acknowledged) or last (the end of "
+      "the log)");
   if (to_is_required) {
-    to->required();
+    to_.clear();
+    to->description(to->get_description() + ". Give this or --at");
   } else {
     to->capture_default_str();
   }
+  AddAtOption(app, &at_)->excludes(to);
   app->add_option("--from-snapshot", options_.snapshot_file,
                   "A backup of this cluster (raftkvctl snapshot save) to start from, where the log "
                   "was cut");
@@ -21,9 +36,29 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
 }
 
 Status RebuildFlags::Prepare() {
-  RAFTKV_ASSIGN_OR_RETURN(options_.target, ParseTarget(to_));
+  constexpr std::string_view kTime = "time:";
+  if (to_.starts_with(kTime)) at_ = to_.substr(kTime.size());
+  if (at_) {
+    RAFTKV_ASSIGN_OR_RETURN(at_ms_, ParseMoment(*at_, NowMs()));
+  } else if (to_.empty()) {
+    return InvalidArgument("--to is required, or --at with a time");
+  } else {
+    RAFTKV_ASSIGN_OR_RETURN(options_.target, ParseTarget(to_));
+  }
   RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
   return Status::Ok();
+}
+
+Status RebuildFlags::FindTarget(const NodeDirectory& directory, Report* report) {
+  if (!at_ms_) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const auto timeline, OpenTimeline(directory, report));
+  RAFTKV_ASSIGN_OR_RETURN(options_.target, timeline->TargetAt(*at_ms_));
+  return Status::Ok();
+}
+
+StatusOr<std::unique_ptr<Timeline>> RebuildFlags::OpenTimeline(const NodeDirectory& directory,
+                                                               Report* report) const {
+  return Timeline::Open(directory, scratch_.get(), options_.snapshot_file, report);
 }
 
 }  // namespace raftkv::tools::dump

@@ -1,30 +1,44 @@
 // Holds the options of the commands that build a state from the log (rebuild.h).
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include <CLI/CLI.hpp>
 
 #include "common/status.h"
 #include "tools/dump/rebuild/rebuild.h"
+#include "tools/dump/rebuild/timeline.h"
 #include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
 
+// Adds --at, whose text goes to `at`.
+CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at);
+
 class RebuildFlags {
  public:
-  // Adds --to, --from-snapshot and --scratch-dir. Unless it is required, --to defaults to last.
+  // Adds --to, --at, --from-snapshot and --scratch-dir. Unless it or --at is required, --to defaults
+  // to last.
   void AddTo(CLI::App* app, bool to_is_required);
 
   // Reads the options and makes the scratch directory. Call it from Command::Prepare.
   Status Prepare();
+
+  // Turns a time into the target of options(). Call it before using those.
+  Status FindTarget(const NodeDirectory& directory, Report* report);
+  StatusOr<std::unique_ptr<Timeline>> OpenTimeline(const NodeDirectory& directory,
+                                                   Report* report) const;
 
   RebuildOptions& options() { return options_; }
   const ScratchDirectory& scratch() const { return *scratch_; }
 
  private:
   std::string to_ = "last";
+  std::optional<std::string> at_;
+  std::optional<int64_t> at_ms_;
   std::string scratch_dir_;
   RebuildOptions options_;
   std::unique_ptr<ScratchDirectory> scratch_;

@@ -68,6 +68,20 @@ class FilesVerifier {
       findings_->Damage(kFiles, {.file = "member"}, "it is not a file",
                         "a start fails, unable to write it");
     }
+    if (Exists(path_ + "/" + datadir::kDamagedMarker)) {
+      const std::string how = ReadSmallFile(path_ + "/" + datadir::kDamagedMarker);
+      Note(datadir::kDamagedMarker,
+           "the running member found its data damaged: " +
+               store::Printable(how.substr(0, how.find('\n'))),
+           "a start with --heal gets the data from the other members");
+    }
+    std::error_code error;
+    for (const auto& entry : fs::directory_iterator(path_, error)) {
+      const std::string name = entry.path().filename().string();
+      if (!name.starts_with(datadir::kSetAsidePrefix)) continue;
+      Note(name, "this is the data that the member gave up when it was healed",
+           "it is not used and was not checked; delete it when you no longer need it");
+    }
     if (Exists(path_ + "/db.bootstrap")) {
       Note("db.bootstrap", "a first start was cut off before",
            "it is not used and holds nothing that was acknowledged");

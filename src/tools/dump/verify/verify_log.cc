@@ -8,6 +8,7 @@
 #include <rocksdb/iterator.h>
 
 #include "common/membership_codec.h"
+#include "datadir/former_clusters.h"
 #include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
@@ -132,6 +133,11 @@ class LogVerifier {
       const std::string key = it->key().ToString();
       if (key == store::kIdentityKey || key == store::kKvFamilyKey || key == wal::kHardStateKey ||
           key == wal::kMembershipKey || key == wal::kLogStartKey) {
+        continue;
+      }
+      if (key == wal::kFormerClustersKey) {
+        Report(datadir::DecodeFormerClusters(it->value().ToStringView()).status(), key,
+               "which clusters this member has left by force is not known; a start refuses");
         continue;
       }
       findings_->Damage(
