@@ -67,8 +67,8 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "backup/place", "backup", "server/replica", "server/watch", "server/lease",
-          "server/scan"]
+MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "backup/place", "backup", "server/replica",
+          "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]

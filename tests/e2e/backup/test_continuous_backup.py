@@ -40,8 +40,8 @@ def test_another_member_goes_on_without_a_gap(make_cluster, tmp_path):
     assert restored(place, "--to", when) == state
     assert restored(place, "--to", revision) == {**state, b"k/1": b"1"}
     assert restored(place) == values(cluster.leader())
-    assert "does not hold" in raftkvctl([], "backup", "restore", place, "--to", "1h ago", "--out", tmp_path / "f", code=1)
-    assert "no time" in raftkvctl([], "backup", "restore", place, "--to", "01/02/2027", "--out", tmp_path / "f", code=2)
+    for to, message, code in (("1h ago", "does not hold", 1), ("01/02/2027", "no time", 2)):
+        assert message in raftkvctl([], "backup", "restore", place, "--to", to, "--out", tmp_path / "f", code=code)
 
 
 @pytest.mark.parametrize("harm", ["missing", "cut", "altered", "missing at the end"])
@@ -104,7 +104,8 @@ def test_a_place_that_goes_away_holds_up_nothing_and_is_reported(make_cluster, t
     # Past the limit, the log is cut as if there were no backup.
     place.rename(tmp_path / "away")
     kept_from = node.client.status().raftIndex
-    wait_until(lambda: node.client.put(b"long", bytes(50_000)) and node.metric("raftkv_raft_first_index") > kept_from + 2,
+    wait_until(lambda: node.client.put(b"long", bytes(50_000))
+               and node.metric("raftkv_raft_first_index") > kept_from + 2,
                "the log is cut", poll_s=0.05)
     (tmp_path / "away").rename(place)
     wait_backed_up(node)
