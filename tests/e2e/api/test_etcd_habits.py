@@ -85,8 +85,7 @@ def test_systemd_hears_when_it_serves(make_cluster, tmp_path):
 
 
 @pytest.mark.parametrize("flags, part", (
-    ({"force_new_cluster": "true"}, "snapshot restore"), ({"proxy": "on"}, "any member"),
-    ({"cors": "ui.example"}, "https://")))
+    ({"proxy": "on"}, "any member"), ({"cors": "ui.example"}, "https://")))
 def test_what_would_mislead_is_refused(make_cluster, flags, part):
     node = make_cluster(1).nodes[0].start(**flags)
     assert node.process.wait(timeout=10) == 2

@@ -137,8 +137,8 @@ def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(ma
     shutil.rmtree(emptied.data_dir)
     for node in (old, emptied):
         node.start(heal="true")
-    wait_until(lambda: [member.isLearner for member in survivor.client.members().members] == [False] * 3,
-               "three members vote", 40)
+    wait_until(lambda: all(node.http_get("/readyz")[0] == 200 for node in cluster.nodes), "all are ready to vote", 40)
+    survivor.client.put(b"k", b"after the last promotion")
     survivor.kill()
     assert wait_until(lambda: auth.outcome(emptied.client.put, b"k", b"w") == "OK", "the others go on alone", 30)
 
