@@ -230,6 +230,10 @@ class GateTest : public WholeApiTest {
   std::string user_;
 };
 
+constexpr char kNoTimes[] =
+    "raftkv: revisions have no times here, because no leader has noted the time. Leaders of "
+    "version 0.2.0 and older don't; give a revision instead";
+
 const Expectation kExpectations[] = {
     {"KV/Range", "key: 'k'", kNobody, kDenied, ""},
     {"KV/RangeStream", "key: 'k'", kNobody, kDenied, "", "etcdserverpb.RangeRequest"},
@@ -282,6 +286,9 @@ const Expectation kExpectations[] = {
      "raftkv: the revision can't be raised above -1"},
     {"raftkvpb.Revisions/Copy", "leases {}", kNobody, kDenied,
      "raftkv: a copied lease needs an id and a valid TTL"},
+    {"raftkvpb.Revisions/At", "", kNobody, kNoTimes, kNoTimes},
+    {"raftkvpb.Revisions/Times", "", kNobody, "", ""},
+    {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
 
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},
