@@ -129,10 +129,18 @@ Status BackupProof::Judge(const RunRecord& run, BackupReport* report) const {
                    PickMoment(spans, &BackupSpan::from_revision, &BackupSpan::to_revision, 1,
                               run.history.last, &rng)) {
       // Two series may have the same revision, and raftkvctl then asks which is meant.
-      const std::string to = std::to_string(revision->value);
-      RAFTKV_RETURN_IF_ERROR(compare("revision " + to,
-                                     {"--to=" + to, "--series=" + revision->series},
-                                     {revision->value, revision->value}));
+      const auto compare_at = [&](int64_t value) {
+        const std::string to = std::to_string(value);
+        return compare("revision " + to, {"--to=" + to, "--series=" + revision->series},
+                       {value, value});
+      };
+      Status status = compare_at(revision->value);
+      // Leases that end together make several revisions at once. raftkvctl names the one before.
+      constexpr std::string_view kInstead = "use revision:";
+      if (const size_t at = status.message().find(kInstead); at != std::string::npos) {
+        status = compare_at(std::stoll(status.message().substr(at + kInstead.size())));
+      }
+      RAFTKV_RETURN_IF_ERROR(status);
       ++report->revisions;
     }
   }
