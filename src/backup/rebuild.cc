@@ -77,8 +77,8 @@ StatusOr<std::vector<const Series*>> ChooseSeries(Place* place, const std::vecto
   }
   if (chosen.empty()) return ErrNotHeld(place, catalog, target);
   for (const Series* other : std::span(chosen).subspan(1)) {
-    // A series whose end is not known can't claim a later one's moments. And a cluster that was
-    // made anew gives out the same revisions again.
+    // An older series with an unknown end is only a fallback. A revision can be ambiguous within
+    // one cluster id, because a cluster that is created again reuses revisions.
     const bool has_known_end = other->latest && other->latest->last_file.last == other->end();
     if (!is_latest && !has_known_end) continue;
     if (other->cluster == chosen.front()->cluster && !target.revision) continue;
@@ -116,9 +116,8 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuildFrom(
   if (status.ok()) return state;
   if (!IsFaultOfFile(status) && status.code() != Code::kOutOfRange) return status;
   const Moment last = state->last_moment();
-  return Status(status.code(), status.message() +
-                                   ". The last moment before that can be restored is " +
-                                   Describe(last) + ": use --to " + std::to_string(last.revision));
+  return Status(status.code(), status.message() + ". You can restore up to " + Describe(last) +
+                                   ": use --to " + std::to_string(last.revision));
 }
 
 }  // namespace
@@ -243,10 +242,10 @@ Status RebuiltState::AdvanceTo(const Target& target) {
       return Status::Ok();
     }
     if (at >= series_->end()) break;
-    // A file that is lost does not matter for the time before it.
     const std::optional<Latest>& latest = series_->latest;
     const StatusOr<Changes> changes = ReadNext();
     if (!changes.ok()) {
+      // A bad file that is newer than `latest` is not needed for a time that `latest` covers.
       const bool is_complete = latest && target.time_ms && at >= latest->last_file.last &&
                                *target.time_ms <= latest->time_ms();
       return is_complete && IsFaultOfFile(changes.status()) ? Status::Ok() : changes.status();

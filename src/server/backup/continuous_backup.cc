@@ -19,7 +19,7 @@ constexpr auto kBackupStepEvery = std::chrono::milliseconds(100);
 constexpr auto kEarlyShippingPause = std::chrono::milliseconds(500);
 constexpr uint64_t kEarlyShippingBytes = 1 << 20;
 
-// What went wrong is with the cluster, and passes.
+// Reports a temporary state of the cluster, which does not count as a failure of the backup.
 Status ErrNotNow() { return {Code::kCancelled, "this member can't vouch for its state now"}; }
 
 }  // namespace

@@ -75,7 +75,7 @@ std::vector<std::string> UrlsInDatabase(const std::string& data_dir) {
   return urls;
 }
 
-// The flags may name only the members of long ago, so this takes every hint.
+// The flags may be out of date, so this also uses DNS, the marker file and the database.
 std::vector<Url> FindOtherMembers(const ServerOptions& options) {
   std::vector<Url> urls;
   const auto add = [&](const Url& url) {

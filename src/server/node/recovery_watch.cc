@@ -92,7 +92,7 @@ void RecoveryWatch::LookForDamage(const RaftStatus& raft, Clock::time_point now)
 void RecoveryWatch::LookForRequest(const RaftStatus& raft, const std::stop_token& stop) {
   const auto request = datadir::ReadRecoverRequest(options_.data_dir);
   if (!request) return;
-  // The start asks again. Asking now spares a member that must not recover its restart.
+  // The next start repeats this check. Checking here avoids a restart if the request is refused.
   const Status allowed =
       CheckMayGoOnAlone(CallsToMembers(options_, *raft.membership, peers_, stop),
                         options_.cluster_id, {raft.last, raft.last_term}, *request);
