@@ -47,3 +47,4 @@ add_library(raftkv_grpc STATIC
   ${generated}/rpc.grpc.pb.cc ${generated}/lock.grpc.pb.cc ${generated}/monitor.grpc.pb.cc
   ${generated}/revisions.grpc.pb.cc ${generated}/recovery.grpc.pb.cc ${generated}/health.grpc.pb.cc)
 target_link_libraries(raftkv_grpc PUBLIC raftkv_proto gRPC::grpc++)
+target_compile_options(raftkv_grpc PRIVATE ${RAFTKV_TOOL_CODE})
