@@ -50,7 +50,11 @@ if(RAFTKV_SANITIZE)
   if(RAFTKV_SANITIZE MATCHES thread)
     add_compile_definitions(__SANITIZE_THREAD__=1)
   elseif(RAFTKV_SANITIZE MATCHES address)
-    add_compile_definitions(__SANITIZE_ADDRESS__=1)
+    add_compile_definitions(__SANITIZE_ADDRESS__=1 _GLIBCXX_ASSERTIONS)
+    # Older versions of clang read the list in another syntax.
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
+      add_compile_options(-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/tests/ubsan.ignore)
+    endif()
     # For the few libraries in which random tests spend their time.
     set(RAFTKV_HOT_CODE -O1)
   endif()
@@ -73,38 +77,38 @@ function(raftkv_binary name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 endfunction()
 
-# raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program whose
-# tests ctest runs and counts one by one, with the program's name as their label. Its files are
-# compiled as one, so their private names must differ. Each program costs 6 s to compile in each
-# build, so add a file to an existing one where you can.
-# A TIMEOUT marks a slow program: it starts first, and is left out of `make check`.
+# raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program, with
+# its name as the label of its tests. Its files are compiled as one, so their private names must differ.
+# Each program costs 6 s to compile in each build, so add a file to an existing one where you can.
+# A TIMEOUT marks a slow program: its tests start first, one by one, and are left out of `make check`.
 function(raftkv_test name)
   cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
-  if(ARG_TIMEOUT)
-    set(schedule LABELS slow COST ${ARG_TIMEOUT})
-  else()
-    set(ARG_TIMEOUT 240)
-  endif()
   add_executable(${name} ${ARG_SOURCES})
   target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
   set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-  if(NOT RAFTKV_SANITIZE)
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT 240)
+  elseif(NOT RAFTKV_SANITIZE)
     gtest_discover_tests(${name}
-      PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} ${schedule}
+      PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} LABELS slow COST ${ARG_TIMEOUT}
       DISCOVERY_TIMEOUT 60)
     return()
   endif()
-  # Under a sanitizer, starting and ending a process takes longer than most tests. So each ctest test
-  # runs a third of the program, and leaves the single results where those of pytest go.
+  # Starting and ending a process takes longer than most tests. So each ctest test runs a third of the
+  # program, and leaves the single results where those of pytest go.
   math(EXPR timeout "${ARG_TIMEOUT} * 4")
+  set(cost 1)  # last, to fill the gaps beside the end-to-end suites
+  if(RAFTKV_SANITIZE)
+    set(cost ${ARG_TIMEOUT})
+  endif()
   foreach(part RANGE 2)
     add_test(NAME ${name}.${part}
       COMMAND ${name} --gtest_brief=1 --gtest_output=xml:${CMAKE_BINARY_DIR}/pytest-results/${name}.${part}.xml)
     set_tests_properties(${name}.${part} PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST}
-      LABELS ${name} COST ${ARG_TIMEOUT} ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
+      LABELS ${name} COST ${cost} ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
   endforeach()
 endfunction()
 include(GoogleTest)

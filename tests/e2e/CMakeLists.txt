@@ -13,7 +13,8 @@ function(raftkv_e2e_test name seconds)
     RAFTKV_BIN_DIR=${CMAKE_BINARY_DIR}/bin
     RAFTKV_E2E_LOGS=${CMAKE_BINARY_DIR}/e2e-logs
     RAFTKV_SANITIZE=${RAFTKV_SANITIZE}
-    PYTHONDONTWRITEBYTECODE=1)
+    PYTHONDONTWRITEBYTECODE=1
+    PYTEST_DISABLE_PLUGIN_AUTOLOAD=1)  # none is needed, and loading them takes half a second
   math(EXPR timeout "${seconds} * 3")
   set(labels e2e_${name})
   if(NOT name IN_LIST quick)

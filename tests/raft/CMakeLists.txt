@@ -7,6 +7,9 @@ raftkv_test(raft_random_test
   SOURCES random_test.cc
   DEPENDS raftkv_raft_sim
   TIMEOUT 800)
+# The linker takes the first copy of each template, which is the test's. Unoptimized, std::string alone
+# would take most of the time of these runs.
+target_compile_options(raft_random_test PRIVATE -O1)
 
 raftkv_test(raft_test
   SOURCES acknowledged_test.cc core_test.cc message_test.cc progress_test.cc quorum_test.cc raft_log_test.cc read_index_test.cc

@@ -345,8 +345,10 @@ bool SimDisk::IsDurable(const std::string& path) const {
   const InodePtr file = Find(path);
   if (file == nullptr || durable == durable_names_.end() || durable->second != file) return false;
   // That zeros were cut off its end, which a crash may undo, takes nothing away.
-  return file->synced.starts_with(file->data) &&
-         file->synced.find_first_not_of('\0', file->data.size()) == std::string::npos;
+  if (!file->synced.starts_with(file->data)) return false;
+  const std::string_view rest = std::string_view(file->synced).substr(file->data.size());
+  // Compared with itself, one byte further on: far quicker than a look at each byte.
+  return rest.empty() || (rest.front() == '\0' && rest.starts_with(rest.substr(1)));
 }
 
 uint64_t SimDisk::bytes() const {
