@@ -103,9 +103,12 @@ def test_a_random_history_goes_to_raftkv_and_back(make_cluster, tmp_path, seed):
 def test_permissions_and_passwords_that_only_etcd_accepts_carry_over(make_cluster, tmp_path):
     (etcd,) = make_cluster(1, etcd=ETCD_PROGRAM).start().nodes
     root, _ = enable(etcd.client)
-    Auth(root).UserAdd(name="long", password="p" * 100)
+    # bcrypt reads 72 bytes of a password. Newer versions of etcd refuse a longer one, and an empty key.
+    if outcome(Auth(root).UserAdd, name="long", password="p" * 100) != OK:
+        Auth(root).UserAdd(name="long", password="p" * 72)
     Auth(root).RoleAdd(name="all")
-    Auth(root).grant("all", b"", b"\0", "READ")
+    if outcome(Auth(root).grant, "all", b"", b"\0", "READ") != OK:
+        Auth(root).grant("all", b"\0", b"\0", "READ")
     Auth(root).UserGrantRole(user="long", role="all")
     etcdctl(f"--user=root:{ROOT_PASSWORD}", "snapshot", "save", tmp_path / "in.db", node=etcd)
     (ours,) = make_cluster(1).nodes

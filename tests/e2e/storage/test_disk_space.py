@@ -150,7 +150,8 @@ def test_a_merge_without_room_does_not_end_the_node(on_volume):
 def test_a_new_node_fits_a_volume_of_400_mb_with_default_flags(on_volume):
     node = on_volume(381)
     node.client.put(b"k", b"v")
-    assert free_bytes(node.data_dir) > 375 * _MIB and node.status().dbSize < _MIB
+    # RocksDB 9 counts a memtable in blocks of 1 MiB.
+    assert free_bytes(node.data_dir) > 375 * _MIB and node.status().dbSize < 2 * _MIB
     with concurrent.futures.ThreadPoolExecutor() as pool:
         for _ in pool.map(lambda i: node.client.put(b"k%d" % i, bytes(10_000)), range(500)):
             pass
