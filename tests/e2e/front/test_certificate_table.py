@@ -225,6 +225,7 @@ def test_each_refusal_is_logged_once_with_reason_address_and_subject(make_cluste
 
 
 @pytest.mark.deadline(120)
+@pytest.mark.quiet  # The node gives a handshake 10 s, and this one thread must finish them all.
 def test_a_storm_of_connections_waits(setups, node):
     contexts = [context_for(ssl.PROTOCOL_TLS_CLIENT, setups.own, [protocol]) for protocol in ("h2", "http/1.1")]
     loop = asyncio.new_event_loop()

@@ -48,7 +48,8 @@ class Auth:
 
 
 def token_of(client, name="u", password=PASSWORD):
-    token = client.invoke("Auth/Authenticate", name=name, password=password).token
+    # A node checks passwords at a low priority, which takes seconds while other tests keep the machine busy.
+    token = client.invoke("Auth/Authenticate", 6 * client.timeout_s, name=name, password=password).token
     secrets.add(token)
     return token
 

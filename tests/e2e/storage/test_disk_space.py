@@ -69,10 +69,14 @@ def status_of(node):
     (2000, 9, False)])
 def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
     node = on_volume(300, free_space_reserve_bytes=64 * _MIB)
-    fill(node, value_bytes, 400 * _MIB)
-    # What the node frees by itself, of its log, may end the alarm once more.
-    wait_until(lambda: node.metric("raftkv_log_entries") == 0 or fill(node, value_bytes, 400 * _MIB),
-               "the log is cut under the alarm", 60, poll_s=0.5)
+
+    def stays_full():
+        # The node frees the files of its log by itself, which may end the alarm once more.
+        fill(node, value_bytes, 400 * _MIB)
+        log_bytes = node.metric("raftkv_disk_bytes") - node.status().dbSize
+        return node.metric("raftkv_log_entries") == 0 and log_bytes < 4 * _MIB and free_bytes(node.data_dir) < 80 * _MIB
+
+    wait_until(stays_full, "the log is freed under the alarm", 60, poll_s=0.5)
     assert "NOSPACE" in raftkvctl([node], "alarm", "list")
     # RocksDB keeps the files open that it has read from.
     node.client.hash_kv()
