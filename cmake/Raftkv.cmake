@@ -100,7 +100,7 @@ function(raftkv_test name)
   # Starting and ending a process takes longer than most tests. So each ctest test runs a third of the
   # program, and leaves the single results where those of pytest go.
   math(EXPR timeout "${ARG_TIMEOUT} * 4")
-  set(cost 1)  # last, to fill the gaps beside the end-to-end suites
+  set(cost 1)  # These start last, and fill the gaps beside the end-to-end suites.
   if(RAFTKV_SANITIZE)
     set(cost ${ARG_TIMEOUT})
   endif()

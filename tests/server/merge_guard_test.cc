@@ -141,7 +141,7 @@ TEST_F(MergeGuardTest, AStoppedMergeGivesItsRoomBackAndGoesOnWhenTheDiskGrows) {
 
 TEST_F(MergeGuardTest, WritesDoNotWaitForPausedMergesEvenAfterARestart) {
   for (int i = 0; i < kTablesThatStopWrites; ++i) AddTable(1);
-  // Counted before the restart, after which RocksDB may find room to merge the small tables.
+  // After the restart, RocksDB may find room to merge the small tables, so count them now.
   EXPECT_GT(Level0Tables(), kTablesThatStopWrites);
   Open();
   AddTable(1);

@@ -347,7 +347,7 @@ bool SimDisk::IsDurable(const std::string& path) const {
   // That zeros were cut off its end, which a crash may undo, takes nothing away.
   if (!file->synced.starts_with(file->data)) return false;
   const std::string_view rest = std::string_view(file->synced).substr(file->data.size());
-  // Compared with itself, one byte further on: far quicker than a look at each byte.
+  // All bytes are zero if the first is and each equals the next. That takes one fast memcmp.
   return rest.empty() || (rest.front() == '\0' && rest.starts_with(rest.substr(1)));
 }
 
