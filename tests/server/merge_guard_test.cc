@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <thread>
 
@@ -12,6 +13,7 @@
 
 #include "common/rng.h"
 #include "store/engine/engine.h"
+#include "store/engine/stepwise_merge.h"
 #include "store/files/reserve_file_system.h"
 #include "wal/hooked_fs.h"
 #include "wal/wal_testing.h"
@@ -86,12 +88,25 @@ class MergeGuardTest : public ::testing::Test {
     for (int i = 0; i < keys; ++i) {
       std::string value(2000, '\0');
       for (char& byte : value) byte = static_cast<char>(rng_.Below(256));
-      const std::string key = std::to_string(rng_.Below(1000)) + "/" + std::to_string(keys_++);
+      // Long, so that a table of deletions has several blocks, at which it can be split.
+      const std::string key =
+          std::to_string(rng_.Below(1000)) + "/" + std::to_string(keys_++) + value.substr(0, 100);
       const rocksdb::Status put = engine_->db()->Put(NoWal(), engine_->kv().get(), key, value);
       ASSERT_TRUE(put.ok()) << put.ToString();
     }
     const Status flushed = engine_->FlushKv();
     ASSERT_TRUE(flushed.ok()) << flushed;
+  }
+
+  void DeleteEveryOtherKey() {
+    const store::FamilyHandle kv = engine_->kv();
+    const std::unique_ptr<rocksdb::Iterator> it(engine_->db()->NewIterator({}, kv.get()));
+    int seen = 0;
+    for (it->SeekToFirst(); it->Valid(); it->Next()) {
+      if (++seen % 2 == 0) continue;
+      ASSERT_TRUE(engine_->db()->Delete(NoWal(), kv.get(), it->key()).ok());
+    }
+    ASSERT_TRUE(engine_->FlushKv().ok());
   }
 
   bool IsPaused() {
@@ -172,6 +187,55 @@ TEST_F(MergeGuardTest, ADefragmentationMayUseTheReserveAndEndsThePause) {
   ASSERT_TRUE(merged.ok()) << merged.ToString();
   EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
   EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, AMergeThatDoesNotFitIsMadeInSteps) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  ASSERT_TRUE(merged.ok()) << merged;
+  EXPECT_FALSE(store::HasUnmergedTables(engine_.get()));
+  EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
+  EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, StepsFreeDeletedKeysThatAreSpreadOverAllTables) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  ASSERT_TRUE(store::MergeStepwise(engine_.get(), kGuardReserveBytes, false).ok());
+  DeleteEveryOtherKey();
+  const uint64_t before = disk_->used();
+  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  ASSERT_TRUE(merged.ok()) << merged;
+  EXPECT_LT(disk_->used(), before * 6 / 10);
+  EXPECT_EQ(KeysFound(), keys_ / 2);
+}
+
+TEST_F(MergeGuardTest, StepsDoNotLetOlderTablesOvertakeDeletions) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  DeleteEveryOtherKey();
+  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  ASSERT_TRUE(merged.ok()) << merged;
+  EXPECT_EQ(KeysFound(), keys_ / 2);
+}
+
+TEST_F(MergeGuardTest, AStepThatDoesNotFitFailsAndEndsNothing) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  const uint64_t before = disk_->used();
+  const uint64_t floor_bytes = disk_->size - before - 1000;
+  EXPECT_EQ(store::MergeStepwise(engine_.get(), floor_bytes, false).code(),
+            Code::kResourceExhausted);
+  EXPECT_TRUE(Eventually([&] { return disk_->used() == before; }));
+  AddTable(1);
+  EXPECT_EQ(KeysFound(), keys_);
+}
+
+TEST_F(MergeGuardTest, AStepThatMeetsDamageFailsAndEndsNothing) {
+  ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
+  rocksdb::ColumnFamilyMetaData data;
+  engine_->db()->GetColumnFamilyMetaData(engine_->kv().get(), &data);
+  std::fstream(path_ + data.levels[0].files.back().name).seekp(100'000) << "damage";
+  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  EXPECT_EQ(merged.code(), Code::kCorruption) << merged;
+  AddTable(1);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "server/upkeep/reclaim_plan.h"
+#include "store/engine/stepwise_merge.h"
 
 namespace raftkv::server {
 namespace {
@@ -83,7 +84,7 @@ Status Defragmenter::Run(const std::function<bool()>& give_up) {
     if (!IsRunning(requested_run_)) {
       requested_ = true;
       requested_run_ = std::async(std::launch::async, [this] {
-                         Status status = Supervise(Cause::kRequest);
+                         Status status = Defragment(Cause::kRequest);
                          requested_ = false;
                          return status;
                        }).share();
@@ -109,7 +110,7 @@ void Defragmenter::Step(Clock::time_point now) {
   due_.reset();
   began_ = now;
   automatic_run_ =
-      std::async(std::launch::async, [this] { return Supervise(Cause::kAutomatic); }).share();
+      std::async(std::launch::async, [this] { return Defragment(Cause::kAutomatic); }).share();
 }
 
 void Defragmenter::Plan(Clock::time_point now) {
@@ -167,17 +168,29 @@ uint64_t Defragmenter::FreeBytesNow() const {
   return bytes.ok() ? *bytes : UINT64_MAX;
 }
 
-// Runs Rewrite on another thread, and cancels it when the node stops, when a requested run waits
-// for an automatic one, or before the disk is full, which would end the node.
-Status Defragmenter::Supervise(Cause cause) {
+Status Defragmenter::Defragment(Cause cause) {
   pthread_setname_np(pthread_self(), "defragment");
   const std::lock_guard running(running_);
+  Status status = Supervise(cause, [this, cause](uint64_t /*floor*/) { return Rewrite(cause); });
+  if (status.code() != Code::kResourceExhausted || options_.reserve_bytes == 0 ||
+      !store::HasUnmergedTables(engine_)) {
+    return status;
+  }
+  LogInfo("merging tables in small steps, because the disk has little room");
+  return Supervise(cause, [this, cause](uint64_t floor) {
+    RAFTKV_RETURN_IF_ERROR(store::MergeStepwise(engine_, floor, canceled_));
+    return Rewrite(cause);
+  });
+}
+
+// Runs `work` on another thread, and cancels it when the node stops, when a requested run waits
+// for an automatic one, or before the disk is full, which would end the node.
+Status Defragmenter::Supervise(Cause cause, const std::function<Status(uint64_t)>& work) {
   const uint64_t floor = std::min(FloorBytes(options_.reserve_bytes), FreeBytesNow() / 2);
   canceled_ = false;
-  std::future<Status> work =
-      std::async(std::launch::async, [this, cause] { return Rewrite(cause); });
+  std::future<Status> result = std::async(std::launch::async, work, floor);
   Status interruption = Status::Ok();
-  while (interruption.ok() && work.wait_for(kSupervisePoll) != std::future_status::ready) {
+  while (interruption.ok() && result.wait_for(kSupervisePoll) != std::future_status::ready) {
     if (stopped_) {
       interruption = ErrStopped();
     } else if (cause == Cause::kAutomatic && requested_) {
@@ -187,7 +200,7 @@ Status Defragmenter::Supervise(Cause cause) {
     }
   }
   canceled_ = !interruption.ok();
-  Status status = work.get();
+  Status status = result.get();
   if (interruption.ok()) return store_->NoteDamage(std::move(status));
   if (!stopped_) DeleteUnusedFiles(engine_);
   return interruption;

@@ -77,7 +77,9 @@ class Defragmenter {
   bool WouldFailAgain(Clock::time_point now) const;
   void Plan(Clock::time_point now);
   void FinishAutomaticRun(Clock::time_point now);
-  Status Supervise(Cause cause);
+  Status Defragment(Cause cause);
+  // `work` gets the number of bytes that must stay free.
+  Status Supervise(Cause cause, const std::function<Status(uint64_t)>& work);
   Status Rewrite(Cause cause);
   // Returns in how many pieces it merged.
   StatusOr<size_t> MergeTables(bool is_thorough);

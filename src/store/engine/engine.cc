@@ -10,6 +10,7 @@
 #include <rocksdb/perf_level.h>
 #include "common/log.h"
 #include "common/mutation.h"
+#include "store/engine/background_error_log.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
 #include "store/engine/info_log.h"
@@ -18,45 +19,12 @@
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
-#include "store/files/reserve_file_system.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
 namespace {
 
 namespace fs = std::filesystem;
-
-// Once RocksDB stops taking writes, the log writer aborts at its next one; this says why.
-class BackgroundErrorLog : public rocksdb::EventListener {
- public:
-  // A defragmentation that meets a damaged block has changed nothing, and its caller gets the error.
-  // It must not end a node that can still serve its other keys. RocksDB makes both calls on the
-  // compaction's thread.
-  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo& info) override {
-    caller_gets_error_ = info.status.IsCorruption() &&
-                         info.compaction_reason == rocksdb::CompactionReason::kManualCompaction;
-  }
-  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
-    if (std::exchange(caller_gets_error_, false) && status->IsCorruption()) {
-      *status = rocksdb::Status::OK();
-      return;
-    }
-    if (status->ok()) return;  // MergeGuard has dealt with it
-    LogCritical("RocksDB stopped writing after an error in the background, reason={} error={}",
-                static_cast<int>(reason), status->ToString());
-  }
-  // Said before RocksDB says it: where a compaction that has nothing to write meets an I/O error,
-  // Debian's build ends the process with an assertion that tells nobody why.
-  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
-    const rocksdb::Status& status = info.status;
-    if (status.ok() || status.IsShutdownInProgress() || status.IsColumnFamilyDropped()) return;
-    if (status.IsManualCompactionPaused() || IsReserveReached(status)) return;
-    LogError("a compaction failed, family={} error={}", info.cf_name, status.ToString());
-  }
-
- private:
-  static inline thread_local bool caller_gets_error_ = false;
-};
 
 rocksdb::Env* EnvOf(const EngineOptions& options) {
   return options.env != nullptr ? options.env : rocksdb::Env::Default();

@@ -37,9 +37,11 @@ def on_volume(make_cluster):
 
 def fill(node, value_bytes, total_bytes):
     """Puts random values, spread evenly over the groups, until the total or the alarm is reached."""
-    rng = random.Random(value_bytes)
+    # A second call goes on with other keys and values. The same ones again would compress to nothing.
+    present = node.client.prefix(b"", count_only=True, timeout_s=30).count
+    rng = random.Random(value_bytes + present)
     per_txn = min(max(_MIB // value_bytes, 1), 128)
-    for first in range(0, total_bytes // value_bytes, per_txn):
+    for first in range(present, total_bytes // value_bytes, per_txn):
         puts = [op_put(b"%d/%09d" % (n % _GROUPS, n), rng.randbytes(value_bytes))
                 for n in range(first, first + per_txn)]
         try:

@@ -1,0 +1,47 @@
+// Logs why RocksDB has stopped taking writes. The log writer aborts at its next one.
+#pragma once
+
+#include <utility>
+
+#include <rocksdb/listener.h>
+
+#include "common/log.h"
+#include "store/files/reserve_file_system.h"
+
+namespace raftkv::store {
+
+class BackgroundErrorLog : public rocksdb::EventListener {
+ public:
+  // CompactFiles does not call OnCompactionCompleted. Its caller sets this for the time of the call.
+  static void SetCallerGetsError(bool gets_error) { caller_gets_error_ = gets_error; }
+
+  // A defragmentation that meets a damaged block has changed nothing, and its caller gets the error.
+  // It must not end a node that can still serve its other keys. RocksDB makes both calls on the
+  // compaction's thread.
+  void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
+    caller_gets_error_ = info.status.IsCorruption() &&
+                         info.compaction_reason == rocksdb::CompactionReason::kManualCompaction;
+  }
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
+    if (std::exchange(caller_gets_error_, false) && status->IsCorruption()) {
+      *status = rocksdb::Status::OK();
+      return;
+    }
+    if (status->ok()) return;  // MergeGuard has dealt with it
+    LogCritical("RocksDB stopped writing after an error in the background, reason={} error={}",
+                static_cast<int>(reason), status->ToString());
+  }
+  // Said before RocksDB says it: where a compaction that has nothing to write meets an I/O error,
+  // Debian's build ends the process with an assertion that tells nobody why.
+  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
+    const rocksdb::Status& status = info.status;
+    if (status.ok() || status.IsShutdownInProgress() || status.IsColumnFamilyDropped()) return;
+    if (status.IsManualCompactionPaused() || IsReserveReached(status)) return;
+    LogError("a compaction failed, family={} error={}", info.cf_name, status.ToString());
+  }
+
+ private:
+  static inline thread_local bool caller_gets_error_ = false;
+};
+
+}  // namespace raftkv::store
