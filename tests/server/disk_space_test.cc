@@ -37,6 +37,11 @@ TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
   EXPECT_EQ(changes, (std::vector<bool>{true, true}));
   step(1300, 100);
   EXPECT_EQ(changes, (std::vector<bool>{true, true, false}));
+  is_raised = false;
+  step(999, 100);
+  step(999, 100);
+  EXPECT_EQ(changes, (std::vector<bool>{true, true, false, true}))
+      << "also right after lowering it";
 }
 
 TEST(ReclaimPlanTest, WaitsTheLongerTheLessThereIsToGain) {

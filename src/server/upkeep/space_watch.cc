@@ -45,7 +45,10 @@ void SpaceWatch::Step(Clock::time_point now) {
     level_ = *free / 2 < reserve_bytes_ ? DiskSpace::kLow : DiskSpace::kPlenty;
   }
   const std::optional<bool> change = SpaceAlarmChange(is_raised, *free, reserve_bytes_);
-  if (!change || now < quiet_until_) return;
+  if (!change) return;
+  // Raising never waits for the pause after lowering: in a second, puts can use up the reserve.
+  if (now < quiet_until_ && !(*change && has_lowered_)) return;
+  has_lowered_ = !*change;
   quiet_until_ = now + kRepeatAfter;
   LogWarning("{} the NOSPACE alarm free_bytes={} reserve_bytes={}",
              *change ? "raising" : "lowering", *free, reserve_bytes_);

@@ -43,6 +43,7 @@ class SpaceWatch {
   const uint64_t reserve_bytes_;
   const SpaceWatchHooks hooks_;
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
+  bool has_lowered_ = false;       // the last proposal was to lower the alarm
   std::atomic<DiskSpace> level_{DiskSpace::kPlenty};
   std::atomic<uint64_t> free_bytes_{0};
 };
