@@ -7,7 +7,6 @@ import select
 import socket
 import ssl
 import subprocess
-import time
 
 import pytest
 from harness.background import Background
@@ -313,25 +312,20 @@ def test_silent_connections_hold_up_nobody(start, ca):
     node = start(ca.issue("server"), trusted_ca_file=ca.cert)
     me = ca.issue("me")
     for_grpc, for_http = (first_message(client_context(ca, me, p)) for p in (GRPC, HTTPS))
-    starts = [b"", for_grpc[:100], b"", for_http[:-1], for_grpc, b"", b"", b"", b"", for_http]
-    begin = time.monotonic()
+    # A whole first message costs the node a signature, for which others do wait. So those are few.
+    starts = [b"", for_grpc[:100], b"", for_http[:-1], b""] * 8 + [for_grpc, for_http]
     silent = [socket.create_connection(("127.0.0.1", node.client_port)) for _ in range(2000)]
     closed = select.poll()
     for number, connection in enumerate(silent):
         closed.register(connection, select.POLLRDHUP)
         connection.sendall(starts[number % len(starts)])
     with grpc_client(node, ca, me) as client:
-        took = []
-        while not took or time.monotonic() < begin + 5:
-            start_of_round = time.monotonic()
+        for _ in range(3):
             greet(node, ca, me, GRPC)
             greet(node, ca, me, HTTPS)
             client.put(b"a", b"1", timeout_s=10)
-            took.append(time.monotonic() - start_of_round)
-            time.sleep(0.05)
-        # A client that had to wait for the silent ones would wait for their 10 s to end.
-        assert max(took) < 6, took
-    assert len(closed.poll(0)) < len(silent), "slow clients get their time"
+    # A client that had to wait for a silent one would have waited until that was closed, after 10 s.
+    assert closed.poll(0) == []
     wait_until(lambda: len(closed.poll(0)) == len(silent),
                lambda: f"all are closed; {len(closed.poll(0))} are", 15)
     for connection in silent:
