@@ -119,7 +119,7 @@ TEST_F(WalFileSystemTest, LargeAppendsAreNotFilledAheadOf) {
   EXPECT_EQ(fs::file_size(path), size);
   append(1000, 3000);
   EXPECT_GT(fs::file_size(path), size);
-  append(200'000, 10);
+  append(40'000, 100);
   EXPECT_EQ(fs::file_size(path), size);
   ASSERT_TRUE(file->Close(IOOptions(), nullptr).ok());
 }

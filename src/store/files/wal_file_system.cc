@@ -25,7 +25,7 @@ using rocksdb::Slice;
 constexpr uint64_t kPageBytes = 4096;
 
 // On average; see FilledFile::Appended.
-constexpr uint64_t kFillAppendMax = 64 << 10;
+constexpr uint64_t kFillAppendMax = 32 << 10;
 
 uint64_t RoundUp(uint64_t value, uint64_t to) { return (value + to - 1) / to * to; }
 
