@@ -172,7 +172,7 @@ Status Defragmenter::Defragment(Cause cause) {
   pthread_setname_np(pthread_self(), "defragment");
   const std::lock_guard running(running_);
   Status status = Supervise(cause, [this, cause](uint64_t /*floor*/) { return Rewrite(cause); });
-  if (status.code() != Code::kResourceExhausted || options_.reserve_bytes == 0 ||
+  if (status.code() != Code::kResourceExhausted || engine_->merge_guard() == nullptr ||
       !store::HasUnmergedTables(engine_)) {
     return status;
   }

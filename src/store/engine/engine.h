@@ -107,6 +107,7 @@ class Engine {
   Engine& operator=(const Engine&) = delete;
 
   rocksdb::DB* db() { return db_.get(); }
+  MergeGuard* merge_guard() const { return merge_guard_.get(); }  // null without a reserve
   rocksdb::ColumnFamilyHandle* raft_meta() { return raft_meta_; }
   rocksdb::ColumnFamilyHandle* raft_log() { return raft_log_; }
   // Returns the column family that holds the applied state now. Installing a snapshot replaces it,

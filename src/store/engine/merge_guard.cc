@@ -46,9 +46,10 @@ bool HasFreeBytes(Engine* engine, uint64_t bytes) {
 }
 
 // Returns once a merge of `input_bytes`, and of the tables that come meanwhile, fits or is no longer
-// needed. Also returns if a snapshot has replaced `kv`, or on `stop`.
+// needed, but not while `is_held`. Also returns if a snapshot has replaced `kv`, or on `stop`.
 void WaitForRoom(Engine* engine, const FamilyHandle& kv, uint64_t input_bytes,
-                 uint64_t reserve_bytes, const std::stop_token& stop) {
+                 uint64_t reserve_bytes, const std::atomic<bool>& is_held,
+                 const std::stop_token& stop) {
   constexpr int kLooksPerCleanUp = 30;
   const uint64_t level0_before = SizesOfTables(engine, kv).level0_bytes;
   for (int looks = 1; !WaitForStop(stop, kGuardLooksEvery) && engine->kv() == kv; ++looks) {
@@ -57,6 +58,7 @@ void WaitForRoom(Engine* engine, const FamilyHandle& kv, uint64_t input_bytes,
       const Status deleted = engine->DeleteUnusedFiles();
       if (!deleted.ok()) LogError("{}", deleted.message());
     }
+    if (is_held) continue;
     if (engine->IntProperty(kv.get(), "rocksdb.compaction-pending") == 0) return;
     const TableSizes sizes = SizesOfTables(engine, kv);
     const uint64_t growth = sizes.level0_bytes - std::min(sizes.level0_bytes, level0_before);
@@ -71,9 +73,11 @@ void MergeGuard::Start(Engine* engine) {
   thread_ = std::jthread([this, engine](const std::stop_token& stop) {
     pthread_setname_np(pthread_self(), "merge-guard");
     while (!stop.stop_requested()) {
-      if (const std::optional<StoppedMerge> merge = TakeStopped()) Recover(engine, *merge, stop);
+      if (const std::optional<StoppedMerge> merge = TakeStopped(engine)) {
+        Recover(engine, *merge, stop);
+      }
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, stop, [this] { return stopped_.has_value(); });
+      changed_.wait(lock, stop, [this] { return stopped_.has_value() || is_held_; });
     }
   });
 }
@@ -83,8 +87,16 @@ void MergeGuard::Stop() {
   if (thread_.joinable()) thread_.join();
 }
 
-std::optional<MergeGuard::StoppedMerge> MergeGuard::TakeStopped() {
+void MergeGuard::SetHeld(bool is_held) {
   const std::lock_guard lock(mutex_);
+  is_held_ = is_held;
+  changed_.notify_all();
+}
+
+std::optional<MergeGuard::StoppedMerge> MergeGuard::TakeStopped(Engine* engine) {
+  const FamilyHandle kv = engine->kv();
+  const std::lock_guard lock(mutex_);
+  if (!stopped_ && is_held_) return StoppedMerge{kv->GetName()};
   return std::exchange(stopped_, std::nullopt);
 }
 
@@ -103,15 +115,15 @@ void MergeGuard::Recover(Engine* engine, StoppedMerge merge, const std::stop_tok
                   {{"disable_auto_compactions", "true"},
                    {"level0_slowdown_writes_trigger", "1000000"},
                    {"level0_stop_writes_trigger", "1000000"}});
-    WaitForRoom(engine, kv, next->input_bytes, reserve_bytes_, stop);
+    WaitForRoom(engine, kv, next->input_bytes, reserve_bytes_, is_held_, stop);
     if (!goes_on()) return;
     LogInfo("resuming merges of tables");
-    TakeStopped();  // a try from before the pause
+    TakeStopped(engine);  // a try from before the pause
     ChangeOptions(engine, kv, {{"disable_auto_compactions", "false"}});
     do {
       WaitForStop(stop, kGuardLooksEvery);
       if (!goes_on()) return;
-      next = TakeStopped();
+      next = TakeStopped(engine);
     } while (!next &&
              SizesOfTables(engine, kv).level0_tables >= usual.level0_slowdown_writes_trigger);
   }

@@ -6,6 +6,7 @@
 // merges may use the reserve, because they are how a full disk gets its space back.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
@@ -28,6 +29,9 @@ class MergeGuard : public rocksdb::EventListener {
   void Start(Engine* engine);
   void Stop();
 
+  // While this is set, the guard keeps automatic merges paused. The pause begins a moment later.
+  void SetHeld(bool is_held);
+
   // RocksDB calls these on the merge's thread.
   void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
   void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& info) override;
@@ -41,14 +45,16 @@ class MergeGuard : public rocksdb::EventListener {
     uint64_t input_bytes = 0;  // its output is at most about as large
   };
 
-  std::optional<StoppedMerge> TakeStopped();
+  // While merges are held, this returns an empty merge if no real one was stopped.
+  std::optional<StoppedMerge> TakeStopped(Engine* engine);
   // Pauses and resumes merges, as often as it takes, until they have caught up.
   void Recover(Engine* engine, StoppedMerge merge, const std::stop_token& stop);
 
   const uint64_t reserve_bytes_;
-  std::mutex mutex_;  // guards stopped_
+  std::mutex mutex_;  // guards stopped_, and changes of is_held_
   std::condition_variable_any changed_;
   std::optional<StoppedMerge> stopped_;  // the thread has not seen it yet
+  std::atomic<bool> is_held_{false};
   std::jthread thread_;
 };
 

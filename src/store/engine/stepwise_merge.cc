@@ -11,6 +11,7 @@
 
 #include "store/engine/background_error_log.h"
 #include "store/engine/blob_collector.h"
+#include "store/engine/merge_guard.h"
 #include "store/files/reserve_file_system.h"
 
 namespace raftkv::store {
@@ -56,7 +57,7 @@ std::optional<MergeStep> MoveFromLevel0(const rocksdb::LevelMetaData& level0, in
   return step;
 }
 
-// Merges a table of `level` with those below it. If they are too many, it splits the table.
+// Merges a table of `level` with the tables that it overlaps below. Splits it if those do not fit.
 MergeStep MergeOrSplit(const Levels& levels, int level, const rocksdb::SstFileMetaData& table,
                        uint64_t step_bytes, bool may_split) {
   const rocksdb::LevelMetaData& below = LevelBelow(levels, level);
@@ -67,7 +68,7 @@ MergeStep MergeOrSplit(const Levels& levels, int level, const rocksdb::SstFileMe
     bytes += other.size;
     ++overlapped;
   }
-  // However small a table is, it may overlap two.
+  // Splitting does not help below three, because even a tiny table may overlap two.
   if (may_split && bytes > step_bytes && overlapped > 2) {
     return {{table.name}, level, table.size / 4, /*is_split=*/true};
   }
@@ -91,7 +92,7 @@ std::optional<MergeStep> NextStep(const Levels& levels, uint64_t sequence_max, u
   return std::nullopt;
 }
 
-// Half of the room, because the log and flushes go on writing.
+// Returns half of the room, because the log and flushes go on writing.
 uint64_t StepBytes(Engine* engine, uint64_t floor_bytes) {
   uint64_t free_bytes = 0;
   if (!engine->db()->GetEnv()->GetFreeSpace(engine->db()->GetName(), &free_bytes).ok()) {
@@ -102,8 +103,8 @@ uint64_t StepBytes(Engine* engine, uint64_t floor_bytes) {
 }
 
 // Runs `step` on this thread, and gives the names of the tables that it wrote.
-rocksdb::Status Take(Engine* engine, const FamilyHandle& kv, const MergeStep& step,
-                     uint64_t floor_bytes, std::vector<std::string>* outputs) {
+rocksdb::Status RunStep(Engine* engine, const FamilyHandle& kv, const MergeStep& step,
+                        uint64_t floor_bytes, std::vector<std::string>* outputs) {
   rocksdb::CompactionOptions options;
   options.output_file_size_limit = step.table_bytes_max;
   // The family sets no compression for the levels that RocksDB itself would leave empty.
@@ -119,15 +120,7 @@ rocksdb::Status Take(Engine* engine, const FamilyHandle& kv, const MergeStep& st
   return status;
 }
 
-}  // namespace
-
-bool HasUnmergedTables(Engine* engine) {
-  const Levels levels = LevelsOf(engine, engine->kv());
-  return std::any_of(levels.begin(), levels.end() - 1,
-                     [](const rocksdb::LevelMetaData& level) { return !level.files.empty(); });
-}
-
-Status MergeStepwise(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& canceled) {
+Status RunSteps(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& canceled) {
   constexpr int kPauseMicroseconds = 200'000;
   constexpr int kTriesMax = 3;
   rocksdb::Env* const env = engine->db()->GetEnv();
@@ -138,20 +131,25 @@ Status MergeStepwise(Engine* engine, uint64_t floor_bytes, const std::atomic<boo
   int failed_tries = 0;
   std::vector<std::string> refused;
   while (!canceled && engine->kv() == kv) {
+    if (!engine->db()->GetOptions(kv.get()).disable_auto_compactions) {
+      env->SleepForMicroseconds(kPauseMicroseconds);  // until MergeGuard has paused them
+      continue;
+    }
     const std::optional<MergeStep> step =
         NextStep(LevelsOf(engine, kv), sequence_max, StepBytes(engine, floor_bytes), may_split);
     if (!step) break;
     std::vector<std::string> outputs;
-    const rocksdb::Status status = Take(engine, kv, *step, floor_bytes, &outputs);
+    const rocksdb::Status status = RunStep(engine, kv, *step, floor_bytes, &outputs);
     if (IsReserveReached(status)) {
       if (++failed_tries == kTriesMax) return ErrNoRoomToDefragment(floor_bytes);
-      // An automatic merge may have taken the room, until MergeGuard stopped it.
+      // An automatic merge that began before the pause may have taken the room.
       env->SleepForMicroseconds(kPauseMicroseconds);
       RAFTKV_RETURN_IF_ERROR(engine->DeleteUnusedFiles());
       continue;
     }
     if (engine->kv() != kv || status.IsColumnFamilyDropped()) break;
-    // RocksDB is merging one of the tables, or has just removed it. The latter does not repeat.
+    // RocksDB is merging one of the tables (Aborted), or has just removed it (InvalidArgument).
+    // A second InvalidArgument for the same tables is a real error.
     if (status.IsAborted() ||
         (status.IsInvalidArgument() && std::exchange(refused, step->tables) != step->tables)) {
       env->SleepForMicroseconds(kPauseMicroseconds);
@@ -162,6 +160,22 @@ Status MergeStepwise(Engine* engine, uint64_t floor_bytes, const std::atomic<boo
     may_split = !step->is_split || outputs.size() > 1;
   }
   return Status::Ok();
+}
+
+}  // namespace
+
+bool HasUnmergedTables(Engine* engine) {
+  const Levels levels = LevelsOf(engine, engine->kv());
+  return std::any_of(levels.begin(), levels.end() - 1,
+                     [](const rocksdb::LevelMetaData& level) { return !level.files.empty(); });
+}
+
+Status MergeStepwise(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& canceled) {
+  // Automatic merges would take the room that the steps need.
+  engine->merge_guard()->SetHeld(true);
+  Status status = RunSteps(engine, floor_bytes, canceled);
+  engine->merge_guard()->SetHeld(false);
+  return status;
 }
 
 }  // namespace raftkv::store

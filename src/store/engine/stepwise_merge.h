@@ -18,8 +18,8 @@ bool HasUnmergedTables(Engine* engine);
 
 // Merges the tables that exist now, and leaves `floor_bytes` of the disk free. Returns
 // kResourceExhausted if even the smallest step does not fit. Once `canceled` is set, it returns
-// after the current step. `engine` must have a reserve: its MergeGuard clears the error of a step
-// that was stopped.
+// after the current step. `engine` must have a MergeGuard, which pauses automatic merges meanwhile
+// and clears the error of a step that was stopped.
 Status MergeStepwise(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& canceled);
 
 }  // namespace raftkv::store
