@@ -88,7 +88,7 @@ class MergeGuardTest : public ::testing::Test {
     for (int i = 0; i < keys; ++i) {
       std::string value(2000, '\0');
       for (char& byte : value) byte = static_cast<char>(rng_.Below(256));
-      // Long, so that a table of deletions has several blocks, at which it can be split.
+      // Keys are long, so that a table of deletions has several blocks and can be split.
       const std::string key =
           std::to_string(rng_.Below(1000)) + "/" + std::to_string(keys_++) + value.substr(0, 100);
       const rocksdb::Status put = engine_->db()->Put(NoWal(), engine_->kv().get(), key, value);

@@ -46,7 +46,7 @@ void SpaceWatch::Step(Clock::time_point now) {
   }
   const std::optional<bool> change = SpaceAlarmChange(is_raised, *free, reserve_bytes_);
   if (!change) return;
-  // Raising never waits for the pause after lowering: in a second, puts can use up the reserve.
+  // An alarm that was just lowered is raised at once, since puts can fill the disk in a second.
   if (now < quiet_until_ && !(*change && has_lowered_)) return;
   has_lowered_ = !*change;
   quiet_until_ = now + kRepeatAfter;

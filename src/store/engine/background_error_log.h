@@ -1,4 +1,4 @@
-// Logs why RocksDB has stopped taking writes. The log writer aborts at its next one.
+// Logs why RocksDB has stopped taking writes. The log writer then aborts at its next write.
 #pragma once
 
 #include <utility>
@@ -12,7 +12,7 @@ namespace raftkv::store {
 
 class BackgroundErrorLog : public rocksdb::EventListener {
  public:
-  // CompactFiles does not call OnCompactionCompleted. Its caller sets this for the time of the call.
+  // CompactFiles does not call OnCompactionCompleted. Its caller sets this during the call.
   static void SetCallerGetsError(bool gets_error) { caller_gets_error_ = gets_error; }
 
   // A defragmentation that meets a damaged block has changed nothing, and its caller gets the error.

@@ -312,7 +312,7 @@ def test_silent_connections_hold_up_nobody(start, ca):
     node = start(ca.issue("server"), trusted_ca_file=ca.cert)
     me = ca.issue("me")
     for_grpc, for_http = (first_message(client_context(ca, me, p)) for p in (GRPC, HTTPS))
-    # A whole first message costs the node a signature, for which others do wait. So those are few.
+    # Few send a whole first message, because the node signs each answer while other clients wait.
     starts = [b"", for_grpc[:100], b"", for_http[:-1], b""] * 8 + [for_grpc, for_http]
     silent = [socket.create_connection(("127.0.0.1", node.client_port)) for _ in range(2000)]
     closed = select.poll()
