@@ -16,12 +16,12 @@ PASSWORD = "u's password"
 secrets = {ROOT_PASSWORD, PASSWORD, "PRIVATE KEY-----", "$2a$", "$2b$"}
 
 
-def begin(channel, method, metadata=(), **fields):
+def begin(channel, method, metadata=(), wait_for_ready=False, **fields):
     """Begins a call such as "Auth/UserAdd" without waiting for it. Returns its future."""
     path = f"/etcdserverpb.{method}"
     request, response = messages_of(path)
     call = channel.unary_unary(path, request.SerializeToString, response.FromString)
-    return call.future(request(**fields), metadata=metadata)
+    return call.future(request(**fields), metadata=metadata, wait_for_ready=wait_for_ready)
 
 
 def outcome(function, *args, **kwargs):

@@ -197,7 +197,12 @@ def test_all_log_in_at_once(make_cluster):
         try:
             logins = [begin(channel, "Auth/Authenticate", **user)
                       for channel, user in zip(channels, users)]
-            assert all(call.result().token for call in logins)
+            for channel, user, call in zip(channels, users, logins):
+                # With many connects at once, Debian 13's gRPC client fails a few in 10,000 like this, whatever the
+                # server. Any other failure counts.
+                if call.code() == grpc.StatusCode.UNAVAILABLE and call.details().endswith(": Invalid argument"):
+                    call = begin(channel, "Auth/Authenticate", wait_for_ready=True, **user)
+                assert call.result().token
         finally:
             all_are_in.set()
     for channel in channels:
