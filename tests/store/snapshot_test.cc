@@ -154,6 +154,36 @@ TEST_F(Sink, ComparesTheWholeWithTheTrailer) {
   EXPECT_THAT(sink.Finish().status().message(), HasSubstr("digest"));
 }
 
+// One source serves members of several versions, one after the other.
+TEST_F(Sink, TakesOnlyTheDigestThatWasAgreedOn) {
+  using enum DigestKind;
+  auto source = SnapshotSource::Open(CheckpointOf(&node_, dir_.path() + "/c"), {}, kId).value();
+  for (const DigestKind sent : {kQuick, kSha256, kQuick}) {
+    EXPECT_TRUE(source->UseDigest(sent));
+    for (const DigestKind expected : {kQuick, kSha256}) {
+      ASSERT_TRUE(source->Rewind(0).ok());
+      SnapshotCheck check(kId);
+      check.ExpectDigest(expected);
+      for (std::string chunk; *source->Next(&chunk);) {
+        ASSERT_TRUE(check.Add(chunk, nullptr).ok());
+        EXPECT_FALSE(source->UseDigest(sent));
+      }
+      EXPECT_EQ(check.Finish().ok(), sent == expected);
+    }
+  }
+}
+
+// Members with different versions of the library must agree. This is XXH3's digest of nothing.
+TEST(QuickDigest, IsXxh3AndCoversEveryPiece) {
+  StreamDigest digest(DigestKind::kQuick);
+  EXPECT_EQ(digest.Digest(), "\x99\xaa\x06\xd3\x01\x47\x98\xd8\x60\x01\xc3\x24\x46\x8d\x49\x7f" +
+                                 std::string(16, '\0'));
+  const std::string whole = digest.Digest("ab");
+  digest.Update("a");
+  EXPECT_NE(digest.Digest(), whole);
+  EXPECT_EQ(digest.Digest("b"), whole);
+}
+
 // A chunk left out, with those behind it numbered anew: the checksums are right, the count is not.
 TEST_F(Sink, NoticesAMissingChunk) {
   SnapshotSink sink(dir_.path(), kId);
@@ -233,6 +263,49 @@ TEST_F(SnapshotFile, ATransferGoesOnWhereverItBroke) {
     EXPECT_TRUE(reader.Finish().ok()) << missing;
     EXPECT_TRUE(received == bytes_) << missing;
   }
+}
+
+TEST_F(SnapshotFile, ATransferWithTheQuickDigestGivesTheSameFile) {
+  TestNode node;
+  node.Put("a", "1");
+  Write(&node);
+  auto source = SnapshotSource::Open(CheckpointOf(&node, dir_.path() + "/q"), {}, kId).value();
+  std::string sent;
+  const auto send = [&](std::string_view piece) {
+    sent += piece;
+    return Status::Ok();
+  };
+  ASSERT_TRUE(SnapshotFileWriter(source.get(), DigestKind::kQuick).WriteFrom(0, send).ok());
+  const auto receive = [](const std::string& bytes) -> StatusOr<SnapshotFileInfo> {
+    SnapshotFileReader reader("transfer", nullptr);
+    reader.AcceptQuickDigest();
+    RAFTKV_RETURN_IF_ERROR(reader.Add(bytes));
+    return reader.Finish();
+  };
+  EXPECT_EQ(sent.substr(0, sent.size() - kSha256Bytes) + receive(sent).value().digest, bytes_);
+  EXPECT_TRUE(receive(bytes_).ok()) << "from an older member";
+  for (size_t i = 0; i < sent.size(); ++i) {
+    std::string damaged = sent;
+    damaged[i] ^= 1;
+    ASSERT_FALSE(receive(damaged).ok()) << "byte " << i;
+  }
+  Save(sent);
+  EXPECT_EQ(ReadSnapshotFile(path_, nullptr).status().code(), Code::kCorruption);
+}
+
+// Every chunk has the right checksum, and the counts agree.
+TEST_F(SnapshotFile, ARestoreNoticesAChunkOfAnotherState) {
+  TestNode node;
+  TestNode other;
+  node.Put("a", "1");
+  other.Put("a", "2");
+  Write(&node);
+  const std::string own = ChunksOf(&node, kId)[1];
+  bytes_.replace(bytes_.find(own), own.size(), ChunksOf(&other, kId)[1]);
+  Save(bytes_);
+  const TempDir tables;
+  SnapshotSink sink(tables.path(), std::nullopt);
+  EXPECT_THAT(ReadSnapshotFile(path_, &sink).status().message(), HasSubstr("digest"));
 }
 
 TEST_F(SnapshotFile, AnyFlippedByteAndAnyCutIsFound) {

@@ -224,6 +224,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
     backup.format = BackupFormat::kEtcd;
     backup.on_size = [&response](uint64_t bytes) { response.set_remaining_bytes(bytes); };
   } else {
+    if (request.quick_digest()) backup.format = BackupFormat::kRaftkvQuick;
     backup.is_resumable = request.resumable();
     backup.resume_id = request.resume_id();
     backup.resume_chunk = request.resume_chunk();
@@ -232,7 +233,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
     // Larger messages are faster, but only raftkvctl is known to accept them.
     const size_t piece_max = request.resumable() ? 256 << 10 : 64 << 10;
     for (size_t at = 0; at < piece.size(); at += piece_max) {
-      response.set_blob(std::string(piece.substr(at, piece_max)));
+      response.mutable_blob()->assign(piece.substr(at, piece_max));
       response.set_remaining_bytes(
           response.remaining_bytes() -
           std::min<uint64_t>(response.remaining_bytes(), response.blob().size()));

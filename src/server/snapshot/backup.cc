@@ -110,7 +110,9 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
     return backup;
   }
   RAFTKV_ASSIGN_OR_RETURN(backup->source_, OpenCheckpointSource(database, id));
-  backup->writer_.emplace(backup->source_.get());
+  const bool is_quick = format == BackupFormat::kRaftkvQuick;
+  backup->writer_.emplace(backup->source_.get(),
+                          is_quick ? store::DigestKind::kQuick : store::DigestKind::kSha256);
   return backup;
 }
 

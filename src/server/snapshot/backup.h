@@ -26,7 +26,12 @@ enum class BackupScope {
   kWholeLog,
 };
 
-enum class BackupFormat { kRaftkv, kEtcd };
+enum class BackupFormat {
+  kRaftkv,
+  // Ends with a quick digest, for a client that computes the SHA-256 itself.
+  kRaftkvQuick,
+  kEtcd,
+};
 
 using WriteBackupPiece = store::WritePiece;
 

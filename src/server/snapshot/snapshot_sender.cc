@@ -246,6 +246,7 @@ Status SnapshotSender::Attempt(Transfer* transfer) {
   start->mutable_last()->set_index(source_->last().index.value());
   start->mutable_last()->set_term(source_->last().term.value());
   start->set_bytes_expected(source_->bytes_expected());
+  start->set_offers_quick_digest(true);
   if (!connection.Write(part)) return connection.Failure();
   peer::v1::SnapshotAnswer answer;
   if (!connection.Read(&answer)) return connection.Failure();
@@ -256,6 +257,8 @@ Status SnapshotSender::Attempt(Transfer* transfer) {
   if (answer.outcome() == peer::v1::SnapshotAnswer::REFUSED) {
     return {Code::kFailedPrecondition, "the receiver refused it: " + answer.reason()};
   }
+  // The receiver may have come back with another version since the last connection.
+  if (source_->UseQuickDigest(answer.wants_quick_digest())) transfer->read = 0;
   RAFTKV_RETURN_IF_ERROR(GoTo(transfer, answer.next_chunk()));
   return SendChunks(transfer, &connection);
 }

@@ -28,6 +28,9 @@ class Source : public ChunkSource {
   uint64_t bytes_expected() const override { return source_->header().bytes_expected; }
   StatusOr<bool> Next(std::string* chunk) override { return source_->Next(chunk); }
   Status Rewind(uint64_t number) override { return source_->Rewind(number); }
+  bool UseQuickDigest(bool is_quick) override {
+    return source_->UseDigest(is_quick ? store::DigestKind::kQuick : store::DigestKind::kSha256);
+  }
 
  private:
   const std::string path_;
@@ -43,6 +46,7 @@ class Sink : public ChunkSink {
     if (may.ok() && !*may) sink_.KeepValuesInline();
   }
 
+  void ExpectQuickDigest() override { sink_.ExpectDigest(store::DigestKind::kQuick); }
   Status Add(std::string_view chunk) override {
     const bool first = sink_.next_chunk() == 0;
     RAFTKV_RETURN_IF_ERROR(sink_.Add(chunk));

@@ -48,7 +48,7 @@ Status SnapshotCheck::Add(std::string_view bytes, const Visitor& visit) {
       return Status::Ok();
     }
   }
-  digest_.Update(bytes);
+  if (digest_) digest_->Update(bytes);
   ++next_chunk_;
   return Status::Ok();
 }
@@ -126,7 +126,7 @@ Status SnapshotCheck::Finish() const {
                       std::to_string(next_chunk_ - 1) + " with " + std::to_string(records_) +
                       " came");
   }
-  if (trailer_->digest != digest_.Digest()) {
+  if (digest_ && trailer_->digest != digest_->Digest()) {
     return Incomplete("the digest of its chunks is not the one in its trailer");
   }
   if (!has_applied_) return Incomplete("it has no applied record");

@@ -9,8 +9,8 @@
 
 #include "common/status.h"
 #include "store/snapshot/record_tally.h"
-#include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
+#include "store/snapshot/stream_digest.h"
 
 namespace raftkv::store {
 
@@ -18,6 +18,11 @@ namespace raftkv::store {
 class SnapshotCheck {
  public:
   explicit SnapshotCheck(std::optional<uint64_t> id) : id_(id) {}
+
+  // Says which digest the trailer holds, if it is not SHA-256. Call it before the first chunk.
+  void ExpectDigest(DigestKind kind) { digest_.emplace(kind); }
+  // Leaves the trailer's digest unchecked. The caller must check another that covers all chunks.
+  void SkipDigest() { digest_.reset(); }
 
   // Receives each record of a chunk, after the whole chunk was found good.
   using Visitor = std::function<Status(std::string_view key, std::string_view record)>;
@@ -45,7 +50,7 @@ class SnapshotCheck {
   uint64_t next_chunk_ = 0;
   SnapshotHeader header_;
   std::optional<SnapshotTrailer> trailer_;
-  Sha256 digest_;
+  std::optional<StreamDigest> digest_{DigestKind::kSha256};
   RecordTally tally_;
   uint64_t records_ = 0;
   uint64_t keys_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <utility>
 
 #include "common/coding.h"
@@ -86,7 +87,14 @@ Status WriteSnapshotFile(SnapshotSource* source, const WritePiece& write) {
 }
 
 SnapshotFileReader::SnapshotFileReader(std::string name, SnapshotSink* sink)
-    : name_(std::move(name)), sink_(sink) {}
+    : name_(std::move(name)), sink_(sink) {
+  if (sink_ != nullptr) sink_->SkipDigest();
+}
+
+void SnapshotFileReader::AcceptQuickDigest() {
+  quick_digest_.emplace(DigestKind::kQuick);
+  own_check_.SkipDigest();
+}
 
 Status SnapshotFileReader::Damaged(uint64_t offset, const std::string& what) const {
   return {Code::kCorruption, "the snapshot file " + name_ + " is damaged at offset " +
@@ -118,6 +126,7 @@ Status SnapshotFileReader::Add(std::string_view bytes) {
 Status SnapshotFileReader::Take(std::string_view part) {
   if (offset_ == 0) {
     if (part != kMagic) return Damaged(0, kForeignFile);
+    Hash(part);
   } else if (length_.empty()) {
     length_ = part;
     const bool fits = DecodeLength(length_) <= kSnapshotChunkBytesMax;
@@ -127,14 +136,24 @@ Status SnapshotFileReader::Take(std::string_view part) {
   } else {
     RAFTKV_RETURN_IF_ERROR(TakeChunk(part));
   }
-  digest_.Update(length_);
-  digest_.Update(part);
   offset_ += std::exchange(length_, {}).size() + part.size();
   return Status::Ok();
 }
 
+void SnapshotFileReader::Hash(std::string_view part) {
+  for (const std::string_view bytes : {std::string_view(length_), part}) {
+    digest_.Update(bytes);
+    if (quick_digest_) quick_digest_->Update(bytes);
+  }
+}
+
 Status SnapshotFileReader::TakeChunk(std::string_view chunk) {
+  // Hashing can take as long as all the rest, so a full chunk gets a thread for it, if one can be had.
+  std::launch policy = std::launch::deferred;
+  if (chunk.size() >= kSnapshotChunkBytes) policy |= std::launch::async;
+  std::future<void> hashed = std::async(policy, [this, chunk] { Hash(chunk); });
   Status status = sink_ != nullptr ? sink_->Add(chunk) : own_check_.Add(chunk, nullptr);
+  hashed.get();
   return status.code() == Code::kInvalidArgument ? Damaged(offset_, status.message()) : status;
 }
 
@@ -158,7 +177,8 @@ StatusOr<SnapshotFileInfo> SnapshotFileReader::Finish() const {
   }
   SnapshotFileInfo info{check().header(), check().records(), check().keys(), size,
                         digest_.Digest(zeros)};
-  if (end.substr(zeros.size(), kSha256Bytes) != info.digest) {
+  const std::string found = end.substr(zeros.size(), kSha256Bytes);
+  if (found != info.digest && !(quick_digest_ && found == quick_digest_->Digest(zeros))) {
     return Damaged(size, "its contents do not have the digest at its end");
   }
   if (offset_ + end.size() > size) return Damaged(size, "there is something behind its digest");

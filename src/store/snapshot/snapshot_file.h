@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,8 +29,9 @@ using WritePiece = std::function<Status(std::string_view)>;
 // Writes a file in pieces, and can go on where a transfer broke. Not thread-safe.
 class SnapshotFileWriter {
  public:
-  // `source` must outlive the writer.
-  explicit SnapshotFileWriter(SnapshotSource* source) : source_(source) {}
+  // `source` must outlive the writer. `end` is the kind of the digest at the file's end.
+  explicit SnapshotFileWriter(SnapshotSource* source, DigestKind end = DigestKind::kSha256)
+      : source_(source), digest_(end) {}
 
   // Writes the file from the chunk `first` on; from its very beginning if that is 0. Earlier calls
   // must have read all chunks before `first`. Returns the error of `write`, if any.
@@ -42,7 +44,7 @@ class SnapshotFileWriter {
   // These cover what has been written at least once.
   uint64_t chunks_ = 0;
   uint64_t bytes_ = 0;
-  Sha256 digest_;
+  StreamDigest digest_;
   std::string end_;  // what follows the last chunk, once that is known
 };
 
@@ -59,11 +61,18 @@ struct SnapshotFileInfo {
 
 // Checks a file as its bytes arrive. Errors are kCorruption, with the offset, if the file is damaged
 // or cut off; the reader must not be used after one. Not thread-safe.
+//
+// The digest at the end covers every byte. So restores and transfers, which are in a hurry, don't
+// compute the trailer's digest as well.
 class SnapshotFileReader {
  public:
   // `name` is for error messages. If `sink` is given, it gets the chunks, and the caller must call
   // its Finish.
   SnapshotFileReader(std::string name, SnapshotSink* sink);
+
+  // Lets a transfer end with either kind of digest. Whoever stores the file must then replace that
+  // with the one that Finish returns. Call it before Add.
+  void AcceptQuickDigest();
 
   Status Add(std::string_view bytes);
   // Checks that the file is whole.
@@ -78,6 +87,7 @@ class SnapshotFileReader {
   size_t BytesWanted() const;
   Status Take(std::string_view part);
   Status TakeChunk(std::string_view chunk);
+  void Hash(std::string_view part);
   Status Damaged(uint64_t offset, const std::string& what) const;
 
   const std::string name_;
@@ -86,6 +96,7 @@ class SnapshotFileReader {
   // These cover the beginning of the file and its whole chunks.
   uint64_t offset_ = 0;
   Sha256 digest_;
+  std::optional<StreamDigest> quick_digest_;
   std::string length_;   // the next chunk's length, once it is whole
   std::string partial_;  // what has arrived of the next part
 };

@@ -45,7 +45,7 @@ struct SnapshotHeader {
 struct SnapshotTrailer {
   uint64_t chunks = 0;  // before the trailer, including the header
   uint64_t records = 0;
-  std::string digest;  // SHA-256 of all chunks before the trailer, as they were sent
+  std::string digest;  // of all chunks before the trailer, as they were sent (stream_digest.h)
 
   bool operator==(const SnapshotTrailer&) const = default;
 };

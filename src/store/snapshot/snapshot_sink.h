@@ -37,6 +37,9 @@ class SnapshotSink {
 
   // Makes tables of format 1 (see MayKeepValuesApart). Call it before the first chunk.
   void KeepValuesInline() { may_keep_apart_ = false; }
+  // These work as in SnapshotCheck.
+  void ExpectDigest(DigestKind kind) { check_.ExpectDigest(kind); }
+  void SkipDigest() { check_.SkipDigest(); }
 
   // Takes the chunk numbered next_chunk(). Returns kInvalidArgument, with what is wrong, for a
   // chunk that is damaged, out of order, or of another snapshot. Such a chunk is ignored, and the

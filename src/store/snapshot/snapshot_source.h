@@ -11,8 +11,8 @@
 #include "store/engine/engine.h"
 #include "store/mvcc/whole_records.h"
 #include "store/snapshot/record_tally.h"
-#include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_format.h"
+#include "store/snapshot/stream_digest.h"
 
 namespace raftkv::store {
 
@@ -35,6 +35,9 @@ class SnapshotSource {
   // Continues with chunk `number`, which must have been read before (or be the next). The chunks
   // contain the same bytes again. Used after a connection broke.
   Status Rewind(uint64_t number);
+  // Chooses the trailer's digest, which is SHA-256 at first. Returns true if that is a change. The
+  // source then begins again, as if no chunk had been read.
+  bool UseDigest(DigestKind kind);
   uint64_t next_chunk() const { return next_chunk_; }
 
  private:
@@ -52,7 +55,7 @@ class SnapshotSource {
   std::string next_key_;              // where the next chunk of records begins
   std::vector<std::string> starts_;   // for each chunk read: where the one after it begins
   std::optional<uint64_t> trailer_;   // the trailer's number, once it is known
-  Sha256 digest_;
+  StreamDigest digest_;
   RecordTally tally_;
   uint64_t records_ = 0;
 };

@@ -54,11 +54,13 @@ class OutputFile final : public BackupTarget {
         size_ += written;
       }
     }
-    // Let the disk work during the transfer. Sync reports any error.
-    constexpr off_t kUnsyncedMax = 8 << 20;
-    if (size_ - started_ < kUnsyncedMax) return;
-    sync_file_range(fd_, started_, size_ - started_, SYNC_FILE_RANGE_WRITE);
-    started_ = size_;
+    // Let the disk work during the transfer. Sync reports any error. The pieces are small, because
+    // a member on the same disk has to wait for them whenever it syncs its log.
+    constexpr off_t kPieceBytes = 256 << 10;
+    const off_t end = size_ / kPieceBytes * kPieceBytes;
+    if (end <= started_) return;
+    sync_file_range(fd_, started_, end - started_, SYNC_FILE_RANGE_WRITE);
+    started_ = end;
   }
 
   void Truncate(uint64_t size) override {
@@ -91,6 +93,7 @@ class Downloader {
   // Makes the next call ask for a new backup.
   void Forget() {
     reader_ = std::make_unique<store::SnapshotFileReader>(name_, nullptr);
+    reader_->AcceptQuickDigest();
     warning_.clear();
     is_resumable_ = false;
     is_etcd_format_.reset();
@@ -100,6 +103,7 @@ class Downloader {
   grpc::Status Fetch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
     etcdserverpb::SnapshotRequest request;
     request.set_resumable(true);
+    request.set_quick_digest(true);
     request.set_etcd_format(wants_etcd_format_);
     const bool is_new = !is_resumable_ || chunks() == 0;
     if (is_new) {
@@ -151,15 +155,23 @@ class Downloader {
   }
 
   Download Finish(CallResult call) {
+    const bool is_etcd_format = is_etcd_format_ == true;
+    StatusOr<store::SnapshotFileInfo> info = store::SnapshotFileInfo();
+    if (!is_etcd_format) info = CheckAndWriteDigest();
     if (call.verdict == Verdict::kDone) target_->Sync();
-    if (is_etcd_format_ == true) {
-      return {std::move(call), target_->status(), warning_, store::SnapshotFileInfo(), true};
-    }
-    return {std::move(call), target_->status(), warning_,
-            damage_.ok() ? reader_->Finish() : StatusOr<store::SnapshotFileInfo>(damage_)};
+    return {std::move(call), target_->status(), warning_, std::move(info), is_etcd_format};
   }
 
  private:
+  // A file ends with its SHA-256, whichever digest the member has sent.
+  StatusOr<store::SnapshotFileInfo> CheckAndWriteDigest() {
+    RAFTKV_RETURN_IF_ERROR(damage_);
+    RAFTKV_ASSIGN_OR_RETURN(store::SnapshotFileInfo info, reader_->Finish());
+    target_->Truncate(info.bytes - info.digest.size());
+    target_->Write(info.digest);
+    return info;
+  }
+
   bool GoesOn() const {
     return target_->status().ok() && damage_.ok() && (accepts_warning_ || warning_.empty());
   }
