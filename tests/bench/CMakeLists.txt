@@ -8,6 +8,9 @@ set_target_properties(micro_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 target_include_directories(micro_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 
 if(NOT RAFTKV_SANITIZE)
+  add_library(count_hashed SHARED ${CMAKE_SOURCE_DIR}/bench/count_hashed.cc)
+  target_link_libraries(count_hashed PRIVATE raftkv_options ${CMAKE_DL_LIBS})
+  add_dependencies(micro_bench count_hashed)
   add_test(NAME bench_counts
     COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR})
   set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS slow COST 300
