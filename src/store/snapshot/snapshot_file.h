@@ -62,12 +62,12 @@ struct SnapshotFileInfo {
 // Checks a file as its bytes arrive. Errors are kCorruption, with the offset, if the file is damaged
 // or cut off; the reader must not be used after one. Not thread-safe.
 //
-// The digest at the end covers every byte. So restores and transfers, which are in a hurry, don't
-// compute the trailer's digest as well.
+// The digest at the end covers every byte. To save time, the trailer's digest is therefore not
+// checked if there is a sink, or after AcceptQuickDigest.
 class SnapshotFileReader {
  public:
   // `name` is for error messages. If `sink` is given, it gets the chunks, and the caller must call
-  // its Finish.
+  // the sink's Finish, but only after this reader's Finish has succeeded.
   SnapshotFileReader(std::string name, SnapshotSink* sink);
 
   // Lets a transfer end with either kind of digest. Whoever stores the file must then replace that
@@ -87,6 +87,7 @@ class SnapshotFileReader {
   size_t BytesWanted() const;
   Status Take(std::string_view part);
   Status TakeChunk(std::string_view chunk);
+  // Adds length_ and `part` to the digests. May run on another thread.
   void Hash(std::string_view part);
   Status Damaged(uint64_t offset, const std::string& what) const;
 

@@ -15,7 +15,7 @@ namespace raftkv::store {
 enum class DigestKind : uint8_t {
   // What files hold, and all that versions before 0.3.0 know.
   kSha256,
-  // XXH3's 128 bits, big-endian, and then zeros. It finds damage as well, at a fraction of the cost.
+  // XXH3's 128 bits, big-endian, and then zeros. It finds accidental damage at far less cost.
   // It is only for transfers whose two ends have agreed on it, and is never stored.
   kQuick,
 };

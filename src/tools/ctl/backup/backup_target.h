@@ -18,7 +18,7 @@ class BackupTarget {
   virtual const Status& status() const = 0;
   virtual void Write(std::string_view bytes) = 0;
   // Says that Truncate won't drop what has been written but the last `unsettled` bytes, unless it drops
-  // everything.
+  // everything. The last 32 bytes, which may be the digest, are never settled.
   virtual void Settle(size_t /*unsettled*/) {}
   virtual void Truncate(uint64_t size) = 0;
   // Is called when all has arrived.
