@@ -18,6 +18,9 @@ namespace {
 constexpr auto kGiveUpPoll = std::chrono::milliseconds(100);
 // Short, because a fast disk takes several megabytes in this time.
 constexpr auto kSupervisePoll = std::chrono::milliseconds(5);
+// Each piece also merges the writes since the previous one. These are spread over all keys, so RocksDB
+// rewrites up to 1.6 GiB of other tables with them. Only a large piece is worth that.
+constexpr uint64_t kPieceBytesUnderLoad = uint64_t{4} << 30;
 // Between two automatic runs.
 constexpr auto kRestMin = std::chrono::seconds(5);
 
@@ -41,6 +44,18 @@ std::map<std::string, uint64_t> LowestTables(store::Engine* engine, const store:
     for (const rocksdb::SstFileMetaData& file : level.files) tables[file.largestkey] = file.size;
   }
   return tables;
+}
+
+// Returns the last key of a piece of about `bytes` that begins at `from`, or null if the piece takes
+// all remaining `tables`. It takes one at least.
+const std::string* EndOfPiece(const std::map<std::string, uint64_t>& tables,
+                              const std::string& from, uint64_t bytes) {
+  uint64_t taken = 0;
+  for (auto table = tables.lower_bound(from); table != tables.end(); ++table) {
+    taken += table->second;
+    if (taken >= bytes) return &table->first;
+  }
+  return nullptr;
 }
 
 // Deletes what a cancelled merge had written. RocksDB would leave it for up to six hours.
@@ -111,6 +126,11 @@ void Defragmenter::Step(Clock::time_point now) {
   began_ = now;
   automatic_run_ =
       std::async(std::launch::async, [this] { return Defragment(Cause::kAutomatic); }).share();
+}
+
+bool Defragmenter::IsBusy() {
+  const std::lock_guard lock(mutex_);
+  return requested_ || IsRunning(automatic_run_);
 }
 
 void Defragmenter::Plan(Clock::time_point now) {
@@ -214,8 +234,9 @@ Status Defragmenter::Rewrite(Cause cause) {
   WaitUntil([&] { return store_->applied().compacted_to >= compact_revision; });
   if (canceled_) return Status::Ok();
   const uint64_t before = engine_->DiskBytes();
+  const int64_t revision = store_->revision();
   RAFTKV_RETURN_IF_ERROR(engine_->FlushKv());
-  RAFTKV_ASSIGN_OR_RETURN(const size_t pieces, MergeTables(is_thorough));
+  RAFTKV_ASSIGN_OR_RETURN(const size_t pieces, MergeTables(is_thorough, revision));
   if (canceled_) return Status::Ok();
   RAFTKV_RETURN_IF_ERROR(
       collector_.Collect(is_thorough ? kThoroughGarbageShare : kUsualGarbageShare, &canceled_));
@@ -230,7 +251,7 @@ Status Defragmenter::Rewrite(Cause cause) {
 
 // Merges piece by piece, so that little room is needed at a time. A piece ends where a table of the
 // lowest level ends. Unless `is_thorough`, such a table stays if no newer table overlaps it.
-StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough) {
+StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough, int64_t flushed_revision) {
   const store::FamilyHandle kv = engine_->kv();
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
@@ -239,10 +260,17 @@ StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough) {
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   }
   std::string from;
-  const auto merge_up_to = [&](const rocksdb::Slice* last) {
+  size_t pieces = 0;
+  bool has_merged_all = false;
+  const auto merge_up_to = [&](const std::string* last_key) {
     const rocksdb::Slice first(from);
-    const rocksdb::Status status =
-        engine_->db()->CompactRange(options, kv.get(), from.empty() ? nullptr : &first, last);
+    const rocksdb::Slice last = last_key != nullptr ? rocksdb::Slice(*last_key) : rocksdb::Slice();
+    const rocksdb::Status status = engine_->db()->CompactRange(
+        options, kv.get(), from.empty() ? nullptr : &first, last_key != nullptr ? &last : nullptr);
+    ++pieces;
+    has_merged_all = last_key == nullptr;
+    if (last_key != nullptr)
+      from = *last_key + '\0';  // the next piece leaves this one's tables alone
     // A snapshot that has replaced the state has freed all of the old one.
     if (canceled_ || status.IsColumnFamilyDropped()) return Status::Ok();
     return store::FromRocksDb(status, "defragmenting");
@@ -253,19 +281,22 @@ StatusOr<size_t> Defragmenter::MergeTables(bool is_thorough) {
   const store::StateSize size = store::MeasureState(engine_);
   const bool is_one_piece =
       !is_thorough && size.table_bytes <= std::min(size.blob_bytes / 8, FreeBytesNow() / 4);
-  const auto pieces = is_one_piece ? std::map<std::string, uint64_t>() : LowestTables(engine_, kv);
-  for (const auto& [last_key, bytes] : pieces) {
-    const rocksdb::Slice last(last_key);
-    RAFTKV_RETURN_IF_ERROR(merge_up_to(&last));
-    from = last_key + '\0';  // the next piece does not touch this one's table again
+  const auto tables = is_one_piece ? std::map<std::string, uint64_t>() : LowestTables(engine_, kv);
+  for (const auto& [last_key, bytes] : tables) {
+    if (!has_merged_all && from <= last_key) {
+      const bool is_under_load = store_->revision() != flushed_revision && !hooks_.disk_is_full();
+      const uint64_t piece_bytes =
+          is_under_load ? std::min(kPieceBytesUnderLoad, FreeBytesNow() / 4) : 0;
+      RAFTKV_RETURN_IF_ERROR(merge_up_to(EndOfPiece(tables, from, piece_bytes)));
+    }
     if (options_.rate_bytes > 0) {
       next_piece += std::chrono::milliseconds(bytes * 1000 / options_.rate_bytes);
     }
     WaitUntil([&] { return Clock::now() >= next_piece || hooks_.disk_is_full(); });
     if (canceled_) break;
   }
-  RAFTKV_RETURN_IF_ERROR(merge_up_to(nullptr));
-  return pieces.size() + 1;
+  if (!has_merged_all) RAFTKV_RETURN_IF_ERROR(merge_up_to(nullptr));
+  return pieces;
 }
 
 void Defragmenter::WaitUntil(const std::function<bool()>& is_over) const {

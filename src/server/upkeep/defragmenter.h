@@ -53,6 +53,9 @@ class Defragmenter {
   // Makes an automatic run due. Only for the thread that calls Step.
   void RunSoon() { due_ = Clock::time_point::min(); }
 
+  // Returns whether a run is under way, or was requested.
+  bool IsBusy();
+
   // Stops all running work, even in the middle of a key range. Idempotent.
   void Stop();
 
@@ -82,7 +85,7 @@ class Defragmenter {
   Status Supervise(Cause cause, const std::function<Status(uint64_t)>& work);
   Status Rewrite(Cause cause);
   // Returns in how many pieces it merged.
-  StatusOr<size_t> MergeTables(bool is_thorough);
+  StatusOr<size_t> MergeTables(bool is_thorough, int64_t flushed_revision);
   void WaitUntil(const std::function<bool()>& is_over) const;
 
   store::Engine* const engine_;
