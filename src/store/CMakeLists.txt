@@ -8,7 +8,7 @@ raftkv_library(raftkv_engine
     engine/blob_collector.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc engine/small_tables.cc
     engine/merge_guard.cc engine/merge_limiter.cc engine/state_size.cc engine/stepwise_merge.cc
-    files/reserve_file_system.cc
+    engine/table_merge.cc engine/tier_merger.cc engine/tier_plan.cc files/reserve_file_system.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.

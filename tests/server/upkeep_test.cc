@@ -263,6 +263,20 @@ TEST(UpkeepTest, FlushesTheLogOnceWhatWasCutOffIsDeleted) {
   EXPECT_EQ(node.log_flushes, 2) << "not kept for ever";
 }
 
+TEST(UpkeepTest, TheLogIsNotFlushedHalfwayBetweenTwoFlushesOfTheState) {
+  Fake node;
+  UpkeepOptions options = Options();
+  options.log_flush_entries = 150;
+  options.log_flush_bytes = 1'000'000;
+  Upkeep maintenance(options, node.Hooks());
+  for (const uint64_t applied : {101, 190, 202}) {
+    EXPECT_EQ(node.log_flushes, 0) << "before " << applied;
+    node.applied = Index(applied);
+    for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(1000));
+  }
+  EXPECT_EQ(node.log_flushes, 1);
+}
+
 TEST(UpkeepTest, FlushesTheLogOnceAfterTheCutWasCarriedOut) {
   Fake node;
   Upkeep maintenance(Options(), node.Hooks());

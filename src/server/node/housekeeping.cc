@@ -21,8 +21,9 @@ namespace {
 // How much of the log a member keeps while all others are up to date. It notices that one has stopped
 // or fallen behind before so much is written.
 constexpr uint64_t kIdleLogTailBytes = 16 << 20;
-// How much a start may have to read of the WAL, beside what it replays.
-constexpr uint64_t kLogFlushEntries = 10'000;
+// How much a start may have to read of the WAL, beside what it replays. Each flush of the log writes
+// its last several thousand entries once more.
+constexpr uint64_t kLogFlushEntries = 30'000;
 constexpr uint64_t kLogFlushBytes = 64 << 20;
 
 // A path may be any bytes, but a client can't read a message with a string that is not UTF-8.
@@ -53,6 +54,10 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       backups_(member->engine(), options.data_dir),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
       timekeeper_(options.id, HooksForTimekeeper()),
+      tier_merger_(member->engine(), options.free_space_reserve_bytes,
+                   [member](const Status& failure) {
+                     LogWarning("{}", member->state()->NoteDamage(failure).message());
+                   }),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
       defragmenter_(member->engine(), member->state(),
                     {options.defrag_rate_bytes, options.free_space_reserve_bytes},
@@ -95,6 +100,7 @@ void Housekeeping::Stop() {
   BeginStop();
   periodic_.Stop();
   if (continuous_backup_) continuous_backup_->Stop();
+  tier_merger_.Stop();
   defragmenter_.Stop();
   upkeep_.Stop();
 }
@@ -163,7 +169,7 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
   periodic_.Add([this](Time now) { replica_check_.Step(now); });
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
-  periodic_.Add([this](Time now) { defragmenter_.Step(now); });
+  periodic_.Add([this](Time now) { StartMerges(now); });
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
@@ -171,6 +177,16 @@ void Housekeeping::AddPeriodicJobs() {
   if (continuous_backup_) periodic_.Add([this](Time now) { continuous_backup_->TellMembers(now); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
+  }
+}
+
+// Both would merge the same tables, so they take turns.
+void Housekeeping::StartMerges(PeriodicJobs::Clock::time_point now) {
+  if (!tier_merger_.is_merging()) defragmenter_.Step(now);
+  if (defragmenter_.IsBusy() || member_->state()->damaged_reads() > 0) {
+    tier_merger_.GiveWay();
+  } else {
+    tier_merger_.Step(space_.free_bytes(), now);
   }
 }
 
@@ -295,7 +311,7 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
   };
   hooks.space = [this] { return space_.level(); };
   hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
-    return limiter.FitTo(space_.free_bytes());
+    return limiter.FitTo(space_.free_bytes(), tier_merger_.level0_bytes_max());
   };
   hooks.merge_away_cut = [this](Index first) {
     // The merge may have to wait for others, and flushes must not wait with it.

@@ -24,6 +24,7 @@
 #include "server/upkeep/timekeeper.h"
 #include "server/upkeep/token_use_sync.h"
 #include "server/upkeep/upkeep.h"
+#include "store/engine/tier_merger.h"
 
 namespace raftkv::server {
 
@@ -67,6 +68,7 @@ class Housekeeping {
   void KeepTime();
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
+  void StartMerges(PeriodicJobs::Clock::time_point now);
   void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
 
   const ServerOptions& options_;
@@ -80,6 +82,7 @@ class Housekeeping {
   SpaceWatch space_;
   std::optional<ContinuousBackup> continuous_backup_;
   Timekeeper timekeeper_;
+  store::TierMerger tier_merger_;
   Upkeep upkeep_;
   Defragmenter defragmenter_;
   LayoutMigration migration_;

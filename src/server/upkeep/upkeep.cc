@@ -146,8 +146,8 @@ void Upkeep::FlushLogIfDue() {
 }
 
 bool Upkeep::LogFlushIsDue() {
-  const Index applied = hooks_.applied();
-  const uint64_t entries = applied > log_flushed_up_to_ ? applied - log_flushed_up_to_ : 0;
+  // This count grows only with a flush of kv, right after which the log is shortest.
+  const uint64_t entries = durable_ > log_flushed_at_ ? durable_ - log_flushed_at_ : 0;
   const bool has_grown = entries >= options_.log_flush_entries ||
                          wal_bytes_.After(log_flushed_up_to_) >= options_.log_flush_bytes;
   if (durable_ != durable_before_) return false;

@@ -7,6 +7,7 @@
 #include <rocksdb/table.h>
 
 #include "store/engine/kv_prefix.h"
+#include "store/engine/tier_plan.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -189,7 +190,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   // of them. With 20 instead of 10 half as much is written (docs/operate/sizing.md). A read asks the
   // filters of all of them, which are pinned.
   family.level0_file_num_compaction_trigger = 20;
-  family.level0_slowdown_writes_trigger = 40;
+  family.level0_slowdown_writes_trigger = 2 * kTierLevel0Trigger;
   family.level0_stop_writes_trigger = 60;
   family.target_file_size_base = 64 << 20;
   // None where tables live for seconds, cheap on the way down, tight at the bottom where most of

@@ -5,6 +5,7 @@
 #include <rocksdb/metadata.h>
 
 #include "common/log.h"
+#include "store/engine/tier_plan.h"
 
 namespace raftkv::store {
 namespace {
@@ -37,35 +38,43 @@ int MergeHalvings(uint64_t free_bytes) {
   return halvings;
 }
 
-Status MergeLimiter::FitTo(uint64_t free_bytes) {
+Status MergeLimiter::FitTo(uint64_t free_bytes, uint64_t level0_bytes_max) {
   const FamilyHandle kv = engine_->kv();
   if (kv->GetName() != family_) {
     family_ = kv->GetName();
     usual_ = engine_->db()->GetOptions(kv.get());
     halvings_ = 0;
+    tier_bytes_ = 0;
   }
   // Merges grow again only once there is clearly room, so that the settings do not flap.
   const int halvings =
       std::clamp(halvings_, MergeHalvings(free_bytes), MergeHalvings(free_bytes / 3 * 2));
-  if (halvings == halvings_) return Status::Ok();
+  const uint64_t tier_bytes = halvings == 0 ? level0_bytes_max : 0;
+  if (halvings == halvings_ && tier_bytes == tier_bytes_) return Status::Ok();
   // If the disk filled up all at once, it is too late: the merge that this starts would not fit.
   if (halvings > halvings_ && LargestMergeBytes(engine_, kv) > free_bytes / 4 * 3) {
     return Status::Ok();
   }
+  if (halvings != halvings_) {
+    LogInfo("sizing merges for the free space, free_bytes={} share=1/{}", free_bytes,
+            1 << halvings);
+  }
   halvings_ = halvings;
-  LogInfo("sizing merges for the free space, free_bytes={} share=1/{}", free_bytes, 1 << halvings);
+  tier_bytes_ = tier_bytes;
   const auto halved = [halvings](uint64_t usual, uint64_t least) {
     return std::to_string(std::min(usual, std::max(usual >> halvings, least)));
   };
   // With smaller files than this, a large store would have too many of them.
   constexpr uint64_t kFileBytesMin = 8 << 20;
+  const uint64_t base_bytes = std::max(usual_.max_bytes_for_level_base, tier_bytes);
+  const int trigger =
+      tier_bytes > 0 ? kTierLevel0Trigger : usual_.level0_file_num_compaction_trigger;
   const rocksdb::Status status = engine_->db()->SetOptions(
-      kv.get(),
-      {{"level0_file_num_compaction_trigger", halved(usual_.level0_file_num_compaction_trigger, 2)},
-       {"max_bytes_for_level_base", halved(usual_.max_bytes_for_level_base, kFileBytesMin)},
-       {"max_compaction_bytes", halved(usual_.max_compaction_bytes, kFileBytesMin)},
-       {"target_file_size_base", halved(usual_.target_file_size_base, kFileBytesMin)},
-       {"blob_file_size", halved(usual_.blob_file_size, kFileBytesMin)}});
+      kv.get(), {{"level0_file_num_compaction_trigger", halved(trigger, 2)},
+                 {"max_bytes_for_level_base", halved(base_bytes, kFileBytesMin)},
+                 {"max_compaction_bytes", halved(usual_.max_compaction_bytes, kFileBytesMin)},
+                 {"target_file_size_base", halved(usual_.target_file_size_base, kFileBytesMin)},
+                 {"blob_file_size", halved(usual_.blob_file_size, kFileBytesMin)}});
   return FromRocksDb(status, "changing the size of merges");
 }
 

@@ -23,14 +23,16 @@ class MergeLimiter {
   // `engine` must outlive this object.
   explicit MergeLimiter(Engine* engine) : engine_(engine) {}
 
-  // Changes the settings if `free_bytes` calls for it, which writes a small file.
-  Status FitTo(uint64_t free_bytes);
+  // Changes the settings if `free_bytes` calls for it, which writes a small file. While there is room,
+  // level 0 may grow to `level0_bytes_max`, if that is more than usual (tier_merger.h).
+  Status FitTo(uint64_t free_bytes, uint64_t level0_bytes_max = 0);
 
  private:
   Engine* const engine_;
-  std::string family_;  // the family that the next two are about; a snapshot brings another
+  std::string family_;  // the family that the next three are about; a snapshot brings another
   rocksdb::ColumnFamilyOptions usual_;
   int halvings_ = 0;
+  uint64_t tier_bytes_ = 0;  // the `level0_bytes_max` in force
 };
 
 }  // namespace raftkv::store

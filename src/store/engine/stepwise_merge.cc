@@ -9,9 +9,9 @@
 
 #include <rocksdb/metadata.h>
 
-#include "store/engine/background_error_log.h"
 #include "store/engine/blob_collector.h"
 #include "store/engine/merge_guard.h"
+#include "store/engine/table_merge.h"
 #include "store/files/reserve_file_system.h"
 
 namespace raftkv::store {
@@ -23,11 +23,7 @@ constexpr uint64_t kStepBytesMin = 256 << 10;
 
 using Levels = std::vector<rocksdb::LevelMetaData>;
 
-// Describes one call of CompactFiles. RocksDB adds the tables of `level` that overlap `tables`.
-struct MergeStep {
-  std::vector<std::string> tables;
-  int level = 0;
-  uint64_t table_bytes_max = 0;  // of the output
+struct MergeStep : TableMerge {
   bool is_split = false;
 };
 
@@ -46,7 +42,7 @@ const rocksdb::LevelMetaData& LevelBelow(const Levels& levels, int level) {
 // Moves the oldest tables of level 0, which RocksDB lists last, to the empty level `target`.
 std::optional<MergeStep> MoveFromLevel0(const rocksdb::LevelMetaData& level0, int target,
                                         uint64_t sequence_max, uint64_t step_bytes) {
-  MergeStep step{.tables = {}, .level = target, .table_bytes_max = step_bytes / 4};
+  MergeStep step{{.tables = {}, .level = target, .table_bytes_max = step_bytes / 4}};
   uint64_t bytes = 0;
   for (const rocksdb::SstFileMetaData& table : level0.files | std::views::reverse) {
     bytes += table.size;
@@ -70,9 +66,9 @@ MergeStep MergeOrSplit(const Levels& levels, int level, const rocksdb::SstFileMe
   }
   // Splitting does not help below three, because even a tiny table may overlap two.
   if (may_split && bytes > step_bytes && overlapped > 2) {
-    return {{table.name}, level, table.size / 4, /*is_split=*/true};
+    return {{{table.name}, level, table.size / 4}, /*is_split=*/true};
   }
-  return {{table.name}, below.level, step_bytes / 4};
+  return {{{table.name}, below.level, step_bytes / 4}};
 }
 
 // Empties the upper levels first, so that the last one, which is the largest, is rewritten once.
@@ -102,24 +98,6 @@ uint64_t StepBytes(Engine* engine, uint64_t floor_bytes) {
   return std::clamp(room / 2, kStepBytesMin, kStepBytesMax);
 }
 
-// Runs `step` on this thread, and gives the names of the tables that it wrote.
-rocksdb::Status RunStep(Engine* engine, const FamilyHandle& kv, const MergeStep& step,
-                        uint64_t floor_bytes, std::vector<std::string>* outputs) {
-  rocksdb::CompactionOptions options;
-  options.output_file_size_limit = step.table_bytes_max;
-  // The family sets no compression for the levels that RocksDB itself would leave empty.
-  const bool is_last_level = step.level == engine->db()->NumberLevels(kv.get()) - 1;
-  options.compression =
-      is_last_level ? rocksdb::kDisableCompressionOption : rocksdb::kLZ4Compression;
-  SetReserveOfThread(floor_bytes);
-  BackgroundErrorLog::SetCallerGetsError(true);
-  rocksdb::Status status = engine->db()->CompactFiles(options, kv.get(), step.tables, step.level,
-                                                      /*output_path_id=*/-1, outputs);
-  BackgroundErrorLog::SetCallerGetsError(false);
-  SetReserveOfThread(0);
-  return status;
-}
-
 Status RunSteps(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& canceled) {
   constexpr int kPauseMicroseconds = 200'000;
   constexpr int kTriesMax = 3;
@@ -139,7 +117,8 @@ Status RunSteps(Engine* engine, uint64_t floor_bytes, const std::atomic<bool>& c
         NextStep(LevelsOf(engine, kv), sequence_max, StepBytes(engine, floor_bytes), may_split);
     if (!step) break;
     std::vector<std::string> outputs;
-    const rocksdb::Status status = RunStep(engine, kv, *step, floor_bytes, &outputs);
+    const rocksdb::Status status =
+        RunTableMerge(engine, kv, *step, floor_bytes, /*canceled=*/nullptr, &outputs);
     if (IsReserveReached(status)) {
       if (++failed_tries == kTriesMax) return ErrNoRoomToDefragment(floor_bytes);
       // An automatic merge that began before the pause may have taken the room.

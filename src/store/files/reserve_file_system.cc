@@ -11,6 +11,7 @@ namespace {
 constexpr char kReserveReached[] = "the rest of the disk is reserved";
 
 thread_local uint64_t reserve_of_thread = 0;
+thread_local const std::atomic<bool>* canceled_of_thread = nullptr;
 
 class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
@@ -22,7 +23,8 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
 
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
-    if (!Fits(data.size())) return rocksdb::IOStatus::NoSpace(kReserveReached);
+    const bool is_canceled = canceled_ != nullptr && *canceled_;
+    if (is_canceled || !Fits(data.size())) return rocksdb::IOStatus::NoSpace(kReserveReached);
     return FSWritableFileOwnerWrapper::Append(data, options, debug);
   }
 
@@ -43,6 +45,7 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::FileSystem* const system_;
   const std::string directory_;
   const uint64_t reserve_bytes_ = reserve_of_thread;
+  const std::atomic<bool>* const canceled_ = canceled_of_thread;
 };
 
 class ReserveFileSystem : public rocksdb::FileSystemWrapper {
@@ -63,7 +66,10 @@ class ReserveFileSystem : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-void SetReserveOfThread(uint64_t bytes) { reserve_of_thread = bytes; }
+void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled) {
+  reserve_of_thread = bytes;
+  canceled_of_thread = canceled;
+}
 
 bool IsReserveReached(const rocksdb::Status& status) {
   return status.IsNoSpace() && status.getState() != nullptr &&

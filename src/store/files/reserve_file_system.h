@@ -1,6 +1,7 @@
 // Lets a thread's writes fail before the disk is full, by wrapping RocksDB's file system.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 
@@ -9,8 +10,9 @@
 namespace raftkv::store {
 
 // Writes to the files that this thread creates from now on fail if they would leave less than
-// `bytes` of the disk free. 0 ends that.
-void SetReserveOfThread(uint64_t bytes);
+// `bytes` of the disk free. 0 ends that. They fail in the same way once `canceled` is set, which
+// must outlive the files.
+void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled = nullptr);
 
 // Returns whether `status` is the error of such a write.
 bool IsReserveReached(const rocksdb::Status& status);

@@ -1,0 +1,201 @@
+// Merges in tiers on a real database, whose contents are compared with a map. Time is by hand.
+#include "store/engine/tier_merger.h"
+
+#include <atomic>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "common/rng.h"
+#include "store/engine/merge_limiter.h"
+#include "store/engine/tier_plan.h"
+#include "store/files/reserve_file_system.h"
+#include "wal/hooked_fs.h"
+#include "wal/wal_testing.h"
+
+namespace raftkv::wal {
+namespace {
+
+class TierMergerTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kPlenty = uint64_t{1} << 40;
+  static constexpr int kKeys = 2500;  // about 20 memtables
+
+  void SetUp() override {
+    disk_->SetHook([this](FileOp op, const std::string& path) {
+      if (op == FileOp::kCreate && path.ends_with(".sst") && holds_next_table_.exchange(false)) {
+        is_held_ = true;
+        is_held_.wait(true);
+      }
+      return rocksdb::IOStatus::OK();
+    });
+    ASSERT_TRUE(BootstrapNode(path_).ok());
+    Open();
+    for (int key = 0; key < kKeys; ++key) Put(key);
+    ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
+    Step();
+  }
+
+  void TearDown() override {
+    Release();
+    ExpectContents();
+    Open();
+    ExpectContents();
+  }
+
+  void Open() {
+    merger_.reset();
+    limiter_.reset();
+    engine_.reset();
+    store::EngineOptions options = TestOptions(path_);
+    options.env = env_.get();
+    options.kv_memtable_bytes = 128 << 10;
+    options.reserve_bytes = 1;
+    engine_ = store::Engine::Open(options).value();
+    limiter_ = std::make_unique<store::MergeLimiter>(engine_.get());
+    merger_ = std::make_unique<store::TierMerger>(
+        engine_.get(), options.reserve_bytes,
+        [](const Status& failure) { ADD_FAILURE() << failure; });
+  }
+
+  void Put(uint64_t key) {
+    std::string& value = expected_[std::to_string(key)];
+    value.resize(1000);
+    for (char& byte : value) byte = static_cast<char>(rng_.Below(256));
+    ASSERT_TRUE(engine_->db()->Put(NoWal(), engine_->kv().get(), std::to_string(key), value).ok());
+  }
+
+  // Some keys change in most tables, so a wrong order of tables would show.
+  void AddTable(int puts) {
+    for (int i = 0; i < puts; ++i) Put(rng_.Below(i == 0 ? 20 : kKeys));
+    const std::string key = std::to_string(rng_.Below(40));
+    expected_.erase(key);
+    ASSERT_TRUE(engine_->db()->Delete(NoWal(), engine_->kv().get(), key).ok());
+    ASSERT_TRUE(engine_->FlushKv().ok());
+  }
+
+  void Step(uint64_t free_bytes = kPlenty) {
+    merger_->Step(free_bytes, now_ += std::chrono::seconds(5));
+    ASSERT_TRUE(limiter_->FitTo(kPlenty, merger_->level0_bytes_max()).ok());
+  }
+
+  void HoldAMergeOfAll() {
+    for (int i = 0; i < 15; ++i) AddTable(80);
+    holds_next_table_ = true;
+    Step();
+    WaitUntil([this] { return is_held_.load(); });
+  }
+
+  void Release() {
+    is_held_ = false;
+    is_held_.notify_all();
+    WaitForMerges();
+  }
+
+  void WaitForMerges() {
+    WaitUntil([this] { return !merger_->is_merging(); });
+  }
+
+  static void WaitUntil(const std::function<bool()>& condition) {
+    for (int looks = 0; looks < 60'000 && !condition(); ++looks) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+    ASSERT_TRUE(condition());
+  }
+
+  rocksdb::ColumnFamilyMetaData Tables() {
+    rocksdb::ColumnFamilyMetaData data;
+    engine_->db()->GetColumnFamilyMetaData(engine_->kv().get(), &data);
+    return data;
+  }
+  size_t Level0Tables() { return Tables().levels.front().files.size(); }
+
+  size_t TableFiles() const {
+    size_t count = 0;
+    for (const auto& file : std::filesystem::directory_iterator(path_)) {
+      if (file.path().extension() == ".sst") ++count;
+    }
+    return count;
+  }
+
+  void ExpectContents(int keys = kKeys) {
+    for (int i = 0; i < keys; ++i) {
+      const std::string key = std::to_string(i);
+      std::string value;
+      const rocksdb::Status status = engine_->db()->Get({}, engine_->kv().get(), key, &value);
+      ASSERT_TRUE(expected_.contains(key) ? value == expected_[key] : status.IsNotFound()) << key;
+    }
+  }
+
+  TempDir dir_{TempDir::kMemory};
+  const std::string path_ = dir_.Sub("db");
+  std::atomic<bool> holds_next_table_{false};
+  std::atomic<bool> is_held_{false};
+  const std::shared_ptr<HookedFileSystem> disk_ = std::make_shared<HookedFileSystem>();
+  const std::unique_ptr<rocksdb::Env> env_ =
+      rocksdb::NewCompositeEnv(store::NewReserveFileSystem(disk_));
+  std::unique_ptr<store::Engine> engine_;
+  std::unique_ptr<store::MergeLimiter> limiter_;
+  std::unique_ptr<store::TierMerger> merger_;
+  store::TierMerger::Clock::time_point now_;
+  std::map<std::string, std::string> expected_;
+  Rng rng_{1};
+};
+
+TEST_F(TierMergerTest, NewTablesStayInLevel0UntilAllAreMerged) {
+  int merges_of_all = 0;
+  for (int i = 0; i < 160; ++i) {
+    AddTable(1 + static_cast<int>(rng_.Below(30)));
+    Step();
+    WaitForMerges();
+    const rocksdb::ColumnFamilyMetaData tables = Tables();
+    ASSERT_EQ(tables.size, tables.levels.front().size + tables.levels.back().size);
+    ASSERT_LT(Level0Tables(), store::kTierTablesMax);
+    if (Level0Tables() == 0) ++merges_of_all;
+    ExpectContents(40);
+  }
+  EXPECT_EQ(merges_of_all, 2);
+}
+
+TEST_F(TierMergerTest, TablesAreJoinedWhileAllOthersAreBeingMerged) {
+  HoldAMergeOfAll();
+  const size_t held = Level0Tables();
+  for (size_t i = 0; i < store::kTierTablesMax; ++i) AddTable(5);
+  Step();
+  WaitUntil([&] { return Level0Tables() == held + 1; });
+  ExpectContents();
+  Release();
+  EXPECT_EQ(Level0Tables(), 1);
+}
+
+TEST_F(TierMergerTest, AnInterruptedMergeLeavesNothingBehindAndIsRepeated) {
+  HoldAMergeOfAll();
+  const size_t files = TableFiles();
+  merger_->GiveWay();
+  Release();
+  EXPECT_EQ(Level0Tables(), 15);
+  WaitUntil([&] { return TableFiles() <= files; });
+  AddTable(1);
+  Step();
+  WaitForMerges();
+  EXPECT_EQ(Level0Tables(), 0);
+}
+
+TEST_F(TierMergerTest, ADiskThatFillsUpHandsMergingBackToRocksDbForAWhile) {
+  HoldAMergeOfAll();
+  Step(/*free_bytes=*/1 << 30);
+  Release();
+  Step();
+  EXPECT_EQ(merger_->level0_bytes_max(), 0);
+  AddTable(1);  // RocksDB looks for merges after each flush
+  WaitUntil([&] { return Level0Tables() <= 1; });
+  now_ += std::chrono::minutes(10);
+  Step();
+  EXPECT_GT(merger_->level0_bytes_max(), 0);
+}
+
+}  // namespace
+}  // namespace raftkv::wal
