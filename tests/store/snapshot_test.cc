@@ -265,6 +265,21 @@ TEST_F(SnapshotFile, ATransferGoesOnWhereverItBroke) {
   }
 }
 
+TEST_F(SnapshotFile, ATransferCannotGoOnBehindAChunkThatWasOnlyReadAhead) {
+  TestNode node;
+  node.Put("a", "1");
+  const auto source =
+      SnapshotSource::Open(CheckpointOf(&node, dir_.path() + "/c"), {}, kId).value();
+  SnapshotFileWriter writer(source.get());
+  const auto break_in_header = [](std::string_view piece) {
+    return piece == kSnapshotFileMagic ? Status::Ok() : ErrReadCancelled();
+  };
+  ASSERT_EQ(writer.WriteFrom(0, break_in_header).code(), Code::kCancelled);
+  const auto take = [](std::string_view) { return Status::Ok(); };
+  EXPECT_EQ(writer.WriteFrom(2, take).code(), Code::kInvalidArgument);
+  EXPECT_TRUE(writer.WriteFrom(1, take).ok());
+}
+
 TEST_F(SnapshotFile, ATransferWithTheQuickDigestGivesTheSameFile) {
   TestNode node;
   node.Put("a", "1");

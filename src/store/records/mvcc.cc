@@ -164,9 +164,10 @@ std::string_view EncodeDataRecordHead(std::string_view data_key, int64_t mod_rev
   return value;
 }
 
-Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record) {
-  std::string_view body;
-  RAFTKV_RETURN_IF_ERROR(OpenRecord(data_key, bytes, &body));
+// Inlined, because a range decodes one for each key.
+[[gnu::always_inline]] static inline Status DecodeDataBody(std::string_view data_key,
+                                                           std::string_view body,
+                                                           DataRecord* record) {
   *record = {};
   uint8_t flags = 0;
   if (!ConsumeByte(&body, &flags) || flags > kTombstoneFlag) {
@@ -190,6 +191,17 @@ Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataR
   record->lease = static_cast<int64_t>(lease);
   record->value = body;
   return Status::Ok();
+}
+
+Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record) {
+  std::string_view body;
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(data_key, bytes, &body));
+  return DecodeDataBody(data_key, body, record);
+}
+
+Status DecodeCheckedDataRecord(std::string_view data_key, std::string_view bytes,
+                               DataRecord* record) {
+  return DecodeDataBody(data_key, bytes.substr(kRecordHeaderBytes), record);
 }
 
 void EncodeRevisionRecord(std::string_view revision_key, Revision revision,

@@ -128,6 +128,9 @@ void EncodeDataRecord(std::string_view data_key, int64_t mod_revision, const Dat
 std::string_view EncodeDataRecordHead(std::string_view data_key, int64_t mod_revision,
                                       const DataRecord& record, std::string* out);
 Status DecodeDataRecord(std::string_view data_key, std::string_view bytes, DataRecord* record);
+// Does the same for a record whose checksum is known to be right, without reading its value.
+Status DecodeCheckedDataRecord(std::string_view data_key, std::string_view bytes,
+                               DataRecord* record);
 
 struct RevisionRecord {
   bool tombstone = false;

@@ -112,7 +112,7 @@ void SnapshotCheck::CountKey(std::string_view key, std::string_view record) {
   if (DataPrefixOf(key) == last_prefix_) return;
   last_prefix_ = DataPrefixOf(key);
   DataRecord data;
-  if (DecodeDataRecord(key, record, &data).ok() && !data.tombstone) ++keys_;
+  if (DecodeCheckedDataRecord(key, record, &data).ok() && !data.tombstone) ++keys_;
 }
 
 Status SnapshotCheck::Finish() const {

@@ -30,6 +30,12 @@ uint32_t DecodeLength(std::string_view bytes) {
   return length;
 }
 
+// Work beside a full chunk is worth a thread, if one can be had.
+std::launch LaunchPolicyFor(std::string_view chunk) {
+  if (chunk.size() < kSnapshotChunkBytes) return std::launch::deferred;
+  return std::launch::async | std::launch::deferred;
+}
+
 // Gives the file to `reader`, in pieces of `piece_bytes`, until it ends or `is_enough` returns true.
 Status Feed(const std::string& path, size_t piece_bytes, SnapshotFileReader* reader,
             const std::function<bool()>& is_enough) {
@@ -57,13 +63,18 @@ void SnapshotFileWriter::Count(std::string_view bytes) {
 }
 
 Status SnapshotFileWriter::WriteFrom(uint64_t first, const WritePiece& write) {
+  // The source may have read one chunk more.
+  if (first > chunks_) return BadSnapshot("chunk " + std::to_string(first) + " was not read yet");
   RAFTKV_RETURN_IF_ERROR(source_->Rewind(first));
   if (bytes_ == 0) Count(kMagic);
   if (first == 0) RAFTKV_RETURN_IF_ERROR(write(kMagic));
   std::string chunk;
-  for (uint64_t number = first;; ++number) {
-    RAFTKV_ASSIGN_OR_RETURN(const bool more, source_->Next(&chunk));
-    if (!more) break;
+  std::string next;
+  RAFTKV_ASSIGN_OR_RETURN(bool more, source_->Next(&next));
+  for (uint64_t number = first; more; ++number) {
+    chunk.swap(next);
+    // `write` mostly waits for the network.
+    auto read = std::async(LaunchPolicyFor(chunk), [&] { return source_->Next(&next); });
     std::string length;
     AppendLittleEndian32(&length, static_cast<uint32_t>(chunk.size()));
     if (number == chunks_) {
@@ -71,8 +82,11 @@ Status SnapshotFileWriter::WriteFrom(uint64_t first, const WritePiece& write) {
       Count(chunk);
       ++chunks_;
     }
-    RAFTKV_RETURN_IF_ERROR(write(length));
-    RAFTKV_RETURN_IF_ERROR(write(chunk));
+    Status written = write(length);
+    if (written.ok()) written = write(chunk);
+    // An error of the source comes first, because the transfer can't go on after it.
+    RAFTKV_ASSIGN_OR_RETURN(more, read.get());
+    RAFTKV_RETURN_IF_ERROR(written);
   }
   if (end_.empty()) {
     end_ = ZerosAt(bytes_);
@@ -148,10 +162,8 @@ void SnapshotFileReader::Hash(std::string_view part) {
 }
 
 Status SnapshotFileReader::TakeChunk(std::string_view chunk) {
-  // Hashing can take as long as all the rest, so a full chunk gets a thread for it, if one can be had.
-  std::launch policy = std::launch::deferred;
-  if (chunk.size() >= kSnapshotChunkBytes) policy |= std::launch::async;
-  std::future<void> hashed = std::async(policy, [this, chunk] { Hash(chunk); });
+  // Hashing can take as long as all the rest.
+  std::future<void> hashed = std::async(LaunchPolicyFor(chunk), [this, chunk] { Hash(chunk); });
   Status status = sink_ != nullptr ? sink_->Add(chunk) : own_check_.Add(chunk, nullptr);
   hashed.get();
   return status.code() == Code::kInvalidArgument ? Damaged(offset_, status.message()) : status;

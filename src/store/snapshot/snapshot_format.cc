@@ -27,14 +27,20 @@ Status BadSnapshot(const std::string& what) {
 std::string EncodeChunk(uint64_t id, uint64_t number, ChunkKind kind, std::string_view body) {
   std::string out;
   out.reserve(kChunkHeaderBytes + body.size());
-  out.append(kCrcBytes, '\0');
-  AppendLittleEndian64(&out, number);
-  out.push_back(static_cast<char>(kind));
+  BeginChunk(number, kind, &out);
   out.append(body);
-  std::string crc;
-  AppendLittleEndian32(&crc, Checksum(id, std::string_view(out).substr(kCrcBytes)));
-  out.replace(0, kCrcBytes, crc);
+  SealChunk(id, &out);
   return out;
+}
+
+void BeginChunk(uint64_t number, ChunkKind kind, std::string* out) {
+  out->assign(kCrcBytes, '\0');
+  AppendLittleEndian64(out, number);
+  out->push_back(static_cast<char>(kind));
+}
+
+void SealChunk(uint64_t id, std::string* chunk) {
+  StoreLittleEndian(chunk->data(), Checksum(id, std::string_view(*chunk).substr(kCrcBytes)));
 }
 
 StatusOr<Chunk> DecodeChunk(uint64_t id, std::string_view chunk) {

@@ -56,6 +56,9 @@ enum class ChunkKind : uint8_t { kHeader = 1, kRecords = 2, kTrailer = 3 };
 inline constexpr size_t kSnapshotChunkBytesMax = 128 << 20;
 
 std::string EncodeChunk(uint64_t id, uint64_t number, ChunkKind kind, std::string_view body);
+// These two do the same without copying the body, which the caller appends in between.
+void BeginChunk(uint64_t number, ChunkKind kind, std::string* out);
+void SealChunk(uint64_t id, std::string* chunk);
 
 struct Chunk {
   uint64_t number = 0;

@@ -57,7 +57,7 @@ Status SnapshotSink::Write(std::string_view key, std::string_view record) {
 Status SnapshotSink::WriteVersion(std::string_view key, std::string_view record) {
   DataRecord version;
   if (may_keep_apart_ && record.size() >= kApartValueBytes) {
-    RAFTKV_RETURN_IF_ERROR(DecodeDataRecord(key, record, &version));
+    RAFTKV_RETURN_IF_ERROR(DecodeCheckedDataRecord(key, record, &version));
   }
   if (version.value.size() < kApartValueBytes) return Put(key, record, &table_);
   has_apart_ = true;

@@ -14,31 +14,32 @@ namespace raftkv::store {
 SnapshotSource::SnapshotSource(std::unique_ptr<Engine> engine, SnapshotHeader header)
     : engine_(std::move(engine)), kv_(engine_->kv()), header_(std::move(header)) {}
 
-// Returns the chunk `number`. The last call, or Rewind, must have left next_key_ at its start.
-StatusOr<std::string> SnapshotSource::Read(uint64_t number) {
+// Reads the chunk `number`. The last call, or Rewind, must have left next_key_ at its start.
+Status SnapshotSource::Read(uint64_t number, std::string* chunk) {
   const bool first_time = number == starts_.size();
   uint64_t records = 0;
-  std::string chunk;
   if (number == 0) {
-    chunk = EncodeChunk(header_.id, 0, ChunkKind::kHeader, EncodeSnapshotHeader(header_));
+    *chunk = EncodeChunk(header_.id, 0, ChunkKind::kHeader, EncodeSnapshotHeader(header_));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(const std::string body, ReadBody(first_time, &records));
+    BeginChunk(number, ChunkKind::kRecords, chunk);
+    RAFTKV_RETURN_IF_ERROR(AppendBody(first_time, chunk, &records));
     if (records == 0) {
       RAFTKV_RETURN_IF_ERROR(tally_.Check(header_.applied));
-      return Trailer(number);
+      *chunk = Trailer(number);
+      return Status::Ok();
     }
-    chunk = EncodeChunk(header_.id, number, ChunkKind::kRecords, body);
+    SealChunk(header_.id, chunk);
   }
   if (first_time) {
     // What is read again after a Rewind is in the digest already.
     starts_.push_back(next_key_);
-    digest_.Update(chunk);
+    digest_.Update(*chunk);
     records_ += records;
   }
-  return chunk;
+  return Status::Ok();
 }
 
-StatusOr<std::string> SnapshotSource::ReadBody(bool first_time, uint64_t* records) {
+Status SnapshotSource::AppendBody(bool first_time, std::string* chunk, uint64_t* records) {
   if (!it_) {
     rocksdb::ReadOptions options;
     options.fill_cache = false;
@@ -46,19 +47,19 @@ StatusOr<std::string> SnapshotSource::ReadBody(bool first_time, uint64_t* record
     it_ = std::make_unique<WholeRecords>(engine_->db(), kv_.get(), options);
     it_->Seek(next_key_);
   }
-  std::string body;
-  body.reserve(kSnapshotChunkBytes + kSnapshotChunkBytes / 8);  // the last record passes the limit
-  for (; it_->Valid() && body.size() < kSnapshotChunkBytes; it_->Next()) {
+  const size_t limit = chunk->size() + kSnapshotChunkBytes;
+  chunk->reserve(limit + kSnapshotChunkBytes / 8);  // the last record passes the limit
+  for (; it_->Valid() && chunk->size() < limit; it_->Next()) {
     RAFTKV_RETURN_IF_ERROR(CheckRecord(it_->key(), it_->value()));
-    AppendLengthPrefixed(&body, it_->key());
-    AppendLengthPrefixed(&body, it_->value());
+    AppendLengthPrefixed(chunk, it_->key());
+    AppendLengthPrefixed(chunk, it_->value());
     next_key_ = it_->key();
     if (first_time) tally_.Add(it_->key());
     ++*records;
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it_->status(), "reading a snapshot"));
   if (*records > 0) next_key_.push_back('\0');  // the first key that can follow
-  return body;
+  return Status::Ok();
 }
 
 std::string SnapshotSource::Trailer(uint64_t number) {
@@ -93,7 +94,7 @@ StatusOr<std::unique_ptr<SnapshotSource>> SnapshotSource::Open(std::unique_ptr<E
 
 StatusOr<bool> SnapshotSource::Next(std::string* chunk) {
   if (trailer_ && next_chunk_ > *trailer_) return false;
-  RAFTKV_ASSIGN_OR_RETURN(*chunk, Read(next_chunk_));
+  RAFTKV_RETURN_IF_ERROR(Read(next_chunk_, chunk));
   ++next_chunk_;
   return true;
 }

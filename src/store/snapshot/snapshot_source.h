@@ -43,8 +43,8 @@ class SnapshotSource {
  private:
   SnapshotSource(std::unique_ptr<Engine> engine, SnapshotHeader header);
 
-  StatusOr<std::string> Read(uint64_t number);
-  StatusOr<std::string> ReadBody(bool first_time, uint64_t* records);
+  Status Read(uint64_t number, std::string* chunk);
+  Status AppendBody(bool first_time, std::string* chunk, uint64_t* records);
   std::string Trailer(uint64_t number);
 
   std::unique_ptr<Engine> engine_;  // declared before kv_ and it_, which must be destroyed first
