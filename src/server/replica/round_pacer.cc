@@ -8,8 +8,8 @@
 namespace raftkv::server {
 
 RoundPacer::Time RoundPacer::NextRound(size_t waiting) const {
-  // A write then waits on average for about as long as its commit takes.
-  constexpr int kCommitTimesPerRound = 2;
+  // A write then waits on average for one and a half times as long as its commit takes.
+  constexpr int kCommitTimesPerRound = 3;
   const size_t writers = std::ranges::max(writers_);
   // With so many, rounds are large by themselves, and should overlap.
   if (writers > SmallBatch::kCommandsMax) return Time::min();

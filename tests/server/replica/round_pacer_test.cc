@@ -55,8 +55,8 @@ struct PacedLeader {
 
 TEST(RoundPacerTest, ASteadyStreamOfWritesSharesRounds) {
   const PacedLeader leader = PacedLeader{.every_us = 400}.Run();
-  EXPECT_GE(leader.writes, 4 * leader.rounds);
-  EXPECT_LE(leader.waited_us, 2 * leader.commit_us);
+  EXPECT_GE(leader.writes, 7 * leader.rounds);
+  EXPECT_LE(leader.waited_us, 3 * leader.commit_us);
 }
 
 TEST(RoundPacerTest, RareWritesNeverWait) {
