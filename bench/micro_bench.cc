@@ -32,6 +32,7 @@
 #include "rpc/event_loop.h"
 #include "server/grpc/method_server.h"
 #include "server/peer/peer_codec.h"
+#include "store/snapshot/snapshot_check.h"
 #include "store/store_harness.h"
 #include "wal/entry_codec.h"
 #include "wal/log_writer.h"
@@ -235,6 +236,27 @@ class GetInMemoryWork : public StoreWork {
     if (!node_.store().Range(request).ok()) std::abort();  // its block is in the cache from now on
     return 1;
   }
+};
+
+// What the receiver of a backup or a snapshot checks, for each value of 3 KB.
+class SnapshotCheckWork : public Work {
+ public:
+  SnapshotCheckWork() {
+    store::TestNode node;
+    for (size_t i = 0; i < kBatch; ++i) node.Put(std::to_string(i), std::string(3000, 'v'));
+    chunks_ = store::ChunksOf(&node, /*id=*/1);
+  }
+  uint64_t Step() override {
+    store::SnapshotCheck check(/*id=*/1);
+    check.SkipDigest();
+    for (const std::string& chunk : chunks_) {
+      if (!check.Add(chunk, nullptr).ok()) std::abort();
+    }
+    return check.keys();
+  }
+
+ private:
+  std::vector<std::string> chunks_;
 };
 
 class RangeWork : public StoreWork {
@@ -494,6 +516,7 @@ const std::map<std::string, std::function<std::unique_ptr<Work>()>> kCounted = {
     {"range_100", Make<RangeWork>},
     {"served_put", Make<ServedPutWork>},
     {"served_get", Make<ServedGetWork>},
+    {"snapshot_check", Make<SnapshotCheckWork>},
 };
 
 }  // namespace

@@ -123,9 +123,17 @@ class Store(systems.System):
         for _ in range(TIMEOUT_S):
             before = self.server.cpu_seconds()
             time.sleep(window_s := self.setup.seconds(7))
-            if self.server.cpu_seconds() - before < 0.05 * window_s:
+            if self.server.cpu_seconds() - before < 0.05 * window_s and not self._is_defragmenting():
                 return
         raise Failure("the node stays busy without requests")
+
+    def _is_defragmenting(self) -> bool:
+        """A defragmentation can pause for a minute to keep its rate."""
+        for name in pathlib.Path(f"/proc/{self.node.process.pid}/task").glob("*/comm"):
+            with contextlib.suppress(OSError):  # The thread has ended.
+                if name.read_bytes() == b"defragment\n":
+                    return True
+        return False
 
     def peak_mib(self) -> float:
         """Returns the most resident memory that the node has had since its start."""

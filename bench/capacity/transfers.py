@@ -84,6 +84,9 @@ def measure(store: Store) -> Iterator[Row]:
     copy_s = _seconds(lambda: _copy(backup, copy))
     copy.unlink()
     yield f"`cp` and `sync` of {mib:,.0f} MiB", f"{mib / copy_s:,.0f} MiB/s"
+    _, copy_p99 = _with_writes(store, lambda: _copy(backup, copy))
+    copy.unlink()
+    yield "p99 of puts during another such copy", f"{copy_p99:.1f} ms"
 
     def speed(seconds: float) -> str:
         return f"{mib / seconds:,.0f} MiB/s; {copy_s / seconds:.2f}"

@@ -69,7 +69,7 @@ def overwrite(store: Store) -> Iterator[Row]:
         rounds.append(_put_and_compact(store))
         now = lab.metrics(store.node)
         merged = 'raftkv_rocksdb_last_level_bytes_total{family="kv"}'
-        merges = (now[merged] - before[merged]) / max(1, now['raftkv_rocksdb_bytes{family="kv",what="sst"}'])
+        merges = (now[merged] - before[merged]) / max(1, before['raftkv_rocksdb_bytes{family="kv",what="sst"}'])
         setup.progress(f"  {_total(rounds, 'ops'):,.0f} puts; the last level was rewritten {merges:.1f} times; "
                        f"{store.disk_bytes() / 1e9:.1f} GB on disk")
         if setup.keys < _SMALL_KEYS:
