@@ -35,6 +35,17 @@ TEST(ClusterClockTest, AFollowerCountsIdleTimeAndGoesOnFromThere) {
   EXPECT_EQ(clock.Stamp(kStart + hours(30), 0), kWallMs + 30 * 3600 * 1000);
 }
 
+TEST(ClusterClockTest, AFollowerGoesBackOnceToANewLeaderThatIsBehind) {
+  ClusterClock clock;
+  clock.Observe(kWallMs, kStart, Term(1));
+  clock.Observe(kWallMs, kStart + seconds(60), Term(2));  // the leader's first entry has no stamp
+  EXPECT_EQ(clock.Read(kStart + seconds(60)), kWallMs + 60'000);
+  clock.Observe(kWallMs + 1000, kStart + seconds(61), Term(2));
+  EXPECT_EQ(clock.Read(kStart + seconds(61)), kWallMs + 1000);
+  clock.Observe(kWallMs + 1001, kStart + seconds(65), Term(2));  // it arrived late
+  EXPECT_EQ(clock.Read(kStart + seconds(65)), kWallMs + 5000);
+}
+
 TEST(ClusterClockTest, ItFollowsOneThatIsAheadAndNeverGoesBack) {
   ClusterClock clock;
   clock.Observe(kWallMs, kStart);

@@ -48,7 +48,9 @@ void Replica::Step(raft::Message message) {
 void Replica::OnApplied(Index index, Time now) {
   core_->OnApplied(index);
   if (!cluster_clock_.known()) Unpark();  // writes may have waited for it
-  cluster_clock_.Observe(io_->applied_time_ms(), now);
+  const bool follows = core_->role() != raft::Role::kLeader && !core_->leader().none() &&
+                       core_->log().TermAt(index) == core_->term();
+  cluster_clock_.Observe(io_->applied_time_ms(), now, follows ? core_->term() : Term());
 }
 
 void Replica::Work(Time now, uint64_t wall_ms) {

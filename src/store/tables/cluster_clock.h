@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstdint>
 
+#include "common/types.h"
+
 namespace raftkv::store {
 
 // Counts the time that has passed for the cluster, in milliseconds. The replicated state remembers
@@ -19,8 +21,9 @@ class ClusterClock {
   using Steady = std::chrono::steady_clock;
 
   // Reports that the applied state has the time `applied_ms` at `now`. Call this at the start and
-  // after each batch applied, on followers too.
-  void Observe(uint64_t applied_ms, Steady::time_point now);
+  // after each batch applied, on followers too. `followed` is the batch's term if another member
+  // leads in it now, and otherwise none. The first new stamp of such a term can set this clock back.
+  void Observe(uint64_t applied_ms, Steady::time_point now, Term followed = {});
 
   // Returns whether the applied state has a time, which it gets with the first command of a
   // cluster's life. Until then, a leader may call Stamp only when it has applied everything that
@@ -39,6 +42,8 @@ class ClusterClock {
   bool known_ = false;
   uint64_t base_ms_ = 0;  // what this clock showed at base_at_; 0: it was never set
   Steady::time_point base_at_{};
+  uint64_t observed_ms_ = 0;
+  Term followed_;  // the last term whose leader has set this clock
 };
 
 }  // namespace raftkv::store

@@ -6,6 +6,7 @@ import json
 import re
 import shlex
 import subprocess
+import time
 import types
 
 import grpc
@@ -75,6 +76,36 @@ def test_get_and_watch_take_a_time(node, client):
     with running(node, "watch", "timed", "--at", then, "--times", "-w", "json") as watch:
         (event,) = json.loads(watch.stdout.readline())["Events"]
     assert float(then[1:]) < event["time_ms"] / 1000 < float(later[1:])
+
+
+def test_times_stay_right_when_a_member_that_was_never_down_leads_after_one_that_was(make_cluster):
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000).start()
+    survivor = cluster.follower()
+    restarted = cluster.others(survivor)
+    moments = {}
+
+    def put_and_note(node, value):
+        node.client.put(b"k", value.encode())
+        time.sleep(1)  # The leader notes the clocks' offset meanwhile.
+        moments[value] = moment()
+        time.sleep(0.5)
+
+    put_and_note(survivor, "first")
+    survivor.pause()
+    for node in restarted:
+        node.kill()
+    time.sleep(2)
+    for node in restarted:
+        node.start()  # Their clocks go on from the last write, so they are seconds behind the survivor's.
+    leader = cluster.leader(restarted)
+    survivor.resume()
+    put_and_note(leader, "second")
+    put_and_note(leader, "third")
+    cluster.wait_converged()
+    raftkvctl(cluster.nodes, "move-leader", survivor.name)
+    put_and_note(survivor, "fourth")
+    for value, then in moments.items():
+        assert raftkvctl([survivor], "get", "k", "--at", then) == f"k\n{value}\n"
 
 
 def test_compact_takes_a_time(node, client):
