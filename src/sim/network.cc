@@ -2,11 +2,31 @@
 #include "sim/network.h"
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "sim/units.h"
 
 namespace raftkv::sim {
+namespace {
+
+// If `packet` brings the committed first entries of a term, returns a copy without them. A leader may
+// send such an append, but seldom does while the follower still has other entries in their place.
+std::optional<Packet> WithoutEntriesOfNewTerm(const Packet& packet) {
+  const auto* message = std::get_if<raft::Message>(&packet.body);
+  const auto* append =
+      message != nullptr ? std::get_if<raft::AppendRequest>(&message->body) : nullptr;
+  if (append == nullptr || append->entries.empty() || append->commit <= append->previous.index ||
+      append->entries.front().term == append->previous.term) {
+    return std::nullopt;
+  }
+  Packet copy = packet;
+  std::get<raft::AppendRequest>(std::get<raft::Message>(copy.body).body).entries.clear();
+  return copy;
+}
+
+}  // namespace
+
 uint64_t Network::Latency() { return rng_->Between(100, 2000); }
 
 void Network::Split(const std::set<NodeId>& side) {
@@ -35,6 +55,10 @@ void Network::Send(Packet packet) {
     if (slow.Percent(plan_.of(Fault::kSlowMessage))) {
       dice_->Happened(Fault::kSlowMessage);
       delay += slow.Below(slow.Percent(10) ? 10'000'000 : 500'000);
+    }
+    if (auto empty = WithoutEntriesOfNewTerm(packet); empty && plan_.of(Fault::kDuplicate) > 0) {
+      world_->At(delay / 2,
+                 [this, copy = *std::move(empty)]() mutable { Deliver(std::move(copy)); });
     }
     // Raft's messages only: a real stream repeats nothing, and a write that was forwarded twice
     // would be applied twice.
