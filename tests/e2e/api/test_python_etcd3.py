@@ -51,7 +51,8 @@ def suite(tmp_path_factory):
 
 @pytest.mark.deadline(300)
 def test_suite(make_cluster, suite, tmp_path):
-    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500)
+    # The suite raises NOSPACE by hand. A member with a reserve and a free disk would lower it at once.
+    cluster = make_cluster(3, heartbeat_ms=50, election_ms=500, free_space_reserve_bytes=0)
     for number, node in enumerate(cluster.nodes):
         node.name = f"pifpaf{number}"  # it looks at the names
     for node in cluster.nodes:
