@@ -1,7 +1,7 @@
 # RocksDB: its files, and the one database of a node. The Raft log uses it too.
 raftkv_library(raftkv_engine
   SOURCES
-    files/blob_file_system.cc files/database_copy.cc
+    files/blob_file_system.cc files/database_copy.cc files/manifest_file_system.cc
     files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
     files/wal_presence.cc files/wal_scanner.cc
