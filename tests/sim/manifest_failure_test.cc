@@ -68,13 +68,18 @@ bool FailAndReopen(const Change& change, int nth, uint64_t manifest_bytes_max) {
   std::unique_ptr<rocksdb::DB> db = Open(&env, manifest_bytes_max);
   if (!db) return false;
   WriteTables(db.get());
-  disk.SetFaultHook([&nth](DiskOp op, const std::string&) {
-    return op != DiskOp::kRead && nth-- == 0 ? DiskResult::kIoError : DiskResult::kOk;
+  disk.SetFaultHook([&](DiskOp op, const std::string& path) {
+    if (nth-- != 0) return DiskResult::kOk;
+    // As on a network file system, a rename takes effect although it fails.
+    if (const size_t arrow = path.find('>'); op == DiskOp::kRename) {
+      EXPECT_EQ(disk.Rename(path.substr(0, arrow), path.substr(arrow + 1)), DiskResult::kOk);
+    }
+    return DiskResult::kIoError;
   });
   const rocksdb::Status changed = change(db.get());
   EXPECT_TRUE(changed.ok() || nth < 0) << changed.ToString();
-  disk.Kill();
-  db.reset();
+  disk.SetFaultHook(nullptr);
+  db.reset();  // Closing deletes the files that RocksDB takes to be unused.
   disk.Restart(CrashKind::kProcess);
 
   db = Open(&env, manifest_bytes_max);
@@ -86,6 +91,8 @@ bool FailAndReopen(const Change& change, int nth, uint64_t manifest_bytes_max) {
     return path.starts_with("/db/") && path.ends_with(".sst");
   };
   EXPECT_EQ(std::ranges::count_if(disk.Files(), is_table), std::ssize(ListedTables(db.get())));
+  const auto is_manifest = [](const std::string& path) { return path.starts_with("/db/MANIFEST"); };
+  EXPECT_EQ(std::ranges::count_if(disk.Files(), is_manifest), 1);
   return nth < 0;
 }
 

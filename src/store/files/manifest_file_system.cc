@@ -13,15 +13,9 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-enum class ManifestState {
-  kInForce,
-  kBeingReplaced,  // also after that failed before CURRENT was changed
-  kFailed,         // nobody knows whether the next start will find the last change
-};
-
-bool IsManifest(const std::filesystem::path& file) {
-  return file.filename().native().starts_with("MANIFEST-");
-}
+std::string NameOf(const std::filesystem::path& file) { return file.filename(); }
+bool IsManifest(const std::string& file) { return NameOf(file).starts_with("MANIFEST-"); }
+bool IsCurrent(const std::string& file) { return NameOf(file) == "CURRENT"; }
 
 // Holds the state of each open database. Other directories, such as a checkpoint that failed, must
 // stay removable. `file` is the path of any file of the database. Thread-safe.
@@ -29,7 +23,7 @@ class OpenDatabases {
  public:
   void Add(const rocksdb::FileLock* file_lock, const std::string& file) {
     std::lock_guard lock(mutex_);
-    databases_[DirectoryOf(file)] = {file_lock, ManifestState::kInForce};
+    databases_[DirectoryOf(file)].lock = file_lock;
   }
 
   void Remove(const rocksdb::FileLock* file_lock) {
@@ -37,29 +31,53 @@ class OpenDatabases {
     std::erase_if(databases_, [&](const auto& entry) { return entry.second.lock == file_lock; });
   }
 
-  void SetState(const std::string& file, ManifestState state) {
+  void OnManifestCreated(const std::string& file) {
     std::lock_guard lock(mutex_);
-    const auto found = databases_.find(DirectoryOf(file));
-    if (found != databases_.end()) found->second.state = state;
+    if (Database* database = Find(file)) database->newest_manifest = NameOf(file);
   }
 
-  ManifestState State(const std::string& file) const {
+  void OnManifestInForce(const std::string& file) {
     std::lock_guard lock(mutex_);
-    const auto found = databases_.find(DirectoryOf(file));
-    return found != databases_.end() ? found->second.state : ManifestState::kInForce;
+    if (Database* database = Find(file)) {
+      database->manifest_in_force = database->newest_manifest;
+      database->has_failed = false;
+    }
+  }
+
+  void OnFailure(const std::string& file) {
+    std::lock_guard lock(mutex_);
+    if (Database* database = Find(file)) database->has_failed = true;
+  }
+
+  bool MayNeed(const std::string& file) {
+    std::lock_guard lock(mutex_);
+    const Database* database = Find(file);
+    if (database == nullptr) return false;
+    if (!IsManifest(file)) {
+      return database->has_failed && (file.ends_with(".sst") || file.ends_with(".blob"));
+    }
+    return database->has_failed || database->manifest_in_force.empty() ||
+           database->manifest_in_force == NameOf(file);
   }
 
  private:
   struct Database {
-    const rocksdb::FileLock* lock;
-    ManifestState state;
+    const rocksdb::FileLock* lock = nullptr;
+    std::string newest_manifest;
+    std::string manifest_in_force;  // unknown until opening the database has written a new one
+    bool has_failed = false;        // the next start may or may not find the last change
   };
+
+  Database* Find(const std::string& file) {
+    const auto found = databases_.find(DirectoryOf(file));
+    return found != databases_.end() ? &found->second : nullptr;
+  }
 
   static std::string DirectoryOf(const std::filesystem::path& file) {
     return file.lexically_normal().parent_path();
   }
 
-  mutable std::mutex mutex_;
+  std::mutex mutex_;
   std::map<std::string, Database> databases_;  // by directory
 };
 
@@ -92,7 +110,7 @@ class WatchedManifest : public rocksdb::FSWritableFileOwnerWrapper {
 
  private:
   IOStatus Record(IOStatus status) {
-    if (!status.ok()) databases_->SetState(path_, ManifestState::kFailed);
+    if (!status.ok()) databases_->OnFailure(path_);
     return status;
   }
 
@@ -109,9 +127,12 @@ class WatchedDirectory : public rocksdb::FSDirectoryWrapper {
   IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
                                const rocksdb::DirFsyncOptions& reason) override {
     IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, reason);
-    if (!reason.renamed_new_name.ends_with("/CURRENT")) return status;
-    databases_->SetState(reason.renamed_new_name,
-                         status.ok() ? ManifestState::kInForce : ManifestState::kFailed);
+    if (!IsCurrent(reason.renamed_new_name)) return status;
+    if (status.ok()) {
+      databases_->OnManifestInForce(reason.renamed_new_name);
+    } else {
+      databases_->OnFailure(reason.renamed_new_name);
+    }
     return status;
   }
 
@@ -141,9 +162,7 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
                            std::unique_ptr<rocksdb::FSWritableFile>* out,
                            IODebugContext* debug) override {
     if (!IsManifest(path)) return FileSystemWrapper::NewWritableFile(path, options, out, debug);
-    if (databases_.State(path) == ManifestState::kInForce) {
-      databases_.SetState(path, ManifestState::kBeingReplaced);
-    }
+    databases_.OnManifestCreated(path);
     IOStatus status = FileSystemWrapper::NewWritableFile(path, options, out, debug);
     if (status.ok()) *out = std::make_unique<WatchedManifest>(std::move(*out), path, &databases_);
     return status;
@@ -157,19 +176,21 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
     return status;
   }
 
+  // On a network file system, a rename that failed may still have taken effect.
+  IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
+                      IODebugContext* debug) override {
+    IOStatus status = FileSystemWrapper::RenameFile(from, to, options, debug);
+    if (!status.ok() && IsCurrent(to)) databases_.OnFailure(to);
+    return status;
+  }
+
   IOStatus DeleteFile(const std::string& path, const IOOptions& options,
                       IODebugContext* debug) override {
-    if (MayBeNeeded(path)) return IOStatus::IOError(path, "kept until a new MANIFEST is in force");
+    if (databases_.MayNeed(path)) return IOStatus::IOError(path, "the next start may need it");
     return FileSystemWrapper::DeleteFile(path, options, debug);
   }
 
  private:
-  bool MayBeNeeded(const std::string& path) const {
-    const ManifestState state = databases_.State(path);
-    if (IsManifest(path)) return state != ManifestState::kInForce;
-    return state == ManifestState::kFailed && (path.ends_with(".sst") || path.ends_with(".blob"));
-  }
-
   OpenDatabases databases_;
 };
 

@@ -2,7 +2,7 @@
 //
 // A change to the MANIFEST whose write or sync failed may still be there at the next start. But
 // CompactFiles and IngestExternalFile then delete the files that the change adds, and the database
-// can't be opened again. If a new MANIFEST can't be put in place, CompactFiles deletes the old one.
+// can't be opened again. If a new MANIFEST can't be put in place, RocksDB may delete the old one.
 #pragma once
 
 #include <memory>
