@@ -1,13 +1,12 @@
 // Large values lie in blob files: damage there is found, and their room is freed.
 #include "store/files/blob_file.h"
 
-#include <chrono>
 #include <filesystem>
-#include <thread>
 
 #include <gtest/gtest.h>
 
 #include "common/rng.h"
+#include "server/eventually.h"
 #include "store/engine/blob_collector.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
@@ -60,9 +59,17 @@ class BlobFileTest : public ::testing::Test {
     }
     return files;
   }
+  // Waits for unused files to go, because RocksDB can delete them after a merge has returned.
   uint64_t BlobBytes() const {
+    EXPECT_TRUE(server::Eventually([this] {
+      return BlobFiles().size() ==
+             engine_->IntProperty(engine_->kv().get(), "rocksdb.num-blob-files");
+    }));
     uint64_t bytes = 0;
-    for (const std::string& path : BlobFiles()) bytes += fs::file_size(path);
+    for (const std::string& path : BlobFiles()) {
+      std::error_code gone;  // An automatic merge may have ended since.
+      if (const uint64_t size = fs::file_size(path, gone); !gone) bytes += size;
+    }
     return bytes;
   }
 
@@ -231,11 +238,7 @@ TEST_F(BlobFileTest, ADeletedFileIsClosedSoThatItsSpaceIsFree) {
   ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
   // The file is deleted in the background, once this thread has let go of the old tables.
   ASSERT_TRUE(engine_->DeleteUnusedFiles().ok());
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (fs::exists(file)) {
-    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-    std::this_thread::yield();
-  }
+  ASSERT_TRUE(server::Eventually([&] { return !fs::exists(file); }));
   for (const auto& descriptor : fs::directory_iterator("/proc/self/fd")) {
     std::error_code error;
     EXPECT_FALSE(fs::read_symlink(descriptor, error).native().starts_with(file));

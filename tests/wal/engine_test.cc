@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "server/eventually.h"
 #include "store/engine/directory_lock.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
@@ -245,9 +246,20 @@ TEST(Engine, FlushingKvAndThenTheLogFreesTheWal) {
   EXPECT_GT(wal_bytes(), 1000u) << "the log's own memtable needs it still";
   ASSERT_TRUE((*engine)->FlushLog().ok());
   // RocksDB deletes files that are not needed any more on a thread of its own.
-  ASSERT_TRUE(db->DisableFileDeletions().ok());
-  ASSERT_TRUE(db->EnableFileDeletions().ok());
-  EXPECT_LT(wal_bytes(), 100u);
+  EXPECT_TRUE(server::Eventually([&] { return wal_bytes() < 100; }));
+}
+
+// The simulator tests this guard in full, but on its own stack of file systems.
+TEST(Engine, TheManifestInForceCannotBeDeleted) {
+  TempDir dir;
+  const std::string path = dir.Sub("db");
+  ASSERT_TRUE(BootstrapNode(path).ok());
+  const auto engine = Engine::Open(TestOptions(path));
+  ASSERT_TRUE(engine.ok()) << engine.status();
+  const std::string current = ReadFileBytes(path + "/CURRENT");
+  const std::string manifest = path + "/" + current.substr(0, current.find('\n'));
+  EXPECT_FALSE((*engine)->db()->GetEnv()->DeleteFile(manifest).ok());
+  EXPECT_TRUE(fs::exists(manifest));
 }
 
 // It sees what is in the WAL only, and leaves every byte and time stamp as it was.

@@ -8,6 +8,7 @@
 
 #include "common/membership_codec.h"
 #include "common/sealed_record.h"
+#include "server/eventually.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
 #include "wal/wal_testing.h"
@@ -467,7 +468,8 @@ TEST(LogFilesTest, ManyStartsAndKillsLeaveFewFiles) {
     ASSERT_TRUE(recovered.ok()) << recovered.status();
     EXPECT_EQ(recovered->last, Index(start - 1));
     ASSERT_TRUE((*engine)->MergeSmallLogTables().ok());
-    EXPECT_LE(std::distance(std::filesystem::directory_iterator(db), {}), kFilesMax);
+    ASSERT_TRUE(server::Eventually(
+        [&] { return std::distance(std::filesystem::directory_iterator(db), {}) <= kFilesMax; }));
 
     raft::AppendTask task;
     task.hard_state = HardState{Term(start), NodeId(1), Index(start - 1)};

@@ -13,6 +13,7 @@
 #include <spdlog/spdlog.h>
 
 #include "common/check.h"
+#include "server/eventually.h"
 #include "store/engine/engine.h"
 #include "store/files/wal_scanner.h"
 #include "wal/hooked_fs.h"
@@ -97,7 +98,7 @@ TEST_F(RocksDbFacts, FlushingKvFreesTheWalFilesItPinned) {
   ASSERT_TRUE(engine_->db()->Flush(flush, engine_->raft_log()).ok());
   EXPECT_GT(WalBytes(), 50'000u);
   ASSERT_TRUE(engine_->FlushKv().ok());
-  EXPECT_EQ(WalBytes(), 0u);
+  EXPECT_TRUE(server::Eventually([this] { return WalBytes() == 0; }));
 }
 
 // Fact 4, why there is a scanner: left to itself, RocksDB's default opens without a word and the
