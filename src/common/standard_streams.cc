@@ -1,5 +1,7 @@
 #include "common/standard_streams.h"
 
+#include <unistd.h>
+
 #include <cstdio>
 #include <cstdlib>
 
@@ -16,15 +18,13 @@ __attribute__((section(".preinit_array"),
 void OpenStandardStreams() {
   constexpr int kStandardStreams = 3;
   // A new file gets the lowest free number. Those that fill a gap stay open for good.
-  for (;;) {
-    std::FILE* const file = std::fopen("/dev/null", "r");
-    if (file == nullptr) {
+  for (int stream = 0; stream < kStandardStreams; ++stream) {
+    // Avoid fopen if the stream is open. It allocates, so jemalloc would start before the
+    // environment is set up, and ignore MALLOC_CONF.
+    if (dup2(stream, stream) == stream) continue;
+    if (std::fopen("/dev/null", "r") == nullptr) {
       std::perror("can't open /dev/null in place of a standard stream");
       std::_Exit(1);
-    }
-    if (fileno(file) >= kStandardStreams) {
-      std::fclose(file);
-      return;
     }
   }
 }
