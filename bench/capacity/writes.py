@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import nodes as lab
 from k8s.rows import ROWS, Run
 
-from capacity.store import CLIENTS, USUAL_KEYS, Result, Store
+from capacity.store import CLIENTS, USUAL_KEYS, Result, Setup, Store
 
 Row = tuple[str, str]  # a title and its figure
 
@@ -49,14 +49,19 @@ def _speed(rounds: list[Result]) -> str:
     return f"{_rate(rounds):,.0f}; {1e6 * cpu_s / _total(rounds, 'ops'):.0f} us"
 
 
-def overwrite(store: Store) -> Iterator[Row]:
-    setup = store.setup
+def _put_among_few_keys(setup: Setup) -> list[Result]:
     setup.progress(f"putting among {_SMALL_KEYS:,} keys, on another node")
     with Store(dataclasses.replace(setup, keys=_SMALL_KEYS)) as small:
-        small_rounds = []
+        rounds = []
         for _ in range(2):
-            small_rounds.append(small.put_for(setup.seconds(_ROUND_S / 2), *CLIENTS))
+            rounds.append(small.put_for(setup.seconds(_ROUND_S / 2), *CLIENTS))
             _compact(small)
+    return rounds
+
+
+def overwrite(store: Store) -> Iterator[Row]:
+    setup = store.setup
+    small_rounds = _put_among_few_keys(setup)
     setup.progress("making garbage")
     store.load(round(_GARBAGE_SHARE * setup.keys))
     _compact(store)
@@ -75,16 +80,18 @@ def overwrite(store: Store) -> Iterator[Row]:
         if setup.keys < _SMALL_KEYS:
             break  # So few keys would seldom be merged.
     store.wait_until_idle()
+    after, device = lab.metrics(store.node), store.device_written_bytes()
+    small_rounds += _put_among_few_keys(setup)  # again, because a machine's speed drifts during a long run
 
     put_bytes = _total(rounds, "ops") * setup.put_bytes
     yield f"puts a second among {_SMALL_KEYS:,} keys; CPU for each", _speed(small_rounds)
     yield "puts a second among all keys; CPU for each", _speed(rounds)
     yield "the second rate over the first", f"{_rate(rounds) / _rate(small_rounds):.2f}"
     earlier = lab.written_bytes(before)
-    causes = {cause: count - earlier[cause] for cause, count in lab.written_bytes(lab.metrics(store.node)).items()}
+    causes = {cause: count - earlier[cause] for cause, count in lab.written_bytes(after).items()}
     yield (f"bytes written for each byte put: {', '.join(causes)}",
            " + ".join(f"{count / put_bytes:.2f}" for count in causes.values()))
-    if (device := store.device_written_bytes()) is not None and device_before is not None:
+    if device is not None and device_before is not None:
         yield "the same, as the disk counts them", f"{(device - device_before) / put_bytes:.2f}"
     yield "on disk after the last compaction, over keys and values", f"{store.disk_bytes() / setup.live_bytes:.2f}"
     yield "most memory until then", f"{store.peak_mib():,.0f} MiB"
