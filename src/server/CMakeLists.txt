@@ -75,3 +75,6 @@ raftkv_library(raftkv_server
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
 raftkv_binary(raftkvd SOURCES main.cc DEPENDS raftkv_server absl::synchronization raftkv_allocator)
+if(NOT RAFTKV_SANITIZE)
+  target_sources(raftkvd PRIVATE process/allocator.cc)
+endif()
