@@ -12,23 +12,40 @@ namespace raftkv::store {
 
 // calloc, because it takes zeroed pages from the system without touching them.
 NewestVersions::NewestVersions(size_t bytes)
-    : sets_(std::bit_floor(bytes / (kWays * sizeof(Slot)))),
-      slots_(static_cast<Slot*>(std::calloc(std::max<size_t>(sets_ * kWays, 1), sizeof(Slot)))) {
-  RAFTKV_CHECK(slots_ != nullptr, "no memory for the newest versions");
+    : set_count_(std::min(std::bit_floor(bytes / (kWays * sizeof(Slot))), kSetsMax)),
+      sets_(static_cast<Set*>(std::calloc(std::max<size_t>(set_count_, 1), sizeof(Set)))),
+      slots_(static_cast<Slot*>(std::calloc(set_count_ * kWays + 1, sizeof(Slot)))) {
+  RAFTKV_CHECK(sets_ != nullptr && slots_ != nullptr, "no memory for the newest versions");
 }
 
-NewestVersions::Slot* NewestVersions::SetOf(std::string_view key) const {
-  if (sets_ == 0 || key.size() > kKeyBytesMax) return nullptr;
-  return &slots_[(std::hash<std::string_view>()(key) & (sets_ - 1)) * kWays];
+NewestVersions::Set* NewestVersions::SetOf(std::string_view key) const {
+  if (set_count_ == 0 || key.size() > kKeyBytesMax) return nullptr;
+  return &sets_[std::hash<std::string_view>()(key) & (set_count_ - 1)];
+}
+
+NewestVersions::Slot* NewestVersions::SlotOf(const Set& set, std::string_view key) const {
+  for (const uint32_t index : set) {
+    if (slots_[index].Holds(key)) return &slots_[index];
+  }
+  return nullptr;
+}
+
+NewestVersions::Slot* NewestVersions::TakeSlot(Set* set) {
+  uint32_t& oldest = *std::min_element(set->begin(), set->end(), [this](uint32_t a, uint32_t b) {
+    return slots_[a].mod < slots_[b].mod;
+  });
+  // A reader that comes before the new slot is written finds it free.
+  if (oldest == 0) std::atomic_ref(oldest).store(++slots_given_, std::memory_order_release);
+  return &slots_[oldest];
 }
 
 bool NewestVersions::Find(std::string_view key, KeyVersion* version) const {
   constexpr uint32_t kCallsAveraged = 1024;
-  const Slot* set = SetOf(key);
-  const Slot* end = set == nullptr ? set : set + kWays;
-  const Slot* slot = std::find_if(set, end, [key](const Slot& s) { return s.Holds(key); });
-  misses_ = misses_ - misses_ / kCallsAveraged + (slot == end ? kMissesMax / kCallsAveraged : 0);
-  if (slot == end) return false;
+  const Set* set = SetOf(key);
+  const Slot* slot = set == nullptr ? nullptr : SlotOf(*set, key);
+  misses_ =
+      misses_ - misses_ / kCallsAveraged + (slot == nullptr ? kMissesMax / kCallsAveraged : 0);
+  if (slot == nullptr) return false;
   version->key = key;
   version->mod = {slot->mod, slot->sub};
   version->tombstone = slot->tombstone;
@@ -74,11 +91,12 @@ bool NewestVersions::Read(const Slot& slot, Slot* value) {
 }
 
 bool NewestVersions::FindRevision(std::string_view key, Revision* mod, bool* tombstone) const {
-  const Slot* set = SetOf(key);
+  Set* set = SetOf(key);
   if (set == nullptr) return false;
-  for (size_t i = 0; i < kWays; ++i) {
+  for (uint32_t& shared_index : *set) {
+    const uint32_t index = std::atomic_ref(shared_index).load(std::memory_order_acquire);
     Slot slot;
-    if (!Read(set[i], &slot) || !slot.Holds(key)) continue;
+    if (!Read(slots_[index], &slot) || !slot.Holds(key)) continue;
     *mod = {slot.mod, slot.sub};
     *tombstone = slot.tombstone;
     return true;
@@ -87,14 +105,10 @@ bool NewestVersions::FindRevision(std::string_view key, Revision* mod, bool* tom
 }
 
 void NewestVersions::Store(const KeyVersion& version) {
-  Slot* set = SetOf(version.key);
+  Set* set = SetOf(version.key);
   if (set == nullptr) return;
-  Slot* slot =
-      std::find_if(set, set + kWays, [&version](const Slot& s) { return s.Holds(version.key); });
-  if (slot == set + kWays) {
-    slot = std::min_element(set, set + kWays,
-                            [](const Slot& a, const Slot& b) { return a.mod < b.mod; });
-  }
+  Slot* slot = SlotOf(*set, version.key);
+  if (slot == nullptr) slot = TakeSlot(set);
   Slot value{};
   value.sub = version.mod.sub;
   value.mod = version.mod.main;

@@ -3,6 +3,7 @@
 // version it asks for.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -20,13 +21,17 @@ namespace raftkv::store {
 // stores those of a batch here before it writes the batch. Another column family starts with an
 // empty table.
 //
-// The table has a fixed size, in sets of two slots. A new version replaces the one in its set that
-// was written first. Keys that are too long for a slot are not remembered.
+// The table has a fixed number of sets, each of up to two slots. A new version replaces the one in
+// its set that was written first. Keys that are too long for a slot are not remembered.
+//
+// Sets are given their slots in order of first use, and keep them. If the hash chose the slot, a
+// few thousand keys would touch most pages of the table.
 class NewestVersions {
  public:
   static constexpr size_t kKeyBytesMax = 86;
 
-  // Makes an empty table. It takes at most `bytes` of memory, and only as it fills.
+  // Makes an empty table. Its slots take at most `bytes` of memory, and only as it fills. The sets
+  // add 3% of `bytes`.
   explicit NewestVersions(size_t bytes);
 
   // Returns whether `key` is in the table, and if so sets all of `version` except its value. The
@@ -59,20 +64,30 @@ class NewestVersions {
   static_assert(sizeof(Slot) == 128, "two cache lines");
   static constexpr size_t kSlotWords = sizeof(Slot) / sizeof(uint64_t);
   static constexpr size_t kWays = 2;
+  static constexpr size_t kSetsMax = 1 << 30;  // so that a slot's index fits 32 bits
   static constexpr uint32_t kMissesMax = 1 << 20;
 
+  // Holds indexes into `slots_`. Slot 0 stays free, and stands for a slot that is not given yet.
+  using Set = std::array<uint32_t, kWays>;
+
   struct Free {
-    void operator()(Slot* slots) const { std::free(slots); }
+    void operator()(void* memory) const { std::free(memory); }
   };
 
   // Write and read a slot under a seqlock, so that other threads can read while the owner writes.
   static void Write(Slot* slot, const Slot& value);
   static bool Read(const Slot& slot, Slot* value);
 
-  Slot* SetOf(std::string_view key) const;
+  Set* SetOf(std::string_view key) const;
+  // Returns the slot of `set` that holds `key`, or null.
+  Slot* SlotOf(const Set& set, std::string_view key) const;
+  // Returns a new slot if `set` has room for one, and otherwise the one that was written first.
+  Slot* TakeSlot(Set* set);
 
-  size_t sets_;  // a power of two, or 0
+  size_t set_count_;  // a power of two, or 0
+  std::unique_ptr<Set[], Free> sets_;
   std::unique_ptr<Slot[], Free> slots_;
+  uint32_t slots_given_ = 0;
   mutable uint32_t misses_ = kMissesMax;  // a moving average; kMissesMax if Find always fails
 };
 
