@@ -277,6 +277,8 @@ std::unique_ptr<Engine> CheckpointOf(TestNode* node, const std::string& path) {
   EngineOptions options;
   options.path = path;
   options.block_cache_bytes = 8 << 20;
+  options.is_scanned = true;
+  options.open_tables_max = 2;  // so that some files keep no descriptor
   auto engine = Engine::OpenReadOnly(options);
   RAFTKV_CHECK(engine.ok(), engine.status().ToString());
   return std::move(engine).value();

@@ -6,7 +6,7 @@ target_include_directories(wal_testing PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 raftkv_test(wal_test
   SOURCES blob_file_test.cc block_cache_test.cc codec_test.cc engine_kv_test.cc engine_test.cc first_start_test.cc info_log_test.cc
           log_store_test.cc rocksdb_facts_test.cc start_check_test.cc table_file_system_test.cc
-          tier_plan_test.cc wal_file_system_test.cc
+          scan_file_system_test.cc tier_plan_test.cc wal_file_system_test.cc
   DEPENDS wal_testing)
 target_compile_definitions(wal_test PRIVATE RAFTKV_FAST=$<BOOL:${RAFTKV_FAST}>)
 

@@ -92,7 +92,9 @@ store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::s
 
 StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(
     const store::EngineOptions& options, uint64_t id) {
-  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
+  store::EngineOptions scanned = options;
+  scanned.is_scanned = true;
+  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(scanned));
   // In force where no configuration entry was ever applied: then none was cut off the log either,
   // and its start still has the first configuration.
   RAFTKV_ASSIGN_OR_RETURN(const Membership base, wal::LogStore(checkpoint.get()).BaseMembership());

@@ -19,6 +19,7 @@
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
+#include "store/files/scan_file_system.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -209,6 +210,19 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   return engine;
 }
 
+Status Engine::PrepareScan(rocksdb::DBOptions* db_options) {
+  std::vector<std::string> names;
+  RAFTKV_RETURN_IF_ERROR(
+      FromRocksDb(db_options->env->GetChildren(path_, &names), "listing " + path_));
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".blob"); });
+  scan_env_ = rocksdb::NewCompositeEnv(NewScanFileSystem(
+      db_options->env->GetFileSystem(), ScanBufferBytes(names.size()), open_tables_max_));
+  db_options->env = scan_env_.get();
+  // Each blob file has to keep its buffer. Twice their number, because the limit counts tables too.
+  db_options->max_open_files += 2 * static_cast<int>(names.size());
+  return Status::Ok();
+}
+
 StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& options) {
   RAFTKV_RETURN_IF_ERROR(CheckLooksLikeDatabase(options.path, EnvOf(options)));
   const Access access = options.secondary_path.empty() ? Access::kRead : Access::kReadWhileRunning;
@@ -226,6 +240,9 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
   engine->path_ = options.path;
   engine->newest_versions_bytes_ = NewestVersionsBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
+  if (options.is_scanned && access == Access::kRead) {
+    RAFTKV_RETURN_IF_ERROR(engine->PrepareScan(&db_options));
+  }
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, access));
   if (access == Access::kReadWhileRunning) {
     // Between its reading of the MANIFEST and of the WAL a file of the WAL may have been flushed

@@ -60,6 +60,9 @@ struct EngineOptions {
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
+  // Tells OpenReadOnly that the database is read in key order, and that its files do not change
+  // (scan_file_system.h). It is ignored with a `secondary_path`.
+  bool is_scanned = false;
   // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
   uint64_t reserve_bytes = 0;
   bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
@@ -179,6 +182,7 @@ class Engine {
   Status OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOptions& options,
                       const std::vector<std::string>& kv_families, Access access);
   FamilyHandle Own(rocksdb::ColumnFamilyHandle* handle);
+  Status PrepareScan(rocksdb::DBOptions* db_options);
   Status RetireWal();
   Status Close();
 
@@ -196,6 +200,7 @@ class Engine {
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve
+  std::unique_ptr<rocksdb::Env> scan_env_;   // null unless it is scanned; must outlive db_
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* raft_meta_ = nullptr;
   rocksdb::ColumnFamilyHandle* raft_log_ = nullptr;
