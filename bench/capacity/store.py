@@ -100,7 +100,7 @@ class Store(systems.System):
     def ctl(self, *arguments: object) -> None:
         done = subprocess.run([self.setup.programs["raftkvctl"], f"--endpoints={self.node.address}",
                                f"--command-timeout={TIMEOUT_S}s", *map(str, arguments)],
-                              capture_output=True, text=True, check=False)
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
         if done.returncode != 0:
             raise Failure(f"raftkvctl {arguments[0]} failed: {done.stderr}")
 

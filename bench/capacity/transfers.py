@@ -79,8 +79,11 @@ def measure(store: Store) -> Iterator[Row]:
     _, usual_p99 = _with_writes(store, lambda: time.sleep(store.setup.seconds(10)))
     yield "p99 of 1,000 puts a second", f"{usual_p99:.1f} ms"
 
+    discarded_s, discarded_p99 = _with_writes(store, lambda: store.ctl("snapshot", "save", "-"))
     backup_s, backup_p99 = _with_writes(store, lambda: store.ctl("snapshot", "save", backup))
     mib = backup.stat().st_size / lab.MIB
+    # raftkvctl leaves the backup out of the page cache, which would put `cp` at a disadvantage.
+    subprocess.run(["cat", backup], stdout=subprocess.DEVNULL, check=True)
     copy_s = _seconds(lambda: _copy(backup, copy))
     copy.unlink()
     yield f"`cp` and `sync` of {mib:,.0f} MiB", f"{mib / copy_s:,.0f} MiB/s"
@@ -92,10 +95,13 @@ def measure(store: Store) -> Iterator[Row]:
         return f"{mib / seconds:,.0f} MiB/s; {copy_s / seconds:.2f}"
 
     yield "backup; over `cp`; p99 of puts meanwhile", f"{speed(backup_s)}; {backup_p99:.1f} ms"
+    yield "the same if the backup is not stored", f"{speed(discarded_s)}; {discarded_p99:.1f} ms"
     yield "restore; over `cp`", speed(_seconds(lambda: store.ctl(
         "snapshot", "restore", backup, f"--data-dir={copy}", "--initial-cluster-token=restored")))
     shutil.rmtree(copy)
     backup.unlink()
+    # A virtual machine can stall for a while after gigabytes of files were deleted.
+    time.sleep(store.setup.seconds(45))
 
     learner = systems.Node("n2")
     join_s, join_p99 = _with_writes(store, lambda: _join(store, learner))
