@@ -310,6 +310,7 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
     return is_sending || (catches_up && space_.level() == DiskSpace::kPlenty);
   };
   hooks.space = [this] { return space_.level(); };
+  hooks.room_bytes = [this] { return space_.room_bytes(); };
   hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
     return limiter.FitTo(space_.free_bytes(), tier_merger_.level0_bytes_max());
   };

@@ -53,6 +53,7 @@ struct UpkeepHooks {
   // Returns true while the log's oldest entries are still needed. Called in every step.
   std::function<bool()> hold_cut;
   std::function<DiskSpace()> space;
+  std::function<uint64_t()> room_bytes;             // what may be written before the alarm
   std::function<Status()> fit_merges;               // store::MergeLimiter::FitTo
   std::function<void(Index first)> merge_away_cut;  // starts wal::MergeAwayCutEntries
   std::function<void(UpkeepTask, double seconds)> took;
@@ -86,6 +87,7 @@ class Upkeep {
 
  private:
   bool TidyIsDue(Index applied, Clock::time_point now);
+  bool IsReserveAtRisk();
   void FlushIfDue(Index applied, bool is_forced);
   void CutIfDue();
   uint64_t TailEntries();
