@@ -45,8 +45,8 @@ void Upkeep::Stop() {
 void Upkeep::Step(Clock::time_point now) {
   const DiskSpace space = hooks_.space();
   if (HasFilledUp(space_, space)) {
-    // Start over, with a flush of the applied state and a cut. Going on would write the latest
-    // entries to a table of the log first, and the reserve may not hold them twice.
+    // Restart the tidying: flush the applied state and cut the log. Otherwise the latest entries
+    // would go to a table of the log first, and the reserve may not hold them twice.
     is_tidying_ = false;
     tidied_when_full_ = Index();
     next_tidy_ = now;

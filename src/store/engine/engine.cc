@@ -218,7 +218,8 @@ Status Engine::PrepareScan(rocksdb::DBOptions* db_options) {
   scan_env_ = rocksdb::NewCompositeEnv(NewScanFileSystem(
       db_options->env->GetFileSystem(), ScanBufferBytes(names.size()), open_tables_max_));
   db_options->env = scan_env_.get();
-  // Each blob file has to keep its buffer. Twice their number, because the limit counts tables too.
+  // A blob file loses its buffer when RocksDB closes it. So raise the limit by the number of blob
+  // files, and by as many again for the tables.
   db_options->max_open_files += 2 * static_cast<int>(names.size());
   return Status::Ok();
 }

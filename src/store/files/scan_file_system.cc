@@ -48,7 +48,8 @@ class ScannedFile : public rocksdb::FSRandomAccessFile {
   }
 
  private:
-  // The header, the footer and one value. RocksDB may let go of the file after that, if there are more files than the process may open.
+  // The first reads fetch the header, the footer and one value. They skip the buffer, because RocksDB
+  // may close the file right after them if there are more files than the process may open.
   static constexpr uint64_t kUnbufferedReads = 3;
 
   bool IsBuffered(uint64_t offset, size_t bytes) const {

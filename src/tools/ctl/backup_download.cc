@@ -60,7 +60,7 @@ class OutputFile final : public BackupTarget {
     const off_t end = size_ / kPieceBytes * kPieceBytes;
     if (end <= started_) return;
     sync_file_range(fd_, started_, end - started_, SYNC_FILE_RANGE_WRITE);
-    // Drop what the disk has had time to write from the page cache. The backup would otherwise
+    // Drop the older part of the file from the page cache. The backup would otherwise
     // displace the data of a member on this machine.
     constexpr off_t kCachedBytes = 16 << 20;
     if (end / kCachedBytes > started_ / kCachedBytes && end > kCachedBytes) {
