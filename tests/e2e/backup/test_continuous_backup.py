@@ -114,8 +114,10 @@ def test_a_place_that_goes_away_holds_up_nothing_and_is_reported(make_cluster, t
     assert [series["faults"] for series in verified(place, node)] == [[], []]
     assert restored(place) == values(node)
 
+    node.pause()  # or it would write new files into a folder that is being removed
     for series in place.iterdir():
         shutil.rmtree(series)
+    node.resume()
     wait_until(lambda: list(place.glob("*/full/*.snap")), "an emptied place gets a new copy")
 
 
