@@ -10,38 +10,107 @@
 namespace raftkv::server {
 namespace {
 
-TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
+struct FakeDisk {
   uint64_t free = 5000;
+  uint64_t unflushed = 0;
+  uint64_t applied = 0;
   bool is_raised = false;
   std::vector<bool> changes;
-  SpaceWatch watch(1000, {.free_bytes = [&]() -> StatusOr<uint64_t> { return free; },
-                          .alarm_is_raised = [&] { return is_raised; },
-                          .change_alarm = [&](bool raise) { changes.push_back(raise); }});
+
+  SpaceWatchHooks Hooks() {
+    return {.free_bytes = [this]() -> StatusOr<uint64_t> { return free; },
+            .unflushed_bytes = [this] { return unflushed; },
+            .bytes_applied = [this] { return applied; },
+            .alarm_is_raised = [this] { return is_raised; },
+            .change_alarm = [this](bool raise) { changes.push_back(raise); }};
+  }
+};
+
+TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
+  FakeDisk disk;
+  SpaceWatch watch(1000, disk.Hooks());
   auto now = SpaceWatch::Clock::time_point{} + std::chrono::seconds(1000);
   const auto step = [&](uint64_t free_now, int milliseconds) {
-    free = free_now;
+    disk.free = free_now;
     watch.Step(now += std::chrono::milliseconds(milliseconds));
     return watch.level();
   };
   EXPECT_EQ(watch.room_bytes(), 4000u);
   EXPECT_EQ(step(2000, 100), DiskSpace::kPlenty);
   EXPECT_EQ(step(1000, 100), DiskSpace::kLow);
-  EXPECT_TRUE(changes.empty());
+  EXPECT_TRUE(disk.changes.empty());
   EXPECT_EQ(step(999, 100), DiskSpace::kFull);
   EXPECT_EQ(watch.room_bytes(), 0u);
   step(999, 100);
-  EXPECT_EQ(changes, std::vector<bool>{true});
+  EXPECT_EQ(disk.changes, std::vector<bool>{true});
   step(999, 1000);
-  is_raised = true;
+  disk.is_raised = true;
   EXPECT_EQ(step(1100, 1000), DiskSpace::kFull);
-  EXPECT_EQ(changes, (std::vector<bool>{true, true}));
+  EXPECT_EQ(disk.changes, (std::vector<bool>{true, true}));
   step(1300, 100);
-  EXPECT_EQ(changes, (std::vector<bool>{true, true, false}));
-  is_raised = false;
+  EXPECT_EQ(disk.changes, (std::vector<bool>{true, true, false}));
+  disk.is_raised = false;
   step(999, 100);
   step(999, 100);
-  EXPECT_EQ(changes, (std::vector<bool>{true, true, false, true}))
+  EXPECT_EQ(disk.changes, (std::vector<bool>{true, true, false, true}))
       << "also right after lowering it";
+}
+
+TEST(SpaceWatchTest, FlushesThatNeedMoreThanHalfOfTheReserveCountAsUsedSpace) {
+  FakeDisk disk;
+  disk.free = 2000;
+  SpaceWatch watch(1000, disk.Hooks());
+  SpaceWatch::Clock::time_point now;
+  const auto step = [&](uint64_t unflushed) {
+    disk.unflushed = unflushed;
+    watch.Step(now += std::chrono::seconds(1));
+    return watch.level();
+  };
+  step(250);
+  EXPECT_FALSE(watch.needs_small_flushes());
+  step(251);
+  EXPECT_TRUE(watch.needs_small_flushes()) << "long before the alarm";
+  EXPECT_EQ(step(1500), DiskSpace::kPlenty);
+  EXPECT_EQ(step(1501), DiskSpace::kFull);
+  disk.is_raised = true;
+  step(9000);
+  EXPECT_EQ(disk.changes, std::vector<bool>{true});
+  EXPECT_EQ(watch.free_bytes(), 2000u) << "metrics show what is free now";
+  step(0);
+  EXPECT_EQ(disk.changes, (std::vector<bool>{true, false}));
+}
+
+TEST(SpaceWatchTest, AStepIsUrgentBeforeWritesCanHaveUsedTheRoom) {
+  FakeDisk disk;
+  disk.free = 144 << 20;
+  SpaceWatch watch(64 << 20, disk.Hooks());
+  SpaceWatch without_reserve(0, disk.Hooks());
+  EXPECT_FALSE(watch.IsStepUrgent()) << "the node has not started";
+  watch.Step({});
+  without_reserve.Step({});
+  disk.applied = 9 << 20;
+  EXPECT_FALSE(watch.IsStepUrgent());
+  disk.applied = 10 << 20;
+  EXPECT_TRUE(watch.IsStepUrgent());
+  disk.free = 0;
+  watch.Step({});
+  EXPECT_FALSE(watch.IsStepUrgent()) << "a full disk is not looked at after each small write";
+  disk.applied = 1 << 30;
+  EXPECT_FALSE(without_reserve.IsStepUrgent());
+}
+
+TEST(SpaceWatchTest, MembersShareTheSpaceForWritesInProgress) {
+  FakeDisk disk;
+  disk.free = 150 << 20;
+  disk.unflushed = 30 << 20;
+  SpaceWatch watch(64 << 20, disk.Hooks());
+  watch.Step({});
+  EXPECT_EQ(watch.WriteBytesLimit(1), 30u << 20);
+  EXPECT_EQ(watch.WriteBytesLimit(3), 10u << 20);
+  disk.free = 0;
+  watch.Step({});
+  EXPECT_EQ(watch.WriteBytesLimit(3), 1u << 20) << "deletes go on";
+  EXPECT_EQ(SpaceWatch(0, disk.Hooks()).WriteBytesLimit(3), UINT64_MAX);
 }
 
 TEST(ReclaimPlanTest, WaitsTheLongerTheLessThereIsToGain) {

@@ -97,7 +97,6 @@ struct Fake {
   size_t cuts_at_log_flush = 0;
   std::vector<Index> cuts;
   DiskSpace space = DiskSpace::kPlenty;
-  uint64_t room_bytes = UINT64_MAX;
   std::vector<Index> merged_away;
   std::vector<UpkeepTask> took;
 
@@ -123,7 +122,7 @@ struct Fake {
     hooks.deleted_to = [this] { return deletes && !cuts.empty() ? cuts.back() + 1 : Index(1); };
     hooks.hold_cut = [this] { return hold; };
     hooks.space = [this] { return space; };
-    hooks.room_bytes = [this] { return room_bytes; };
+    hooks.needs_small_flushes = [this] { return space != DiskSpace::kPlenty; };
     hooks.fit_merges = [] { return Status::Ok(); };
     hooks.merge_away_cut = [this](Index index) { merged_away.push_back(index); };
     hooks.took = [this](UpkeepTask task, double) { took.push_back(task); };
@@ -335,54 +334,6 @@ TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(27)});
   EXPECT_EQ(node.log_flushes, 1) << "nothing was applied since the first";
   EXPECT_EQ(node.merged_away, std::vector<Index>{Index(28)});
-}
-
-TEST(UpkeepTest, JustBeforeTheAlarmFastWritesAreFlushedBeforeTheLog) {
-  Fake node;
-  UpkeepOptions options = Options();
-  options.flush.bytes_max = 48 << 20;
-  Upkeep maintenance(options, node.Hooks());
-  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.space = DiskSpace::kLow;
-  node.room_bytes = 50 << 20;
-  maintenance.Step(now);
-  for (int i = 0; i < 4; ++i) {
-    node.applied = node.applied + 10;
-    node.bytes += 10 << 20;
-    maintenance.Step(now);
-    EXPECT_EQ(node.durable, node.applied);
-  }
-  EXPECT_EQ(node.log_flushes, 0);
-  maintenance.Step(now);
-  EXPECT_EQ(node.log_flushes, 1);
-}
-
-TEST(UpkeepTest, TidyingStartsOverWhenTheDiskFillsUp) {
-  Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
-  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = Index(60);
-  maintenance.Tidy();
-  maintenance.Step(now);
-  node.applied = Index(90);
-  node.space = DiskSpace::kFull;
-  for (int i = 0; i < 5; ++i) maintenance.Step(now);
-  EXPECT_EQ(node.log_flushes, 1);
-  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(91)}) << "no entry is written again";
-}
-
-TEST(UpkeepTest, TheLogIsNotCopiedIfItsFlushFilledTheDisk) {
-  Fake node;
-  UpkeepHooks hooks = node.Hooks();
-  hooks.flush_log = [&] {
-    node.space = DiskSpace::kFull;
-    return Status::Ok();
-  };
-  Upkeep maintenance(Options(), hooks);
-  node.applied = Index(90);
-  maintenance.Tidy();
-  for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(i));
-  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(91)});
 }
 
 TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {

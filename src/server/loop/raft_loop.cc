@@ -114,7 +114,8 @@ void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
 
 void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal, Term only_in) {
   const size_t bytes = command.size();
-  if (!Admit(bytes, internal)) {
+  const bool is_over_limit = !internal && inflight_bytes_ >= write_bytes_limit_;
+  if (is_over_limit || !Admit(bytes, internal)) {
     Refuse(done, ErrTooManyRequests());
     return;
   }

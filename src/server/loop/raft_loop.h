@@ -90,6 +90,8 @@ class RaftLoop final : private ReplicaIo {
   // Sets the feature level that all members have (store/records/command.h). While this node leads
   // it refuses writes that need a higher one. The level is 1 until the first call.
   void SetFeatureLevel(uint32_t level) { feature_level_ = level; }
+  // Refuses clients' writes, with ErrTooManyRequests, while this many bytes are in progress.
+  void LimitWrites(uint64_t bytes) { write_bytes_limit_ = bytes; }
 
   // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
   // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
@@ -226,6 +228,7 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<size_t> inflight_{0};
   std::atomic<size_t> inflight_bytes_{0};
+  std::atomic<uint64_t> write_bytes_limit_{UINT64_MAX};
   std::atomic<size_t> peer_batches_{0};
   std::atomic<uint64_t> peer_batches_dropped_{0};
   std::atomic<uint64_t> refused_{0};  // writes that never reached the replica

@@ -38,6 +38,9 @@ UpkeepOptions OptionsForUpkeep(const ServerOptions& options) {
   upkeep.log_tail_bytes_idle = kIdleLogTailBytes;
   upkeep.log_flush_entries = kLogFlushEntries;
   upkeep.log_flush_bytes = kLogFlushBytes;
+  // Such flushes fit into half of the reserve, so slow writes don't raise the alarm early.
+  upkeep.small_flush_bytes =
+      std::clamp<uint64_t>(options.free_space_reserve_bytes / 4, 1 << 20, upkeep.small_flush_bytes);
   return upkeep;
 }
 
@@ -106,6 +109,7 @@ void Housekeeping::Stop() {
 }
 
 void Housekeeping::OnApplied() {
+  if (space_.IsStepUrgent() && !stopping_) WatchSpace(SpaceWatch::Clock::now());
   if (session_limits_) session_limits_->OnApplied(member_->state()->applied());
 }
 
@@ -162,7 +166,7 @@ TimekeeperHooks Housekeeping::HooksForTimekeeper() {
 void Housekeeping::AddPeriodicJobs() {
   using Time = PeriodicJobs::Clock::time_point;
   periodic_.Add([this, seconds = UpkeepDurations(metrics_, UpkeepTask::kSpace)](Time now) {
-    space_.Step(now);
+    WatchSpace(now);
     seconds->Observe(std::chrono::duration<double>(PeriodicJobs::Clock::now() - now).count());
   });
   // Poll the feature level, because it also depends on membership changes that are not applied yet.
@@ -178,6 +182,13 @@ void Housekeeping::AddPeriodicJobs() {
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });
   }
+}
+
+void Housekeeping::WatchSpace(PeriodicJobs::Clock::time_point now) {
+  space_.Step(now);
+  const auto membership = member_->raft_loop().status().membership;
+  const size_t voters = membership == nullptr ? 1 : membership->voters.size();
+  member_->raft_loop().LimitWrites(space_.WriteBytesLimit(voters));
 }
 
 // Both would merge the same tables, so they take turns.
@@ -200,6 +211,8 @@ void Housekeeping::RemoveBrokenBackups(PeriodicJobs::Clock::time_point now) {
 SpaceWatchHooks Housekeeping::HooksForSpace() {
   SpaceWatchHooks hooks;
   hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
+  hooks.unflushed_bytes = [this] { return member_->engine()->MemtableBytes(); };
+  hooks.bytes_applied = [this] { return member_->raft_loop().bytes_applied(); };
   hooks.alarm_is_raised = [this] { return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE); };
   hooks.change_alarm = [this](bool raise) {
     api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
@@ -310,7 +323,7 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
     return is_sending || (catches_up && space_.level() == DiskSpace::kPlenty);
   };
   hooks.space = [this] { return space_.level(); };
-  hooks.room_bytes = [this] { return space_.room_bytes(); };
+  hooks.needs_small_flushes = [this] { return space_.needs_small_flushes(); };
   hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
     return limiter.FitTo(space_.free_bytes(), tier_merger_.level0_bytes_max());
   };

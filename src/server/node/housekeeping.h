@@ -68,6 +68,7 @@ class Housekeeping {
   void KeepTime();
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
+  void WatchSpace(PeriodicJobs::Clock::time_point now);
   void StartMerges(PeriodicJobs::Clock::time_point now);
   void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
 

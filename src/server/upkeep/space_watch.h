@@ -1,10 +1,15 @@
 // Watches the free disk space, and raises and lowers this member's NOSPACE alarm.
+//
+// A write takes space in the WAL at once, and up to twice as much again when the log and the applied
+// state are flushed. Half of the reserve is for those flushes. If they need more, the rest already
+// counts as used.
 #pragma once
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <string>
 
 #include "common/status.h"
@@ -20,11 +25,13 @@ enum class DiskSpace {
 // Holds the functions that SpaceWatch uses. All must be set.
 struct SpaceWatchHooks {
   std::function<StatusOr<uint64_t>()> free_bytes;
+  std::function<uint64_t()> unflushed_bytes;
+  std::function<uint64_t()> bytes_applied;       // since the start
   std::function<bool()> alarm_is_raised;         // by this member
   std::function<void(bool raise)> change_alarm;  // is repeated until it has taken effect
 };
 
-// One thread calls Step. The other functions are thread-safe, and say what the last step saw.
+// All functions are thread-safe. The accessors say what the last step saw.
 class SpaceWatch {
  public:
   using Clock = std::chrono::steady_clock;
@@ -33,19 +40,30 @@ class SpaceWatch {
   SpaceWatch(uint64_t reserve_bytes, SpaceWatchHooks hooks);
 
   void Step(Clock::time_point now);
+  // Returns whether so much was applied since the last step that the next one must not wait for its
+  // time. Fast writes can use up a small reserve between two regular steps.
+  bool IsStepUrgent() const { return hooks_.bytes_applied() >= urgent_at_bytes_; }
 
   DiskSpace level() const { return level_; }
   uint64_t free_bytes() const { return free_bytes_; }
   // Returns how many more bytes may be written before the alarm is raised.
   uint64_t room_bytes() const;
+  // Returns whether to flush in small steps, because a larger flush could raise the alarm.
+  bool needs_small_flushes() const;
+  // Returns how many bytes of writes each of `members` may have in progress. The alarm can't stop
+  // those any more, so they must fit on the disk.
+  uint64_t WriteBytesLimit(size_t members) const;
 
  private:
   const uint64_t reserve_bytes_;
   const SpaceWatchHooks hooks_;
+  std::mutex mutex_;               // held during a step
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
   bool has_lowered_ = false;       // the last proposal was to lower the alarm
   std::atomic<DiskSpace> level_{DiskSpace::kPlenty};
   std::atomic<uint64_t> free_bytes_{0};
+  std::atomic<uint64_t> unflushed_bytes_{0};
+  std::atomic<uint64_t> urgent_at_bytes_{UINT64_MAX};
 };
 
 // Returns the bytes that this user may still write to the file system that contains `path`.

@@ -18,10 +18,6 @@ double Seconds(Upkeep::Clock::time_point since) {
   return std::chrono::duration<double>(Upkeep::Clock::now() - since).count();
 }
 
-bool HasFilledUp(DiskSpace before, DiskSpace now) {
-  return before != DiskSpace::kFull && now == DiskSpace::kFull;
-}
-
 }  // namespace
 
 Upkeep::Upkeep(const UpkeepOptions& options, UpkeepHooks hooks)
@@ -43,15 +39,7 @@ void Upkeep::Stop() {
 }
 
 void Upkeep::Step(Clock::time_point now) {
-  const DiskSpace space = hooks_.space();
-  if (HasFilledUp(space_, space)) {
-    // Restart the tidying: flush the applied state and cut the log. Otherwise the latest entries
-    // would go to a table of the log first, and the reserve may not hold them twice.
-    is_tidying_ = false;
-    tidied_when_full_ = Index();
-    next_tidy_ = now;
-  }
-  space_ = space;
+  space_ = hooks_.space();
   if (const Status fitted = hooks_.fit_merges(); !fitted.ok()) LogError("{}", fitted.message());
   durable_before_ = durable_;
   const StatusOr<Index> durable = hooks_.durable_applied();
@@ -65,14 +53,13 @@ void Upkeep::Step(Clock::time_point now) {
   wal_bytes_.Sample(applied, bytes);
   const bool begins_tidying = !is_tidying_ && TidyIsDue(applied, now);
   is_tidying_ = is_tidying_ || begins_tidying;
-  FlushIfDue(applied, /*is_forced=*/(begins_tidying && applied > durable_) || IsReserveAtRisk());
+  FlushIfDue(applied, /*is_forced=*/begins_tidying && applied > durable_);
   CutIfDue();
   FlushLogIfDue();
 }
 
 // The log and the WAL may take several times the reserve, so they are kept small before the alarm.
 bool Upkeep::TidyIsDue(Index applied, Clock::time_point now) {
-  constexpr uint64_t kWalBytesWhenLow = 16 << 20;
   constexpr auto kPauseWhenFull = std::chrono::seconds(2);
   if (space_ == DiskSpace::kFull && applied > tidied_when_full_ && now >= next_tidy_) {
     tidied_when_full_ = applied;
@@ -80,16 +67,8 @@ bool Upkeep::TidyIsDue(Index applied, Clock::time_point now) {
     return true;
   }
   return tidy_asked_.exchange(false) ||
-         (space_ != DiskSpace::kPlenty && wal_bytes_.After(log_flushed_up_to_) >= kWalBytesWhenLow);
-}
-
-// What is not flushed yet will take space that the alarm does not count, and twice as much if the
-// log is flushed first. So just before the alarm, fast writes are flushed at every step.
-bool Upkeep::IsReserveAtRisk() {
-  constexpr uint64_t kRoomBytesMin = 64 << 20;
-  constexpr uint64_t kUnflushedBytesMax = 4 << 20;
-  return space_ == DiskSpace::kLow && hooks_.room_bytes() < kRoomBytesMin &&
-         bytes_.After(durable_) > kUnflushedBytesMax;
+         (hooks_.needs_small_flushes() &&
+          wal_bytes_.After(log_flushed_up_to_) >= options_.small_flush_bytes);
 }
 
 void Upkeep::FlushIfDue(Index applied, bool is_forced) {
@@ -158,10 +137,7 @@ void Upkeep::FlushLogIfDue() {
     LogError("can't flush the log: {}", flushed.message());
     return;
   }
-  // If the disk filled up meanwhile, the next step cuts off what this merge would copy.
-  if (std::exchange(is_tidying_, false) && !HasFilledUp(space_, hooks_.space())) {
-    hooks_.merge_away_cut(hooks_.deleted_to());
-  }
+  if (std::exchange(is_tidying_, false)) hooks_.merge_away_cut(hooks_.deleted_to());
   log_flushed_at_ = durable_;
   log_flushed_up_to_ = applied;
   hooks_.took(UpkeepTask::kFlushLog, Seconds(begin));

@@ -29,6 +29,8 @@ struct UpkeepOptions {
   // log is flushed after each flush of the applied state.
   uint64_t log_flush_entries = 0;
   uint64_t log_flush_bytes = 0;
+  // While small flushes are needed, everything is flushed once this much has been applied.
+  uint64_t small_flush_bytes = 16 << 20;
 };
 
 // Names the tasks whose duration is measured. kCut is the part that the log writer does.
@@ -53,7 +55,7 @@ struct UpkeepHooks {
   // Returns true while the log's oldest entries are still needed. Called in every step.
   std::function<bool()> hold_cut;
   std::function<DiskSpace()> space;
-  std::function<uint64_t()> room_bytes;             // what may be written before the alarm
+  std::function<bool()> needs_small_flushes;        // as SpaceWatch says
   std::function<Status()> fit_merges;               // store::MergeLimiter::FitTo
   std::function<void(Index first)> merge_away_cut;  // starts wal::MergeAwayCutEntries
   std::function<void(UpkeepTask, double seconds)> took;
@@ -87,7 +89,6 @@ class Upkeep {
 
  private:
   bool TidyIsDue(Index applied, Clock::time_point now);
-  bool IsReserveAtRisk();
   void FlushIfDue(Index applied, bool is_forced);
   void CutIfDue();
   uint64_t TailEntries();

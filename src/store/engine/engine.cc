@@ -380,6 +380,11 @@ uint64_t Engine::IntProperty(rocksdb::ColumnFamilyHandle* family, const std::str
   return db_->GetIntProperty(family, name, &value) ? value : 0;
 }
 
+uint64_t Engine::MemtableBytes() const {
+  const std::string& size = rocksdb::DB::Properties::kCurSizeAllMemTables;
+  return IntProperty(raft_log_, size) + IntProperty(kv().get(), size);
+}
+
 uint64_t Engine::DiskBytes() const {
   uint64_t bytes = 0;
   std::vector<std::string> names;

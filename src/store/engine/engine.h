@@ -174,6 +174,9 @@ class Engine {
   uint64_t IntProperty(rocksdb::ColumnFamilyHandle* family, const std::string& name) const;
   // Returns the size in bytes of all SST, blob and WAL files.
   uint64_t DiskBytes() const;
+  // Returns the size of the unflushed memtables of the log and of kv. Flushes write at most about
+  // as much.
+  uint64_t MemtableBytes() const;
 
  private:
   Engine() = default;

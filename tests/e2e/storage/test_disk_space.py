@@ -61,6 +61,11 @@ def last_group(node):
     return node.client.prefix(b"%d/" % (_GROUPS - 1), limit=3, timeout_s=30)
 
 
+def log_is_freed(node):
+    log_bytes = node.metric("raftkv_disk_bytes") - node.status().dbSize
+    return node.metric("raftkv_log_entries") == 0 and log_bytes < 4 * _MIB
+
+
 def status_of(node):
     return json.loads(raftkvctl([node], "status", "-w", "json"))[0]["Status"]
 
@@ -75,8 +80,7 @@ def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
     def stays_full():
         # The node frees the files of its log by itself, which may end the alarm once more.
         fill(node, value_bytes, 400 * _MIB)
-        log_bytes = node.metric("raftkv_disk_bytes") - node.status().dbSize
-        return node.metric("raftkv_log_entries") == 0 and log_bytes < 4 * _MIB and free_bytes(node.data_dir) < 80 * _MIB
+        return log_is_freed(node) and free_bytes(node.data_dir) < 80 * _MIB
 
     wait_until(stays_full, "the log is freed under the alarm", 60, poll_s=0.5)
     assert "NOSPACE" in raftkvctl([node], "alarm", "list")
@@ -90,6 +94,27 @@ def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
     wait_until(lambda: attempt(node.client.put, b"new", b"v"), "puts are taken again", 40, poll_s=0.2)
     assert raftkvctl([node], "alarm", "list") == ""
     assert (last_group(node).kvs, last_group(node).count) == (kept.kvs, kept.count)
+
+
+@pytest.mark.deadline(90)
+@pytest.mark.parametrize("clients", [1, 64])
+def test_writes_at_full_speed_do_not_use_up_a_small_reserve(on_volume, clients):
+    node = on_volume(150, free_space_reserve_bytes=32 * _MIB)
+    value = random.Random(1).randbytes(_MIB)
+    counts = [0] * clients
+
+    def write_until_refused(client):
+        while attempt(node.client.put, b"%d/%d" % (client, counts[client]), value, timeout_s=30):
+            counts[client] += 1
+
+    def stays_full():
+        with concurrent.futures.ThreadPoolExecutor(clients) as pool:
+            list(pool.map(write_until_refused, range(clients)))
+        assert "No space left" not in node.log_text()
+        return log_is_freed(node) and free_bytes(node.data_dir) < 40 * _MIB
+
+    wait_until(stays_full, "the disk is filled up to its reserve", 60, poll_s=0.2)
+    assert node.client.delete(b"0", b":").deleted == sum(counts) > 100
 
 
 @pytest.mark.deadline(90)
