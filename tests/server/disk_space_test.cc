@@ -107,9 +107,9 @@ TEST(SpaceWatchTest, MembersShareTheSpaceForWritesInProgress) {
   watch.Step({});
   EXPECT_EQ(watch.WriteBytesLimit(1), 30u << 20);
   EXPECT_EQ(watch.WriteBytesLimit(3), 10u << 20);
-  disk.free = 0;
+  disk.free = 63 << 20;
   watch.Step({});
-  EXPECT_EQ(watch.WriteBytesLimit(3), 1u << 20) << "deletes go on";
+  EXPECT_EQ(watch.WriteBytesLimit(3), 1u << 20) << "the alarm is on its way, but deletes go on";
   EXPECT_EQ(SpaceWatch(0, disk.Hooks()).WriteBytesLimit(3), UINT64_MAX);
 }
 

@@ -336,6 +336,20 @@ TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
   EXPECT_EQ(node.merged_away, std::vector<Index>{Index(28)});
 }
 
+TEST(UpkeepTest, TidyingStartsOverWhenTheDiskFillsUp) {
+  Fake node;
+  Upkeep maintenance(Options(), node.Hooks());
+  const auto now = Upkeep::Clock::time_point{} + seconds(1000);
+  node.applied = Index(60);
+  maintenance.Tidy();
+  maintenance.Step(now);
+  node.applied = Index(90);
+  node.space = DiskSpace::kFull;
+  for (int i = 0; i < 5; ++i) maintenance.Step(now);
+  EXPECT_EQ(node.log_flushes, 1);
+  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(91)}) << "no entry is written again";
+}
+
 TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {
   Fake node;
   UpkeepOptions options = Options();

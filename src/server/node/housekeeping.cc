@@ -331,7 +331,8 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
     // The merge may have to wait for others, and flushes must not wait with it.
     member_->background().Post([this, first] {
       if (stopping_) return;
-      const Status merged = wal::MergeAwayCutEntries(member_->engine(), first, space_.free_bytes());
+      const Status merged =
+          wal::MergeAwayCutEntries(member_->engine(), first, space_.free_bytes_after_flush());
       if (!merged.ok()) LogError("{}", merged.message());
     });
   };

@@ -29,6 +29,10 @@ SpaceWatch::SpaceWatch(uint64_t reserve_bytes, SpaceWatchHooks hooks)
 
 uint64_t SpaceWatch::room_bytes() const { return Excess(free_bytes_, reserve_bytes_); }
 
+uint64_t SpaceWatch::free_bytes_after_flush() const {
+  return Excess(free_bytes_, unflushed_bytes_);
+}
+
 // A running flush is counted twice: as a file, and as a memtable. Writes also go on meanwhile.
 bool SpaceWatch::needs_small_flushes() const {
   return level_ != DiskSpace::kPlenty ||
@@ -39,8 +43,9 @@ uint64_t SpaceWatch::WriteBytesLimit(size_t members) const {
   constexpr uint64_t kCopies = 4;  // in the WAL, the log's table, its merge, and the applied state
   constexpr uint64_t kLimitMin = 1 << 20;  // deletes must go on
   if (reserve_bytes_ == 0) return UINT64_MAX;
-  const uint64_t left = Excess(free_bytes_, unflushed_bytes_);
-  return std::max(left / kCopies / std::max<size_t>(members, 1), kLimitMin);
+  // The alarm waits in the log behind other writes. Don't replace those meanwhile.
+  if (level_ == DiskSpace::kFull) return kLimitMin;
+  return std::max(free_bytes_after_flush() / kCopies / std::max<size_t>(members, 1), kLimitMin);
 }
 
 void SpaceWatch::Step(Clock::time_point now) {

@@ -46,6 +46,7 @@ class SpaceWatch {
 
   DiskSpace level() const { return level_; }
   uint64_t free_bytes() const { return free_bytes_; }
+  uint64_t free_bytes_after_flush() const;
   // Returns how many more bytes may be written before the alarm is raised.
   uint64_t room_bytes() const;
   // Returns whether to flush in small steps, because a larger flush could raise the alarm.

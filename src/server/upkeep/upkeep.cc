@@ -39,7 +39,14 @@ void Upkeep::Stop() {
 }
 
 void Upkeep::Step(Clock::time_point now) {
-  space_ = hooks_.space();
+  const DiskSpace space_before = std::exchange(space_, hooks_.space());
+  if (space_before != DiskSpace::kFull && space_ == DiskSpace::kFull) {
+    // Restart the tidying: flush the applied state and cut the log. Otherwise the latest entries
+    // would go to a table of the log first, and stay there until the next tidying.
+    is_tidying_ = false;
+    tidied_when_full_ = Index();
+    next_tidy_ = now;
+  }
   if (const Status fitted = hooks_.fit_merges(); !fitted.ok()) LogError("{}", fitted.message());
   durable_before_ = durable_;
   const StatusOr<Index> durable = hooks_.durable_applied();
