@@ -7,12 +7,15 @@ import sys
 import pytest
 from harness import golden, interface, releases
 from harness.auth import log_in_root
+from harness.backups import QUICK, series_in, wait_backed_up
 from harness.client import error_of
 from harness.cluster import BIN_DIR
 from harness.dump import raftkv_dump
 from harness.tools import raftkvctl, restore
 
 pytestmark = pytest.mark.raftkv_only
+
+_WITH_CONTINUOUS_BACKUP = releases.commits()[3:]  # The feature came with the fourth release.
 
 
 @pytest.fixture(params=releases.commits())
@@ -31,6 +34,13 @@ def assert_serves(node, served):
     retried = client.put(b"once", b"v", session=golden.SESSION)
     assert retried.header.revision == served["session_revision"]
     return client
+
+
+def restored_node(make_cluster, backup, *flags):
+    (node,) = make_cluster(1, initial_cluster_token="restored").nodes
+    raftkvctl([], "backup", "restore", backup, "--name", node.name, "--data-dir", node.data_dir,
+              "--initial-cluster-token", "restored", "--initial-advertise-peer-urls", node.peer_url, *flags)
+    return node.start().wait_ready()
 
 
 def test_its_directory_opens(release, make_cluster, tmp_path):
@@ -59,6 +69,33 @@ def test_its_backup_is_restored(release, make_cluster):
     restore(node, release / "backup.db")
     client = assert_serves(node.start().wait_ready(), served)
     assert client.put(b"new", b"v").header.revision > served["revision"] + 1_000_000_000
+
+
+@pytest.mark.parametrize("kind", ["plain", "encrypted"])
+@pytest.mark.parametrize("release", _WITH_CONTINUOUS_BACKUP, indirect=True)
+def test_its_continuous_backup_is_restored(release, kind, make_cluster, tmp_path):
+    served, backup = golden.served_by(release), tmp_path / "backup"
+    key_flags = golden.unpack_continuous_backup(release, kind, backup)
+    [series] = series_in(backup, *key_flags, command="verify")
+    assert not series["faults"] and series["spans"][-1]["to_revision"] == served["revision"]
+    assert_serves(restored_node(make_cluster, backup, *key_flags), served)
+    midway = served["midway"]
+    for point in (midway["revision"], midway["times"][kind]):
+        node = restored_node(make_cluster, backup, *key_flags, "--to", point)
+        assert golden.describe_keys(log_in_root(node.client)) == midway["keys"]
+
+
+@pytest.mark.parametrize("release", _WITH_CONTINUOUS_BACKUP, indirect=True)
+def test_its_continuous_backup_goes_on_after_an_upgrade(release, make_cluster, tmp_path):
+    midway, backup = golden.served_by(release)["midway"], tmp_path / "backup"
+    (node,) = make_cluster(1, backup_to=backup, backup_retention="876000h", **QUICK).nodes
+    golden.unpack_directory(release, node.data_dir)
+    golden.unpack_continuous_backup(release, "plain", backup)
+    client = log_in_root(node.start().wait_ready().client)
+    client.put(b"new", b"v")
+    wait_backed_up(node)
+    for flags, keys in (((), golden.describe_keys(client)), (("--to", midway["revision"]), midway["keys"])):
+        assert golden.describe_keys(log_in_root(restored_node(make_cluster, backup, *flags).client)) == keys
 
 
 def test_its_export_is_imported(release, make_cluster):

@@ -17,6 +17,8 @@ pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
 
 
 RELEASES = releases.commits()
+BEFORE_RAISES = "6c7ff7cab396"  # has feature level 4
+OF_FORMAT_1 = RELEASES[:RELEASES.index(BEFORE_RAISES) + 1]
 
 
 @pytest.fixture(scope="module", params=RELEASES)
@@ -26,7 +28,7 @@ def previous(request):
 
 def raftkvd_of(commit):
     """Returns the path of a release's raftkvd. The first call builds it, which takes minutes."""
-    if commit != RELEASES[-1] and not os.environ.get("RAFTKV_ALL_RELEASES"):
+    if commit not in releases.upgraded_from() and not os.environ.get("RAFTKV_ALL_RELEASES"):
         pytest.skip(f"the upgrade from {commit} runs in make test-upgrades, which compiles every release")
     try:
         return releases.build(commit) / "raftkvd"
@@ -92,9 +94,6 @@ def test_leases_wait_until_all_members_know_them(make_cluster):
     wait_until(lambda: asked.metric("raftkv_feature_level") == LEVEL, "all members know leases", 10)
     # The leader may not have heard of it yet.
     wait_until(lambda: attempt(leases.grant, 60), "a lease is granted", 10)
-
-
-BEFORE_RAISES = "6c7ff7cab396"  # has feature level 4
 
 
 @pytest.mark.deadline(1500)
@@ -177,6 +176,7 @@ MIGRATED = "the migration to format 2 has ended"
 
 
 @pytest.mark.deadline(1500)
+@pytest.mark.parametrize("previous", OF_FORMAT_1, indirect=True)
 def test_large_values_are_migrated_under_load_once_all_members_are_upgraded(make_cluster, previous):
     rng = random.Random(15)
     cluster = make_cluster(3)

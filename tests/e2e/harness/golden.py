@@ -1,4 +1,4 @@
-"""Golden files: has a release's programs write a directory, a backup and an export, and describes a node's data."""
+"""Golden files: has a release's programs write a directory, backups and an export, and describes a node's data."""
 
 import json
 import random
@@ -6,6 +6,7 @@ import subprocess
 import tarfile
 
 from harness.auth import OK, ROOT_PASSWORD, Auth, enable, log_in, log_in_root, outcome
+from harness.backups import QUICK, moment, wait_backed_up
 from harness.client import attempt, op_delete, op_put
 from harness.cluster import Cluster
 from harness.lease import Leases
@@ -52,8 +53,10 @@ def _write_some(client, part, rng):
     return client.txn(success=[op_put(b"txn " + part, b"1"), op_delete(b"many/10")]).header.revision
 
 
-def _fill(node):
-    """Leaves one part of the data in tables and the other in the log only. Returns what the node serves."""
+def _fill(node, **backup_flags):
+    """Leaves one part of the data in tables and the other in the log only. Returns what the node serves.
+
+    The continuous backup gets the first part as a full copy, and the second as changes."""
     rng = random.Random(1)
     has_leases = attempt(Leases(node.client).grant, _LEASE_TTL_S, 1) is not None
     compacted = _write_some(node.client, b"flushed", rng) - 3
@@ -64,7 +67,8 @@ def _fill(node):
     if has_users:
         enable(node.client)
     assert node.stop()[0] == 0
-    node.start().wait_ready()
+    node.start(**backup_flags).wait_ready()
+    wait_backed_up(node)
     client = log_in_root(node.client) if has_users else node.client
     if has_leases:
         Leases(client).grant(_LEASE_TTL_S, 2)
@@ -72,11 +76,13 @@ def _fill(node):
     if has_users:
         Auth(client).UserAdd(name="logged", password="unused")
     session_revision = client.put(b"once", b"v", session=SESSION).header.revision
+    midway = {"time": moment(), "revision": session_revision, "keys": describe_keys(client)}
     revision = _write_some(client, b"logged", rng)
+    wait_backed_up(node)
     return {"revision": revision, "keys": describe_keys(client), "session_revision": session_revision,
             "compacted": compacted, "keys_when_compacted": describe_keys(client, compacted),
             "leases": describe_leases(client) if has_leases else [],
-            "rights": describe_rights(node.client) if has_users else None}
+            "rights": describe_rights(node.client) if has_users else None, "midway": midway}
 
 
 def _anonymous(member):
@@ -88,22 +94,43 @@ def _anonymous(member):
     return member
 
 
+def _pack(folder, path):
+    with tarfile.open(path, "w:xz") as archive:
+        archive.add(folder, ".", filter=_anonymous)
+
+
+def _write_encrypted_backup(bin_dir, out):
+    """A node has only one continuous backup, so a second node gets the same writes. Returns what it serves."""
+    (out / "backup-key.txt").write_text(bytes(range(32)).hex() + "\n", encoding="ascii")
+    with Cluster(1) as cluster:
+        cluster.binary = bin_dir / "raftkvd"
+        (node,) = cluster.start().nodes
+        served = _fill(node, backup_to=cluster.dir / "backup", backup_key_file=out / "backup-key.txt", **QUICK)
+        node.kill()
+        _pack(cluster.dir / "backup", out / "continuous-encrypted.tar.xz")
+    return served
+
+
 def write(bin_dir, out):
     """Has the programs in `bin_dir` write the golden files into `out`."""
     # A small WAL, because its files are filled with zeros in advance.
     with Cluster(1, wal_bytes_max=1 << 20, memtable_bytes=1 << 20) as cluster:
         cluster.binary = bin_dir / "raftkvd"
         (node,) = cluster.start().nodes
-        served = _fill(node)
+        served = _fill(node, backup_to=cluster.dir / "backup", **QUICK)
         node.kill()
-        with tarfile.open(out / "directory.tar.xz", "w:xz") as archive:
-            archive.add(node.data_dir, ".", filter=_anonymous)
+        _pack(node.data_dir, out / "directory.tar.xz")
+        _pack(cluster.dir / "backup", out / "continuous-plain.tar.xz")
         subprocess.run([bin_dir / "raftkv-dump", "export", node.data_dir, "--out", out / "export.jsonl"], check=True)
         # This comes last, because a backup flushes the log to tables.
         node.start().wait_ready()
         login = [f"--user=root:{ROOT_PASSWORD}"] if served["rights"] else []
         subprocess.run([bin_dir / "raftkvctl", f"--endpoints={node.address}", *login, "snapshot", "save",
                         out / "backup.db"], check=True)
+    encrypted = _write_encrypted_backup(bin_dir, out)
+    times = {"plain": served["midway"].pop("time"), "encrypted": encrypted["midway"].pop("time")}
+    assert encrypted == served
+    served["midway"]["times"] = times
     (out / "served.json").write_text(json.dumps(served, indent=1) + "\n", encoding="ascii")
 
 
@@ -112,7 +139,17 @@ def served_by(folder):
     return json.loads((folder / "served.json").read_text(encoding="ascii"))
 
 
+def _unpack(archive, target):
+    target.mkdir()
+    subprocess.run(["tar", "--extract", "--no-same-owner", "--touch", "--file", archive, "--directory", target],
+                   check=True)
+
+
 def unpack_directory(folder, data_dir):
-    data_dir.mkdir()
-    subprocess.run(["tar", "--extract", "--no-same-owner", "--touch", "--file", folder / "directory.tar.xz",
-                    "--directory", data_dir], check=True)
+    _unpack(folder / "directory.tar.xz", data_dir)
+
+
+def unpack_continuous_backup(folder, kind, target):
+    """`kind` is "plain" or "encrypted". Returns the flags that raftkvctl needs to read the backup."""
+    _unpack(folder / f"continuous-{kind}.tar.xz", target)
+    return ["--key-file", folder / "backup-key.txt"] if kind == "encrypted" else []

@@ -11,6 +11,7 @@ import subprocess
 
 import grpc
 from harness import http
+from harness.backups import QUICK, wait_backed_up
 from harness.certificates import Authority
 from harness.client import RpcFailed
 from harness.cluster import Cluster
@@ -51,6 +52,10 @@ _OFFLINE = (
     "raftkv-dump meta {tmp}/missing", "raftkvctl get a --command-timeout 300ms --dial-timeout 100ms",
     "raftkvd --name", "raftkvd --data-dir {dir} --name other", "raftkv-check {tmp}/legal",
     "raftkv-check {tmp}/illegal", "raftkv-check {tmp}/missing", "raftkv-torture --faults flood")
+_WITH_BACKUP = (
+    "raftkvctl backup list {tmp}/continuous -w json", "raftkvctl backup verify {tmp}/continuous -w json",
+    "raftkvctl backup restore {tmp}/continuous --out {tmp}/newest",
+    "raftkvctl backup restore {tmp}/continuous --to 999 --out {tmp}/future", "raftkvctl backup list {tmp}/missing")
 _REQUESTS = (
     ("POST", "/v1/kv/k"), ("POST", "/v1/kv/k?again"), ("PUT", "/v1/kv/k"), ("PUT", "/v1/kv/k2?upsert=true"),
     ("PUT", "/v1/kv/missing"), ("GET", "/v1/kv/k"), ("HEAD", "/v1/kv/k"), ("GET", "/v1/kv/k?revision=999"),
@@ -186,6 +191,16 @@ def _from_secured_node(bin_dir, tmp):
         return set(_from_metrics(cluster.start().nodes[0]))
 
 
+def _from_node_with_backup(bin_dir, known, tmp):
+    with Cluster(1, backup_to=tmp / "continuous", **QUICK) as cluster:
+        cluster.binary = bin_dir / "raftkvd"
+        (node,) = cluster.start().nodes
+        wait_backed_up(node)
+        node.client.put(b"a", b"1")
+        wait_backed_up(node)
+        return {*_from_metrics(node), *_from_commands(bin_dir, _WITH_BACKUP, node, known, tmp=tmp)}
+
+
 def _write_histories(tmp):
     put = {"client": "w", "op": "put", "key": "x", "value": "1", "invoke": 1, "return": 2, "outcome": "ok"}
     for name, result in (("legal", "1"), ("illegal", "2")):
@@ -209,4 +224,6 @@ def from_cluster(bin_dir, known, gateway_paths, methods, tmp):
         lines.update(_from_commands(bin_dir, _WITHOUT_MAJORITY, node, known, tmp=tmp))
         lines.add(f"exit raftkvd after SIGTERM: {node.stop()[0]}")
         lines.update(_from_commands(bin_dir, _OFFLINE, node, known, tmp=tmp))
+    if "flag raftkvd --backup-to" in known:
+        lines |= _from_node_with_backup(bin_dir, known, tmp)
     return lines | _from_secured_node(bin_dir, tmp) if "flag raftkvd --audit-log" in known else lines

@@ -22,6 +22,11 @@ def commits():
     return [line.split()[0] for line in entries_of(DATA_DIR / "commits.txt")]
 
 
+def upgraded_from():
+    """Returns the releases that are compiled for the tests of upgrades, unless all are asked for."""
+    return [line.split()[0] for line in entries_of(DATA_DIR / "commits.txt") if line.endswith(" upgrade")]
+
+
 def build(commit, *programs):
     """Returns the directory with a release's programs. The first call compiles them, which takes minutes."""
     done = subprocess.run([REPO / "scripts/build-previous", commit, *programs], capture_output=True, text=True,
