@@ -17,7 +17,8 @@ target_include_directories(raftkv_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 # costs 5 to 10 s for the headers and templates of protobuf, RocksDB and gRPC alone. And by default
 # g++ collects its garbage from 128 MiB on, which takes a tenth of its time.
 cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
-if(memory_mib GREATER 3500)
+option(RAFTKV_SMALL_UNITS "Compile few files as one, so that an edit recompiles little" OFF)
+if(memory_mib GREATER 3500 AND NOT RAFTKV_SMALL_UNITS)
   set(RAFTKV_FILES_PER_UNIT 40)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 else()
