@@ -5,9 +5,7 @@
 #include "common/check.h"
 
 namespace raftkv {
-namespace {
 
-// The first eight bytes of the SHA-256 of `text`, never 0 (0 means none).
 uint64_t Digest64(const std::string& text) {
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
@@ -17,8 +15,6 @@ uint64_t Digest64(const std::string& text) {
   for (int i = 0; i < 8; ++i) value = (value << 8) | digest[i];
   return value == 0 ? 1 : value;
 }
-
-}  // namespace
 
 NodeId DeriveNodeId(const std::string& token, const std::string& name) {
   return NodeId(Digest64("raftkv node\n" + token + "\n" + name));

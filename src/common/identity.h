@@ -11,6 +11,9 @@
 
 namespace raftkv {
 
+// Returns the first eight bytes of the SHA-256 of `text`, never 0 (0 means none).
+uint64_t Digest64(const std::string& text);
+
 // Derive the id of a member and of a cluster. A member's id depends on the cluster token and the
 // member's name, not on its addresses, because a member may move. The cluster's id depends on the
 // token and all names.

@@ -55,6 +55,14 @@ enum class Mutation : uint8_t {
   kRecoveryDropsTail,  // a forced new cluster drops the entries after the stored commit index
   kRevisionNotRaised,  // a forced new cluster goes on with the survivor's revision
   kClusterIdKept,      // a forced new cluster has the id of the old one
+  kHistoryFromFlags,   // clusters with the same flags have the same history id
+  kForeignSeriesExpires,  // the retention deletes every old series that has the cluster's id
+  kHistoryUnchecked,      // members of different histories exchange entries
+  kHealAcrossHistories,   // a damaged member heals from any cluster that lists its address
+  kLeftOutAlwaysHeals,    // a member that a recovery left out heals although its cluster went on
+  kHealWithoutTurns,      // a damaged member is replaced while another one is still healing
+  kServeBeforeReplay,     // a member serves clients before it has replayed its log
+  kTornManifestRefused,   // a MANIFEST whose last append ends in zeros is taken for damaged
   kCount,
 };
 
@@ -100,7 +108,15 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "heal-as-voter",
     "recovery-drops-tail",
     "revision-not-raised",
-    "cluster-id-kept"};
+    "cluster-id-kept",
+    "history-from-flags",
+    "foreign-series-expires",
+    "history-unchecked",
+    "heal-across-histories",
+    "left-out-always-heals",
+    "heal-without-turns",
+    "serve-before-replay",
+    "torn-manifest-refused"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

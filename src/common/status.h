@@ -2,6 +2,7 @@
 // message for people.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -43,24 +44,35 @@ enum class Code {
 // Returns the code's name in lower snake case, for logs and JSON. Never fails.
 std::string_view CodeName(Code code);
 
+// The values are in errors/reason.h, so that a new one recompiles few files.
+enum class Reason : uint8_t;
+
 class [[nodiscard]] Status {
  public:
   Status() = default;
-  Status(Code code, std::string message) : code_(code), message_(std::move(message)) {}
+  Status(Code code, std::string message, Reason reason = {})
+      : code_(code), reason_(reason), message_(std::move(message)) {}
 
   static Status Ok() { return {}; }
 
   bool ok() const { return code_ == Code::kOk; }
   Code code() const { return code_; }
   const std::string& message() const { return message_; }
+  Reason reason() const { return reason_; }
+
+  // Returns the same error in other words. Use it to add context, so that the reason is kept.
+  Status WithMessage(std::string message) const { return {code_, std::move(message), reason_}; }
 
   // Returns "code_name: message", or "ok".
   std::string ToString() const;
 
-  bool operator==(const Status&) const = default;
+  bool operator==(const Status& other) const {
+    return code_ == other.code_ && message_ == other.message_;
+  }
 
  private:
   Code code_ = Code::kOk;
+  Reason reason_{};
   std::string message_;
 };
 

@@ -8,6 +8,7 @@
 #include "common/membership_codec.h"
 #include "common/mutation.h"
 #include "datadir/former_clusters.h"
+#include "datadir/history_record.h"
 #include "revisions.pb.h"
 #include "store/engine/identity_codec.h"
 #include "store/mvcc/revision_clock.h"
@@ -116,7 +117,12 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
   RAFTKV_ASSIGN_OR_RETURN(const Survivor survivor, ExamineSurvivor(engine, *recovered));
   const NodeId self = survivor.identity.node;
   const Membership alone = AloneIn(survivor.membership, self, options.peer_urls);
-  if (alone == survivor.membership) return Status::Ok();
+  const ClusterHistory history =
+      RecoveredHistory(recovered->history, survivor.last,
+                       options.now.time_since_epoch() / std::chrono::milliseconds(1),
+                       survivor.IsOnlyVoter() ? survivor.identity.cluster : options.new_cluster,
+                       options.new_history);
+  if (alone == survivor.membership) return WriteClusterHistory(engine, history);
 
   const Term term = recovered->verdict.hard_state.term + 1;
   raft::AppendTask task;
@@ -128,6 +134,9 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
   };
   append(EntryKind::kConfig, EncodeMembership(alone));
   rocksdb::WriteBatch batch;
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
+      batch.Put(engine->raft_meta(), kClusterHistoryKey, EncodeClusterHistory(history)),
+      "beginning a new history"));
   if (!survivor.IsOnlyVoter()) {
     RAFTKV_RETURN_IF_ERROR(LeaveCluster(engine, survivor, options.new_cluster, &batch));
     RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(*recovered));

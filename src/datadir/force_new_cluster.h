@@ -49,11 +49,13 @@ struct ForceOptions {
   std::vector<std::string> peer_urls;
   bool keeps_revisions = false;
   std::chrono::system_clock::time_point now;
+  HistoryId new_history;  // random
 };
 
 // Changes the database in one synced batch, so a crash leaves the old member or the new one. Call it
 // before BeginRun, and open the directory again afterwards. The only voter of a cluster can lack
-// nothing, so it keeps the cluster's id and revisions, and only drops the learners.
+// nothing, so it keeps the cluster's id and revisions, and only drops the learners. It too begins a
+// new history, because it may be a copy of a node that still runs.
 Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceOptions& options);
 
 }  // namespace raftkv::datadir

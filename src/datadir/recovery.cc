@@ -1,13 +1,40 @@
 #include "datadir/recovery.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "common/log.h"
+#include "datadir/history_record.h"
 #include "store/records/command.h"
+#include "store/tables/member_reader.h"
 
 namespace raftkv::datadir {
+namespace {
+
+Status RecoverHistory(store::Engine* engine, const RecoveryOptions& options,
+                      const std::map<Index, std::string>& attributes, Recovered* recovered) {
+  RAFTKV_ASSIGN_OR_RETURN(recovered->published, store::ReadMembers(engine->db(), engine->kv()));
+  for (const auto& [index, payload] : attributes) {
+    if (index > recovered->ReplayTo()) break;
+    const StatusOr<store::Command> command = store::DecodeCommand(payload);
+    etcdserverpb::Member member;
+    if (command.ok() && member.ParseFromString(std::string(command->body))) {
+      recovered->published.push_back(std::move(member));
+    }
+  }
+  RAFTKV_ASSIGN_OR_RETURN(recovered->history,
+                          ReadClusterHistory(engine, options.data_dir, options.env));
+  if (!recovered->history.id.none()) return Status::Ok();
+  if (auto named = PublishedHistory(engine->identity().cluster, recovered->published)) {
+    recovered->history = *std::move(named);
+    recovered->has_learned_history = true;
+  }
+  return Status::Ok();
+}
+
+}  // namespace
 
 Index Recovered::ReplayTo() const {
   return std::max(kv_store->applied().position.index, std::min(log.hard_state.commit, log.last));
@@ -22,12 +49,15 @@ raft::PersistentState Recovered::StartingState() const {
 StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& options) {
   Recovered recovered;
   recovered.log_store = std::make_unique<wal::LogStore>(engine);
-  const auto note_rights = [&recovered](Index index, std::string_view command) {
+  std::map<Index, std::string> attributes;
+  const auto note_command = [&](Index index, std::string_view command) {
     if (store::HasCommandType(command, store::CommandType::kAuth)) {
       recovered.last_rights_change = index;
+    } else if (store::HasCommandType(command, store::CommandType::kMemberAttributes)) {
+      attributes[index] = command;
     }
   };
-  RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_rights));
+  RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_command));
   const store::NodeIdentity& identity = engine->identity();
   RAFTKV_ASSIGN_OR_RETURN(recovered.former, ReadFormerClusters(engine));
   const auto read_fence = [&](ClusterId cluster) {
@@ -51,6 +81,7 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store, store::KvStore::Open(engine));
   RAFTKV_RETURN_IF_ERROR(
       recovered.log_store->CheckApplied(recovered.kv_store->applied().position, recovered.log));
+  RAFTKV_RETURN_IF_ERROR(RecoverHistory(engine, options, attributes, &recovered));
   return recovered;
 }
 
@@ -72,6 +103,9 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
                recovered->log.hard_state.term.value(), verdict.hard_state.term.value());
     recovered->log.hard_state = verdict.hard_state;
     RAFTKV_RETURN_IF_ERROR(recovered->log_store->RestoreHardState(verdict.hard_state));
+  }
+  if (recovered->has_learned_history) {
+    RAFTKV_RETURN_IF_ERROR(WriteClusterHistory(engine, recovered->history));
   }
   if (!verdict.lost.empty()) {
     LogError(

@@ -4,7 +4,9 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <vector>
 
+#include "common/ids/cluster_history.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "datadir/former_clusters.h"
@@ -29,6 +31,10 @@ struct Recovered {
   wal::RecoveredLog log;
   wal::StartVerdict verdict;
   bool found_fence = false;
+  ClusterHistory history;
+  bool has_learned_history = false;  // it is not in raft_meta yet, so BeginRun stores it
+  // What members have published, in the applied state and then in the committed log.
+  std::vector<etcdserverpb::Member> published;
   FormerClusters former;
   // The fence is of a former cluster. Its promises were made to that one, so BeginRun replaces it.
   bool has_former_fence = false;

@@ -74,9 +74,11 @@ Status App::OpenDirectory() {
   const auto adopt_ids = [this] {
     options_.id = directory_.data.engine->identity().node;
     options_.cluster_id = directory_.data.engine->identity().cluster;
+    options_.history = std::make_shared<SharedHistory>(directory_.data.recovered.history);
   };
   const int tables_max = descriptors_.tables_max;
-  RAFTKV_RETURN_IF_ERROR(TakeOverFromEtcd(&options_, certificates_, stop_));
+  RAFTKV_ASSIGN_OR_RETURN(const bool converts, LookForEtcdData(&options_));
+  if (converts) RAFTKV_RETURN_IF_ERROR(ConvertEtcdData(&options_, certificates_, stop_));
   RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
   RAFTKV_RETURN_IF_ERROR(CheckHasDataToForce(options_));
   RAFTKV_ASSIGN_OR_RETURN(directory_, FoundOrJoin(options_, certificates_, tables_max, stop_));
@@ -122,6 +124,7 @@ void App::Assemble() {
   member_->state()->SetClusterObserver([this] {
     if (member_->state()->auth_stamp() != 0) ForbidCoreFiles();
     api_->cluster().UpdateFeatureLevel();
+    api_->cluster().LearnHistory();
   });
 
   Tokens* const tokens = authentication_.logins->tokens();

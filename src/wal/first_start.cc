@@ -137,6 +137,14 @@ bool FirstStart::may_start() const {
   return record_.started;
 }
 
+std::map<NodeId, uint64_t> FirstStart::Directories(NodeId self) const {
+  std::lock_guard lock(mutex_);
+  if (record_.directory == 0 || !HasAllAnswers()) return {};
+  std::map<NodeId, uint64_t> directories = record_.others;
+  directories[self] = record_.directory;
+  return directories;
+}
+
 std::set<NodeId> FirstStart::missing() const {
   std::lock_guard lock(mutex_);
   std::set<NodeId> missing;

@@ -66,6 +66,8 @@ class FirstStart {
   bool may_start() const;
   // Returns the members whose answers are missing.
   std::set<NodeId> missing() const;
+  // Returns the directories of all first members, or nothing unless all are known.
+  std::map<NodeId, uint64_t> Directories(NodeId self) const;
 
  private:
   struct Record {

@@ -59,7 +59,7 @@ class Layer:
         self.not_own = not_own
 
     def owns(self, folder):
-        folder = "common" if folder in ("common/formats", "common/cli") else folder
+        folder = "common" if folder.startswith("common/") else folder
         return any(folder == own or (own.endswith("/*") and (folder + "/").startswith(own[:-1]))
                    for own in self.own)
 

@@ -9,7 +9,9 @@
 
 #include "common/etcd_errors.h"
 #include "common/identity.h"
+#include "common/log.h"
 #include "common/random_id.h"
+#include "datadir/history_record.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
 
@@ -237,12 +239,17 @@ etcdserverpb::Member ClusterApi::OwnAttributes() const {
   self.set_name(options_.name);
   self.set_feature_level(store::kFeatureLevel);
   for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
+  if (const ClusterHistory history = options_.history->Get(); !history.id.none()) {
+    self.set_history(EncodeClusterHistory(history));
+  }
   return self;
 }
 
 void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
                               std::function<void(Status)> done) {
   etcdserverpb::Member self = OwnAttributes();
+  // Otherwise this would overwrite the id before the others have seen it.
+  if (term == naming_term_) self.set_history(proposed_history_);
   self.set_clock_note(store::EncodeClockNote(note));
   path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(), std::move(done),
                    term);
@@ -251,21 +258,80 @@ void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
 void ClusterApi::PublishAttributes() {
   if (publishing_.exchange(true)) return;
   // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
-  readers_->Post([this] {
-    const std::string body = OwnAttributes().SerializeAsString();
-    for (etcdserverpb::Member& member : store_->Members()) {
-      member.clear_clock_note();
-      if (member.SerializeAsString() == body) {
-        publishing_ = false;
-        return;
-      }
-    }
-    path_->SubmitOwn(store::CommandType::kMemberAttributes, body, [this](const Status& status) {
-      publishing_ = false;
-      // It is idempotent, so any failure is worth another try, unless the node stops.
-      if (!status.ok() && status.message() != ErrStopped().message()) PublishAttributes();
+  const auto publish = [this](const Status& caught_up) {
+    readers_->Post([this, caught_up] {
+      caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
     });
+  };
+  if (!options_.history->Get().id.none()) return publish(Status::Ok());
+  // This member may have named the history before a restart, and must not overwrite that.
+  raft_loop_->ReadBarrier(publish, {}, /*internal=*/true);
+}
+
+bool ClusterApi::IsStored(const etcdserverpb::Member& attributes) const {
+  return std::ranges::any_of(store_->Members(), [&attributes](etcdserverpb::Member member) {
+    member.clear_clock_note();
+    return member.SerializeAsString() == attributes.SerializeAsString();
   });
+}
+
+void ClusterApi::PublishUnlessStored() {
+  LearnHistory();
+  const etcdserverpb::Member self = OwnAttributes();
+  if (IsStored(self)) {
+    publishing_ = false;
+    return;
+  }
+  path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(),
+                   [this, had_id = !self.history().empty()](const Status& status) {
+                     if (!status.ok()) return PublishAgainUnlessStopped(status);
+                     publishing_ = false;
+                     if (!had_id && !options_.history->Get().id.none()) PublishAttributes();
+                   });
+}
+
+// Publishing is idempotent, so any failure is worth another try.
+void ClusterApi::PublishAgainUnlessStopped(const Status& status) {
+  publishing_ = false;
+  if (status.message() != ErrStopped().message()) PublishAttributes();
+}
+
+// The id is unique because only a leader that has seen none proposes one, and only in its own term.
+void ClusterApi::NameHistory(Term term) {
+  ClusterHistory history = options_.history->Get();
+  if (!history.id.none() || naming_ || publishing_ ||
+      raft_loop_->feature_level() < store::kFeatureLevelOfHistories) {
+    return;
+  }
+  const std::vector<etcdserverpb::Member> published = store_->Members();
+  if (datadir::PublishedHistory(options_.cluster_id, published)) return;
+  // A voter that has yet to publish may have an id, if an older version founded the cluster with it.
+  const bool have_all_published =
+      std::ranges::all_of(AppliedConfiguration().voters, [&published](NodeId id) {
+        return std::ranges::count(published, id.value(), &etcdserverpb::Member::id) > 0;
+      });
+  if (history.origin == HistoryOrigin::kAdopted && !have_all_published) return;
+  etcdserverpb::Member self = OwnAttributes();
+  if (!IsStored(self)) return;
+  if (std::exchange(naming_term_, term) != term) {
+    history.id = HistoryId(RandomId());
+    proposed_history_ = EncodeClusterHistory(history);
+  }
+  self.set_history(proposed_history_);
+  naming_ = true;
+  path_->SubmitOwn(
+      store::CommandType::kMemberAttributes, self.SerializeAsString(),
+      [this](const Status& /*status*/) { naming_ = false; }, term);
+}
+
+void ClusterApi::LearnHistory() {
+  if (!options_.history->Get().id.none()) return;
+  const auto named = datadir::PublishedHistory(options_.cluster_id, store_->Members());
+  if (!named) return;
+  options_.history->Set(*named);
+  LogInfo("this cluster has {}", DescribeHistory(*named));
+  // The id must outlive the record of the member that gave it.
+  PublishAttributes();
 }
 
 }  // namespace raftkv::server

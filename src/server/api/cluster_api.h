@@ -64,7 +64,17 @@ class ClusterApi {
   // Publishes them again with `note`, if this member still leads in `term`.
   void PublishClock(const store::ClockNote& note, Term term, std::function<void(Status)> done);
 
+  // Gives an id to a history that has none, once all members know of histories. Call it regularly
+  // while this member leads in `term` and has applied the entries of all earlier terms, on the
+  // thread that calls PublishClock.
+  void NameHistory(Term term);
+  // Adopts the id that a leader has given to the history. Call it after members have published.
+  void LearnHistory();
+
  private:
+  void PublishUnlessStored();
+  void PublishAgainUnlessStopped(const Status& status);
+  bool IsStored(const etcdserverpb::Member& attributes) const;
   // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
   template <typename Request, typename Response>
   void Change(const char* method, const Request& request, const RequestContext& context,
@@ -85,6 +95,10 @@ class ClusterApi {
   Membership base_;
   std::mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
+  // The history with the id that this member has proposed in `naming_term_`.
+  std::string proposed_history_;
+  Term naming_term_;
+  std::atomic<bool> naming_{false};
 };
 
 }  // namespace raftkv::server

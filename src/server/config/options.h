@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "backup/place/place_options.h"
 #include "common/identity.h"
+#include "common/ids/shared_history.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "common/url.h"
@@ -111,7 +113,7 @@ struct ServerOptions {
   std::optional<uint64_t> session_ttl_ms;
   std::optional<uint64_t> max_sessions;
   bool join_existing = false;      // --initial-cluster-state existing, or auto
-  bool may_found_cluster = false;  // auto (node/auto_start.h)
+  bool may_found_cluster = false;  // auto
   // How many log entries to keep after they are durably applied, for followers that lag a little.
   uint64_t snapshot_catchup_entries = 5000;
   uint64_t snapshot_catchup_bytes = 128ull << 20;  // at most about this many bytes of them
@@ -140,6 +142,8 @@ struct ServerOptions {
 
   ClusterId cluster_id;
   NodeId id;
+  // That of the data directory, once it is open. Copies of the options share it.
+  std::shared_ptr<SharedHistory> history = std::make_shared<SharedHistory>(ClusterHistory());
 
   // Returns how long a request may wait for its result: 5 s plus two election timeouts, as in etcd.
   uint64_t RequestTimeoutMs() const { return 5000 + 2ull * election_timeout_ms; }

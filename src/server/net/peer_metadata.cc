@@ -1,5 +1,7 @@
 #include "server/net/peer_metadata.h"
 
+#include <absl/strings/escaping.h>
+
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -17,18 +19,22 @@ RaftStreamMark ReadRaftStreamMark(std::string_view start) {
   return {.is_there = (byte(kSettingsAt) << 8 | byte(kSettingsAt + 1)) == kRaftStreamSetting};
 }
 
-rpc::Fields PeerMetadata(ClusterId cluster, NodeId from, NodeId to,
+rpc::Fields PeerMetadata(const PeerCluster& cluster, NodeId from, NodeId to,
                          const std::string& advertise_url) {
   rpc::Fields metadata = {{kPeerMetaVersion, kPeerProtocolVersion},
-                          {kPeerMetaCluster, std::to_string(cluster.value())},
+                          {kPeerMetaCluster, std::to_string(cluster.id.value())},
                           {kPeerMetaFrom, std::to_string(from.value())},
                           {kPeerMetaTo, std::to_string(to.value())}};
   if (!advertise_url.empty()) metadata.emplace_back(kPeerMetaFromUrl, advertise_url);
+  if (cluster.history) {
+    metadata.emplace_back(kPeerMetaHistory,
+                          absl::BytesToHexString(EncodeClusterHistory(cluster.history->Get())));
+  }
   return metadata;
 }
 
-void AddPeerMetadata(grpc::ClientContext* context, ClusterId cluster, NodeId from, NodeId to,
-                     const std::string& advertise_url) {
+void AddPeerMetadata(grpc::ClientContext* context, const PeerCluster& cluster, NodeId from,
+                     NodeId to, const std::string& advertise_url) {
   for (const auto& [name, value] : PeerMetadata(cluster, from, to, advertise_url)) {
     context->AddMetadata(name, value);
   }

@@ -13,6 +13,7 @@
 #include "common/types.h"
 #include "rpc/connection.h"
 #include "server/config/options.h"
+#include "server/net/peer_cluster.h"
 
 namespace raftkv::server {
 
@@ -24,6 +25,8 @@ inline constexpr char kPeerMetaFrom[] = "raftkv-from";
 inline constexpr char kPeerMetaTo[] = "raftkv-to";
 // The sender's address, for receivers that don't know it yet.
 inline constexpr char kPeerMetaFromUrl[] = "raftkv-from-url";
+// The sender's history, in hexadecimal. Older versions neither send nor check it.
+inline constexpr char kPeerMetaHistory[] = "raftkv-history";
 inline constexpr char kPeerProtocolVersion[] = "1";
 
 // The marks of a connection that carries only a member's Raft stream. They let the receiver serve
@@ -49,10 +52,10 @@ inline constexpr char kRemovedMessage[] = "this member was removed from the clus
 inline constexpr char kLeftOutMessage[] =
     "the cluster was recovered from a lost majority without it";
 
-rpc::Fields PeerMetadata(ClusterId cluster, NodeId from, NodeId to,
+rpc::Fields PeerMetadata(const PeerCluster& cluster, NodeId from, NodeId to,
                          const std::string& advertise_url);
-void AddPeerMetadata(grpc::ClientContext* context, ClusterId cluster, NodeId from, NodeId to,
-                     const std::string& advertise_url);
+void AddPeerMetadata(grpc::ClientContext* context, const PeerCluster& cluster, NodeId from,
+                     NodeId to, const std::string& advertise_url);
 
 // Returns the error for calls from the removed member `id`.
 grpc::Status RemovedRefusal(NodeId id);

@@ -254,32 +254,39 @@ class Takeover {
   Origin origin_;
 };
 
+// The folder may also have been moved out of etcd's directory, or be named directly.
+std::string OwnFolder(const std::string& given) {
+  return Exists(given + "/" + etcd::kOriginFile) ? given : given + "/" + etcd::kConvertedFolder;
+}
+
 }  // namespace
 
-Status TakeOverFromEtcd(ServerOptions* options, const NodeCertificates& certificates,
-                        const std::stop_token& stop) {
+Status ConvertEtcdData(ServerOptions* options, const NodeCertificates& certificates,
+                       const std::stop_token& stop) {
+  return Takeover(options, OwnFolder(options->data_dir), stop).Run(certificates);
+}
+
+StatusOr<bool> LookForEtcdData(ServerOptions* options) {
   const std::string given = options->data_dir;
-  if (Exists(datadir::DatabasePath(given)) && !Exists(given + "/" + etcd::kOriginFile)) {
-    return Status::Ok();
-  }
-  // The folder may also have been moved out of etcd's directory, or be named directly.
-  const std::string own =
-      Exists(given + "/" + etcd::kOriginFile) ? given : given + "/" + etcd::kConvertedFolder;
+  if (Exists(datadir::DatabasePath(given)) && !Exists(given + "/" + etcd::kOriginFile))
+    return false;
+  const std::string own = OwnFolder(given);
   const bool has_run =
       Exists(datadir::DatabasePath(own)) || Exists(own + "/" + datadir::kMemberMarker);
-  if (!has_run && etcd::HasEtcdFiles(given)) return Takeover(options, own, stop).Run(certificates);
+  if (!has_run && etcd::HasEtcdFiles(given)) return true;
   RAFTKV_ASSIGN_OR_RETURN(const std::optional<Origin> origin,
                           etcd::ReadOrigin(own + "/" + etcd::kOriginFile));
-  if (!origin) return Status::Ok();
+  if (!origin) return false;
   if (!has_run) {
-    return {Code::kFailedPrecondition,
-            "the conversion of etcd's data into " + own +
-                " was not finished, and etcd's files are gone; put them back"};
+    return Status{Code::kFailedPrecondition,
+                  "the conversion of etcd's data into " + own +
+                      " was not finished, and etcd's files are gone; put them back"};
   }
   RAFTKV_RETURN_IF_ERROR(CheckEtcdFilesAreOld(given, own, *origin));
   RAFTKV_RETURN_IF_ERROR(store::RemoveTree(own + "/" + kConvertingFolder));  // after a kill
   options->data_dir = own;
-  return AdoptOrigin(*origin, options);
+  RAFTKV_RETURN_IF_ERROR(AdoptOrigin(*origin, options));
+  return false;
 }
 
 }  // namespace raftkv::server

@@ -9,10 +9,14 @@
 
 namespace raftkv::server {
 
-// Does nothing unless the data directory is, or was, etcd's. Then the node's own data is in a folder
-// within it. The first start makes that folder from etcd's files, which it only reads, and waits for
-// the other members (etcd/origin.h). Afterwards `options` name that folder, and etcd's ids and members.
-Status TakeOverFromEtcd(ServerOptions* options, const NodeCertificates& certificates,
-                        const std::stop_token& stop);
+// Returns whether the data directory holds etcd's data that has yet to be converted. If it was
+// converted before, changes `options` to name the node's own folder within it, and etcd's ids and
+// members. An error says why the node must not run on the directory.
+StatusOr<bool> LookForEtcdData(ServerOptions* options);
+
+// Makes the node's own folder from etcd's files, which it only reads, and waits for the other members
+// (etcd/origin.h). Changes `options` in the same way.
+Status ConvertEtcdData(ServerOptions* options, const NodeCertificates& certificates,
+                       const std::stop_token& stop);
 
 }  // namespace raftkv::server

@@ -121,6 +121,7 @@ void Housekeeping::OnNotes(NodeId from, const peer::v1::Notes& notes) {
 }
 
 void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
+  report->set_history(EncodeClusterHistory(options_.history->Get()));
   if (!continuous_backup_) return;
   report->set_backup_place(AsProtoText(options_.backup.to.place));
   report->set_backup_error(AsProtoText(continuous_backup_->stats().error));
@@ -147,6 +148,9 @@ void Housekeeping::KeepTime() {
   view.wall_ms = static_cast<int64_t>(WallClockMs());
   if (raft.clock.known()) view.cluster_ms = raft.clock.Read(view.now);
   timekeeper_.Step(view);
+  if (view.leader == options_.id && view.term_start.term == view.term) {
+    api_->cluster().NameHistory(view.term);
+  }
 }
 
 TimekeeperHooks Housekeeping::HooksForTimekeeper() {
@@ -257,7 +261,8 @@ ReplicaCheckHooks Housekeeping::HooksForReplicaCheck() {
   hooks.ask = [this](NodeId id, uint64_t revision) -> StatusOr<HashKvAnswer> {
     const std::optional<Url> url = member_->transport().AddressOf(id);
     if (!url) return Status(Code::kUnavailable, "its address is not known");
-    HashKvQuestion question{options_.cluster_id, options_.id, id, *url, revision};
+    HashKvQuestion question{
+        {options_.cluster_id, options_.history}, options_.id, id, *url, revision};
     question.dialer = peers_;
     return AskHashKv(question, [this] { return stopping_.load(); });
   };
@@ -347,8 +352,11 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
 }
 
 TokenUseSync::Options Housekeeping::OptionsForTokenUses() {
-  TokenUseSync::Options options{options_.data_dir, options_.auth.token_ttl, options_.cluster_id,
-                                options_.id, peers_};
+  TokenUseSync::Options options{options_.data_dir,
+                                options_.auth.token_ttl,
+                                {options_.cluster_id, options_.history},
+                                options_.id,
+                                peers_};
   options.auth_is_on = [this] { return member_->state()->auth()->enabled(); };
   options.other_members = [this] {
     std::map<NodeId, Url> others;

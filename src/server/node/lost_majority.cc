@@ -30,8 +30,11 @@ StatusOr<std::string> Force(const ServerOptions& options, datadir::Directory* da
   for (const Url& url : calls.others) others.push_back(url.ToString());
   RAFTKV_RETURN_IF_ERROR(
       WriteMarkerFile(options.data_dir + "/" + datadir::kGivenIdMarker, Join(others, "\n") + "\n"));
-  datadir::ForceOptions force{
-      ClusterId(RandomId()), {}, request.keeps_revisions, std::chrono::system_clock::now()};
+  datadir::ForceOptions force{ClusterId(RandomId()),
+                              {},
+                              request.keeps_revisions,
+                              std::chrono::system_clock::now(),
+                              HistoryId(RandomId())};
   for (const Url& url : options.initial_advertise_peer_urls) {
     force.peer_urls.push_back(url.ToString());
   }

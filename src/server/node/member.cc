@@ -60,7 +60,7 @@ LeaseMemberOptions OptionsForLeases(const ServerOptions& options) {
 
 SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options, const Dialer& dialer) {
   SnapshotSenderOptions sender;
-  sender.cluster = options.cluster_id;
+  sender.cluster = {options.cluster_id, options.history};
   sender.self = options.id;
   sender.advertise_url = options.initial_advertise_peer_urls[0].ToString();
   sender.dialer = dialer;
@@ -89,8 +89,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       replay_from_(state()->applied().position.index),
       replay_to_(recovered().ReplayTo()),
       apply_loop_(state(), store::ApplyLoopOptions{}, std::bind_front(&Member::OnApplied, this)),
-      transport_(options.cluster_id, options.id, options.initial_cluster, event_loop,
-                 options.initial_advertise_peer_urls[0].ToString(),
+      transport_({options.cluster_id, options.history}, options.id, options.initial_cluster,
+                 event_loop, options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRemoved, listener),
                  peer_certificates.to_show.get()),
       range_readers_(kReaderThreads, "range-reader"),

@@ -116,7 +116,7 @@ grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,
 grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
   if (const grpc::Status version = CheckVersion(caller); !version.ok()) return version;
   if (rules_.former_clusters.contains(ClusterId(caller.cluster))) return LeftOutRefusal();
-  if (caller.cluster != cluster_.value()) {
+  if (caller.cluster != cluster_.id.value()) {
     return Refusal("cluster id mismatch; check --initial-cluster and --initial-cluster-token");
   }
   if (IsRemoved(caller.from)) return RemovedRefusal(caller.from);

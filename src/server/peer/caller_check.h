@@ -12,6 +12,7 @@
 
 #include "common/types.h"
 #include "rpc/server.h"
+#include "server/net/peer_cluster.h"
 #include "server/peer/address_names.h"
 #include "tls/certificate.h"
 
@@ -48,7 +49,8 @@ class CallerCheck {
   using PeerUrls = std::function<std::vector<std::string>(NodeId member)>;
 
   // Creates the check for the node `self`.
-  CallerCheck(ClusterId cluster, NodeId self, PeerUrls peer_urls, const CallerRules& rules = {})
+  CallerCheck(const PeerCluster& cluster, NodeId self, PeerUrls peer_urls,
+              const CallerRules& rules = {})
       : cluster_(cluster), self_(self), peer_urls_(std::move(peer_urls)), rules_(rules) {}
 
   // Returns OK if the call is from a member of this cluster and for this node. Logs a refusal.
@@ -71,7 +73,7 @@ class CallerCheck {
   // Returns an error if the caller's certificate belongs to another member or to a client.
   grpc::Status CheckCertificate(const PeerCaller& caller, std::vector<std::string> urls = {}) const;
 
-  const ClusterId cluster_;
+  const PeerCluster cluster_;
   const NodeId self_;
   const PeerUrls peer_urls_;
   const CallerRules rules_;

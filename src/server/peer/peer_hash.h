@@ -9,6 +9,7 @@
 #include "common/types.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
+#include "server/net/peer_cluster.h"
 #include "store/kv_store.h"
 #include "store/records/applied_record.h"
 
@@ -34,7 +35,7 @@ struct HashKvAnswer {
 HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied);
 
 struct HashKvQuestion {
-  ClusterId cluster;
+  PeerCluster cluster;
   NodeId from;
   NodeId to;
   Url url;                // the address of `to`

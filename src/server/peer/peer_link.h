@@ -21,13 +21,14 @@
 #include "rpc/connect.h"
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"
+#include "server/net/peer_cluster.h"
 #include "server/peer/link_stats.h"
 #include "tls/certificate_files.h"
 
 namespace raftkv::server {
 
 struct PeerLinkOptions {
-  ClusterId cluster;
+  PeerCluster cluster;
   NodeId self;
   NodeId id;              // the peer
   std::string name;       // the peer's name, for the log

@@ -163,7 +163,7 @@ class PeerService::LoopReader final : public rpc::Stream,
   rpc::Fields metadata_;
 };
 
-PeerService::PeerService(ClusterId cluster, NodeId self, PeerHandlers handlers)
+PeerService::PeerService(const PeerCluster& cluster, NodeId self, PeerHandlers handlers)
     : handlers_(std::move(handlers)),
       check_(cluster, self, handlers_.peer_urls, handlers_.caller_rules) {}
 

@@ -16,6 +16,7 @@
 #include "server/config/options.h"
 #include "server/net/connection_acceptor.h"
 #include "server/net/grpc_loop.h"
+#include "server/net/peer_cluster.h"
 #include "server/peer/caller_check.h"
 #include "server/peer/join.h"
 #include "server/peer/peer_hash.h"
@@ -69,7 +70,7 @@ struct PeerHandlers {
 // kRemovedMessage.
 class PeerService {
  public:
-  PeerService(ClusterId cluster, NodeId self, PeerHandlers handlers);
+  PeerService(const PeerCluster& cluster, NodeId self, PeerHandlers handlers);
   ~PeerService();  // Shuts down, and waits for the answers that the handlers still owe.
 
   // Binds the addresses. If one can't be bound, returns kUnavailable and names it. Raft streams are

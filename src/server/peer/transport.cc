@@ -30,7 +30,7 @@ std::string LinkName(NodeId id, const std::map<NodeId, MemberOptions>& initial_c
 
 }  // namespace
 
-Transport::Transport(ClusterId cluster, NodeId self,
+Transport::Transport(const PeerCluster& cluster, NodeId self,
                      const std::vector<MemberOptions>& initial_cluster, rpc::EventLoop* loop,
                      std::string advertise_url, OnRemoved on_removed,
                      const tls::CertificateFiles* certificates)

@@ -23,6 +23,7 @@
 #include "raft/message.h"
 #include "rpc/event_loop.h"
 #include "server/config/options.h"
+#include "server/net/peer_cluster.h"
 #include "server/peer/link_stats.h"
 #include "tls/certificate_files.h"
 
@@ -43,8 +44,9 @@ class Transport {
   // first message is sent. `advertise_url` tells peers that don't know this node yet where to send
   // their answers. The connections are watched by `loop`. `certificates` are for https:// URLs; if
   // null, the system's CAs are used. `loop` and `certificates` must outlive the transport.
-  Transport(ClusterId cluster, NodeId self, const std::vector<MemberOptions>& initial_cluster,
-            rpc::EventLoop* loop, std::string advertise_url = "", OnRemoved on_removed = nullptr,
+  Transport(const PeerCluster& cluster, NodeId self,
+            const std::vector<MemberOptions>& initial_cluster, rpc::EventLoop* loop,
+            std::string advertise_url = "", OnRemoved on_removed = nullptr,
             const tls::CertificateFiles* certificates = nullptr);
   // Cancels the streams and waits for them to end. The loop must still run.
   ~Transport();
@@ -101,7 +103,7 @@ class Transport {
 
   void ReportRemoved(const std::string& reason);
 
-  const ClusterId cluster_;
+  const PeerCluster cluster_;
   const NodeId self_;
   rpc::EventLoop* const loop_;
   const std::string advertise_url_;

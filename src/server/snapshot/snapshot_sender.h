@@ -18,13 +18,14 @@
 #include "common/types.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
+#include "server/net/peer_cluster.h"
 #include "server/snapshot/snapshot_stream.h"
 #include "server/snapshot/token_bucket.h"
 
 namespace raftkv::server {
 
 struct SnapshotSenderOptions {
-  ClusterId cluster;
+  PeerCluster cluster;
   NodeId self;
   std::string advertise_url;
   Dialer dialer = {};

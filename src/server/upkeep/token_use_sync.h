@@ -17,6 +17,7 @@
 #include "common/url.h"
 #include "server/auth/tokens.h"
 #include "server/net/dialer.h"
+#include "server/net/peer_cluster.h"
 
 namespace raftkv::server {
 
@@ -25,7 +26,7 @@ class TokenUseSync {
   struct Options {
     std::string data_dir;
     std::chrono::milliseconds token_ttl{0};
-    ClusterId cluster;
+    PeerCluster cluster;
     NodeId self;
     Dialer dialer = {};
     // These two are called on this object's thread.

@@ -47,7 +47,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 6  # kFeatureLevel in src/store/records/command.h
+LEVEL = 7  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)

@@ -7,6 +7,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include "common/ids/cluster_history.h"
 #include "common/membership_codec.h"
 #include "datadir/former_clusters.h"
 #include "revisions.pb.h"
@@ -133,6 +134,11 @@ class LogVerifier {
       const std::string key = it->key().ToString();
       if (key == store::kIdentityKey || key == store::kKvFamilyKey || key == wal::kHardStateKey ||
           key == wal::kMembershipKey || key == wal::kLogStartKey) {
+        continue;
+      }
+      if (key == kClusterHistoryKey) {
+        Report(DecodeClusterHistory(it->value().ToStringView()).status(), key,
+               "which history this member holds is not known; a start refuses");
         continue;
       }
       if (key == wal::kFormerClustersKey) {

@@ -1,0 +1,26 @@
+// Finds out which history a data directory holds (common/ids/cluster_history.h).
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "common/ids/cluster_history.h"
+#include "common/status.h"
+#include "rpc.pb.h"
+#include "store/engine/engine.h"
+
+namespace raftkv::datadir {
+
+// Reads the record in raft_meta. The directory of an older version has none: the result then has
+// no id, and only what the other records tell. `env` is as in store::EngineOptions.
+StatusOr<ClusterHistory> ReadClusterHistory(store::Engine* engine, const std::string& data_dir,
+                                            rocksdb::Env* env = nullptr);
+// Call it only while the log writer does not run.
+Status WriteClusterHistory(store::Engine* engine, const ClusterHistory& history);
+
+// Returns the history of `cluster`, if one of `members` has published it.
+std::optional<ClusterHistory> PublishedHistory(ClusterId cluster,
+                                               std::span<const etcdserverpb::Member> members);
+
+}  // namespace raftkv::datadir
