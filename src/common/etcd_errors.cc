@@ -1,16 +1,19 @@
 #include "common/etcd_errors.h"
 
 #include <string>
-#include <string_view>
+
+#include "common/errors/wire_texts.h"
 
 namespace raftkv {
 namespace {
 
-// Begins each error that says that the write was applied. raftkvctl matches this text too.
-constexpr std::string_view kApplied = "raftkv: the write was applied once, at revision ";
+Status WireError(Code code, Reason reason, const std::string& rest = "") {
+  return {code, std::string(TextOfReason(reason)) + rest, reason};
+}
 
-std::string AppliedAt(int64_t revision) {
-  return std::string(kApplied) + std::to_string(revision) + "; ";
+Status AppliedAt(Code code, int64_t revision, const std::string& rest) {
+  return WireError(code, Reason::kApplied,
+                   ", at revision " + std::to_string(revision) + "; " + rest);
 }
 
 }  // namespace
@@ -34,73 +37,59 @@ Status ErrInvalidSortOption() {
   return {Code::kInvalidArgument, "etcdserver: invalid sort option"};
 }
 
-Status ErrCompacted() {
-  return {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};
-}
+Status ErrCompacted() { return WireError(Code::kOutOfRange, Reason::kCompacted); }
 
-Status ErrFutureRevision() {
-  return {Code::kOutOfRange, "etcdserver: mvcc: required revision is a future revision"};
-}
+Status ErrFutureRevision() { return WireError(Code::kOutOfRange, Reason::kFutureRevision); }
 
-Status ErrLeaseNotFound() { return {Code::kNotFound, "etcdserver: requested lease not found"}; }
+Status ErrLeaseNotFound() { return WireError(Code::kNotFound, Reason::kLeaseNotFound); }
 
-Status ErrLeaseExists() { return {Code::kFailedPrecondition, "etcdserver: lease already exists"}; }
+Status ErrLeaseExists() { return WireError(Code::kFailedPrecondition, Reason::kLeaseExists); }
 
 Status ErrLeaseTtlTooLarge() { return {Code::kOutOfRange, "etcdserver: too large lease TTL"}; }
 
-Status ErrRequestTooLarge() { return {Code::kInvalidArgument, "etcdserver: request is too large"}; }
+Status ErrRequestTooLarge() { return WireError(Code::kInvalidArgument, Reason::kRequestTooLarge); }
 
 Status ErrTooManyRequests() { return {Code::kResourceExhausted, "etcdserver: too many requests"}; }
 
-Status ErrPermissionDenied() { return {Code::kPermissionDenied, "etcdserver: permission denied"}; }
-
-Status ErrInvalidAuthToken() { return {Code::kUnauthenticated, "etcdserver: invalid auth token"}; }
-
-Status ErrAuthOldRevision() {
-  return {Code::kInvalidArgument, "etcdserver: revision of auth store is old"};
+Status ErrPermissionDenied() {
+  return WireError(Code::kPermissionDenied, Reason::kPermissionDenied);
 }
 
-Status ErrAuthFailed() {
-  return {Code::kInvalidArgument, "etcdserver: authentication failed, invalid user ID or password"};
+Status ErrInvalidAuthToken() {
+  return WireError(Code::kUnauthenticated, Reason::kInvalidAuthToken);
 }
 
-Status ErrAuthNotEnabled() {
-  return {Code::kFailedPrecondition, "etcdserver: authentication is not enabled"};
-}
+Status ErrAuthOldRevision() { return WireError(Code::kInvalidArgument, Reason::kAuthOldRevision); }
 
-Status ErrInvalidAuthMgmt() {
-  return {Code::kInvalidArgument, "etcdserver: invalid auth management"};
-}
+Status ErrAuthFailed() { return WireError(Code::kInvalidArgument, Reason::kAuthFailed); }
+
+Status ErrAuthNotEnabled() { return WireError(Code::kFailedPrecondition, Reason::kAuthNotEnabled); }
+
+Status ErrInvalidAuthMgmt() { return WireError(Code::kInvalidArgument, Reason::kInvalidAuthMgmt); }
 
 Status ErrRootUserNotExist() {
-  return {Code::kFailedPrecondition, "etcdserver: root user does not exist"};
+  return WireError(Code::kFailedPrecondition, Reason::kRootUserNotExist);
 }
 
 Status ErrRootRoleNotExist() {
-  return {Code::kFailedPrecondition, "etcdserver: root user does not have root role"};
+  return WireError(Code::kFailedPrecondition, Reason::kRootRoleNotExist);
 }
 
-Status ErrUserEmpty() { return {Code::kInvalidArgument, "etcdserver: user name is empty"}; }
+Status ErrUserEmpty() { return WireError(Code::kInvalidArgument, Reason::kUserEmpty); }
 
-Status ErrUserExists() {
-  return {Code::kFailedPrecondition, "etcdserver: user name already exists"};
-}
+Status ErrUserExists() { return WireError(Code::kFailedPrecondition, Reason::kUserExists); }
 
-Status ErrUserNotFound() { return {Code::kFailedPrecondition, "etcdserver: user name not found"}; }
+Status ErrUserNotFound() { return WireError(Code::kFailedPrecondition, Reason::kUserNotFound); }
 Status ErrRoleEmpty() { return {Code::kInvalidArgument, "etcdserver: role name is empty"}; }
 
-Status ErrRoleExists() {
-  return {Code::kFailedPrecondition, "etcdserver: role name already exists"};
-}
+Status ErrRoleExists() { return WireError(Code::kFailedPrecondition, Reason::kRoleExists); }
 
-Status ErrRoleNotFound() { return {Code::kFailedPrecondition, "etcdserver: role name not found"}; }
+Status ErrRoleNotFound() { return WireError(Code::kFailedPrecondition, Reason::kRoleNotFound); }
 
-Status ErrRoleNotGranted() {
-  return {Code::kFailedPrecondition, "etcdserver: role is not granted to the user"};
-}
+Status ErrRoleNotGranted() { return WireError(Code::kFailedPrecondition, Reason::kRoleNotGranted); }
 
 Status ErrPermissionNotGranted() {
-  return {Code::kFailedPrecondition, "etcdserver: permission is not granted to the role"};
+  return WireError(Code::kFailedPrecondition, Reason::kPermissionNotGranted);
 }
 
 Status ErrPermissionNotGiven() {
@@ -119,11 +108,11 @@ Status ErrCatchingUp() {
 
 bool IsRefusedByRights(const Status& status) {
   return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
-         status == ErrUserEmpty() || status == ErrAuthOldRevision();
+         status.reason() == Reason::kUserEmpty || status.reason() == Reason::kAuthOldRevision;
 }
 
 Status ErrNoLeader() { return {Code::kUnavailable, "etcdserver: no leader"}; }
-Status ErrNotLeader() { return {Code::kFailedPrecondition, "etcdserver: not leader"}; }
+Status ErrNotLeader() { return WireError(Code::kFailedPrecondition, Reason::kNotLeader); }
 Status ErrTimeout() { return {Code::kUnavailable, "etcdserver: request timed out"}; }
 
 Status ErrTimeoutLeaderFail() {
@@ -131,7 +120,7 @@ Status ErrTimeoutLeaderFail() {
           "etcdserver: request timed out, possibly due to previous leader failure"};
 }
 
-Status ErrStopped() { return {Code::kUnavailable, "etcdserver: server stopped"}; }
+Status ErrStopped() { return WireError(Code::kUnavailable, Reason::kStopped); }
 Status ErrMemberNotFound() { return {Code::kNotFound, "etcdserver: member not found"}; }
 
 Status ErrBadLeaderTransferee() {
@@ -139,39 +128,38 @@ Status ErrBadLeaderTransferee() {
 }
 
 Status ErrTooManyDeletes(uint64_t keys_max, uint64_t key_bytes_max) {
-  return {Code::kInvalidArgument,
-          "raftkv: this would delete more than " + std::to_string(keys_max) + " keys (or " +
-              std::to_string(key_bytes_max) + " bytes of keys) at once; delete in smaller ranges"};
+  return WireError(Code::kInvalidArgument, Reason::kTooManyDeletes,
+                   " " + std::to_string(keys_max) + " keys (or " + std::to_string(key_bytes_max) +
+                       " bytes of keys) at once; delete in smaller ranges");
 }
 
 Status ErrSessionSequenceStale() {
-  return {Code::kFailedPrecondition,
-          "raftkv: the session has already gone past this sequence number"};
+  return WireError(Code::kFailedPrecondition, Reason::kSessionSequenceStale);
 }
 
 Status ErrSessionUnknown() {
-  return {Code::kFailedPrecondition,
-          "raftkv: the session does not exist or has expired; start again at sequence 1"};
+  return WireError(Code::kFailedPrecondition, Reason::kSessionUnknown,
+                   " or has expired; start again at sequence 1");
 }
 
-Status ErrTooManySessions() { return {Code::kResourceExhausted, "raftkv: too many sessions"}; }
+Status ErrTooManySessions() {
+  return WireError(Code::kResourceExhausted, Reason::kTooManySessions);
+}
 
 Status ErrSessionAnswerTooLarge(int64_t revision) {
-  return {Code::kOutOfRange,
-          AppliedAt(revision) + "its answer was too large to be kept for a repetition"};
+  return AppliedAt(Code::kOutOfRange, revision,
+                   "its answer was too large to be kept for a repetition");
 }
 
 Status ErrSessionAnswerWithheld(int64_t revision) {
-  return {Code::kOutOfRange,
-          AppliedAt(revision) +
-              "its answer is not repeated, because authentication has been turned on since"};
+  return AppliedAt(Code::kOutOfRange, revision,
+                   "its answer is not repeated, because authentication has been turned on since");
 }
 
 Status ErrAnswerTooLarge(int64_t revision) {
-  return {Code::kResourceExhausted,
-          AppliedAt(revision) +
-              "its answer was too large to be given: read in parts, with a limit, at that "
-              "revision or the one before it"};
+  return AppliedAt(Code::kResourceExhausted, revision,
+                   "its answer was too large to be given: read in parts, with a limit, at that "
+                   "revision or the one before it");
 }
 
 Status ErrReadTooLarge(size_t bytes_max) {
@@ -209,19 +197,20 @@ Status ErrNotLearner() {
   return {Code::kFailedPrecondition, "etcdserver: can only promote a learner member"};
 }
 Status ErrLearnerNotReady() {
-  return {Code::kFailedPrecondition,
-          "etcdserver: can only promote a learner member which is in sync with leader"};
+  return WireError(Code::kFailedPrecondition, Reason::kLearnerNotReady);
 }
 Status ErrTooManyLearners() {
   return {Code::kFailedPrecondition, "etcdserver: too many learner members in cluster"};
 }
-Status ErrUnhealthy() { return {Code::kUnavailable, "etcdserver: unhealthy cluster"}; }
+Status ErrUnhealthy() { return WireError(Code::kUnavailable, Reason::kUnhealthy); }
 Status ErrLearnerUnsupported() {
-  return {Code::kUnavailable, "etcdserver: rpc not supported for learner"};
+  return WireError(Code::kUnavailable, Reason::kLearnerUnsupported);
 }
 
-Status OutcomeUnknown(const Status& status) { return {Code::kOutcomeUnknown, status.message()}; }
+Status OutcomeUnknown(const Status& status) {
+  return {Code::kOutcomeUnknown, status.message(), status.reason()};
+}
 
-bool SaysApplied(const Status& status) { return status.message().starts_with(kApplied); }
+bool SaysApplied(const Status& status) { return status.reason() == Reason::kApplied; }
 
 }  // namespace raftkv

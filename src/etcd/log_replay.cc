@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "etcd/accounts.h"
 #include "store/records/command.h"
 #include "store/validate.h"
@@ -133,7 +133,8 @@ class TailReplay {
     // etcd accepts some names and permissions that raftkv refuses, or has imported in another form.
     const bool is_grant = request.has_role_grant_permission();
     const bool is_unusual =
-        status.message().starts_with("raftkv:") || (is_grant && status == ErrInvalidAuthMgmt()) ||
+        status.reason() == Reason::kRightsLimit ||
+        (is_grant && status.reason() == Reason::kInvalidAuthMgmt) ||
         (request.has_role_revoke_permission() && request.role_revoke_permission().key().empty());
     if (!records.empty() || is_unusual) return Unsure("changes users or roles");
     is_auth_revision_unsure_ |= is_grant && status.ok();
@@ -155,7 +156,7 @@ class TailReplay {
     entry.payload = command;
     std::vector<store::ApplyResult> results;
     state_->Apply({&entry, 1}, {false}, &results);
-    return results.front().status != ErrPermissionDenied();
+    return results.front().status.reason() != Reason::kPermissionDenied;
   }
 
   Status Unsure(const std::string& why) const {

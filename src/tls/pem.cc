@@ -71,7 +71,7 @@ StatusOr<std::string> ReadPemFile(const std::string& path) {
 }
 
 Status InFile(const std::string& path, const Status& status) {
-  return {status.code(), path + ": " + status.message()};
+  return status.WithMessage(path + ": " + status.message());
 }
 
 Status OpensslFailed(const std::string& what) {

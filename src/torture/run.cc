@@ -315,7 +315,7 @@ class TortureRun {
     const Status serving = WaitUntilAllServe(endpoints_, kStartSeconds, [&] { return Watch(); });
     if (!serving.ok()) {
       if (!cluster_ || serving.code() != Code::kDeadlineExceeded) return serving;
-      return {serving.code(), serving.message() + "\n" + cluster_->LogTail(0)};
+      return serving.WithMessage(serving.message() + "\n" + cluster_->LogTail(0));
     }
     if (cluster_ && !options().is_raftkv() && !cluster_->HasMovableClock(0)) {
       RAFTKV_RETURN_IF_ERROR(

@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
 #include "tls/certificate_files.h"
 #include "tls/issue.h"
@@ -110,11 +111,10 @@ Client MakeClient(As who, std::vector<std::string> endpoints, milliseconds dial_
 }
 
 bool IsRefusal(const std::string& error) {
-  for (const char* refusal : {"permission denied", "user name is empty", "invalid auth token",
-                              "user name not found", "revision of auth store is old"}) {
-    if (error.find(refusal) != std::string::npos) return true;
-  }
-  return false;
+  const Reason reason = ReasonOfText(error);
+  return reason == Reason::kPermissionDenied || reason == Reason::kUserEmpty ||
+         reason == Reason::kInvalidAuthToken || reason == Reason::kUserNotFound ||
+         reason == Reason::kAuthOldRevision;
 }
 
 StatusOr<std::unique_ptr<Security>> Security::Make(const std::string& directory) {
@@ -192,11 +192,12 @@ void Security::Stop() {
 void Security::Run(std::vector<std::string> endpoints, Rng rng) {
   Client client = MakeClient(As::kRoot, std::move(endpoints), kDialTimeout);
   // Tries until the change was certainly made, now or by an earlier try.
-  const auto make_sure = [&](const std::function<CallResult()>& change, const char* made_before) {
+  const auto make_sure = [&](const std::function<CallResult()>& change,
+                             std::optional<Reason> made_before) {
     while (!stop_) {
       const CallResult result = change();
       if (result.verdict == Verdict::kDone) ++changes_;
-      if (result.verdict == Verdict::kDone || result.error.find(made_before) != std::string::npos) {
+      if (result.verdict == Verdict::kDone || ReasonOfText(result.error) == made_before) {
         return true;
       }
       std::this_thread::sleep_for(milliseconds(50));
@@ -207,8 +208,8 @@ void Security::Run(std::vector<std::string> endpoints, Rng rng) {
     const char* const gained = kRoles[(turn + 1) % 2];
     const char* const lost = kRoles[turn % 2];
     // Grants the new role first, so that the load never lacks a right.
-    if (!make_sure([&] { return Grant(&client, kUser, gained); }, "there is no such error") ||
-        !make_sure([&] { return Revoke(&client, kUser, lost); }, "role is not granted")) {
+    if (!make_sure([&] { return Grant(&client, kUser, gained); }, std::nullopt) ||
+        !make_sure([&] { return Revoke(&client, kUser, lost); }, Reason::kRoleNotGranted)) {
       return;
     }
     const std::string other = "user" + std::to_string(rng.Below(5));

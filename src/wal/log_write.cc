@@ -8,7 +8,7 @@ constexpr size_t kBatchBytesKept = 4 << 20;
 
 Status Named(const Status& status, const char* what) {
   if (status.ok()) return status;
-  return {status.code(), std::string(what) + " the Raft log failed: " + status.message()};
+  return status.WithMessage(std::string(what) + " the Raft log failed: " + status.message());
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Checks from the sources what keeps the layers apart: who may include what (the table below is the
-layer DAG of docs/internals/architecture.md), how long a file and a folder may get, and that unit tests do not sleep.
+layer DAG of docs/internals/architecture.md), how long a file and a folder may get, that unit tests do not sleep,
+and that no code depends on an error's text.
 
 usage: check_layers.py REPOSITORY      prints one line a violation; exits 1 if there is any
 """
@@ -125,6 +126,29 @@ RAW_ITERATOR = re.compile(r"(?<!reader\.)\bNewIterators?\s*\(")
 ITERATOR_HOME = "src/store/engine/iterator.cc"
 SLEEPLESS_TESTS = ("raft", "wal", "store")
 
+# An error's text, by the names that it has in this code.
+MESSAGE = r"(?:\b(?:message|error_message|cancel_reason|what|getState)\(\)|status(?:\(\))?\.ToString\(\))"
+MESSAGE_NAME = r"\b(?:\w+_)?(?:message|error|reason|why|refusal)_?\b"
+MESSAGE_COPY = re.compile(rf"\b(\w+)\s*(?:=|\()\s*[\w.>()-]*{MESSAGE}\)?;")
+# The files that may look into messages, and why.
+MESSAGE_READERS = {
+    "src/common/errors/wire_texts.cc": "the table",
+    "src/server/config/options.cc": "adds the config file's line to a message that names a flag",
+    "src/sim/machine/seams.cc": "a failed check has no Status",
+    "src/store/files/reserve_file_system.cc": "RocksDB's status has no room for a reason",
+    "src/tls/certificate_files.cc": "does not log the same line twice",
+    "src/tools/client/watch_client.cc": "shortens a message for people",
+    "src/tools/dump/rebuild/timeline.cc": "shortens a message for people",
+    "src/torture/backup/backup_proof.cc": "follows the advice that raftkvctl prints",
+    "src/torture/reports/wording.cc": "shortens a message for people",
+}
+# Files and folders that have yet to move to reasons.
+NOT_YET_ON_REASONS = (
+    "src/backup/", "src/server/backup/", "src/tools/ctl/backup/", "src/tools/ctl/undo/",
+    "src/server/net/peer_metadata.cc", "src/server/node/auto_start.cc", "src/server/node/healing.cc",
+    "src/server/peer/first_start_wait.cc", "src/server/peer/recovery_calls.cc",
+)
+
 
 def layer_of(path):
     """The name of a file's layer, given by its parts below src: that of the deepest folder that has
@@ -185,6 +209,22 @@ def check_file(root, path):
             yield f"{relative}:{number}: {problem}"
 
 
+def check_messages(root, path):
+    """Finds code that searches or compares an error's text. Comparing with ErrX() does that too."""
+    relative = str(path.relative_to(root))
+    if relative in MESSAGE_READERS or relative.startswith(NOT_YET_ON_REASONS):
+        return
+    code = re.sub(r"(?m)(^|[ ])//.*", "", path.read_text(errors="replace"))
+    copies = "".join(rf"|\b{name}\b" for name in sorted(set(MESSAGE_COPY.findall(code))))
+    text = f"(?:{MESSAGE}|{MESSAGE_NAME}{copies})"
+    uses = (rf"{text}\)?\s*\.(?:r?find|starts_with|ends_with|contains|compare)\(",
+            rf"\b(?:StrContains|StartsWith|EndsWith|strstr|strcmp|regex_search|regex_match)\w*\([^,;]*{text}",
+            rf"{MESSAGE}\)?\s*[!=]=(?!\s*Reason::)", rf"[!=]=\s*[\w.>()-]*{MESSAGE}", rf'{text}\s*[!=]=\s*"',
+            r"[!=]=\s*Err[A-Z]\w*\(", r"\bErr[A-Z]\w*\(\)\s*[!=]=")
+    for number in sorted({code.count("\n", 0, use.start()) + 1 for use in re.finditer("|".join(uses), code)}):
+        yield f"{relative}:{number}: this depends on an error's text: use Status::reason() or ReasonOfText"
+
+
 def check_sleeps(root):
     for folder in SLEEPLESS_TESTS:
         for path in cpp_files(root / "tests" / folder):
@@ -212,6 +252,7 @@ def check(root):
     if not files:
         raise SystemExit(f"check_layers: no sources under {root}/src")
     problems = [problem for path in files for problem in check_file(root, path)]
+    problems += [problem for path in files for problem in check_messages(root, path)]
     return problems + list(check_sleeps(root)) + list(check_folders(root))
 
 

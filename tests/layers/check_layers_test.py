@@ -40,6 +40,18 @@ class CheckLayersTest(unittest.TestCase):
         self.assertTrue(problems[0].startswith(name + ":"), problems)
         self.assertIn(expected, problems[0])
 
+    def test_code_that_depends_on_a_message(self):
+        for code in ('s.message().find("x")', 's.error_message() ==\n kText', 'kText != s.status().message()',
+                     'result.error.starts_with(kText)', 'absl::StrContains(s.message(), "x")', 's == ErrStopped()',
+                     'last_error == "x"', 'auto text = s.message();\ntext.ends_with("x")',
+                     'status.ToString()\n    .find("x")'):
+            with self.subTest(code):
+                self.assert_one_problem("src/server/app.cc", code, "an error's text")
+
+    def test_code_that_only_passes_a_message_on(self):
+        code = 'Log(s.message());  // s.message() == x\nReasonOfText(s.error_message()) == Reason::kStopped;'
+        self.assertEqual(self.problems_with({"src/server/app.cc": code}), [])
+
     def test_a_tree_that_keeps_the_rules_passes(self):
         self.assertEqual(self.problems_with({}), [])
 

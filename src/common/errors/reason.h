@@ -12,6 +12,43 @@ namespace raftkv {
 enum class Reason : uint8_t {
   kNone = 0,
 
+  // The errors of the same names in common/etcd_errors.h.
+  kCompacted,
+  kFutureRevision,
+  kLeaseNotFound,
+  kLeaseExists,
+  kRequestTooLarge,
+  kNotLeader,
+  kStopped,
+  kLearnerNotReady,
+  kUnhealthy,
+  kLearnerUnsupported,
+  kPermissionDenied,
+  kInvalidAuthToken,
+  kAuthOldRevision,
+  kAuthFailed,
+  kAuthNotEnabled,
+  kInvalidAuthMgmt,
+  kRootUserNotExist,
+  kRootRoleNotExist,
+  kUserEmpty,
+  kUserExists,
+  kUserNotFound,
+  kRoleExists,
+  kRoleNotFound,
+  kRoleNotGranted,
+  kPermissionNotGranted,
+  kSessionSequenceStale,
+  kTooManySessions,
+  kSessionUnknown,
+  kTooManyDeletes,
+
+  // About other requests.
+  kApplied,          // the write was applied, but its answer can't be given
+  kMessageTooLarge,  // gRPC has refused a message for its size
+  kRightsLimit,      // a change of users or roles breaks a rule that etcd does not have
+  kUnfinishedCopy,   // the cluster holds a copy that can't be continued
+
   // About this node's membership.
   kRemoved,  // an operator has removed the member, or the leader has replaced it
   kLeftOut,  // the cluster was recovered from a lost majority without it

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "common/identity.h"
 #include "common/log.h"
 #include "common/random_id.h"
@@ -148,7 +148,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
             return;
           }
           Status status = result.status();
-          if (status == ErrNotLeader() && !context.forwarded) {
+          if (status.reason() == Reason::kNotLeader && !context.forwarded) {
             status =
                 AskMember(dialer_, LeaderClientUrl(), method, gate_->TokenFor(context), request,
                           &response, std::chrono::milliseconds(options_.RequestTimeoutMs()));
@@ -293,7 +293,7 @@ void ClusterApi::PublishUnlessStored() {
 // Publishing is idempotent, so any failure is worth another try.
 void ClusterApi::PublishAgainUnlessStopped(const Status& status) {
   publishing_ = false;
-  if (status.message() != ErrStopped().message()) PublishAttributes();
+  if (status.reason() != Reason::kStopped) PublishAttributes();
 }
 
 // The id is unique because only a leader that has seen none proposes one, and only in its own term.

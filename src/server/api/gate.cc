@@ -1,5 +1,6 @@
 #include "server/api/gate.h"
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 
 namespace raftkv::server {
@@ -107,7 +108,7 @@ void Gate::Finish(ServerCall* call, Status status, Message* response, AnswerLimi
   GateNotes& notes = call->gate_notes;
   if (status.ok()) {
     if (notes.is_read) status = CheckReadAgain(call, response, limit);
-  } else if (call->context.ignored_credentials && status == ErrUserEmpty()) {
+  } else if (call->context.ignored_credentials && status.reason() == Reason::kUserEmpty) {
     // The write failed its second check, when it was applied. It named no user only because this
     // member did not yet know that authentication is on, which is not the client's fault.
     status = ErrAskAgain();
@@ -160,7 +161,7 @@ Status Gate::Decide(const RequestRules& rules, RequestContext* context,
   if (!rules.needs_user || (user.ok() && *user == nullptr)) return Status::Ok();
   Status refusal =
       user.ok() ? rules.check({context->caller->user, **user}, request) : user.status();
-  if (!user.ok() && user.status() == ErrUserNotFound()) refusal = rules.no_such_user();
+  if (!user.ok() && user.status().reason() == Reason::kUserNotFound) refusal = rules.no_such_user();
   if (refusal.ok()) return refusal;
   Status invalid = rules.validate(request, parts_.txn_ops_max);
   return invalid.ok() ? refusal : invalid;

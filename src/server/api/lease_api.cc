@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 
 namespace raftkv::server {
@@ -60,7 +61,7 @@ void LeaseApi::GrantWithId(etcdserverpb::LeaseGrantRequest request, const Reques
   Done<etcdserverpb::LeaseGrantResponse> when_granted =
       [this, request, context, tries, done = std::move(done)](
           Status status, etcdserverpb::LeaseGrantResponse&& response) {
-        if (status == ErrLeaseExists() && tries > 1) {
+        if (status.reason() == Reason::kLeaseExists && tries > 1) {
           GrantWithId(request, context, tries - 1, done);
         } else {
           done(std::move(status), std::move(response));

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/log_pause.h"
@@ -151,7 +152,7 @@ void KeyHandlers::Write(const httplib::Request& request, httplib::Response& resp
   });
   const Status status = WriteKey(request, *target, key, std::move(value), response);
   if (status.ok()) return;
-  if (status == ErrRequestTooLarge()) {
+  if (status.reason() == Reason::kRequestTooLarge) {
     return SendError(response, {413, "request_too_large", status.message()});
   }
   SendError(response, status);
@@ -476,7 +477,7 @@ HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
 
 Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) {
   if (ports.ok()) return Status::Ok();
-  return {ports.status().code(), flag + ": " + ports.status().message()};
+  return ports.status().WithMessage(flag + ": " + ports.status().message());
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 #include "server/http/http_json.h"
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "common/formats/base64.h"
 #include "server/net/rpc_status.h"
 
@@ -16,7 +16,8 @@ std::string ErrorJson(const HttpRefusal& error) {
 
 HttpRefusal RefusalOf(const Status& status) {
   // To log in again, gRPC clients go by etcd's error texts, and HTTP clients by the status 401.
-  const bool must_log_in = status == ErrUserEmpty() || status == ErrAuthOldRevision();
+  const bool must_log_in =
+      status.reason() == Reason::kUserEmpty || status.reason() == Reason::kAuthOldRevision;
   const Code code = must_log_in ? Code::kUnauthenticated : status.code();
   return {ToHttpStatus(code), std::string(CodeName(code)), status.message()};
 }

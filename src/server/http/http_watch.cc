@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "rpc.pb.h"
 #include "server/api/local_stream.h"
 #include "server/http/http_json.h"
@@ -98,7 +98,7 @@ HttpAnswer PieceOf(const std::string& message, const WatchQuery& query) {
   const int64_t revision = response.header().revision();
   if (response.canceled() && response.compact_revision() == 0) {
     // The client has no right to the keys, or has lost it.
-    const bool is_known = response.cancel_reason().find("PermissionDenied") != std::string::npos;
+    const bool is_known = ReasonOfText(response.cancel_reason()) == Reason::kPermissionDenied;
     const HttpRefusal reason{is_known ? 403 : 401,
                              is_known ? "permission_denied" : "unauthenticated",
                              response.cancel_reason()};
@@ -139,13 +139,12 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
     range.set_revision(query_.from);
     range.set_serializable(true);
     range.set_keys_only(true);
-    Call<etcdserverpb::RangeResponse>(api_->methods(), "/etcdserverpb.KV/Range", std::move(range),
-                                      context_,
-                                      [self = shared_from_this()](const Status& status, auto&&) {
-                                        if (status.ok() || status == ErrFutureRevision())
-                                          return self->Watch();
-                                        self->OnEnd(status);
-                                      });
+    Call<etcdserverpb::RangeResponse>(
+        api_->methods(), "/etcdserverpb.KV/Range", std::move(range), context_,
+        [self = shared_from_this()](const Status& status, auto&&) {
+          if (status.ok() || status.reason() == Reason::kFutureRevision) return self->Watch();
+          self->OnEnd(status);
+        });
   }
 
   void Next() {

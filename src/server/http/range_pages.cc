@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "server/api/read_lanes.h"
 #include "store/mvcc/range_read.h"
 
@@ -71,7 +71,7 @@ StatusOr<RangePages::Page> RangePages::First() {
   constexpr int kTries = 3;
   for (int tries = 1;; ++tries) {
     StatusOr<Page> page = ReadBeginning();
-    const bool was_overtaken = !page.ok() && page.status() == ErrCompacted();
+    const bool was_overtaken = !page.ok() && page.status().reason() == Reason::kCompacted;
     if (!was_overtaken || request_.revision() > 0 || tries == kTries) return page;
   }
 }

@@ -5,6 +5,7 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/impl/rpc_method.h>
 
+#include "common/errors/wire_texts.h"
 #include "common/etcd_errors.h"
 #include "common/url.h"
 #include "server/net/rpc_status.h"
@@ -38,8 +39,8 @@ Status AskMember(const Dialer& dialer, const std::string& client_url, const char
   const auto& trailers = call.GetServerTrailingMetadata();
   const auto outcome = trailers.find(kOutcomeMeta);
   const bool known = outcome != trailers.end() && outcome->second != "unknown";
-  return {known ? FromGrpcCode(status.error_code()) : Code::kOutcomeUnknown,
-          status.error_message()};
+  return {known ? FromGrpcCode(status.error_code()) : Code::kOutcomeUnknown, status.error_message(),
+          ReasonOfText(status.error_message())};
 }
 
 }  // namespace raftkv::server

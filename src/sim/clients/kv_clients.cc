@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "sim/clients/rights_client.h"
 #include "sim/units.h"
 #include "store/records/command.h"
@@ -173,7 +173,7 @@ void KvClients::TakeAnswer(Client* client, const Answer& answer) {
       checker_->NeverApplied(client->value);
       client->value += "+";  // another try is another value
     }
-    if (client->with_session && answer.status == ErrSessionUnknown()) {
+    if (client->with_session && answer.status.reason() == Reason::kSessionUnknown) {
       ++client->session;
       client->sequence = 0;
     }

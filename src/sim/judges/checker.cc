@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "common/membership_codec.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
@@ -361,9 +361,9 @@ void Checker::CheckRights(const SimNode& node, const Entry& entry,
   if (!expected.ok() && result.status.ok()) {
     Fail(node, "applied " + what + ", who has no right to it: " + expected.message());
   }
-  const bool was_refused = result.status == ErrPermissionDenied() ||
-                           result.status == ErrInvalidAuthToken() ||
-                           result.status == ErrUserEmpty();
+  const bool was_refused = result.status.reason() == Reason::kPermissionDenied ||
+                           result.status.reason() == Reason::kInvalidAuthToken ||
+                           result.status.reason() == Reason::kUserEmpty;
   if (expected.ok() && was_refused) {
     Fail(node, "refused " + what + ", who has the right to it: " + result.status.message());
   }

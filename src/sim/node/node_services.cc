@@ -1,7 +1,7 @@
 // The work of a node's threads for watches, leases and scans.
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "sim/judges/bad_table.h"
 #include "sim/node/node.h"
 
@@ -42,8 +42,8 @@ void SimNode::WorkOnScans() {
   std::optional<ScanResult> result = process_->scans->Work(&rng_);
   if (!result) return;
   const Status& status = result->status;
-  if (!result->was_refused && !result->was_cancelled && status != ErrCompacted() &&
-      status != ErrFutureRevision()) {
+  if (!result->was_refused && !result->was_cancelled && status.reason() != Reason::kCompacted &&
+      status.reason() != Reason::kFutureRevision) {
     OrFail(status);
   }
   Answer answer{.request = result->request, .status = status};

@@ -110,7 +110,7 @@ StatusOr<NodeIdentity> ReadIdentity(rocksdb::DB* db, rocksdb::ColumnFamilyHandle
   if (!status.ok()) return FromRocksDb(status, "reading the identity of " + path);
   StatusOr<NodeIdentity> identity = DecodeIdentity(record);
   if (!identity.ok())
-    return Status(identity.status().code(), path + ": " + identity.status().message());
+    return identity.status().WithMessage(path + ": " + identity.status().message());
   return identity;
 }
 

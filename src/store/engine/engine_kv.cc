@@ -96,7 +96,7 @@ StatusOr<uint64_t> Engine::KvFamilyOnRecord() const {
   if (!status.ok())
     return FromRocksDb(status, "reading where the applied state of " + path_ + " is");
   const StatusOr<uint64_t> id = DecodeKvFamily(record);
-  if (!id.ok()) return Status(id.status().code(), path_ + ": " + id.status().message());
+  if (!id.ok()) return id.status().WithMessage(path_ + ": " + id.status().message());
   return id;
 }
 

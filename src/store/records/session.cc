@@ -4,6 +4,7 @@
 
 #include "common/check.h"
 #include "common/coding.h"
+#include "common/errors/wire_texts.h"
 #include "store/engine/kv_kinds.h"
 #include "store/records/record_frame.h"
 
@@ -114,7 +115,7 @@ StatusOr<SessionRecord> DecodeSessionRecord(std::string_view session_key, std::s
   }
   record.user = user;
   record.kind = static_cast<AnswerKind>(kind);
-  if (code != Code::kOk) record.status = Status(code, std::string(message));
+  if (code != Code::kOk) record.status = Status(code, std::string(message), ReasonOfText(message));
   record.answer = std::string(body);
   return record;
 }

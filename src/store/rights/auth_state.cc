@@ -1,5 +1,6 @@
 #include "store/rights/auth_state.h"
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "store/records/auth.h"
 #include "store/records/mvcc.h"
@@ -20,11 +21,13 @@ bool IsValid(const Permission& permission) {
 Status CheckName(const std::string& name, const Status& if_empty) {
   if (name.empty()) return if_empty;
   if (name.size() > kNameBytesMax) {
-    return InvalidArgument("raftkv: a name may have at most " + std::to_string(kNameBytesMax) +
-                           " bytes");
+    return Status(Code::kInvalidArgument,
+                  "raftkv: a name may have at most " + std::to_string(kNameBytesMax) + " bytes",
+                  Reason::kRightsLimit);
   }
   if (name.find('\0') == std::string::npos) return Status::Ok();
-  return InvalidArgument("raftkv: a name can't contain a zero byte");
+  return Status(Code::kInvalidArgument, "raftkv: a name can't contain a zero byte",
+                Reason::kRightsLimit);
 }
 
 size_t BytesOf(const std::string& role) { return role.size(); }
@@ -38,8 +41,10 @@ Status CheckSize(const Grants& grants) {
   size_t bytes = 0;
   for (const auto& grant : grants) bytes += kBytesAroundEach + BytesOf(grant);
   if (bytes <= kGrantsBytesMax) return Status::Ok();
-  return InvalidArgument("raftkv: what is granted to one user or role may take at most " +
-                         std::to_string(kGrantsBytesMax >> 20) + " MiB");
+  return Status(Code::kInvalidArgument,
+                "raftkv: what is granted to one user or role may take at most " +
+                    std::to_string(kGrantsBytesMax >> 20) + " MiB",
+                Reason::kRightsLimit);
 }
 
 }  // namespace
@@ -106,7 +111,8 @@ Status AuthState::Carry(const rights::Change& change) {
       status = RevokePermission(change.role_revoke_permission());
       break;
     case Change::CHANGE_NOT_SET:
-      status = InvalidArgument("raftkv: this change of users and roles says nothing");
+      status = Status(Code::kInvalidArgument, "raftkv: this change of users and roles says nothing",
+                      Reason::kRightsLimit);
       break;
   }
   // As in etcd, turning authentication on is no new revision.
@@ -120,7 +126,9 @@ Status AuthState::Enable(const std::string& token_key) {
   const User* root = FindUser(kRootUser);
   if (root == nullptr) return ErrRootUserNotExist();
   if (!root->roles.contains(kRootRole)) return ErrRootRoleNotExist();
-  if (token_key.empty()) return InvalidArgument("raftkv: the key that signs tokens is missing");
+  if (token_key.empty())
+    return Status(Code::kInvalidArgument, "raftkv: the key that signs tokens is missing",
+                  Reason::kRightsLimit);
   enabled_ = true;
   token_key_ = token_key;
   Touch(AuthKey());

@@ -32,8 +32,7 @@ StatusOr<check::History> Read(const std::string& path) {
   std::ifstream file(path);
   if (!file) return Status(Code::kNotFound, "can't open " + path);
   StatusOr<check::History> history = check::ReadHistory(file);
-  if (!history.ok())
-    return Status(history.status().code(), path + ", " + history.status().message());
+  if (!history.ok()) return history.status().WithMessage(path + ", " + history.status().message());
   return history;
 }
 

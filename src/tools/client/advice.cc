@@ -2,26 +2,28 @@
 
 #include <utility>
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 
 namespace raftkv::tools::ctl {
 
 std::string_view AdviceFor(std::string_view error) {
-  static const std::pair<Status, std::string_view> kAdvice[] = {
-      {ErrUserEmpty(), "authentication is on; log in with --user NAME"},
-      {ErrPermissionDenied(), "'raftkvctl user get NAME --detail' shows the rights of a user"},
-      {ErrRootUserNotExist(), "make it with 'raftkvctl user add root'"},
-      {ErrUserExists(), "'raftkvctl user passwd' changes its password"},
-      {ErrUserNotFound(), "'raftkvctl user list' shows the users"},
-      {ErrRoleNotFound(), "'raftkvctl role list' shows the roles, 'raftkvctl role add' makes one"},
-      {ErrRoleNotGranted(), "'raftkvctl user get' shows the roles of a user"},
-      {ErrPermissionNotGranted(),
+  static constexpr std::pair<Reason, std::string_view> kAdvice[] = {
+      {Reason::kUserEmpty, "authentication is on; log in with --user NAME"},
+      {Reason::kPermissionDenied, "'raftkvctl user get NAME --detail' shows the rights of a user"},
+      {Reason::kRootUserNotExist, "make it with 'raftkvctl user add root'"},
+      {Reason::kUserExists, "'raftkvctl user passwd' changes its password"},
+      {Reason::kUserNotFound, "'raftkvctl user list' shows the users"},
+      {Reason::kRoleNotFound,
+       "'raftkvctl role list' shows the roles, 'raftkvctl role add' makes one"},
+      {Reason::kRoleNotGranted, "'raftkvctl user get' shows the roles of a user"},
+      {Reason::kPermissionNotGranted,
        "give the key or the range exactly as 'raftkvctl role get' shows it"},
-      {ErrInvalidAuthMgmt(),
+      {Reason::kInvalidAuthMgmt,
        "while authentication is on, the user root and its role root can't be removed"},
   };
-  for (const auto& [status, advice] : kAdvice) {
-    if (error == status.message()) return advice;
+  const Reason found = ReasonOfText(error);
+  for (const auto& [reason, advice] : kAdvice) {
+    if (reason == found) return advice;
   }
   return {};
 }

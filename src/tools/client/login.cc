@@ -1,6 +1,6 @@
 #include "tools/client/login.h"
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
 
 namespace raftkv::tools::ctl {
@@ -25,7 +25,7 @@ grpc::Status Login::Identify(const std::shared_ptr<grpc::Channel>& channel,
     etcdserverpb::AuthenticateResponse response;
     const grpc::Status status =
         etcdserverpb::Auth::NewStub(channel)->Authenticate(&login, request, &response);
-    if (!status.ok() && status.error_message() != ErrAuthNotEnabled().message()) {
+    if (!status.ok() && ReasonOfText(status.error_message()) != Reason::kAuthNotEnabled) {
       return {status.error_code(), "can't log in as " + user_ + ": " + status.error_message()};
     }
     token_ = response.token();
@@ -42,9 +42,10 @@ bool Login::Expire(std::string_view message) {
 }
 
 bool WantsLogin(std::string_view message) {
+  const Reason reason = ReasonOfText(message);
   // A call without a token gets the last one if authentication has been turned on since.
-  return message == ErrInvalidAuthToken().message() || message == ErrAuthOldRevision().message() ||
-         message == ErrUserEmpty().message();
+  return reason == Reason::kInvalidAuthToken || reason == Reason::kAuthOldRevision ||
+         reason == Reason::kUserEmpty;
 }
 
 }  // namespace raftkv::tools::ctl

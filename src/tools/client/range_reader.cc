@@ -10,7 +10,7 @@
 
 #include <grpcpp/completion_queue.h>
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
 
 namespace raftkv::tools::ctl {
@@ -39,7 +39,7 @@ bool MayComeInParts(const RangeRequest& request) {
 bool LacksRangeStream(const grpc::Status& status) {
   // etcd's learners serve ranges, but no streams.
   return status.error_code() == grpc::StatusCode::UNIMPLEMENTED ||
-         status.error_message() == "etcdserver: rpc not supported for learner";
+         ReasonOfText(status.error_message()) == Reason::kLearnerUnsupported;
 }
 
 // A call of KV.RangeStream that has a deadline for each message, instead of one for all.
@@ -163,7 +163,7 @@ class RangeReader {
     was_interrupted_ = keys_ > before;
     if (was_interrupted_) return grpc::Status::OK;
     // A serializable read has come to a member that lags behind the first one.
-    if (status.error_message() == ErrFutureRevision().message()) {
+    if (ReasonOfText(status.error_message()) == Reason::kFutureRevision) {
       return {grpc::StatusCode::UNAVAILABLE, status.error_message()};
     }
     return status;
@@ -277,7 +277,8 @@ RangeResult ReadInParts(Client* client, const RangeRequest& request, const OnRan
   constexpr int kTries = 3;
   for (int tries = 1;; ++tries) {
     RangeResult result = RangeReader(client, &request, &on_part).Run();
-    const bool was_overtaken = result.keys == 0 && result.call.error == ErrCompacted().message();
+    const bool was_overtaken =
+        result.keys == 0 && ReasonOfText(result.call.error) == Reason::kCompacted;
     if (!was_overtaken || request.revision() > 0 || tries == kTries) return result;
   }
 }

@@ -2,18 +2,11 @@
 
 #include <algorithm>
 
+#include "common/errors/wire_texts.h"
 #include "tools/client/login.h"
 
 namespace raftkv::tools::ctl {
 namespace {
-
-constexpr std::string_view kAppliedOnce = "raftkv: the write was applied once";
-constexpr std::string_view kNotForLearners = "etcdserver: rpc not supported for learner";
-constexpr std::string_view kTooManySessions = "raftkv: too many sessions";
-constexpr std::string_view kNoSession = "raftkv: the session does not exist";
-constexpr std::string_view kStaleSequence = "raftkv: the session has already gone past";
-constexpr std::string_view kTooManyDeletes = "raftkv: this would delete more than";
-constexpr std::string_view kUnhealthyCluster = "etcdserver: unhealthy cluster";
 
 // Errors that follow from the request and the replicated state alone.
 bool IsFinal(grpc::StatusCode code) {
@@ -33,18 +26,19 @@ bool IsFinal(grpc::StatusCode code) {
 }
 
 // Errors a server gives before it proposes anything.
-bool DidNothing(grpc::StatusCode code, std::string_view message) {
+bool DidNothing(grpc::StatusCode code, Reason reason) {
   return code == grpc::StatusCode::RESOURCE_EXHAUSTED ||
          (code == grpc::StatusCode::UNAVAILABLE &&
-          (message == kUnhealthyCluster || message == kNotForLearners));
+          (reason == Reason::kUnhealthy || reason == Reason::kLearnerUnsupported));
 }
 
 // Returns whether an error leaves open what an earlier attempt of the write did. Either the session
 // no longer remembers it, or the server refused the write before it looked at the session.
 bool SaysNothingOfEarlierTries(grpc::StatusCode code, std::string_view message) {
+  const Reason reason = ReasonOfText(message);
   return code == grpc::StatusCode::PERMISSION_DENIED || code == grpc::StatusCode::UNAUTHENTICATED ||
-         WantsLogin(message) || message.starts_with(kNoSession) ||
-         message.starts_with(kStaleSequence) || message.starts_with(kTooManyDeletes);
+         WantsLogin(message) || reason == Reason::kSessionUnknown ||
+         reason == Reason::kSessionSequenceStale || reason == Reason::kTooManyDeletes;
 }
 
 }  // namespace
@@ -64,8 +58,9 @@ Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
   ++attempts_;
   ++sent_;
   if (code == grpc::StatusCode::OK) return Verdict::kDone;
-  if (message.starts_with(kAppliedOnce)) return Verdict::kApplied;
-  if (kind_ == CallKind::kWrite && !may_have_taken_effect_ && message == kTooManySessions) {
+  const Reason reason = ReasonOfText(message);
+  if (reason == Reason::kApplied) return Verdict::kApplied;
+  if (kind_ == CallKind::kWrite && !may_have_taken_effect_ && reason == Reason::kTooManySessions) {
     kind_ = CallKind::kOnce;
     without_session_ = true;
     return Verdict::kRetry;
@@ -75,7 +70,7 @@ Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
   const bool worth_retrying =
       code == grpc::StatusCode::UNAVAILABLE || code == grpc::StatusCode::DEADLINE_EXCEEDED;
   if (kind_ == CallKind::kRead) return worth_retrying ? Verdict::kRetry : Verdict::kFailed;
-  if (!DidNothing(code, message)) may_have_taken_effect_ = true;
+  if (!DidNothing(code, reason)) may_have_taken_effect_ = true;
   if (kind_ == CallKind::kOnce || kind_ == CallKind::kChange) return OnDeadline();
   if (worth_retrying || may_have_taken_effect_) return Verdict::kRetry;
   return Verdict::kFailed;

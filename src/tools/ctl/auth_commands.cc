@@ -1,6 +1,6 @@
 #include "tools/ctl/auth_commands.h"
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "tools/ctl/call.h"
 
 namespace raftkv::tools::ctl {
@@ -176,7 +176,7 @@ int RunAuthEnable(Client* client, const Output& output) {
   etcdserverpb::AuthEnableResponse response;
   const auto enable = Bind<Auth>(&Auth::Stub::AuthEnable, request, &response);
   CallResult result = client->Write(enable);
-  if (result.error == ErrRootRoleNotExist().message()) {
+  if (ReasonOfText(result.error) == Reason::kRootRoleNotExist) {
     etcdserverpb::AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");

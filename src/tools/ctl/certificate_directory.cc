@@ -47,7 +47,7 @@ Status ReplaceText(const std::string& path, const std::string& text, mode_t mode
   if (status.ok() && std::rename(part.c_str(), path.c_str()) != 0) status = SystemError("rename");
   if (!status.ok()) {
     unlink(part.c_str());
-    return {status.code(), path + ": " + status.message()};
+    return status.WithMessage(path + ": " + status.message());
   }
   const int directory =
       open(path.substr(0, path.rfind('/')).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/errors/wire_texts.h"
 #include "common/text.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
@@ -18,9 +19,6 @@ using std::chrono::milliseconds;
 // How often a learner is tried for promotion: soon after it is in sync, without filling the log of
 // the leader.
 constexpr milliseconds kPromoteInterval(500);
-
-constexpr const char* kNotInSync =
-    "etcdserver: can only promote a learner member which is in sync with leader";
 
 CallResult AddMember(Client* client, const NewMember& added,
                      etcdserverpb::MemberAddResponse* response) {
@@ -187,7 +185,7 @@ class Replacement {
       client_->clock()->SleepFor(kPromoteInterval);
       // Not in sync is the usual answer, and says that the list is as it was. After any other the
       // list shows what happened; if it can't be had the old one has to do.
-      if (last_error != kNotInSync) {
+      if (ReasonOfText(last_error) != Reason::kLearnerNotReady) {
         etcdserverpb::MemberListResponse list;
         if (ListMembers(client_, &list).verdict == Verdict::kDone) {
           members_ = ToVector(list.members());

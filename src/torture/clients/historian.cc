@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
@@ -150,7 +151,7 @@ Status Historian::Compact(int64_t revision) {
   etcdserverpb::CompactionResponse response;
   const CallResult result = client_.Change(Bind<KV>(&KV::Stub::Compact, request, &response));
   const bool is_done = result.verdict == tools::ctl::Verdict::kDone ||
-                       result.error.find("has been compacted") != std::string::npos;
+                       ReasonOfText(result.error) == Reason::kCompacted;
   return is_done ? Status::Ok() : Status(Code::kUnavailable, "no compaction: " + result.error);
 }
 

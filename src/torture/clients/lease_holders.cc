@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "common/errors/wire_texts.h"
 #include "common/rng.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
@@ -29,7 +30,6 @@ constexpr uint64_t kKeysMax = 3;
 constexpr int64_t kNsOfS = 1'000'000'000;
 constexpr milliseconds kStepMax{200};
 constexpr milliseconds kRenewalTimeout{2000};
-constexpr char kNoLease[] = "requested lease not found";
 
 tools::ctl::Client LeaseClient(std::vector<std::string> endpoints, Rng* rng) {
   std::rotate(endpoints.begin(),
@@ -131,7 +131,7 @@ class LeaseHolders::Holder {
     attached_.erase(key);
     const CallResult result = Write(Bind<KV>(&KV::Stub::Put, request, &response));
     if (result.verdict == Verdict::kDone && lease != 0) attached_.insert(key);
-    if (result.error.find(kNoLease) != std::string::npos) Lost("a put: " + result.error);
+    if (ReasonOfText(result.error) == Reason::kLeaseNotFound) Lost("a put: " + result.error);
   }
 
   void RenewOnOneStream(int64_t until_ns) {

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/errors/wire_texts.h"
 #include "common/rng.h"
 #include "tools/client/client.h"
 #include "tools/ctl/requests.h"
@@ -55,7 +56,7 @@ bool IsResumable(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
          status.error_code() == grpc::StatusCode::INTERNAL ||
          // A node that has just been added.
-         status.error_message() == "etcdserver: rpc not supported for learner";
+         ReasonOfText(status.error_message()) == Reason::kLearnerUnsupported;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
@@ -26,7 +27,6 @@ constexpr uint64_t kOperationsOfAnEpoch = 3000;
 constexpr milliseconds kCallTimeout{1500};     // of a client that tries once
 constexpr milliseconds kSessionTimeout{6000};  // of one that tries again
 constexpr milliseconds kFinalTimeout{20'000};
-constexpr char kNoSession[] = "the session does not exist";
 
 check::Step PutStep(const std::string& key, std::string value) {
   check::Step step;
@@ -166,7 +166,7 @@ class Workload::Worker {
     if (!in_session_) return client_->Once(PickEndpoint(), rpc);
     CallResult result = client_->Write(rpc);
     // The session's first write got no answer and was not carried out: the next is refused.
-    if (result.error.find(kNoSession) != std::string::npos) client_ = NewClient();
+    if (ReasonOfText(result.error) == Reason::kSessionUnknown) client_ = NewClient();
     return result;
   }
 

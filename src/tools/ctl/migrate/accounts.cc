@@ -2,6 +2,7 @@
 
 #include <fstream>
 
+#include "common/errors/reason.h"
 #include "common/formats/base64.h"
 #include "common/formats/saved_text.h"
 #include "store/rights/auth_state.h"
@@ -31,7 +32,9 @@ Status UnlessItExists(const Status& status) {
 
 // A delete that was retried fails with "not found" if its first try was applied.
 Status UnlessItIsGone(const Status& status) {
-  return status.message().ends_with("not found") ? Status::Ok() : status;
+  const bool is_gone =
+      status.reason() == Reason::kUserNotFound || status.reason() == Reason::kRoleNotFound;
+  return is_gone ? Status::Ok() : status;
 }
 
 Status CopyRole(const std::string& name, const rights::Role& role, Side* target) {

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "common/errors/reason.h"
 #include "common/stop.h"
 #include "tools/support/text.h"
 
@@ -50,8 +51,7 @@ Status LeaseMirror::Revoke(int64_t id) {
   request.set_id(id);
   const auto revoked = target_->Call(&LeaseStub::LeaseRevoke, request);
   // A call that had to be repeated finds the lease gone.
-  if (revoked.ok() || revoked.status().message().find("lease not found") != std::string::npos)
-    return Status::Ok();
+  if (revoked.ok() || revoked.status().reason() == Reason::kLeaseNotFound) return Status::Ok();
   return revoked.status();
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/etcd_errors.h"
+#include "common/errors/reason.h"
 #include "tools/ctl/migrate/exact_copy.h"
 #include "tools/ctl/migrate/revision_writer.h"
 #include "tools/ctl/migrate/rewrite.h"
@@ -23,9 +23,8 @@ StatusOr<bool> NeedsLogin(Side* side) {
   const Status refusal =
       side->Call(&etcdserverpb::Auth::Stub::Authenticate, etcdserverpb::AuthenticateRequest())
           .status();
-  if (refusal.message().find(ErrAuthNotEnabled().message()) != std::string::npos) return false;
-  if (refusal.ok() || refusal.message().find(ErrAuthFailed().message()) != std::string::npos)
-    return true;
+  if (refusal.reason() == Reason::kAuthNotEnabled) return false;
+  if (refusal.ok() || refusal.reason() == Reason::kAuthFailed) return true;
   return refusal;
 }
 
@@ -38,7 +37,7 @@ struct Beginning {
 
 Status CheckTargetIsEmpty(const etcdserverpb::RangeResponse& first, const Status& why_no_copy) {
   // Deleting its keys does not make such a target new again.
-  if (why_no_copy.message().find("unfinished copy") != std::string::npos) {
+  if (why_no_copy.reason() == Reason::kUnfinishedCopy) {
     return InvalidArgument(why_no_copy.message() +
                            "; migrate needs an empty cluster, so create it anew, with empty data "
                            "directories");

@@ -100,9 +100,9 @@ Status RevisionWriter::Send(raftkvpb::CopyRequest* request) {
                             ? target_->CallOnce(&raftkvpb::Revisions::Stub::Copy, *request)
                             : target_->Call(&raftkvpb::Revisions::Stub::Copy, *request);
   if (!response.ok() && request->ByteSizeLong() > 2 * kCopyBytesMax) {
-    return {response.status().code(),
-            response.status().message() + "; a value needs a --max-request-bytes of " +
-                std::to_string(request->ByteSizeLong()) + " at the target"};
+    return response.status().WithMessage(
+        response.status().message() + "; a value needs a --max-request-bytes of " +
+        std::to_string(request->ByteSizeLong()) + " at the target");
   }
   RAFTKV_RETURN_IF_ERROR(response.status());
   if (response->header().revision() != last) {

@@ -1,22 +1,24 @@
 #include "tools/ctl/migrate/side.h"
 
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "tools/ctl/raise_revision.h"
 
 namespace raftkv::tools::ctl {
 
 Status Side::ToStatus(const CallResult& result) const {
   if (result.verdict == Verdict::kDone) return Status::Ok();
-  const bool exists = result.error.find("already exists") != std::string::npos;
+  const Reason reason = ReasonOfText(result.error);
+  const bool exists = reason == Reason::kLeaseExists || reason == Reason::kUserExists ||
+                      reason == Reason::kRoleExists;
   Code code = Code::kUnknown;
   if (result.code == grpc::StatusCode::FAILED_PRECONDITION) code = Code::kFailedPrecondition;
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) code = Code::kUnimplemented;
-  return {exists ? Code::kAlreadyExists : code, "the " + name_ + ": " + result.error};
+  return {exists ? Code::kAlreadyExists : code, "the " + name_ + ": " + result.error, reason};
 }
 
 Status Side::Write(const etcdserverpb::TxnRequest& request) {
   Status status = CallOnce(&etcdserverpb::KV::Stub::Txn, request).status();
-  if (status.message().find(ErrSessionUnknown().message()) == std::string::npos) return status;
+  if (status.reason() != Reason::kSessionUnknown) return status;
   // The session has expired because there was nothing to write for long.
   client_ = std::make_unique<Client>(options(), Clock::Real());
   return CallOnce(&etcdserverpb::KV::Stub::Txn, request).status();
@@ -41,7 +43,7 @@ StatusOr<int64_t> Side::CompactAll() {
   etcdserverpb::CompactionRequest request;
   request.set_revision(newest.revision());
   const Status status = Call(&etcdserverpb::KV::Stub::Compact, request).status();
-  const bool was_compacted = status.message().find(ErrCompacted().message()) != std::string::npos;
+  const bool was_compacted = status.reason() == Reason::kCompacted;
   if (!status.ok() && !was_compacted) return status;
   return newest.revision();
 }
