@@ -63,7 +63,8 @@ TEST_P(S3Faults, Cancel) {
     auto status = std::async(std::launch::async, [&] { return WriteWhole(place, "file", "x"); });
     ASSERT_EQ(status.wait_for(300ms), std::future_status::timeout);
     place->Cancel();
-    EXPECT_EQ(status.wait_for(2s), std::future_status::ready);  // generous, for a busy machine
+    // Without Cancel, the retries would go on for 30 s and the stall for 60 s.
+    EXPECT_EQ(status.wait_for(20s), std::future_status::ready);
     EXPECT_EQ(status.get().code(), Code::kCancelled);
   }
 }

@@ -13,13 +13,13 @@ import sys
 
 import pytest
 from harness import cluster as cluster_module
+from harness import tiers
 from harness.auth import secrets
 from harness.cluster import ETCD, REPO, STEADY, Cluster
 from harness.sanitizers import patient
 
 _KEEP_DIR = pathlib.Path(os.environ.get("RAFTKV_E2E_LOGS", REPO / "build/e2e-logs"))
 _DEADLINE_S = 60
-_BUSY_FACTOR = 3  # deadlines are given for an idle machine, and suites run side by side
 _test_numbers = itertools.count(1)
 
 
@@ -39,6 +39,18 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="etcd does not have it"))
 
 
+def pytest_runtest_setup(item):
+    tiers.test_has_perf_marker = any(map(item.get_closest_marker, ("perf", "quiet")))
+
+
+def pytest_sessionfinish(session, exitstatus):
+    """It is no failure if all tests of a file are in other tiers, or are skipped."""
+    stats = session.config.pluginmanager.get_plugin("terminalreporter").stats
+    in_other_tiers = "deselected" in stats and not session.config.option.keyword
+    if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and (in_other_tiers or "skipped" in stats):
+        session.exitstatus = pytest.ExitCode.OK
+
+
 def _deadline_passed(signum, frame):
     del signum, frame
     faulthandler.dump_traceback(file=sys.__stderr__, all_threads=True)
@@ -50,7 +62,7 @@ def pytest_runtest_protocol(item):
     """A test that hangs fails in time to clean up: ctest's own timeout would not let it."""
     marker = item.get_closest_marker("deadline")
     previous = signal.signal(signal.SIGALRM, _deadline_passed)
-    signal.setitimer(signal.ITIMER_REAL, patient(_BUSY_FACTOR * (marker.args[0] if marker else _DEADLINE_S)))
+    signal.setitimer(signal.ITIMER_REAL, patient(tiers.BUSY_FACTOR * (marker.args[0] if marker else _DEADLINE_S)))
     yield
     signal.setitimer(signal.ITIMER_REAL, 0)
     signal.signal(signal.SIGALRM, previous)

@@ -238,6 +238,7 @@ def test_many_calls_at_once_on_one_connection(client, prefix):
 
 
 @raftkv_only
+@pytest.mark.journey
 def test_a_retried_write_applies_once(cluster, prefix):
     key, session = prefix + b"k", prefix.decode() + "session"
     clients = [node.client for node in cluster.nodes]
@@ -341,6 +342,7 @@ def etcdctl(cluster, *args, node=None, stdin=None, ok=True):
     return done.stdout.decode() if ok else done.stderr.decode()
 
 
+@pytest.mark.journey
 def test_etcdctl_lease_lock_and_elect(cluster, prefix):
     p = prefix.decode()
     lease = etcdctl(cluster, "lease", "grant", "600").split()[1]
@@ -368,6 +370,7 @@ def test_etcdctl_lease_lock_and_elect(cluster, prefix):
             candidate.communicate()
 
 
+@pytest.mark.journey
 def test_etcdctl_put_get_del(cluster, prefix):
     p = prefix.decode()
     for node in cluster.nodes:
@@ -383,6 +386,7 @@ def test_etcdctl_put_get_del(cluster, prefix):
     assert etcdctl(cluster, "get", p, "--prefix") == ""
 
 
+@pytest.mark.journey
 def test_etcdctl_txn(cluster, prefix):
     key = prefix.decode() + "k"
     etcdctl(cluster, "put", key, "old")
@@ -391,6 +395,7 @@ def test_etcdctl_txn(cluster, prefix):
     assert etcdctl(cluster, "txn", stdin=script) == f"FAILURE\n\n{key}\nnew\n"
 
 
+@pytest.mark.journey
 def test_etcdctl_revisions_and_compaction(cluster, prefix):
     key = prefix.decode() + "k"
     etcdctl(cluster, "put", key, "one")
@@ -424,6 +429,7 @@ def python_client(cluster):
     client.close()
 
 
+@pytest.mark.journey
 def test_python_etcd3_keys(python_client, prefix):
     p = prefix.decode()
     python_client.put(p + "a", "1")

@@ -57,6 +57,7 @@ def test_answers_leave_out_what_is_zero(node, key):
     assert body_of(get(node, "/v3/kv/deleterange", {"key": key})) == {}
 
 
+@pytest.mark.journey
 def test_requests_in_all_forms(node, key):
     """As Patroni, APISIX and people write them."""
     put = {"request_put": {"key": key, "value": b64(b"1")}}

@@ -6,6 +6,7 @@ import urllib.parse
 import pytest
 from harness.http import call, curl, key_path
 from harness.raw_http import RawConnection
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -112,12 +113,13 @@ def test_requests_in_one_packet_are_all_carried_out(node, padding):
 
 def assert_well(node):
     for path in ("/healthz", "/readyz", "/metrics"):
-        assert curl(node, "GET", path, timeout_s=4).status == 200, path
+        assert curl(node, "GET", path, timeout_s=generous(4)).status == 200, path
 
 
+@pytest.mark.perf
 def test_kept_connections_in_use_leave_room_for_others(node):
     """Each sends a request again and again, and is idle in between."""
-    connections = [RawConnection(node, timeout_s=5) for _ in range(40)]
+    connections = [RawConnection(node, timeout_s=generous(5)) for _ in range(40)]
     try:
         for _ in range(3):
             for connection in connections:
@@ -134,6 +136,7 @@ def test_kept_connections_in_use_leave_room_for_others(node):
     b"", b"GET /healthz HTTP/1.1\r\nX-Slow: ",
     b"PUT /v1/kv/slow HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n\r\n"),
     ids=("idle", "header", "body"))
+@pytest.mark.perf
 def test_slow_clients_leave_room_for_others(node, beginning):
     connections = [RawConnection(node) for _ in range(300)]
     try:
@@ -147,7 +150,7 @@ def test_slow_clients_leave_room_for_others(node, beginning):
             connection.close()
 
 
-@pytest.mark.quiet  # the probes have a time limit while the node makes 400 MB of answers
+@pytest.mark.perf
 def test_clients_that_take_no_answers_leave_room_for_others(node):
     for i in range(8):  # together more than the kernel holds for a connection
         assert call(node, "PUT", f"/v1/kv/large{i}?upsert=true", b"x" * (1 << 20)).status == 200
@@ -164,6 +167,7 @@ def test_clients_that_take_no_answers_leave_room_for_others(node):
                "requests for keys are taken again")
 
 
+@pytest.mark.perf
 def test_headers_cost_no_memory(make_cluster):
     """By each of these a server may multiply what it holds."""
     (node,) = make_cluster(1).start().nodes  # one that nobody else's answers take memory of
@@ -177,7 +181,7 @@ def test_headers_cost_no_memory(make_cluster):
         reply = call(node, "GET", path, headers=headers)
         assert (reply.status, reply.body) == (200, value), headers
         assert "content-encoding" not in reply.headers
-    assert node.memory("VmHWM") < before + (32 << 20)
+    assert_below(node.memory("VmHWM") - before, 32 << 20, "growth of memory in bytes")
 
 
 def test_what_is_too_long_is_refused_and_said(node):

@@ -11,8 +11,9 @@ import etcd3
 import grpc
 import pytest
 from harness.client import RpcFailed, error_of, op_put
-from harness.cluster import Cluster
+from harness.cluster import STEADY, Cluster
 from harness.lease import Leases, Renewals
+from harness.tiers import assert_below
 from harness.wait import wait_until
 
 Code = grpc.StatusCode
@@ -35,9 +36,11 @@ def leases(client):
     return Leases(client)
 
 
-def gone_after(client, key, since, timeout_s=15):
-    wait_until(lambda: client.get(key) is None, f"{key} is gone", timeout_s, poll_s=0.01)
-    return time.monotonic() - since
+def assert_gone_between(earliest_s, latest_s, client, key, since):
+    wait_until(lambda: client.get(key) is None, f"{key} is gone", poll_s=0.01)
+    lived_s = time.monotonic() - since
+    assert lived_s >= earliest_s
+    assert_below(lived_s, latest_s, "seconds until the lease ended")
 
 
 # Granting and revoking.
@@ -55,6 +58,7 @@ def test_granted_ids_and_ttls(leases):
     fails(NOT_FOUND, leases.revoke, 77)
 
 
+@pytest.mark.journey
 def test_a_revoke_deletes_the_keys_in_one_revision(leases, prefix):
     revision = leases.client.put(prefix + b"other", b"").header.revision
     leases.revoke(leases.grant(60).ID)  # without keys
@@ -155,14 +159,15 @@ def test_python_etcd3(node, prefix):
 # Expiry.
 
 
-@pytest.mark.quiet  # the lease may end at most 1.5 s late
-def test_a_lease_ends_with_its_keys(leases, prefix):
+@pytest.mark.perf
+@pytest.mark.journey
+def test_a_lease_ends_with_its_keys(make_cluster, prefix):
+    leases = Leases(make_cluster(3, **STEADY).start().follower().client)  # No other lease may end meanwhile.
     granted = time.monotonic()
     lease = leases.grant(2).ID
     for key in (b"a", b"b"):
-        leases.client.put(prefix + key, b"", lease=lease)
-    revision = leases.client.range(prefix).header.revision
-    assert 2.0 <= gone_after(leases.client, prefix + b"a", granted) < 3.5
+        revision = leases.client.put(prefix + key, b"", lease=lease).header.revision
+    assert_gone_between(2, 3.5, leases.client, prefix + b"a", granted)
     response = leases.client.prefix(prefix)
     assert (len(response.kvs), response.header.revision) == (0, revision + 1)
     assert leases.keep_alive(lease) == 0
@@ -206,6 +211,7 @@ def test_renewed_leases_stay(cluster, prefix):
 # Leaders that fail.
 
 
+@pytest.mark.perf
 def test_a_new_leader_gives_the_full_ttl(make_cluster, prefix):
     cluster = make_cluster(3).start()
     leader = cluster.leader()
@@ -215,7 +221,7 @@ def test_a_new_leader_gives_the_full_ttl(make_cluster, prefix):
     wait_until(lambda: leases.time_to_live(lease).TTL < 2, "3 s are over")
     leader.kill()
     killed = time.monotonic()
-    assert 5 <= gone_after(leases.client, prefix, killed) < 9
+    assert_gone_between(5, 9, leases.client, prefix, killed)
 
 
 @raftkv_only
@@ -243,6 +249,7 @@ def test_a_leader_that_was_stopped_ends_nothing(make_cluster, prefix):
 
 
 @raftkv_only
+@pytest.mark.perf
 def test_time_stands_still_while_a_single_node_does(make_cluster, prefix):
     cluster = make_cluster(1).start()
     node = cluster.nodes[0]
@@ -254,7 +261,7 @@ def test_time_stands_still_while_a_single_node_does(make_cluster, prefix):
     node.resume()
     resumed = time.monotonic()
     assert leases.keep_alive(lease) == 3
-    assert 3 <= gone_after(leases.client, prefix, resumed) < 5
+    assert_gone_between(3, 5, leases.client, prefix, resumed)
 
 
 def test_leases_outlive_a_restart_of_all(make_cluster, prefix):
@@ -283,6 +290,7 @@ def test_leases_outlive_a_restart_of_all(make_cluster, prefix):
     assert len(hashes) == 1
 
 
+@pytest.mark.perf
 def test_streams_end_without_a_leader_and_at_a_stop(make_cluster):
     cluster = make_cluster(3).start()
     leader = cluster.leader()
@@ -298,7 +306,9 @@ def test_streams_end_without_a_leader_and_at_a_stop(make_cluster):
             next(strict.answers)
         assert (error.value.code(), error.value.details()) == (Code.UNAVAILABLE,
                                                                "etcdserver: no leader")
-        assert 2 < (time.monotonic() - killed) / (cluster.election_ms / 1000) < 15
+        timeouts = (time.monotonic() - killed) / (cluster.election_ms / 1000)
+        assert timeouts > 2
+        assert_below(timeouts, 15, "election timeouts until the stream ended")
         others[1].start().wait_ready()
         assert patient.renew(lease).TTL == 60
         others[0].stop()

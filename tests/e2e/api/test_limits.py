@@ -11,6 +11,7 @@ from harness.certificates import Authority
 from harness.client import Client, attempt
 from harness.lease import Leases
 from harness.raw_grpc import DATA, RESET, RawGrpc, begin, frame, prefix
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -128,6 +129,7 @@ def test_too_few_descriptors_to_run(make_cluster):
 
 
 @pytest.mark.parametrize("algorithm", [grpc.Compression.Gzip, grpc.Compression.Deflate])
+@pytest.mark.perf
 def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorithm):
     """A few kilobytes that would become 200 MB."""
     node = make_cluster(1).start().nodes[0]
@@ -144,9 +146,10 @@ def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorith
     for value in (b"text " * 20, b"text " * 200_000):
         put(rpc.PutRequest(key=b"k", value=value), timeout=30, compression=algorithm)
         assert node.client.get(b"k") == value
-    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
+    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
 
 
+@pytest.mark.perf
 def test_compressed_messages_to_the_peers_port(make_cluster):
     node = make_cluster(1).start().nodes[0]
     before = node.memory("VmHWM")
@@ -161,7 +164,7 @@ def test_compressed_messages_to_the_peers_port(make_cluster):
             list(stream(iter([bytes(200 * MEBIBYTE)]), timeout=30,
                         compression=grpc.Compression.Gzip))
         assert error.value.code() == Code.UNIMPLEMENTED
-    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
+    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
     assert puts(node.client)
 
 
@@ -173,10 +176,10 @@ def test_large_metadata_harms_no_other_call(make_cluster, size, pieces):
     node = make_cluster(1).start().nodes[0]
     metadata = [(f"header-{i}", "x" * (size // pieces)) for i in range(pieces)]
     kv = rpc.KVStub(node.client.channel)
-    kv.Put(rpc.PutRequest(key=b"k", value=b"v"), timeout=5)
-    response = kv.Range(rpc.RangeRequest(key=b"k"), metadata=metadata, timeout=5)
+    kv.Put(rpc.PutRequest(key=b"k", value=b"v"), timeout=generous(5))
+    response = kv.Range(rpc.RangeRequest(key=b"k"), metadata=metadata, timeout=generous(5))
     assert response.kvs[0].value == b"v"
-    assert kv.Range(rpc.RangeRequest(key=b"k"), timeout=5).kvs[0].value == b"v"
+    assert kv.Range(rpc.RangeRequest(key=b"k"), timeout=generous(5)).kvs[0].value == b"v"
 
 
 def test_more_metadata_than_is_taken(make_cluster):
@@ -184,11 +187,12 @@ def test_more_metadata_than_is_taken(make_cluster):
     node = make_cluster(1).start().nodes[0]
     kv = rpc.KVStub(node.client.channel)
     with pytest.raises(grpc.RpcError):
-        kv.Range(rpc.RangeRequest(key=b"k"), metadata=[("header", "x" * MEBIBYTE)], timeout=5)
+        kv.Range(rpc.RangeRequest(key=b"k"), metadata=[("header", "x" * MEBIBYTE)], timeout=generous(5))
     wait_until(lambda: puts(node.client), "the client is served again")
 
 
 @pytest.mark.parametrize("port", ["client_port", "peer_port"])
+@pytest.mark.perf
 def test_metadata_without_end(make_cluster, port):
     """One header of 256 MB. gRPC's library would copy what it has of it with each piece that comes."""
     node = make_cluster(1).start().nodes[0]
@@ -203,7 +207,7 @@ def test_metadata_without_end(make_cluster, port):
             for _ in range(10_000):
                 connection.sendall(frame(continuation, bytes(16_000)))
     assert puts(node.client)
-    assert node.memory("VmHWM") - before < 50 * MEBIBYTE
+    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
 
 
 # Many calls and messages on one connection.
@@ -233,6 +237,7 @@ def long_headers():
 
 
 @pytest.mark.parametrize("attack", [unfinished_messages, unread_messages, long_headers])
+@pytest.mark.perf
 def test_a_connection_holds_a_limited_amount_of_memory(make_cluster, attack):
     node = make_cluster(1).start().nodes[0]
     before = node.memory("VmHWM")
@@ -242,7 +247,7 @@ def test_a_connection_holds_a_limited_amount_of_memory(make_cluster, attack):
             if number % 16 == 0:
                 connection.ping()
         assert puts(node.client)
-    assert node.memory("VmHWM") - before < 500 * MEBIBYTE
+    assert_below(node.memory("VmHWM") - before, 500 * MEBIBYTE, "growth of memory in bytes")
 
 
 def test_rapid_resets_end_the_connection(make_cluster):

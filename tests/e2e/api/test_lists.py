@@ -68,6 +68,7 @@ def held(make_cluster):
     {"serializable": True}, {"sort_order": "ASCEND", "limit": 300}, {"range_end": b"\0"}, {"range_end": b"a"},
     {"key": b"pods/00001", "range_end": b""}, {"key": b"pods/00007", "range_end": b""},
 ], ids=str)
+@pytest.mark.journey
 def test_the_pages_add_up_to_the_answer_of_range(pods, fields):
     fields = {**_ALL, **fields}
     expected = pods.invoke("KV/Range", **fields)

@@ -10,14 +10,16 @@ import subprocess
 import pytest
 from harness.auth import PASSWORD, ROOT_PASSWORD, enable
 from harness.cluster import REPO
+from harness.tiers import unavailable
 
-pytestmark = pytest.mark.deadline(240)  # the first test may have to download the client
+pytestmark = [pytest.mark.ecosystem, pytest.mark.deadline(240)]  # the first test may have to download the client
 
 
 @pytest.fixture(scope="module")
 def run():
     """run(scenario, node, argument...) returns the result of a scenario in node/client.cjs."""
-    subprocess.run([REPO / "scripts/install-node-client"], check=True)
+    if subprocess.run([REPO / "scripts/install-node-client"], check=False).returncode != 0:
+        unavailable("npm's etcd3 could not be installed; scripts/install-node-client says why")
 
     def run_scenario(scenario, node, *arguments):
         done = subprocess.run(

@@ -10,11 +10,14 @@ import pytest
 from harness import patroni
 from harness.auth import Auth, secure
 from harness.certificates import Authority
+from harness.tiers import unavailable
 from harness.wait import wait_until
 
 if patroni.missing():
-    pytest.skip(patroni.missing(), allow_module_level=True)
+    unavailable(patroni.missing())
 import psycopg2  # noqa: E402 (comes with Patroni)
+
+pytestmark = pytest.mark.ecosystem
 
 # The leader's lease ends ttl seconds after its last renewal.
 TAKE_OVER_S = patroni.TIMES["ttl"] + 15

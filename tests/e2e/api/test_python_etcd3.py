@@ -1,7 +1,6 @@
 """python-etcd3's own test suite, which its authors run against etcd, against three nodes.
 
-Its source is fetched from Debian's archive into a temporary directory. Where that or a package it
-needs is not to be had, the test is skipped.
+Its source is fetched once, by scripts/fetch-python-etcd3.
 """
 
 import os
@@ -12,8 +11,11 @@ import tarfile
 import xml.etree.ElementTree
 
 import pytest
+from harness.cluster import REPO
+from harness.tiers import unavailable
 
-_SOURCE = "deb-src http://deb.debian.org/debian bookworm main\n"
+pytestmark = pytest.mark.ecosystem
+
 _E2E_DIR = pathlib.Path(__file__).resolve().parents[1]
 
 # Cases that fail, and why.
@@ -30,18 +32,11 @@ def run(command, **kwargs):
 def suite(tmp_path_factory):
     """A directory with the suite's folder `tests` alone: beside its source, python would take that
     in place of the installed etcd3."""
-    for module in ("hypothesis", "mock", "tenacity", "six"):
-        pytest.importorskip(module)
+    fetched = run([REPO / "scripts/fetch-python-etcd3"])
+    if fetched.returncode != 0:
+        unavailable(f"the source of python-etcd3 can't be had: {fetched.stderr.strip()[-300:]}")
+    archive = fetched.stdout.strip()
     directory = tmp_path_factory.mktemp("python-etcd3")
-    (directory / "sources.list").write_text(_SOURCE)
-    (directory / "lists" / "partial").mkdir(parents=True)
-    apt = ["apt-get", "-q", "-o", f"Dir::Etc::SourceList={directory}/sources.list",
-           "-o", "Dir::Etc::SourceParts=/dev/null", "-o", f"Dir::State::Lists={directory}/lists"]
-    for command in (["update"], ["source", "--download-only", "--tar-only", "python-etcd3"]):
-        done = run(apt + command, cwd=directory, timeout=60)
-        if done.returncode != 0:
-            pytest.skip(f"its source can't be had: {done.stderr.strip()[-300:]}")
-    (archive,) = directory.glob("python-etcd3_*.orig.tar.*")
     with tarfile.open(archive) as tar:
         tar.extractall(directory / "source")
     (tests,) = directory.glob("source/*/tests")

@@ -10,6 +10,7 @@ from harness.gateway import Stream, ask, b64, get
 from harness.http import call
 from harness.messages import api_paths, messages_of
 from harness.services import Service
+from harness.tiers import generous
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -222,7 +223,7 @@ def guarded(**compare):
 ], ids=lambda value: json.dumps(value)[:70])
 def test_json_that_would_be_misread_is_refused(node, path, body, field):
     revision = node.client.range(b"k").header.revision
-    reply = ask(node, "/v3/" + path, body, timeout_s=3)
+    reply = ask(node, "/v3/" + path, body, timeout_s=generous(3))
     assert reply.status == 400 and reply.json()["code"] == 3 and field in reply.json()["error"], reply
     assert node.client.range(b"k").header.revision == revision
 

@@ -9,6 +9,7 @@ import urllib.parse
 
 import pytest
 from harness.http import call, curl, key_path
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -24,6 +25,7 @@ def refused(reply, status, code):
     assert reply.json()["error"]["message"]
 
 
+@pytest.mark.journey
 def test_create_update_read_delete(cluster, prefix):
     path = key_path(prefix + b"k")
     a, b, c = cluster.nodes
@@ -72,13 +74,14 @@ def test_values_are_bytes(cluster, node, prefix, value):
     assert node.client.get(prefix + b"k") == value
 
 
+@pytest.mark.perf
 def test_no_body_is_an_empty_value(node, prefix):
     """curl -X POST without -d sends neither a length nor a body: that is an empty one (RFC 9112,
     6.3), not one to wait for."""
     path = key_path(prefix + b"k")
-    assert curl(node, "POST", path, timeout_s=3).status == 201
+    assert curl(node, "POST", path, timeout_s=generous(3)).status == 201
     assert curl(node, "GET", path).body == b""
-    assert curl(node, "PUT", path, timeout_s=3).status == 200
+    assert curl(node, "PUT", path, timeout_s=generous(3)).status == 200
 
 
 def test_curls_default_content_type_is_bytes_too(node, prefix):
@@ -240,14 +243,16 @@ def test_half_a_session_is_refused(node, prefix):
     assert node.client.get(prefix + b"k") is None
 
 
+@pytest.mark.perf
 def test_bodies_that_nobody_reads_are_bounded(node, prefix):
     body = b"x" * (40 << 20)
     before = node.metric("process_resident_memory_bytes")
     for method in ("DELETE", "PATCH"):
         assert curl(node, method, key_path(prefix + b"k"), body).status in (404, 413)
-    assert node.metric("process_resident_memory_bytes") < before + (20 << 20)
+    assert_below(node.metric("process_resident_memory_bytes") - before, 20 << 20, "growth of memory in bytes")
 
 
+@pytest.mark.perf
 def test_keys_that_wait_leave_room_for_health(make_cluster):
     """Without a leader every request for a key waits."""
     cluster = make_cluster(3).start()
@@ -259,7 +264,7 @@ def test_keys_that_wait_leave_room_for_health(make_cluster):
         for _ in range(40)]
     try:
         for _ in range(5):
-            assert curl(node, "GET", "/healthz", timeout_s=3).status == 200
+            assert curl(node, "GET", "/healthz", timeout_s=generous(3)).status == 200
     finally:
         for process in waiting:
             process.kill()
@@ -305,6 +310,7 @@ SERIES = (
 )
 
 
+@pytest.mark.journey
 def test_metrics(cluster, prefix):
     leader = cluster.leader()
     before = leader.metric("raftkv_raft_proposals_total")

@@ -9,6 +9,7 @@ from harness.client import op_delete, op_put
 from harness.events import EventStream
 from harness.http import call, curl, key_path
 from harness.raw_http import RawConnection
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -26,6 +27,7 @@ def put(node, key, value=b"v"):
     return node.client.put(key.encode(), value).header.revision
 
 
+@pytest.mark.journey
 def test_each_revision_is_one_event(node, prefix):
     with EventStream(node, f"prefix={prefix}") as stream:
         a = put(node, prefix + "a", b"\0one")
@@ -122,6 +124,7 @@ def test_a_compacted_beginning_is_refused(node, prefix):
         assert stream.next().id == new
 
 
+@pytest.mark.perf
 def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_cluster):
     (node,) = make_cluster(1).start().nodes
     value = random.Random(1).randbytes(1 << 20)
@@ -131,7 +134,8 @@ def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_
     streams = [EventStream(node, "key=k") for _ in range(20)]
     try:
         revisions = [put(node, "k", value) for _ in range(60)]
-        assert node.memory("VmHWM") < before + (300 << 20)  # of 1,600 MB that all of them wait for
+        # All of them together wait for 1,600 MB.
+        assert_below(node.memory("VmHWM") - before, 300 << 20, "growth of memory in bytes")
         node.client.compact(revisions[-1])
         for stream in streams:
             seen = []
@@ -145,6 +149,7 @@ def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_
             stream.close()
 
 
+@pytest.mark.perf
 def test_watches_leave_room_for_others(make_cluster, prefix):
     (node,) = make_cluster(1, max_http_watches=WATCHES_MAX).start().nodes
     connections = []
@@ -164,7 +169,7 @@ def test_watches_leave_room_for_others(make_cluster, prefix):
         idle = [RawConnection(node) for _ in range(200)]  # they don't drive watches away
         connections += idle
         for path in ("/healthz", "/readyz", "/metrics", "/v1/kv"):
-            assert curl(node, "GET", path, timeout_s=3).status == 200
+            assert curl(node, "GET", path, timeout_s=generous(3)).status == 200
         put(node, prefix + "k", b"value")
         for connection in connections[:WATCHES_MAX]:
             seen = b""

@@ -183,6 +183,7 @@ def test_the_stream_outlives_requests_it_does_not_know_and_the_last_one(client, 
 # Where a watch starts.
 
 
+@pytest.mark.journey
 def test_start_in_the_past(client, stream, prefix):
     revisions = [put(client, prefix) for _ in range(3)]
     stream.create(prefix, start_revision=revisions[1])

@@ -8,6 +8,7 @@ import grpc
 import pytest
 from harness.background import Background
 from harness.client import Client, RpcFailed, prefix_end
+from harness.tiers import assert_below, generous
 from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
 from harness.watch import DELETE, WatchStream, end_of, shape
@@ -271,11 +272,12 @@ def test_a_delete_survives_a_crash_during_compaction(make_cluster):
 
 @raftkv_only
 @pytest.mark.deadline(90)
+@pytest.mark.perf
 def test_clients_that_do_not_read(make_cluster):
     """They cost no memory, and get everything once they read; or hear that it was compacted."""
     cluster = make_cluster(1, memtable_bytes=4 << 20, block_cache_bytes=8 << 20).start()
     node = cluster.nodes[0]
-    writer = Client(node.address)
+    writer = Client(node.address, timeout_s=generous(5))
     first = writer.put(b"k/0", b"").header.revision
     streams = [WatchStream(node.client) for _ in range(30)]
     try:
@@ -299,8 +301,8 @@ def watch_without_reading(node, writer, first, streams):
         puts.append(writer.put(b"k/%d" % (i % 3), b"%03d" % i * 170_000).header.revision)
         slowest_s = max(slowest_s, time.monotonic() - begin)
     # 30 copies of the events would take 7 GB; one for each kind of watch still 450 MB.
-    assert node.memory() - before < 300 << 20
-    assert slowest_s < 5, "writers wait for those who don't read"
+    assert_below(node.memory() - before, 300 << 20, "growth of memory in bytes")
+    assert_below(slowest_s, 5, "seconds of the slowest put")
     streams[0].resume()
     assert [event.kv.mod_revision for event in streams[0].events(300, 30)] == puts
     # Many watches on a stream that is full, when what they ask for is compacted.

@@ -71,6 +71,7 @@ def damage_tables(node):
         table.write_bytes(bytes(100) + table.read_bytes()[100:])
 
 
+@pytest.mark.journey
 def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
     place = tmp_path / "backup"
     cluster = make_cluster(1, backup_to=place, heal="true", **QUICK).start()
@@ -94,6 +95,7 @@ def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
     assert values(node) == state
 
 
+@pytest.mark.journey
 def test_a_member_is_healed_by_one_command_or_by_itself(make_cluster):
     cluster = make_cluster(3).start()
     state, node = fill(cluster), cluster["n2"]
@@ -259,6 +261,7 @@ def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(ma
 
 
 @pytest.mark.parametrize("running", [True, False])
+@pytest.mark.journey
 def test_the_best_survivor_is_taken(make_cluster, running):
     cluster = make_cluster(5).start()
     fill(cluster, 2)

@@ -8,7 +8,7 @@ import time
 import pytest
 from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
 from harness.clock import set_clock
-from harness.sanitizers import patient
+from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
 
@@ -121,6 +121,7 @@ def test_a_place_that_goes_away_holds_up_nothing_and_is_reported(make_cluster, t
     wait_until(lambda: list(place.glob("*/full/*.snap")), "an emptied place gets a new copy")
 
 
+@pytest.mark.perf
 def test_a_place_that_never_answers_holds_up_neither_writes_nor_the_log_nor_a_stop(make_cluster):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         node = make_cluster(1, backup_to="s3://bucket/p", backup_s3_access_key="a", backup_s3_secret_key="b",
@@ -132,7 +133,8 @@ def test_a_place_that_never_answers_holds_up_neither_writes_nor_the_log_nor_a_st
                    and node.metric("raftkv_backup_age_seconds") > 0.6, "the log is cut, and the age grows", poll_s=0.05)
         assert backup_finding(node)["level"] != "ok"
         code, seconds = node.stop()
-        assert code == 0 and seconds < patient(5)  # a request gives up after 10 s
+        assert code == 0
+        assert_below(seconds, 5, "seconds to stop")  # a request gives up after 10 s
 
 
 def test_a_cluster_made_anew_with_the_same_flags_does_not_continue_the_old_backup(make_cluster, tmp_path):

@@ -16,6 +16,8 @@ from harness.cluster import BIN_DIR
 from harness.seaweed import Seaweed
 from harness.tools import raftkvctl
 
+pytestmark = pytest.mark.ecosystem
+
 OBJECT = (bytes(range(251)) * 1200)[:300_000]
 Request = collections.namedtuple("Request", "method bucket key query headers connection")
 

@@ -6,6 +6,7 @@ import time
 
 import pytest
 from harness.cluster import RESTLESS
+from harness.tiers import assert_below
 from harness.tools import id_text, member_by_url, member_id, raftkvctl
 from harness.wait import wait_until
 
@@ -83,6 +84,7 @@ def test_state_existing_is_no_way_around(make_cluster):
     wait_refused(wiped, "votes in the cluster already", "raftkvctl member remove")
 
 
+@pytest.mark.perf
 def test_a_new_cluster_waits_for_all_of_its_members(make_cluster):
     cluster = make_cluster(3)
     first, second, late = cluster.nodes
@@ -94,7 +96,8 @@ def test_a_new_cluster_waits_for_all_of_its_members(make_cluster):
     first.kill()
     first.start()
     code, seconds = second.stop()
-    assert code == 0 and seconds < 2, (code, seconds)
+    assert code == 0
+    assert_below(seconds, 2, "seconds to stop"), (code, seconds)
     second.start()
     late.start()
     cluster.wait_ready()

@@ -14,12 +14,13 @@ from harness.client import Client, RpcFailed, op_put
 from harness.cluster import REPO, spawn
 from harness.http import curl, key_path
 from harness.ports import free_port
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 from harness.workload import Workload
 
 pytestmark = pytest.mark.raftkv_only
 
-# A node ends within 2 s of a signal, which test_process.py checks. The rest is for a busy machine.
+# A node ends within 2 s of a signal, which test_process.py checks.
 _STOP_BOUND_S = 4
 
 
@@ -67,15 +68,18 @@ def starts_with_its_data(node):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=lambda n: n.name)
+@pytest.mark.perf
+@pytest.mark.journey
 def test_a_signal_stops_cleanly(single, number):
     begin = time.monotonic()
     single.signal(number)
-    assert single.process.wait(_STOP_BOUND_S) == 0, single.log_tail()
-    assert time.monotonic() - begin < _STOP_BOUND_S
+    assert single.process.wait(generous(_STOP_BOUND_S)) == 0, single.log_tail()
+    assert_below(time.monotonic() - begin, _STOP_BOUND_S, "seconds to stop")
     single.drop_client()
     starts_with_its_data(single)
 
 
+@pytest.mark.perf
 def test_a_stopping_leader_hands_leadership_on(make_cluster):
     # Elections by timeout take at least three seconds here, so a quick successor was told.
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=3000).start()
@@ -86,39 +90,45 @@ def test_a_stopping_leader_hands_leadership_on(make_cluster):
     old.signal(signal.SIGTERM)
     cluster.leader(rest, timeout_s=10)
     took = time.monotonic() - begin
-    assert old.process.wait(_STOP_BOUND_S) == 0
-    assert took < 2.5, f"a new leader took {took:.2f} s"
+    assert old.process.wait(generous(_STOP_BOUND_S)) == 0
+    assert_below(took, 2.5, "seconds until there was a new leader")
+    assert any(said in old.log_text() for said in ("handed leadership on", "nobody has taken over leadership yet"))
     assert rest[0].client.get(b"k") == b"v"
     old.drop_client()
     old.start().wait_ready()
     cluster.assert_same_contents()
 
 
+@pytest.mark.perf
 def test_a_stop_finishes_what_is_under_way(three):
     """Rolling restart under load: every node is stopped and started, and no write is lost."""
     with Workload(three, seed=7, writers=2, readers=2) as workload:
         for node in three.nodes:
             workload.wait_acked(100)
             code, seconds = node.stop()
-            assert code == 0 and seconds < _STOP_BOUND_S, node.log_tail()
+            assert code == 0, node.log_tail()
+            assert_below(seconds, _STOP_BOUND_S, "seconds to stop")
             workload.wait_acked(50)
             node.start().wait_ready()
         workload.wait_acked(100)
     workload.check_cluster(three, random.Random(7))
 
 
+@pytest.mark.perf
 def test_idle_connections_do_not_delay_a_stop(single):
     """A client that holds its connections open and says nothing."""
     http = socket.create_connection(("127.0.0.1", single.http_port))
     grpc_idle = socket.create_connection(("127.0.0.1", single.client_port))
     try:
         code, seconds = single.stop()
-        assert code == 0 and seconds < _STOP_BOUND_S
+        assert code == 0
+        assert_below(seconds, _STOP_BOUND_S, "seconds to stop")
     finally:
         http.close()
         grpc_idle.close()
 
 
+@pytest.mark.perf
 def test_a_client_that_takes_its_time_does_not_delay_a_stop(single):
     with socket.create_connection(("127.0.0.1", single.http_port)) as slow:
         slow.sendall(b"PUT /v1/kv/slow?upsert=true HTTP/1.1\r\nHost: localhost\r\n"
@@ -139,7 +149,8 @@ def test_a_client_that_takes_its_time_does_not_delay_a_stop(single):
         finally:
             ended.set()
             dripping.join()
-    assert code == 0 and seconds < _STOP_BOUND_S
+    assert code == 0
+    assert_below(seconds, _STOP_BOUND_S, "seconds to stop")
 
 
 def test_a_clean_restart_replays_nothing(single):
@@ -195,6 +206,7 @@ def test_one_node_keeps_everything_through_kill_9(make_cluster):
     assert not lost, f"{len(lost)} of {len(acked)} are lost, e.g. {lost[:5]}"
 
 
+@pytest.mark.perf
 def test_a_restart_after_kill_9_with_much_data_is_quick(make_cluster):
     (node,) = make_cluster(1).start().nodes
     for i in range(20):
@@ -202,7 +214,7 @@ def test_a_restart_after_kill_9_with_much_data_is_quick(make_cluster):
     node.kill()
     begin = time.monotonic()
     node.start().wait_ready()
-    assert time.monotonic() - begin < 10
+    assert_below(time.monotonic() - begin, 10, "seconds to start")
     assert node.client.prefix(b"", count_only=True).count == 20 * 128
 
 
@@ -316,6 +328,7 @@ def write_config(node, path, **extra):
     return path
 
 
+@pytest.mark.journey
 def test_config_file(single):
     single.stop()
     path = single.cluster.dir / "node.toml"

@@ -38,6 +38,7 @@ def add_and_start(cluster, name):
 
 
 @pytest.mark.deadline(100)
+@pytest.mark.journey
 def test_grow_from_one_to_three_to_five(make_cluster):
     cluster = make_cluster(1).start()
     for i in range(100):

@@ -47,6 +47,7 @@ def test_only_the_leader_reports_its_followers(three):
     wait_until(lambda: followers_of(old) == 0, "the old leader reports no followers", 5)
 
 
+@pytest.mark.ecosystem
 def test_alerts_fire_when_they_should():
     subprocess.run(["promtool", "check", "rules", CONFIG / "alerts.yml"], check=True)
     subprocess.run(["promtool", "test", "rules", REPO / "tests/testdata/alerts_test.yml"], check=True)
@@ -73,6 +74,7 @@ def check_what_etcds_alerts_read(node, peer, has_data):
     becomes_true(f"increase({failures}[2s]) > 0")
 
 
+@pytest.mark.ecosystem
 def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
     cluster = make_cluster(2, **STEADY, proxied=True, backup_to=tmp_path / "backup")
     (node, peer), ca = cluster.nodes, Authority(tmp_path / "ca")

@@ -8,6 +8,7 @@ import pytest
 from harness.client import Client, RpcFailed, grpc
 from harness.cluster import BIN_DIR, STEADY
 from harness.http import call, key_path
+from harness.tiers import assert_below, generous
 from harness.wait import wait_until
 
 # What a request that finds no quorum may be told: it waited in vain.
@@ -49,6 +50,7 @@ def test_no_election_while_the_leader_lives(make_cluster):
     assert leadership(cluster) == before
 
 
+@pytest.mark.journey
 def test_re_election_and_the_old_leader_returns(three):
     old = three.leader()
     old_term = old.status().raftTerm
@@ -292,7 +294,7 @@ def assert_refused(error, bound_s, begin):
     assert error.code == grpc.StatusCode.UNAVAILABLE, error
     assert error.text.startswith("etcdserver: "), error
     assert "timed out" in error.text or "no leader" in error.text, error
-    assert time.monotonic() - begin < bound_s
+    assert_below(time.monotonic() - begin, bound_s, "seconds until the refusal")
 
 
 @pytest.mark.raftkv_only
@@ -321,6 +323,7 @@ def test_a_leader_whose_disk_hangs_hands_over(make_cluster):
     cluster.assert_same_contents()
 
 
+@pytest.mark.perf
 def test_majority_lost_and_back(three):
     three.leader().client.put(b"k", b"v")
     three.wait_converged()
@@ -341,9 +344,9 @@ def test_majority_lost_and_back(three):
 
     client = survivor.client
     threads = [threading.Thread(target=attempt, args=args) for args in (
-        ("put", lambda: client.put(b"k", b"must not be acknowledged", timeout_s=12)),
-        ("delete", lambda: client.delete(b"k", timeout_s=12)),
-        ("get", lambda: client.get(b"k", timeout_s=12)))]
+        ("put", lambda: client.put(b"k", b"must not be acknowledged", timeout_s=generous(12))),
+        ("delete", lambda: client.delete(b"k", timeout_s=generous(12))),
+        ("get", lambda: client.get(b"k", timeout_s=generous(12))))]
     for thread in threads:
         thread.start()
     # Its own state is still there for those who ask for no more.
@@ -371,7 +374,7 @@ def test_errors_say_whether_a_write_may_still_apply(three):
     replies = {}
 
     def put(key):
-        replies[key] = call(leader, "POST", key_path(key), b"v", timeout_s=12)
+        replies[key] = call(leader, "POST", key_path(key), b"v", timeout_s=generous(12))
 
     # The first gets into the leader's log before it notices that it is alone; the second finds no
     # leader and goes nowhere.

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+import time
 
 import pytest
 from harness import golden, interface, releases
@@ -43,6 +44,7 @@ def restored_node(make_cluster, backup, *flags):
     return node.start().wait_ready()
 
 
+@pytest.mark.journey
 def test_its_directory_opens(release, make_cluster, tmp_path):
     served = golden.served_by(release)
     (node,) = make_cluster(1).nodes
@@ -61,6 +63,7 @@ def test_its_directory_opens(release, make_cluster, tmp_path):
         assert node.stop()[0] == 0
 
 
+@pytest.mark.journey
 def test_its_backup_is_restored(release, make_cluster):
     served = golden.served_by(release)
     status = json.loads(raftkvctl([], "snapshot", "status", release / "backup.db", "-w", "json"))
@@ -73,6 +76,7 @@ def test_its_backup_is_restored(release, make_cluster):
 
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
 @pytest.mark.parametrize("release", _WITH_CONTINUOUS_BACKUP, indirect=True)
+@pytest.mark.journey
 def test_its_continuous_backup_is_restored(release, kind, make_cluster, tmp_path):
     served, backup = golden.served_by(release), tmp_path / "backup"
     key_flags = golden.unpack_continuous_backup(release, kind, backup)
@@ -80,12 +84,17 @@ def test_its_continuous_backup_is_restored(release, kind, make_cluster, tmp_path
     assert not series["faults"] and series["spans"][-1]["to_revision"] == served["revision"]
     assert_serves(restored_node(make_cluster, backup, *key_flags), served)
     midway = served["midway"]
-    for point in (midway["revision"], midway["times"][kind]):
+    points = [midway["revision"]]
+    # raftkvctl refuses a future time, and this machine's clock may be behind the one that wrote the backup.
+    if float(midway["times"][kind].removeprefix("@")) < time.time():
+        points.append(midway["times"][kind])
+    for point in points:
         node = restored_node(make_cluster, backup, *key_flags, "--to", point)
         assert golden.describe_keys(log_in_root(node.client)) == midway["keys"]
 
 
 @pytest.mark.parametrize("release", _WITH_CONTINUOUS_BACKUP, indirect=True)
+@pytest.mark.journey
 def test_its_continuous_backup_goes_on_after_an_upgrade(release, make_cluster, tmp_path):
     midway, backup = golden.served_by(release)["midway"], tmp_path / "backup"
     (node,) = make_cluster(1, backup_to=backup, backup_retention="876000h", **QUICK).nodes
@@ -98,6 +107,7 @@ def test_its_continuous_backup_goes_on_after_an_upgrade(release, make_cluster, t
         assert golden.describe_keys(log_in_root(restored_node(make_cluster, backup, *flags).client)) == keys
 
 
+@pytest.mark.journey
 def test_its_export_is_imported(release, make_cluster):
     (node,) = make_cluster(1).start().nodes
     raftkv_dump("import", release / "export.jsonl", "--endpoints", node.address)
@@ -107,6 +117,7 @@ def test_its_export_is_imported(release, make_cluster):
 
 
 @pytest.mark.deadline(180)
+@pytest.mark.journey
 def test_every_released_interface_is_still_offered(tmp_path):
     released = {line for commit in releases.commits()
                 for line in releases.entries_of(releases.DATA_DIR / commit / "interface.txt")}

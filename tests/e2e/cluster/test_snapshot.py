@@ -6,6 +6,7 @@ import time
 import pytest
 from harness.cluster import RESTLESS
 from harness.filler import Filler, first_index
+from harness.tiers import assert_below
 from harness.wait import wait_until
 from harness.workload import Workload
 
@@ -32,6 +33,7 @@ def leave_behind(follower, filler, writes):
 
 
 @pytest.mark.deadline(90)
+@pytest.mark.perf
 def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000, **_SMALL_LOG).start()
     follower = cluster.follower()
@@ -42,7 +44,7 @@ def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
         follower.start().wait_ready(40)
         filler.wait(500)
         assert cluster.leader(rest) is before, "catching up cost the leader its leadership"
-        assert filler.longest_gap_s < 5, f"writers waited {filler.longest_gap_s:.2f} s"
+        assert_below(filler.longest_gap_s, 5, "seconds that writers waited")
     cluster.assert_same_contents()
     for node in cluster.nodes:
         filler.check(cluster, node)
@@ -108,6 +110,7 @@ def test_kills_in_the_middle_of_a_snapshot(make_cluster):
 
 
 @pytest.mark.deadline(90)
+@pytest.mark.journey
 def test_an_empty_directory_fetches_everything(make_cluster):
     """A new member, whose log starts at nothing, when the leader's no longer does."""
     cluster = make_cluster(1, **_SMALL_LOG).start()
@@ -123,6 +126,7 @@ def test_an_empty_directory_fetches_everything(make_cluster):
 
 
 @pytest.mark.deadline(100)
+@pytest.mark.perf
 def test_disk_size_levels_off_under_overwrite(make_cluster):
     cluster = make_cluster(1, **_SMALL_LOG, wal_bytes_max=4 << 20).start()
     node = cluster.nodes[0]
@@ -135,10 +139,11 @@ def test_disk_size_levels_off_under_overwrite(make_cluster):
             sizes.append(int(node.metric("raftkv_disk_bytes")))
             spans.append(node.metric("raftkv_raft_last_index") - first_index(node))
     print("bytes on disk:", sizes, "log spans:", spans)
-    assert max(spans) < 3000, spans
+    assert_below(max(spans), 3000, "entries in the log")
+    wait_until(lambda: node.metric("raftkv_raft_last_index") - first_index(node) < 3000, "the log is cut")
     # 40 MB were written. What is there now is not what was written, but a multiple of what is live
     # and of the memtables.
-    assert max(sizes[5:]) < 1.5 * max(sizes[:5]) + (4 << 20), sizes
+    assert_below(max(sizes[5:]), 1.5 * max(sizes[:5]) + (4 << 20), "bytes on disk")
     # A crash replays little.
     node.kill()
     node.start().wait_ready()

@@ -9,6 +9,7 @@ from harness import releases
 from harness.client import attempt, error_of, op_put
 from harness.cluster import BIN_DIR, ETCD
 from harness.lease import Leases
+from harness.tiers import unavailable
 from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
 from harness.workload import Workload
@@ -33,7 +34,7 @@ def raftkvd_of(commit):
     try:
         return releases.build(commit) / "raftkvd"
     except releases.NoSuchCommit as error:
-        return pytest.skip(str(error))
+        return unavailable(str(error))
 
 
 def restart_each(nodes, binary, workload, rng):

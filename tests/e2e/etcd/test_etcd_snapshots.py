@@ -28,6 +28,7 @@ def status_of(path):
 
 
 @pytest.mark.parametrize("version", ["3.5", "3.6"])
+@pytest.mark.journey
 def test_a_snapshot_of_a_newer_etcd_is_restored_whole(make_cluster, version):
     path = SAMPLES / f"etcd-{version}.snapshot"
     keys = sample_rows(f"etcd-{version}.keys.json")

@@ -36,6 +36,7 @@ def refusal(node, **flags):
 
 
 @pytest.mark.parametrize("sample, keys", [("stopped", "keys"), ("crashed", "crashed.keys")])
+@pytest.mark.journey
 def test_a_directory_of_a_newer_etcd_is_served_and_left_untouched(make_cluster, sample, keys):
     (node,) = make_cluster(1).nodes
     unpack_sample(sample, node)

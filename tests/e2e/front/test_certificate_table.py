@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 from harness import pki
 from harness.cluster import BIN_DIR, Cluster
 from harness.pki import ANY, CLIENT, SERVER, authority, key_usage
+from harness.tiers import bounds_apply
 from harness.wait import wait_until
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
@@ -225,8 +226,10 @@ def test_each_refusal_is_logged_once_with_reason_address_and_subject(make_cluste
 
 
 @pytest.mark.deadline(120)
-@pytest.mark.quiet  # The node gives a handshake 10 s, and this one thread must finish them all.
+@pytest.mark.perf
 def test_a_storm_of_connections_waits(setups, node):
+    # The node gives a handshake 10 s, and this one thread must finish them all.
+    count = 1500 if bounds_apply() else 150
     contexts = [context_for(ssl.PROTOCOL_TLS_CLIENT, setups.own, [protocol]) for protocol in ("h2", "http/1.1")]
     loop = asyncio.new_event_loop()
 
@@ -251,7 +254,7 @@ def test_a_storm_of_connections_waits(setups, node):
     with contextlib.ExitStack() as stack:
         stack.callback(loop.close)
         connections = [stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port)))
-                       for _ in range(1500)]
+                       for _ in range(count)]
         for connection in connections:
             connection.setblocking(False)
         loop.run_until_complete(storm(connections))

@@ -12,6 +12,7 @@ from harness.cluster import spawn
 from harness.gateway import b64
 from harness.http import call
 from harness.raw_http import RawConnection
+from harness.tiers import assert_below
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -54,6 +55,7 @@ def assert_probes_answer(node):
 
 
 @pytest.mark.skipif(resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 18_000, reason="too few open files are allowed")
+@pytest.mark.perf
 def test_ten_thousand_watches_take_little_memory_and_hold_up_nothing(make_cluster, connect):
     (node,) = make_cluster(1).start().nodes
     before = node.memory()
@@ -67,7 +69,7 @@ def test_ten_thousand_watches_take_little_memory_and_hold_up_nothing(make_cluste
     assert_probes_answer(node)
     for watch in watches:
         read_to(watch, b64(b"news").encode())
-    assert (node.memory() - before) / len(watches) < 20_000
+    assert_below((node.memory() - before) / len(watches), 20_000, "bytes of memory for each watch")
     assert node.stop()[0] == 0
 
 

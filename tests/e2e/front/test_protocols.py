@@ -206,7 +206,7 @@ def test_a_cluster_on_unix_sockets(make_cluster, ca, scheme):
     curl = ["curl", "-sS", "--fail", "--noproxy", "*", "--unix-socket", path, *trust]
     subprocess.run([*curl, "-X", "PUT", "-d", "v", url + "?upsert=true"], check=True)
     assert subprocess.check_output([*curl, url]) == b"v"
-    if not SANITIZED:  # make test builds only the server with sanitizers
+    if not SANITIZED:  # make test-sanitizers builds only the server with sanitizers
         subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints={scheme}://{path}", *trust, "health", "--cluster"],
                        check=True)
     if not trust:

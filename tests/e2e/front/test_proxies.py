@@ -13,6 +13,8 @@ from harness.gateway import b64
 from harness.ports import free_port, is_free
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.ecosystem
+
 HAPROXY = """
 defaults
   mode http

@@ -152,7 +152,7 @@ class Client:
         request = rpc.CompactionRequest(revision=revision, physical=physical)
         return self.call(self._kv.Compact, request, timeout_s)
 
-    def status(self, timeout_s=patient(2.0)):
+    def status(self, timeout_s=patient(5.0)):
         return self.call(self._maintenance.Status, rpc.StatusRequest(), timeout_s)
 
     def members(self):

@@ -19,6 +19,7 @@ from harness.client import Client, RpcFailed, prefix_end
 from harness.links import Network
 from harness.ports import free_port
 from harness.sanitizers import SANITIZED, patient, reports_in, with_report_files
+from harness.tiers import generous
 from harness.wait import wait_until
 
 REPO = pathlib.Path(__file__).resolve().parents[3]
@@ -34,7 +35,7 @@ STEADY = {"heartbeat_ms": 100, "election_ms": 1000}
 # For tests that take an election at any time, and want many:
 RESTLESS = {"heartbeat_ms": 20, "election_ms": 200}
 
-_STOP_TIMEOUT_S = patient(20.0)
+_STOP_TIMEOUT_S = generous(20.0)
 _LOG_TAIL_BYTES = 6000
 
 

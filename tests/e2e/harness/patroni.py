@@ -32,9 +32,9 @@ def missing():
     """What is not installed, as a reason to skip; or None."""
     for program in (POSTGRESQL_BIN / "postgres", "patroni"):
         if shutil.which(program) is None:
-            return f"no {program}: run scripts/install-deps --test"
+            return f"no {program}: run scripts/install-deps --ecosystem"
     if importlib.util.find_spec("idna") is None:
-        return "no python3-idna, without which Patroni knows no TLS: run scripts/install-deps --test"
+        return "no python3-idna, without which Patroni knows no TLS: run scripts/install-deps --ecosystem"
     return None
 
 

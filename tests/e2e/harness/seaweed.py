@@ -9,9 +9,9 @@ import tempfile
 import urllib.parse
 from xml.etree import ElementTree
 
-import pytest
 from harness.cluster import REPO
 from harness.ports import free_port
+from harness.tiers import unavailable
 from harness.wait import wait_until
 
 WEED = shutil.which("weed", path=f"{REPO}/build/seaweedfs/bin:{os.environ.get('PATH', '')}")
@@ -30,7 +30,7 @@ class Seaweed:
 
     def __init__(self) -> None:
         if WEED is None:
-            pytest.skip("SeaweedFS is not installed; scripts/install-deps --test gets it if micromamba is there")
+            unavailable("SeaweedFS is not installed; scripts/install-deps --ecosystem gets it if micromamba is there")
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="raftkv-seaweed-"))
         self.ports = {f"{part}.port{kind}": free_port()
                       for part in ["master", "volume", "filer", "s3"] for kind in ["", ".grpc"]}

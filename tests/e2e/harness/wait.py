@@ -2,7 +2,7 @@
 
 import time
 
-from harness.sanitizers import patient
+from harness.tiers import generous
 
 
 class WaitTimeout(AssertionError):
@@ -16,7 +16,7 @@ def wait_until(condition, what, timeout_s=15.0, poll_s=None):
     on failure, to say what was last seen. Without `poll_s`, the pauses between calls grow from 10
     to 100 ms, so that a long wait leaves the processor to others.
     """
-    timeout_s = patient(timeout_s)
+    timeout_s = generous(timeout_s)
     begin = time.monotonic()
     while True:
         result = condition()

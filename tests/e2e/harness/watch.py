@@ -7,7 +7,7 @@ import time
 import grpc
 from harness.client import RpcFailed
 from harness.messages import message
-from harness.sanitizers import patient
+from harness.tiers import generous
 
 WatchRequest = message("etcdserverpb.WatchRequest")
 WatchResponse = message("etcdserverpb.WatchResponse")
@@ -15,7 +15,7 @@ WatchResponse = message("etcdserverpb.WatchResponse")
 PUT, DELETE = 0, 1  # Event.type
 NOPUT, NODELETE = 0, 1  # WatchCreateRequest.filters
 
-_TIMEOUT_S = patient(10.0)
+_TIMEOUT_S = generous(10.0)
 
 
 class WatchStream:

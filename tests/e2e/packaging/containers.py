@@ -16,6 +16,7 @@ from signal import SIGHUP
 
 import pytest
 from harness.cluster import REPO, spawn
+from harness.tiers import unavailable
 from harness.wait import wait_until
 from installation import ENVIRONMENT, PRESET, run
 
@@ -23,7 +24,7 @@ from installation import ENVIRONMENT, PRESET, run
 def build_image(directory, image_format):
     """Returns the archive."""
     if not shutil.which("buildah"):
-        pytest.skip("buildah is not installed")
+        unavailable("buildah is not installed")
     if os.getuid() != 0 and pwd.getpwuid(os.getuid()).pw_name + ":" not in run("cat", "/etc/subuid", code=None):
         pytest.skip("buildah needs root, or a line for this user in /etc/subuid")
     run(REPO / "scripts/build-image", PRESET, image_format, directory)

@@ -44,6 +44,7 @@ def reads(process, expected):
     assert lines == [line + "\n" for line in expected]
 
 
+@pytest.mark.journey
 def test_etcdctl(node):
     """Turns authentication on, and gives an application rights to its own keys."""
     anybody, root, app = (Etcdctl(node, user) for user in (None, "root:secret", "app:its secret"))

@@ -10,6 +10,7 @@ from harness.background import Background
 from harness.certificates import Authority
 from harness.client import RpcFailed, attempt
 from harness.cluster import ETCD
+from harness.tiers import assert_below
 from harness.wait import wait_until
 from harness.workload import Workload
 
@@ -102,6 +103,7 @@ class LongestPause(Background):
 
 
 @pytest.mark.deadline(240)
+@pytest.mark.perf
 def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
     rng = random.Random(53)
     cluster = make_cluster(3).start()
@@ -125,8 +127,8 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
         restart_each(use_https)
     workload.check_cluster(cluster, rng)
     assert not any(takes_plain(node) for node in cluster.nodes)
-    # An election takes 0.5 to 1 s here, and this machine has other things to do as well.
-    assert pause.seconds < 5
+    # An election takes 0.5 to 1 s here.
+    assert_below(pause.seconds, 5, "seconds without a write")
 
 
 def test_a_member_with_anothers_certificate_is_refused(make_cluster, ca):

@@ -66,6 +66,7 @@ def accepted(node):
 
 
 @pytest.mark.deadline(90)
+@pytest.mark.journey
 def test_a_member_with_other_data_is_named_and_replaced(make_cluster):
     cluster = make_cluster(3, corrupt_check_time_s=1).start()
     leader = cluster.leader()

@@ -65,7 +65,7 @@ def crash_round(cluster, fault, rng, number):
 
 
 @pytest.mark.deadline(150)
-@pytest.mark.parametrize("seed", _SEEDS)
+@pytest.mark.parametrize("seed", [pytest.param(_SEEDS[0], marks=pytest.mark.journey), *_SEEDS[1:]])
 def test_nothing_acknowledged_is_lost(seed, make_cluster):
     print(f"replay: RAFTKV_SEED={seed} RAFTKV_ROUNDS={_ROUNDS} "
           "/usr/bin/python3 -m pytest tests/e2e/storage/test_crash.py")

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from harness.client import RpcFailed, attempt, op_put
 from harness.disk import free_bytes, small_file_system
+from harness.tiers import unavailable
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 
@@ -25,7 +26,7 @@ def on_volume(make_cluster):
     def start(mib, **flags):
         node = make_cluster(1, **flags).nodes[0]
         if not small_file_system(node.data_dir, mib):
-            pytest.skip("a file system of the test's own can't be mounted here")
+            unavailable("a file system of the test's own can't be mounted here")
         nodes.append(node)
         return node.start().wait_ready()
 

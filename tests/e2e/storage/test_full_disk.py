@@ -9,6 +9,7 @@ import threading
 import pytest
 from harness.client import Client, RpcFailed, attempt
 from harness.disk import free_bytes, small_file_system
+from harness.tiers import unavailable
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 
@@ -57,7 +58,7 @@ def test_a_disk_that_is_full_ends_the_node_and_loses_nothing(make_cluster):
     node = cluster.nodes[0]
     mount = pathlib.Path(node.data_dir)
     if not small_file_system(mount, 200):
-        pytest.skip("a file system of the test's own can't be mounted here")
+        unavailable("a file system of the test's own can't be mounted here")
     try:
         cluster.start()
         acknowledged = []

@@ -18,6 +18,7 @@ from harness.certificates import Authority
 from harness.client import prefix_end
 from harness.cluster import BIN_DIR, REPO, Cluster, spawn
 from harness.ports import free_port
+from harness.tiers import unavailable
 from harness.wait import wait_until
 
 KEYS = 2000
@@ -57,6 +58,7 @@ def count(node):
     return node.client.range(b"0", range_end=prefix_end(b"0")).count
 
 
+@pytest.mark.journey
 def test_load_puts_every_key_once(node):
     before = revision(node)
     result = load(node, "--batch=30")
@@ -137,6 +139,12 @@ def test_an_open_loop_keeps_its_rate(node):
     poisson = total(node, "put", "--rate=300", "--seconds=2", "--connections=4")
     assert abs(poisson["ops"] - 600) < 125  # five standard deviations
     assert poisson["ops"] != 600 or poisson["seconds"] > 1
+
+
+@pytest.fixture
+def etcd_installed():
+    if not shutil.which("etcd"):
+        unavailable("etcd is not installed: run scripts/install-deps --e2e")
 
 
 def wait_for_load(node, before):
@@ -231,7 +239,7 @@ def compare(*arguments, timeout_s=100):
 
 
 @pytest.mark.deadline(150)
-@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
+@pytest.mark.usefixtures("etcd_installed")
 def test_compare_measures_and_reports(tmp_path):
     raw, dir_ = tmp_path / "raw.json", tmp_path / "docs"
     dir_.mkdir()
@@ -268,7 +276,7 @@ def test_compare_measures_the_gateway(tmp_path):
     assert "| JSON gateway: put, 64 clients |" in out
 
 
-@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
+@pytest.mark.usefixtures("etcd_installed")
 @pytest.mark.deadline(150)
 def test_growth_measures_and_reports(tmp_path):
     raw = tmp_path / "raw.json"
@@ -284,7 +292,7 @@ def test_growth_measures_and_reports(tmp_path):
     assert "| raftkv, 1,000 |" in (tmp_path / "growth-benchmarks.md").read_text()
 
 
-@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd (scripts/install-deps --bench)")
+@pytest.mark.usefixtures("etcd_installed")
 def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     out = script("kubernetes", "--scale=0.001", "--dir", tmp_path)
     assert "150 pods, 1,000 events and 5 node keys" in out

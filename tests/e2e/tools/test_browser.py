@@ -17,7 +17,7 @@ from harness.client import op_put
 from harness.raw_http import RawConnection
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only]
 
 # Tries all that a page can do without asking, and reports what it could read.
 PAGE = """<!doctype html><body><script>
@@ -163,7 +163,7 @@ def node(make_cluster):
 
 @pytest.fixture(autouse=True)
 def _chromium():
-    assert shutil.which("chromium"), "chromium is not installed: run scripts/install-deps --test"
+    assert shutil.which("chromium"), "chromium is not installed: run scripts/install-deps --ecosystem"
 
 
 def test_a_page_of_another_site_neither_writes_nor_reads(node, tmp_path):

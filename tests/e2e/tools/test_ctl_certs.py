@@ -16,6 +16,7 @@ def raftkvctl(*words):
                           timeout=30, check=False)
 
 
+@pytest.mark.journey
 def test_a_cluster_with_certificates_made_by_one_command(make_cluster, tmp_path):
     directory = tmp_path / "certs"
     made = raftkvctl("certs", "create", "--out", directory,

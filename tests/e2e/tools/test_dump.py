@@ -193,6 +193,7 @@ def test_it_is_not_the_old_member(crashed, make_cluster, tmp_path):
 
 
 @pytest.mark.parametrize("damage", ["flip", "delete", "manifest", "current"])
+@pytest.mark.journey
 def test_a_node_starts_on_what_was_salvaged(damage, crashed, make_cluster):
     _, directory, served = crashed
     db = directory / "db"

@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
 @pytest.fixture(params=["from etcd", "to etcd"])
 def pair(request, make_cluster):
     """The nodes of the source and of the target."""
-    assert shutil.which("etcd"), "etcd is not installed: run scripts/install-deps --test"
+    assert shutil.which("etcd"), "etcd is not installed: run scripts/install-deps --e2e"
     etcd = make_cluster(1, etcd=shutil.which("etcd")).start().nodes[0]
     ours = make_cluster(1).start().nodes[0]
     return (etcd, ours) if request.param == "from etcd" else (ours, etcd)
@@ -105,6 +105,8 @@ def assert_not_behind(target, seen):
         assert stream.next().compact_revision >= seen
 
 
+@pytest.mark.parametrize("exact_pair", ["from etcd", pytest.param("from raftkv", marks=pytest.mark.journey)],
+                         indirect=True)
 def test_a_client_can_not_tell_the_copy_from_the_source(exact_pair, tmp_path):
     source, target = exact_pair
     history = History(random.Random(1))

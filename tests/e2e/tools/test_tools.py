@@ -13,6 +13,7 @@ from harness.tools import raftkvctl
 pytestmark = pytest.mark.raftkv_only
 
 
+@pytest.mark.journey
 def test_ctl_keys(cluster):
     nodes = cluster.nodes
     for node in nodes:
@@ -84,6 +85,7 @@ def test_dump_of_one_killed_node_is_what_it_then_serves(make_cluster):
             assert outcome != history.OK or held[key] == value
 
 
+@pytest.mark.journey
 def test_dumps_of_three_killed_nodes_agree_with_what_they_serve(make_cluster):
     """Each dump shows a committed state of the past: the restarted cluster must still know it."""
     cluster = make_cluster(3, memtable_bytes=64 << 10).start()

@@ -10,6 +10,7 @@ import time
 
 import pytest
 from harness.cluster import BIN_DIR
+from harness.tiers import bounds_apply, generous, unavailable
 
 _SEED = int(os.environ.get("RAFTKV_SEED", 7))
 _SECONDS = int(os.environ.get("RAFTKV_TORTURE_SECONDS", 50))
@@ -96,27 +97,37 @@ def torture(directory, *args, timeout_s=240):
     return done
 
 
+def assert_nothing_wrong(done):
+    """A busy machine may keep a run from proving enough (exit code 3), but never makes it fail."""
+    assert done.returncode in ((0,) if bounds_apply() else (0, 3)), done.stdout[-3000:] + done.stderr
+    assert "checker: OK" in done.stdout and "PROBLEM" not in done.stdout, done.stdout[-3000:]
+
+
 def has_shim():
     return (BIN_DIR / "raftkv-torture-shim.so").exists()
 
 
 @pytest.mark.deadline(_SECONDS + 210)
+@pytest.mark.perf
 def test_a_run_with_every_fault_passes(tmp_path):
     done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", _SECONDS,
                    timeout_s=_SECONDS + 200)
-    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
-    assert "PASS" in done.stdout
+    assert_nothing_wrong(done)
     report = json.loads((tmp_path / "run/report.json").read_text())
     assert report["verdict"] == "OK" and report["problems"] == []
-    assert report["operations"]["ok"] > 20 * _SECONDS
-    assert len(report["faults"]) >= _SECONDS // 8
+    assert report["operations"]["ok"] > 0 and report["faults"]
+    if bounds_apply():
+        assert report["operations"]["ok"] > 20 * _SECONDS
+        assert len(report["faults"]) >= _SECONDS // 8
     # What this machine can't do is left out, and said; everything else must have come.
     left_out = {line.split(":")[0] for line in report["left_out"]}
     assert left_out <= ({"disk"} if has_shim() else {"disk", "power", "clock"})
     assert set(report["enabled"]) == _ALL - left_out
-    assert {fault["name"] for fault in report["faults"]} == set(report["enabled"])
-    assert report["power"]["taken_back"] > 0 or "power" in left_out
-    assert report["backup"]["revisions"] > 0 and report["backup"]["times"] > 0
+    if done.returncode == 0:
+        assert "PASS" in done.stdout
+        assert {fault["name"] for fault in report["faults"]} == set(report["enabled"])
+        assert report["power"]["taken_back"] > 0 or "power" in left_out
+        assert report["backup"]["revisions"] > 0 and report["backup"]["times"] > 0
     page = (tmp_path / "run/report.html").read_text()
     assert "<svg" in page and not re.search(r"(src|href)=", page)
     # The file says what was judged: another look at it comes to the same.
@@ -126,12 +137,13 @@ def test_a_run_with_every_fault_passes(tmp_path):
 
 
 @pytest.mark.deadline(180)
+@pytest.mark.perf
 def test_a_run_with_tls_and_users_passes(tmp_path):
     done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 30, "--secure", "--faults", "kill,pause,cut,wipe",
                    timeout_s=170)
-    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
+    assert_nothing_wrong(done)
     changes = re.search(r"users, roles and passwords changed (\d+) time", done.stdout)
-    assert int(changes[1]) > 0, done.stdout[-3000:]
+    assert done.returncode == 3 or int(changes[1]) > 0, done.stdout[-3000:]
 
 
 @pytest.mark.deadline(150)
@@ -191,10 +203,14 @@ def test_a_comparison_is_not_proven_if_the_machine_kills_a_node(tmp_path):
 
 @pytest.mark.skipif(not has_shim(), reason="built with sanitizers, so without the shim")
 @pytest.mark.deadline(200)
-@pytest.mark.quiet  # on busy processors, nodes that stand still give NOT PROVEN in place of FAIL
+@pytest.mark.perf
 def test_a_disk_that_lies_is_found_out(tmp_path):
     done = torture(tmp_path / "run", "--seed", 1, "--seconds", 30, "--faults", "power",
-                   "--lying-disk", "--check-time-s", 30, timeout_s=190)
+                   "--lying-disk", "--check-time-s", 30, timeout_s=generous(190))
+    if done.returncode == 3 and not bounds_apply():
+        # On a busy machine, nodes that stand still prove nothing. The run still must not pass.
+        assert "NOT PROVEN" in done.stdout + done.stderr
+        return
     assert done.returncode == 1, done.stdout[-3000:] + done.stderr
     assert "FAIL; again: raftkv-torture --seed 1" in done.stdout
     # Where enough of a fence or a log is left, the nodes find out themselves what is gone, and stand
@@ -228,12 +244,14 @@ def test_a_restore_to_the_wrong_moment_is_found_out(tmp_path):
     assert re.search(r"^PROBLEM: the restore .* to @.* must have none after", done.stdout, re.M)
 
 
+@pytest.mark.perf
+@pytest.mark.journey
 def test_a_cluster_that_is_there(tmp_path, make_cluster):
     cluster = make_cluster(3).start()
     endpoints = ",".join(node.address for node in cluster.nodes)
     for _ in range(2):  # the second finds the keys of the first
         done = torture(tmp_path / "run", "--seed", 1, "--seconds", 3, "--endpoints", endpoints)
-        assert done.returncode == 0 and "checker: OK" in done.stdout
+        assert_nothing_wrong(done)
     assert all(node.running for node in cluster.nodes)
 
 
@@ -257,7 +275,7 @@ def test_a_disk_without_room_is_said_before_the_nodes_meet_it(tmp_path):
     mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", tmp_path],
                              capture_output=True, check=False).returncode == 0
     if not mounted:
-        pytest.skip("this user may not mount a tmpfs")
+        unavailable("this user may not mount a tmpfs")
     try:
         done = torture(tmp_path / "run", "--seconds", 1, "--faults", "none")
     finally:

@@ -12,7 +12,7 @@ from harness.tools import member_by_url
 from harness.wait import wait_until
 from selenium.webdriver.common.keys import Keys
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only, pytest.mark.deadline(120)]
 
 
 @pytest.fixture(scope="module")
