@@ -1,22 +1,34 @@
 # The commands people type. What they do is in scripts/; CMake builds (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: run test check build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
+.PHONY: run check build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
 SHELL := /bin/bash
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
-	@scripts/install-deps
+	@scripts/install-deps --run
 	@scripts/build release raftkvd $(if $(filter-out 0,$(TLS)),raftkvctl)
 	@RAFTKV_TLS=$(or $(TLS),0) RAFTKV_BUILD_CTL=1 exec scripts/run-cluster
 
-test: ## Install what is missing, build, and run every test; what has time for it under sanitizers too
-	@scripts/test-all
+# Tiers that are named together run as one, so that builds overlap with tests that wait, and one count ends them.
+TIERS := test test-e2e test-sanitizers test-ecosystem test-perf test-all
+.PHONY: $(TIERS) tiers
+test: ## Build, and run the unit tests and one journey for each feature. Each tier takes [ONLY=tests/FOLDER-OR-FILE]
+test-e2e: ## The other tests with real processes
+test-sanitizers: ## The server's tests under AddressSanitizer, UndefinedBehaviorSanitizer and ThreadSanitizer
+test-ecosystem: ## The tests with a browser, Patroni, Prometheus, proxies, S3, other clients and the image
+test-perf: ## The bounds on time, memory and background work, one at a time; needs an idle machine
+test-all: ## All five tiers
+$(TIERS): tiers
+	@:
+tiers:
+	@scripts/test-tiers $(if $(ONLY),--only '$(ONLY)') $(filter $(TIERS),$(MAKECMDGOALS))
 
-check: build ## Build, and run the quick tests: most unit tests and a few with real clusters
+check: ## Build, and run the quick tests: most unit tests and a few with real clusters
 	@scripts/install-deps --test
-	@scripts/test release -LE '^(alone|slow)$$'
+	@scripts/build release main_tier
+	@scripts/test release -LE '^(tier_perf|tier_ecosystem|slow)$$'
 
 build: ## Install what is missing and build everything (build/release/bin)
-	@scripts/install-deps
+	@scripts/install-deps --test
 	@scripts/build release
 
 package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages)
@@ -47,13 +59,13 @@ test-packaging: ## Try make install as an ordinary user from a clone and from an
 	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q packaging
 
 .PHONY: test-upgrades
-test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test takes only the newest)
-	@scripts/install-deps --test
+test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
+	@scripts/install-deps --e2e
 	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots'
 
 .PHONY: test-helm
 test-helm: ## As root: install the Helm chart into a real API server, and run its pods through scaling, losses and upgrades
-	@scripts/install-deps --test
+	@scripts/install-deps --helm
 	@tests/helm/install-tools
 	@scripts/build release raftkvd raftkvctl
 	@tests/helm/run
@@ -63,12 +75,12 @@ test-distros: ## As root: try make run, make test and the packages on a fresh De
 	@tests/distros/run
 
 asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
-	@scripts/install-deps --test
+	@scripts/install-deps --e2e --ecosystem --sanitizers
 	@scripts/build asan
 	@scripts/test asan
 
 tsan: ## Build and test with ThreadSanitizer
-	@scripts/install-deps --test
+	@scripts/install-deps --e2e --ecosystem --sanitizers
 	@scripts/build tsan
 	@scripts/test tsan
 
@@ -101,7 +113,7 @@ tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: ma
 	@scripts/tidy --advice $(or $(FILES),src)
 
 clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/fast build/packages build/image build/tmp build/debug build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
+	@rm -rf build/release build/fast build/packages build/image build/tmp build/debug build/dev build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
 
 help: ## This list
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | expand -t 16
+	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 17

@@ -15,7 +15,6 @@ find_package(OpenSSL REQUIRED)
 find_package(ZLIB REQUIRED)
 find_package(CURL 7.88 REQUIRED)
 find_package(pugixml CONFIG REQUIRED)
-find_package(GTest CONFIG REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 
 # The programs under load allocate with jemalloc: glibc's allocator gives memory back and asks for

@@ -1,11 +1,14 @@
 # How this project's targets are made: the same warnings everywhere, one include root.
 
+# A newer compiler's warnings must not stop a user's build. scripts/build turns this on in CI.
+option(RAFTKV_WERROR "Treat warnings as errors" ON)
+
 # Options for our own code only; generated code is compiled without them.
 add_library(raftkv_options INTERFACE)
 target_compile_options(raftkv_options INTERFACE
   -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wimplicit-fallthrough
   # g++ decides what is a warning. clang builds only for sanitizers, and objects to libstdc++ itself.
-  $<IF:$<CXX_COMPILER_ID:GNU>,-Werror,-w>
+  $<IF:$<CXX_COMPILER_ID:GNU>,$<$<BOOL:${RAFTKV_WERROR}>:-Werror>,-w>
   # Members left out of a designated initializer have their defaults, which is the point of them.
   -Wno-missing-field-initializers
   # g++ 12 gives this for members of a std::variant that is moved, wrongly, as soon as it optimizes.
@@ -78,38 +81,88 @@ function(raftkv_binary name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 endfunction()
 
+# What `make test` builds.
+add_custom_target(main_tier)
+
+# raftkv_tier(main|e2e|ecosystem|perf test...): puts ctest tests into a tier (scripts/test-tiers). `make test` runs
+# all that are in no other tier, so a test can't be in none.
+function(raftkv_tier tier)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS tier_${tier})
+  if(tier STREQUAL perf)
+    set_tests_properties(${ARGN} PROPERTIES RUN_SERIAL TRUE)
+  endif()
+endfunction()
+
 # raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program, with
 # its name as the label of its tests. Its files are compiled as one, so their private names must differ.
 # Each program costs 6 s to compile in each build, so add a file to an existing one where you can.
 # A TIMEOUT marks a slow program: its tests start first, one by one, and are left out of `make check`.
+# Its tests are in `make test`, except those that match the GoogleTest patterns after E2E or PERF.
 function(raftkv_test name)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS;E2E;PERF" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
   set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 240)
-  elseif(NOT RAFTKV_SANITIZE)
-    gtest_discover_tests(${name}
-      PROPERTIES TIMEOUT ${ARG_TIMEOUT} PROCESSORS ${RAFTKV_BUSY_TEST} LABELS ${name} LABELS slow COST ${ARG_TIMEOUT}
+
+  # ONLY=FILE finds the program by these labels.
+  file(RELATIVE_PATH folder ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  list(FILTER ARG_SOURCES EXCLUDE REGEX "^/")
+  list(TRANSFORM ARG_SOURCES PREPEND ${folder}/)
+  if(RAFTKV_SANITIZE)
+    set(ARG_E2E "")  # scripts/sanitizers makes its own choice.
+  endif()
+  set(elsewhere ${ARG_E2E} ${ARG_PERF})
+  if(NOT "*" IN_LIST elsewhere)
+    add_dependencies(main_tier ${name})
+    raftkv_add_cases(${name} main "-${elsewhere}" "${ARG_TIMEOUT}" ${ARG_SOURCES})
+  endif()
+  if(ARG_E2E)
+    raftkv_add_cases(${name} e2e "${ARG_E2E}" "${ARG_TIMEOUT}" ${ARG_SOURCES})
+  endif()
+  if(ARG_PERF)
+    raftkv_add_cases(${name} perf "${ARG_PERF}" "${ARG_TIMEOUT}" ${ARG_SOURCES})
+  endif()
+endfunction()
+
+# Registers those tests of a program with ctest that match the patterns. Further arguments are labels.
+function(raftkv_add_cases program tier patterns timeout)
+  list(JOIN patterns ":" filter)
+  set(labels ${program} tier_${tier} ${ARGN})
+  if(NOT timeout)
+    set(timeout 240)
+  elseif(NOT RAFTKV_SANITIZE AND tier STREQUAL main)
+    list(TRANSFORM labels PREPEND "LABELS;")
+    gtest_discover_tests(${program} TEST_FILTER "*${filter}" NO_PRETTY_VALUES
+      PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST} ${labels} LABELS slow COST ${timeout}
       DISCOVERY_TIMEOUT 60)
     return()
   endif()
   # Starting and ending a process takes longer than most tests. So each ctest test runs a third of the
   # program, and leaves the single results where those of pytest go.
-  math(EXPR timeout "${ARG_TIMEOUT} * 4")
+  set(name ${program})
   set(cost 1)  # These start last, and fill the gaps beside the end-to-end suites.
-  if(RAFTKV_SANITIZE)
-    set(cost ${ARG_TIMEOUT})
+  if(RAFTKV_SANITIZE OR NOT tier STREQUAL main)
+    set(cost ${timeout})
   endif()
+  if(NOT tier STREQUAL main)
+    string(APPEND name _${tier})
+    list(APPEND labels slow)
+  endif()
+  # The flag would override GTEST_FILTER, which scripts/sanitizers sets.
+  set(filter_flag "")
+  if(NOT filter STREQUAL "-")
+    set(filter_flag --gtest_filter=${filter})
+  endif()
+  math(EXPR timeout "${timeout} * 4")
   foreach(part RANGE 2)
-    add_test(NAME ${name}.${part}
-      COMMAND ${name} --gtest_brief=1 --gtest_output=xml:${CMAKE_BINARY_DIR}/pytest-results/${name}.${part}.xml)
+    add_test(NAME ${name}.${part} COMMAND ${program} ${filter_flag} --gtest_brief=1
+      --gtest_output=xml:${CMAKE_BINARY_DIR}/pytest-results/${name}.${part}.xml)
     set_tests_properties(${name}.${part} PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST}
-      LABELS ${name} COST ${cost} ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
+      LABELS "${labels}" COST ${cost} ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
+    raftkv_tier(${tier} ${name}.${part})
   endforeach()
 endfunction()
 include(GoogleTest)
@@ -121,5 +174,6 @@ function(raftkv_pytest name file timeout)
     COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
             --junitxml=${CMAKE_BINARY_DIR}/pytest-results/${name}.xml ${file} ${ARGN}
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout})
+  file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} LABELS ${path})
 endfunction()

@@ -1,3 +1,18 @@
+# `make run` does not install these libraries. The pattern makes CMake run again when they arrive.
+file(GLOB installed CONFIGURE_DEPENDS /usr/include/gmock/gmock.h /usr/include/benchmark/benchmark.h)
+find_package(GTest CONFIG QUIET)
+find_package(benchmark CONFIG QUIET)
+if(NOT TARGET GTest::gmock OR NOT benchmark_FOUND)
+  set(advice "the tests need GoogleTest, GoogleMock and Google Benchmark: run scripts/install-deps --test")
+  message(STATUS ${advice})
+  add_custom_target(test_libraries COMMAND echo "error: ${advice}" COMMAND false)
+  add_dependencies(main_tier test_libraries)
+  return()
+endif()
+
+# The journeys run these programs, and the check of the docs reads their help.
+add_dependencies(main_tier raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-sim)
+
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)
 add_subdirectory(scripts)
@@ -19,3 +34,10 @@ add_subdirectory(torture)
 add_subdirectory(fuzz)
 add_subdirectory(jitter)
 add_subdirectory(e2e)
+
+# ONLY=FOLDER finds tests by this label.
+get_directory_property(folders SUBDIRECTORIES)
+foreach(folder IN LISTS folders)
+  file(RELATIVE_PATH label ${CMAKE_SOURCE_DIR} ${folder})
+  set_property(DIRECTORY ${folder} PROPERTY LABELS ${label})
+endforeach()

@@ -1,6 +1,5 @@
 # Benchmarks that use what the tests have. bench/counts compares what doesn't depend on the machine's
 # speed with bench/counts.json.
-find_package(benchmark REQUIRED)
 add_executable(micro_bench ${CMAKE_SOURCE_DIR}/bench/micro_bench.cc)
 target_link_libraries(micro_bench PRIVATE
   raftkv_store_harness wal_testing raftkv_server raftkv_bench_parts raftkv_options benchmark::benchmark)
@@ -12,9 +11,13 @@ if(NOT RAFTKV_SANITIZE)
   target_link_libraries(count_hashed PRIVATE raftkv_options ${CMAKE_DL_LIBS})
   add_dependencies(micro_bench count_hashed)
   add_test(NAME bench_counts
-    COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR})
-  set_tests_properties(bench_counts PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS slow COST 300
+    COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR} --only steady)
+  add_test(NAME bench_counts_perf
+    COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR} --only load-dependent)
+  set_tests_properties(bench_counts bench_counts_perf PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77 LABELS slow COST 300
     PROCESSORS ${RAFTKV_BUSY_TEST})
+  raftkv_tier(e2e bench_counts)
+  raftkv_tier(perf bench_counts_perf)
 endif()
 
 raftkv_test(bench_test

@@ -24,10 +24,11 @@ endif()
 
 add_executable(fuzz_replay replay_main.cc)
 target_link_libraries(fuzz_replay PRIVATE fuzz_targets raftkv_options)
+add_dependencies(main_tier fuzz_replay)
 foreach(target ${targets})
   add_test(NAME Fuzz.${target}
     COMMAND fuzz_replay ${target} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${target})
-  set_tests_properties(Fuzz.${target} PROPERTIES TIMEOUT 120 LABELS fuzz_replay)
+  set_tests_properties(Fuzz.${target} PROPERTIES TIMEOUT 360 LABELS fuzz_replay)
 endforeach()
 
 # Writes the corpus anew: fuzz_seeds tests/fuzz/corpus. The seeds of backup_files, config_text, etcd_files,

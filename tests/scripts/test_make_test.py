@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = ["Makefile", "CMakePresets.json", "cmake/Raftkv.cmake", ".ci/run", "scripts/test", "scripts/test-all",
-          "scripts/test-report", "scripts/sanitizers"]
+COPIED = ["Makefile", "CMakePresets.json", "cmake/Raftkv.cmake", ".ci/run", "scripts/test", "scripts/test-tiers",
+          "scripts/test-report", "scripts/sanitizers", "tests/testdata/releases/commits.txt"]
 
 # Unit.Passes has a label that both sanitizers select, so it runs three times.
 PROJECT = r"""
@@ -23,7 +23,10 @@ set_tests_properties(Unit.Skips PROPERTIES SKIP_REGULAR_EXPRESSION "\\[  SKIPPED
 add_test(NAME counts COMMAND sh -c "echo no valgrind; exit 77")
 set_tests_properties(counts PROPERTIES SKIP_RETURN_CODE 77)
 raftkv_pytest(e2e_small test_small.py 60)
-set_tests_properties(e2e_small PROPERTIES LABELS alone)
+set_property(TEST e2e_small APPEND PROPERTY LABELS slow)
+raftkv_tier(e2e e2e_small)
+add_test(NAME bound COMMAND true)
+raftkv_tier(perf bound)
 """
 PYTEST_FILE = """
 import os, pytest
@@ -36,7 +39,7 @@ def test_skips(): pytest.skip("no browser")
 @pytest.fixture
 def project(tmp_path):
     for name in COPIED:
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
     for name, command in [("install-deps", ""), ("lint", ""), ("build-previous", ""),
                           ("build", 'cmake --preset "${1:-release}"')]:
@@ -60,7 +63,7 @@ def run(project, *command):
 
 
 def test_the_last_line_counts_all_runs_and_the_tests_inside_pytest(project):
-    passed, lines = run(project, "make", "test")
+    passed, lines = run(project, ".ci/run")
     assert passed
     assert lines[-1] == "5 passed, 0 failed, 3 skipped"
     assert set(lines[-4:-1]) == {
@@ -87,6 +90,33 @@ def test_ci_fails_and_ends_with_the_count(project, file, text, count):
     append(project / file, text)
     passed, lines = run(project, ".ci/run")
     assert (passed, lines[-1]) == (False, count)
+
+
+@pytest.mark.parametrize("arguments, installs, count", [
+    (["test"], "--test", "1 passed, 0 failed, 2 skipped"),
+    (["test-e2e"], "--e2e", "2 passed, 0 failed, 1 skipped"),
+    (["test-sanitizers"], "--sanitizers", "2 passed, 0 failed, 0 skipped"),
+    (["test-perf"], "--perf", "1 passed, 0 failed, 0 skipped"),
+    (["test-all"], "--test --e2e --sanitizers --ecosystem --perf", "6 passed, 0 failed, 3 skipped"),
+    (["test", "test-e2e", "ONLY=./test_small.py"], "--test --e2e", "2 passed, 0 failed, 1 skipped"),
+])
+def test_a_tier_installs_and_runs_only_its_own(project, arguments, installs, count):
+    append(project / "scripts/install-deps", 'echo "installs $*"')
+    passed, lines = run(project, "make", *arguments)
+    assert (passed, lines[0], lines[-1]) == (True, f"installs {installs}", count)
+
+
+@pytest.mark.parametrize("path, advice", [("missing.py", "no such file"), ("test_small.py", "make test-all ONLY=")])
+def test_a_choice_without_tests_fails(project, path, advice):
+    passed, lines = run(project, "make", "test", f"ONLY={path}")
+    assert not passed and any(advice in line for line in lines)
+
+
+def test_every_file_of_unit_tests_is_in_a_program():
+    for listing in ROOT.glob("tests/*/CMakeLists.txt"):
+        listed = listing.read_text().replace(")", " ").split()
+        for source in listing.parent.rglob("*_test.cc"):
+            assert str(source.relative_to(listing.parent)) in listed, f"add {source.name} to {listing}"
 
 
 def test_ci_fails_if_lint_does(project):

@@ -2,6 +2,7 @@ raftkv_test(sim_test
   SOURCES checker_test.cc cluster_test.cc disk_test.cc env_test.cc manifest_failure_test.cc timed_test.cc watcher_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
   DEPENDS raftkv_sim
+  PERF SimClusterTest.RandomSeeds  # It differs from run to run, so CI must not depend on it.
   TIMEOUT 900)
 set_source_files_properties(${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(sim_test PRIVATE ${CMAKE_DL_LIBS})

@@ -21,4 +21,13 @@ raftkv_test(store_model_test
   SOURCES model_test.cc random_requests.cc reference_model.cc rights_model_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/judges/rights_model.cc
   DEPENDS raftkv_store_harness
+  E2E *
   TIMEOUT 600)
+
+# `make test` takes the first few seeds.
+if(NOT RAFTKV_SANITIZE)
+  add_dependencies(main_tier store_model_test)
+  add_test(NAME store_model_test.few_seeds COMMAND store_model_test)
+  set_tests_properties(store_model_test.few_seeds PROPERTIES ENVIRONMENT RAFTKV_SEEDS=2 TIMEOUT 600 COST 100
+    PROCESSORS ${RAFTKV_BUSY_TEST} LABELS "store_model_test;slow")
+endif()

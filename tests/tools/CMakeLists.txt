@@ -48,6 +48,7 @@ raftkv_test(tools_dump_build_test
     dump/golden_directory.cc
     dump/new_node.cc
   DEPENDS raftkv_dump
+  E2E *.WhereverTheManifestEnds*  # a long sweep
   TIMEOUT 240)
 target_compile_definitions(tools_dump_build_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
 add_dependencies(tools_dump_build_test raftkv-dump)
@@ -60,6 +61,7 @@ raftkv_test(tools_dump_sweep_test
     dump/dump_fixture.cc
     dump/dump_sweep_test.cc
   DEPENDS raftkv_dump
+  E2E *
   TIMEOUT 400)
 target_compile_definitions(tools_dump_sweep_test PRIVATE RAFTKV_DUMP="$<TARGET_FILE:raftkv-dump>")
 add_dependencies(tools_dump_sweep_test raftkv-dump)

@@ -18,6 +18,7 @@ raftkv_test(wal_threads_test
 raftkv_test(wal_crash_test
   SOURCES crash_test.cc wal_scanner_test.cc
   DEPENDS wal_testing
+  E2E *AndOfTheRecoveryFromIt *.ATailCutAtAnyByte*  # long sweeps
   TIMEOUT 800)
 
 # Prints figures; no test.
