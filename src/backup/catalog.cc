@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "common/formats/moment.h"
 #include "store/records/command.h"
+#include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::backup {
 namespace {
@@ -41,6 +43,33 @@ Status FindCalendar(Place* place, Series* series) {
   return Status::Ok();
 }
 
+// Reads only the beginning of the copy. Returns none if that fails.
+std::set<std::string> PeerUrlsInCopy(Place* place, const std::string& path) {
+  store::SnapshotFileReader reader(path, nullptr);
+  const auto has_header = [&reader] { return reader.check().next_chunk() > 0; };
+  (void)place->Read(path, [&](std::string_view bytes) {
+    RAFTKV_RETURN_IF_ERROR(reader.Add(bytes));
+    return has_header() ? Status(Code::kCancelled, "the rest is not needed") : Status::Ok();
+  });
+  return has_header() ? PeerUrlsOf(reader.check().header().membership) : std::set<std::string>();
+}
+
+Status FindLabel(Place* place, Series* series) {
+  StatusOr<Label> label = ReadLabel(place, series->name);
+  series->has_label = label.ok();
+  if (label.ok()) {
+    series->label = *std::move(label);
+    return Status::Ok();
+  }
+  if (!IsFaultOfFile(label.status())) return label.status();
+  if (label.status().code() != Code::kNotFound) series->label_fault = label.status();
+  series->label.history.cluster = series->cluster;
+  if (!series->copies.empty()) {
+    series->label.peer_urls = PeerUrlsInCopy(place, series->copies.back().Path(series->name));
+  }
+  return Status::Ok();
+}
+
 // Returns the moment of the entry `index`, which ends a file, or `otherwise` if that is unreadable.
 StatusOr<Moment> MomentAtEndOfFile(Place* place, const Series& series, Index index,
                                    const Moment& otherwise, Survey* survey) {
@@ -66,8 +95,8 @@ bool IsFaultOfFile(const Status& status) {
 Status AboutFile(const Place& place, const std::string& path, const Status& status) {
   const std::string file = place.name() + (place.name().ends_with('/') ? "" : "/") + path;
   if (status.code() == Code::kNotFound) return {status.code(), file + " is missing"};
-  if (!IsFaultOfFile(status) || status.message().find(path) != std::string::npos) return status;
-  return {status.code(), file + " can't be used: " + status.message()};
+  if (!IsFaultOfFile(status) || status.reason() == Reason::kBadBackupFile) return status;
+  return {status.code(), file + " can't be used: " + status.message(), Reason::kBadBackupFile};
 }
 
 StatusOr<std::vector<FullCopy>> ListCopies(Place* place, const std::string& series) {
@@ -93,6 +122,13 @@ StatusOr<Latest> ReadLatest(Place* place, const std::string& series) {
   StatusOr<Latest> latest = bytes.ok() ? DecodeLatest(*bytes) : bytes.status();
   if (!latest.ok()) return AboutFile(*place, LatestPath(series), latest.status());
   return latest;
+}
+
+StatusOr<Label> ReadLabel(Place* place, const std::string& series) {
+  const StatusOr<std::string> bytes = ReadWhole(place, LabelPath(series), kLabelBytesMax);
+  StatusOr<Label> label = bytes.ok() ? DecodeLabel(*bytes) : bytes.status();
+  if (!label.ok()) return AboutFile(*place, LabelPath(series), label.status());
+  return label;
 }
 
 std::string Describe(const Moment& moment) {
@@ -140,11 +176,12 @@ uint64_t Series::bytes() const {
   return sum;
 }
 
-StatusOr<Series> ReadSeries(Place* place, const std::string& name) {
+StatusOr<Series> ReadOutline(Place* place, const std::string& name) {
   Series series;
   series.name = name;
   series.cluster = ParseSeriesName(name).value_or(SeriesName()).cluster;
-  // Each of these three is written only after what it needs of the later ones.
+  // `latest` is written after the copy that it names, and a copy after the changes before it. So
+  // they are read in this order.
   StatusOr<Latest> latest = ReadLatest(place, name);
   if (latest.ok()) {
     series.latest = *std::move(latest);
@@ -154,6 +191,17 @@ StatusOr<Series> ReadSeries(Place* place, const std::string& name) {
     return latest.status();
   }
   RAFTKV_ASSIGN_OR_RETURN(series.copies, ListCopies(place, name));
+  if (!series.latest) {
+    RAFTKV_ASSIGN_OR_RETURN(series.changes, ListChanges(place, name));
+  }
+  RAFTKV_RETURN_IF_ERROR(FindCalendar(place, &series));
+  RAFTKV_RETURN_IF_ERROR(FindLabel(place, &series));
+  return series;
+}
+
+StatusOr<Series> ReadSeries(Place* place, const std::string& name) {
+  RAFTKV_ASSIGN_OR_RETURN(Series series, ReadOutline(place, name));
+  if (!series.latest) return series;
   RAFTKV_ASSIGN_OR_RETURN(series.changes, ListChanges(place, name));
   RAFTKV_RETURN_IF_ERROR(FindCalendar(place, &series));
   return series;
@@ -169,8 +217,7 @@ StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefi
         folder.substr(std::min(folder.find_first_not_of('0'), folder.size())).starts_with(prefix);
     if (!is_meant || !ParseSeriesName(folder)) continue;
     RAFTKV_ASSIGN_OR_RETURN(Series series, ReadSeries(place, folder));
-    if (series.copies.empty() && (!series.latest || series.latest->newest_copy.empty())) continue;
-    catalog.push_back(std::move(series));
+    if (series.HasOrHadCopy()) catalog.push_back(std::move(series));
   }
   if (catalog.empty()) {
     return Status(Code::kNotFound,
@@ -185,21 +232,25 @@ StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefi
   return catalog;
 }
 
-std::vector<std::string> FaultsOfLatest(const Place& place, const Series& series) {
+std::vector<std::string> FaultsOfOutline(const Place& place, const Series& series) {
   if (!series.latest) {
     const bool is_lost = series.latest_fault.code() != Code::kFailedPrecondition;
     return {series.latest_fault.message() +
             (is_lost ? ", so it is not known whether newer files are missing too" : "")};
   }
+  std::vector<std::string> faults;
   const std::string& named = series.latest->newest_copy;
-  if (named.empty() || (!series.copies.empty() && series.copies.back().Name() >= named)) return {};
-  return {
-      AboutFile(place, CopiesFolder(series.name) + "/" + named, {Code::kNotFound, ""}).message()};
+  if (!named.empty() && (series.copies.empty() || series.copies.back().Name() < named)) {
+    faults.push_back(
+        AboutFile(place, CopiesFolder(series.name) + "/" + named, {Code::kNotFound, ""}).message());
+  }
+  if (!series.label_fault.ok()) faults.push_back(series.label_fault.message());
+  return faults;
 }
 
 StatusOr<Survey> SurveySeries(Place* place, const Series& series) {
   Survey survey;
-  survey.faults = FaultsOfLatest(*place, series);
+  survey.faults = FaultsOfOutline(*place, series);
   for (size_t next = 0; next < series.copies.size();) {
     const FullCopy& first = series.copies[next];
     Index reach = first.position.index;

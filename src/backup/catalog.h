@@ -24,6 +24,7 @@ StatusOr<std::vector<ChangesFile>> ListChanges(Place* place, const std::string& 
 // These read and check one file. Errors name it.
 StatusOr<Changes> ReadChanges(Place* place, const std::string& series, const ChangesFile& file);
 StatusOr<Latest> ReadLatest(Place* place, const std::string& series);
+StatusOr<Label> ReadLabel(Place* place, const std::string& series);
 // Returns `status` with a message that names the file, if the file is at fault.
 Status AboutFile(const Place& place, const std::string& path, const Status& status);
 
@@ -42,7 +43,13 @@ struct Series {
   std::optional<Latest> latest;
   Status latest_fault;       // why there is no `latest`
   store::Calendar calendar;  // the newest that was found; empty if no file could be read
+  // Without its file, the label has only the cluster id, and the peer URLs of the newest full copy.
+  Label label;
+  bool has_label = false;
+  Status label_fault;  // a missing file is no fault
 
+  HistoryId id() const { return label.history.id; }
+  bool HasOrHadCopy() const { return !copies.empty() || (latest && !latest->newest_copy.empty()); }
   // Returns the last entry that the series should have.
   Index end() const;
   // Returns the last entry that its files of changes lead to from the state at `index`.
@@ -56,6 +63,8 @@ struct Series {
 
 // Lists the files of a series, and reads `latest`. A writer may be at work meanwhile.
 StatusOr<Series> ReadSeries(Place* place, const std::string& name);
+// Works like ReadSeries, but lists the many files of changes only if `latest` can't be used.
+StatusOr<Series> ReadOutline(Place* place, const std::string& name);
 // Returns the series whose names begin with `prefix` and that have or had a full copy, oldest first.
 // Returns kNotFound if there is none.
 StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefix = "");
@@ -73,7 +82,7 @@ struct Survey {
 
 // Says what can be restored if the files that are there are intact.
 StatusOr<Survey> SurveySeries(Place* place, const Series& series);
-// Returns what is wrong with `latest`, or with the copy that it names.
-std::vector<std::string> FaultsOfLatest(const Place& place, const Series& series);
+// Returns what is wrong with `latest`, with the copy that it names, or with the label.
+std::vector<std::string> FaultsOfOutline(const Place& place, const Series& series);
 
 }  // namespace raftkv::backup

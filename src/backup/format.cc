@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::string_view kChangesMagic = "RAFTKVCH";
 constexpr std::string_view kLatestMagic = "RAFTKVLT";
+constexpr std::string_view kLabelMagic = "RAFTKVHI";
 constexpr char kVersion = 1;
 constexpr char kSeriesTimeFormat[] = "%E4Y%m%dT%H%M%SZ";
 
@@ -55,6 +56,21 @@ bool ConsumeCalendar(std::string_view* in, store::Calendar* calendar) {
   std::optional<store::Calendar> decoded = store::Calendar::Decode(bytes);
   if (!decoded || decoded->empty()) return false;
   *calendar = *std::move(decoded);
+  return true;
+}
+
+void AppendTexts(std::string* out, const std::set<std::string>& texts) {
+  AppendVarint(out, texts.size());
+  for (const std::string& text : texts) AppendLengthPrefixed(out, text);
+}
+
+bool ConsumeTexts(std::string_view* in, std::set<std::string>* texts) {
+  uint64_t count = 0;
+  if (!ConsumeVarint(in, &count)) return false;
+  for (std::string_view text; count > 0; --count) {
+    if (!ConsumeLengthPrefixed(in, &text)) return false;
+    texts->emplace(text);
+  }
   return true;
 }
 
@@ -189,6 +205,35 @@ StatusOr<Latest> DecodeLatest(std::string_view bytes) {
   latest.newest_copy = copy;
   latest.revision = static_cast<int64_t>(revision);
   return latest;
+}
+
+std::set<std::string> PeerUrlsOf(const Membership& membership) {
+  std::set<std::string> urls;
+  for (const auto& [id, info] : membership.info)
+    urls.insert(info.peer_urls.begin(), info.peer_urls.end());
+  return urls;
+}
+
+std::string EncodeLabel(const Label& label) {
+  std::string file = BeginFile(kLabelMagic);
+  AppendLengthPrefixed(&file, EncodeClusterHistory(label.history));
+  AppendTexts(&file, label.peer_urls);
+  AppendTexts(&file, label.diverged_from);
+  SealFile(&file);
+  return file;
+}
+
+StatusOr<Label> DecodeLabel(std::string_view bytes) {
+  RAFTKV_ASSIGN_OR_RETURN(std::string_view in, OpenFile(kLabelMagic, bytes));
+  Label label;
+  std::string_view history;
+  if (!ConsumeLengthPrefixed(&in, &history) || !ConsumeTexts(&in, &label.peer_urls) ||
+      !ConsumeTexts(&in, &label.diverged_from)) {
+    return Malformed();
+  }
+  RAFTKV_ASSIGN_OR_RETURN(label.history, DecodeClusterHistory(history));
+  // Later versions may append fields.
+  return label;
 }
 
 }  // namespace raftkv::backup

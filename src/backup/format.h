@@ -6,17 +6,21 @@
 //   SERIES/full/INDEX-TERM-REVISION-CLOCK.snap   a backup file, as `raftkvctl snapshot save` makes
 //   SERIES/changes/LAST-FIRST                    committed log entries
 //   SERIES/latest                                how far the series goes, and as of when
+//   SERIES/history                               whose series it is
 //
-// Only `latest` ever changes. Files of changes may overlap, and then agree, so it does no harm if a
+// Only the last two change. Files of changes may overlap, and then agree, so it does no harm if a
 // deposed leader still writes for a moment.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/ids/cluster_history.h"
+#include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "store/records/calendar.h"
@@ -33,6 +37,7 @@ std::optional<SeriesName> ParseSeriesName(std::string_view name);
 inline std::string CopiesFolder(const std::string& series) { return series + "/full"; }
 inline std::string ChangesFolder(const std::string& series) { return series + "/changes"; }
 inline std::string LatestPath(const std::string& series) { return series + "/latest"; }
+inline std::string LabelPath(const std::string& series) { return series + "/history"; }
 
 // Names a full copy by the state in it.
 struct FullCopy {
@@ -75,10 +80,23 @@ struct Latest {
   int64_t time_ms() const { return static_cast<int64_t>(clock_ms) + calendar.offset_ms(); }
 };
 
+// What the file `history` says. Older versions neither write nor read it.
+struct Label {
+  ClusterHistory history;
+  std::set<std::string> peer_urls;  // of all members
+  // Series that may have the same history id, but hold entries that this log never had. That
+  // happens when a copy of a data directory is started.
+  std::set<std::string> diverged_from;
+
+  bool operator==(const Label&) const = default;
+};
+std::set<std::string> PeerUrlsOf(const Membership& membership);
+
 // A file of changes ends after about this much. One entry may make it larger, up to the second size.
 inline constexpr uint64_t kChangesFileBytes = 16 << 20;
 inline constexpr uint64_t kChangesFileBytesMax = 256 << 20;
 inline constexpr uint64_t kLatestBytesMax = 1 << 20;
+inline constexpr uint64_t kLabelBytesMax = 1 << 20;
 
 // The decoders return kCorruption for a file that is cut off or altered, and kFailedPrecondition for
 // one that a newer version wrote. Their messages don't name the file.
@@ -86,5 +104,7 @@ std::string EncodeChanges(const Changes& changes);
 StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes);
 std::string EncodeLatest(const Latest& latest);
 StatusOr<Latest> DecodeLatest(std::string_view bytes);
+std::string EncodeLabel(const Label& label);
+StatusOr<Label> DecodeLabel(std::string_view bytes);
 
 }  // namespace raftkv::backup

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "backup/histories.h"
 #include "common/formats/moment.h"
 #include "replay/replay.h"
 #include "store/files/engine_files.h"
@@ -58,33 +59,53 @@ Status ErrNotHeld(Place* place, const std::vector<Series>& catalog, const Target
   return {Code::kOutOfRange, message};
 }
 
+// Returns whether `older` was still written at the first moment that `newer` holds.
+bool RanBeside(const Series& older, const Series& newer) {
+  if (!older.latest || newer.copies.empty()) return false;
+  int64_t first_ms = newer.MomentOf(newer.copies.front()).time_ms;
+  // The first copy after a restore or a recovery may bear the time of the parent's last command.
+  if (!newer.label.history.ancestors.empty())
+    first_ms = std::max(first_ms, PartedAtMs(newer, older).value_or(0));
+  return older.latest->time_ms() > first_ms;
+}
+
+// Returns whether it would be a guess to prefer `newer`, although both may hold the target.
+bool IsAlsoMeant(const Series& older, const Series& newer, const Target& target) {
+  // Nothing can be restored from such a series, and nothing is known about it.
+  if (older.calendar.empty() || newer.calendar.empty()) return false;
+  const bool has_outlived_child = IsAncestor(newer, older) && !IsAncestor(older, newer);
+  if (has_outlived_child) return true;
+  if (AreOfOneLog(older, newer)) return !AreOfOneHistory(older, newer) && RanBeside(older, newer);
+  if (!AreRelated(older, newer) || AreOfOneHistory(older, newer)) return true;
+  if (!target.revision) return RanBeside(older, newer);
+  // One with an unknown end is only a fallback.
+  return older.latest && *target.revision <= older.latest->revision;
+}
+
 // Returns the series to try, the newest first.
 StatusOr<std::vector<const Series*>> ChooseSeries(Place* place, const std::vector<Series>& catalog,
                                                   const Target& target) {
-  const Series& newest = catalog.back();
   const bool is_latest = !target.time_ms && !target.revision;
-  if (is_latest && newest.copies.empty()) {
-    return Status(Code::kNotFound, FaultsOfLatest(*place, newest).front());
-  }
   std::vector<const Series*> chosen;
   for (const Series& series : std::views::reverse(catalog)) {
-    const bool ran_beside_newest =
-        series.cluster != newest.cluster && series.latest && !newest.copies.empty() &&
-        series.latest->time_ms() > newest.MomentOf(newest.copies.front()).time_ms;
-    if (is_latest ? &series == &newest || ran_beside_newest : MayHold(series, target)) {
-      chosen.push_back(&series);
-    }
+    if (is_latest || MayHold(series, target)) chosen.push_back(&series);
   }
   if (chosen.empty()) return ErrNotHeld(place, catalog, target);
-  for (const Series* other : std::span(chosen).subspan(1)) {
-    // An older series with an unknown end is only a fallback. A revision can be ambiguous within
-    // one cluster id, because a cluster that is created again reuses revisions.
-    const bool has_known_end = other->latest && other->latest->last_file.last == other->end();
-    if (!is_latest && !has_known_end) continue;
-    if (other->cluster == chosen.front()->cluster && !target.revision) continue;
-    return InvalidArgument("both " + chosen.front()->name + " and " + other->name +
-                           " could be meant; choose one with --series");
+  const Series& newest = *chosen.front();
+  std::vector<const Series*> others;
+  for (const Series* older : std::span(chosen).subspan(1)) {
+    if (IsAlsoMeant(*older, newest, target)) others.push_back(older);
   }
+  if (!others.empty()) {
+    others = LastOfEachLog(others);
+    others.push_back(&newest);
+    return InvalidArgument(
+        place->name() +
+        " holds several histories that could be meant; choose one with --history or --series:" +
+        ListChoices(others));
+  }
+  if (newest.copies.empty())
+    return Status(Code::kNotFound, FaultsOfOutline(*place, newest).front());
   return chosen;
 }
 
@@ -111,13 +132,14 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuildFrom(
   RAFTKV_ASSIGN_OR_RETURN(auto state, LoadNewestCopy(place, series, target, options, warn));
   Status status = state->AdvanceTo(target);
   if (status.ok() && !target.time_ms && !target.revision && !series.latest) {
-    status = {Code::kCorruption, FaultsOfLatest(*place, series).front()};
+    status = {Code::kCorruption, FaultsOfOutline(*place, series).front()};
   }
   if (status.ok()) return state;
   if (!IsFaultOfFile(status) && status.code() != Code::kOutOfRange) return status;
   const Moment last = state->last_moment();
   return Status(status.code(), status.message() + ". You can restore up to " + Describe(last) +
-                                   ": use --to " + std::to_string(last.revision));
+                                   ": use " + options.revision_flag + " " +
+                                   std::to_string(last.revision));
 }
 
 }  // namespace
@@ -274,7 +296,9 @@ StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
                           ChooseSeries(place, catalog, target));
   Status first_fault;
   for (const Series* series : chosen) {
-    if (series->cluster != chosen.front()->cluster) continue;
+    const Series& first = *chosen.front();
+    if (first.calendar.empty() ? series->cluster != first.cluster : !AreOfOneLog(*series, first))
+      continue;
     StatusOr<std::unique_ptr<RebuiltState>> state =
         RebuildFrom(place, *series, target, options, warn);
     if (state.ok()) return state;

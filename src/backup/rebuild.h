@@ -29,6 +29,7 @@ struct RebuildOptions {
   std::string directory;
   store::EngineOptions engine = {};                       // its path is not used
   std::function<void(uint64_t bytes)> on_read = nullptr;  // for showing progress
+  std::string revision_flag = "--to";                     // for advice in errors
 };
 
 // Holds a state in a database of its own. Not thread-safe.
@@ -72,7 +73,8 @@ class RebuiltState {
 };
 
 // Rebuilds `target` from the series in `catalog` that holds it. `warn` is told of damaged files that
-// it could do without. An error says what can be restored instead.
+// it could do without. An error says what can be restored instead. If several histories could be
+// meant, it is kInvalidArgument and lists them.
 StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
     Place* place, const std::vector<Series>& catalog, const Target& target,
     const RebuildOptions& options, const std::function<void(const std::string&)>& warn);

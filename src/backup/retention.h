@@ -17,8 +17,9 @@ namespace raftkv::backup {
 // of the last `retention_ms`, in an order in which they may be deleted.
 std::vector<std::string> ExpiredFiles(const Series& series, uint64_t retention_ms);
 
-// Deletes these files, and older series of the same cluster that ended before that time. Those of
-// other clusters stay, also if this one was restored from them.
+// Deletes these files, and earlier series of the same history and log that ended before that time.
+// All others stay: those without an id, and those of ancestors too. `series` must be the one that
+// the caller's Shipper writes.
 Status DeleteExpired(Place* place, const Series& series, uint64_t retention_ms);
 
 // Returns whether the newest full copy and the files after it lead to the end of the series.

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,9 @@ class ShipperSource {
   virtual Index log_first() const = 0;
   // Returns the calendar of the applied state, which must not be empty.
   virtual store::Calendar calendar() const = 0;
+  // The history may get its id at any time.
+  virtual ClusterHistory history() const = 0;
+  virtual Membership membership() const = 0;
   virtual uint64_t Random() = 0;
 };
 
@@ -47,11 +51,11 @@ class Shipper {
       : options_(options), place_(place), source_(source) {}
 
   // Makes the next call look at the place again. Call it whenever this member begins to lead.
-  void Forget() { series_.clear(); }
+  void Forget();
 
-  // Writes the log up to the state `applied`. If the place holds no series that this log continues,
-  // begins a new one. To find the right series, `applied` must include all that any member has
-  // shipped, which a read barrier ensures.
+  // Writes the log up to the state `applied`. If the place holds no series of this history that this
+  // log continues, begins a new one. To find the right series, `applied` must include all that any
+  // member has shipped, which a read barrier ensures.
   Status Ship(const store::AppliedRecord& applied);
   // Ships, and then records that the series is complete as of `clock_ms`, by the cluster's clock.
   // Read that clock before a read barrier, and `applied` after it.
@@ -67,9 +71,17 @@ class Shipper {
   uint64_t bytes_written() const { return bytes_written_; }
 
  private:
+  // Says how stored entries compare with this member's log.
+  enum class Match { kSame, kDifferent, kUnknown };
+
   Status FindSeries(const store::AppliedRecord& applied);
-  // Returns the series' last file if this member's log continues it.
-  StatusOr<std::optional<ChangesFile>> Continues(const std::string& series, Index applied);
+  // Compares the end of a series with the log, and sets `last` to its last file.
+  StatusOr<Match> MatchSeries(const std::string& series, Index applied, ChangesFile* last);
+  StatusOr<Match> MatchFile(const std::string& series, const ChangesFile& file, Index applied);
+  // Returns whether a copy of this node has added other entries to the series.
+  StatusOr<bool> HasOtherWriter(Index applied);
+  Status LeaveSeries(const store::AppliedRecord& applied);
+  Status UpdateLabel();
   StatusOr<bool> ContinuesCopies(const std::string& series, Index end, Index applied);
   Status BeginSeries(const store::AppliedRecord& applied);
   // Reads entries that are applied. Returns kOutOfRange if the log no longer has them.
@@ -84,6 +96,9 @@ class Shipper {
   ShipperSource* const source_;
 
   std::string series_;  // empty: not known
+  std::set<std::string> diverged_from_;
+  std::optional<Label> labelled_;  // what UpdateLabel last wanted to store; none: it must look
+  Index stored_end_;               // the last entry that was seen in the series, whoever wrote it
   Index next_;
   ChangesFile last_file_;
   std::vector<FullCopy> copies_;

@@ -19,7 +19,7 @@ class Verification {
  public:
   Verification(Place* place, const Series& series, const RebuildOptions& options)
       : place_(place), series_(series), options_(options) {
-    result_.survey.faults = FaultsOfLatest(*place, series);
+    result_.survey.faults = FaultsOfOutline(*place, series);
   }
 
   StatusOr<Verified> Run() && {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "backup/catalog.h"
+#include "backup/histories.h"
 #include "backup/retention.h"
 #include "common/rng.h"
 #include "rpc.pb.h"
@@ -25,12 +26,16 @@ constexpr uint64_t kRetentionMs = 1000;
 
 // Stands for a member, all of whose log is applied, and for its place.
 struct Shipping final : ShipperSource, raft::LogReader {
+  Shipping() { notes.Add({.offset_ms = kWallMs}, /*clock_ms=*/0, /*revision=*/1); }
+
   const raft::LogReader& log() const override { return *this; }
   Index log_first() const override { return first; }
-  store::Calendar calendar() const override {
-    store::Calendar calendar;
-    calendar.Add({.offset_ms = kWallMs}, /*clock_ms=*/0, /*revision=*/1);
-    return calendar;
+  store::Calendar calendar() const override { return notes; }
+  ClusterHistory history() const override { return own_history; }
+  Membership membership() const override {
+    Membership members;
+    members.info[NodeId(1)].peer_urls = {peer_url};
+    return members;
   }
   uint64_t Random() override { return ++unique; }
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override {
@@ -87,6 +92,37 @@ struct Shipping final : ShipperSource, raft::LogReader {
     return at >= index;
   }
 
+  // Starts the node again, which notes the time that it was down.
+  void Restart() {
+    notes.Add({notes.offset_ms() + 100, applied.revision, Index(entries.size())}, clock_ms,
+              applied.revision);
+    ChangeLeader();
+  }
+  // Starts the node on an empty directory.
+  void FoundAgain(HistoryId id) {
+    entries.clear();
+    own_history = {id, kCluster};
+    notes = {};
+    notes.Add({.offset_ms = kWallMs}, ++clock_ms, /*revision=*/1);
+    ChangeLeader();
+  }
+  void CutLogBeyondBackup() {
+    for (int i = 0; i < 10; ++i) Put();
+    first = applied.position.index;
+  }
+  void OutliveRetention() {
+    clock_ms += 2 * kRetentionMs;
+    for (int i = 0; i < 10; ++i) Put();
+    Copy();
+    ASSERT_EQ(Tidy(), Status::Ok());
+  }
+  std::vector<ForeignSeries> Foreign() {
+    return FindForeignSeries(&place, shipper->series()).value();
+  }
+
+  store::Calendar notes;
+  ClusterHistory own_history{HistoryId(1), kCluster};
+  std::string peer_url = "http://a:2380";
   std::vector<Entry> entries;
   Index first{1};
   store::AppliedRecord applied;
@@ -182,6 +218,125 @@ TEST(Retention, AnOlderSeriesGoesOnlyWhenItHasExpiredAndTheNewOneIsWhole) {
   const std::vector<std::string> left = s.place.Folders().value();
   EXPECT_EQ(std::set(left.begin(), left.end()),
             (std::set{foreign, of_unknown_age, s.shipper->series()}));
+}
+
+TEST(Histories, TheSeriesOfALostClusterStaysAndIsReported) {
+  for (const HistoryId lost : {HistoryId(), HistoryId(1)}) {
+    Shipping s;
+    s.own_history.id = lost;
+    s.Put();
+    s.Copy();
+    const std::string old = s.shipper->series();
+    s.FoundAgain(HistoryId(2));
+    s.OutliveRetention();
+    ASSERT_EQ(s.Foreign().size(), 1u);
+    EXPECT_EQ(s.Foreign()[0].flag, lost.none() ? "--series " + old : "--history 0000000000000001");
+    EXPECT_TRUE(s.Foreign()[0].may_be_lost_data);
+
+    s.peer_url = "http://elsewhere:2380";
+    ASSERT_EQ(s.Round(), Status::Ok());
+    EXPECT_FALSE(s.Foreign().at(0).may_be_lost_data);
+  }
+}
+
+TEST(Histories, ASeriesOfAnOlderVersionExpiresOnlyIfTheLogHasContinuedIt) {
+  for (const bool is_continued : {false, true}) {
+    Shipping s;
+    s.Put();
+    s.Copy();
+    ASSERT_EQ(s.place.Remove(LabelPath(s.shipper->series())), Status::Ok());
+    s.Restart();
+    if (is_continued) {
+      // The third leader has yet to learn the id.
+      for (const HistoryId id : {HistoryId(), HistoryId(1), HistoryId()}) {
+        s.own_history.id = id;
+        ASSERT_EQ(s.Round(), Status::Ok());
+      }
+      EXPECT_EQ(s.Own().id(), HistoryId(1));
+      s.own_history.id = HistoryId(1);
+    }
+    s.CutLogBeyondBackup();
+    s.OutliveRetention();
+    EXPECT_EQ(s.CountSeries(), is_continued ? 1u : 2u);
+    EXPECT_TRUE(s.Foreign().empty());
+  }
+}
+
+TEST(Histories, ARecoveredNodeLeavesItsParentsSeriesAlone) {
+  for (const HistoryId parent : {HistoryId(), HistoryId(1)}) {
+    Shipping s;
+    s.own_history.id = parent;
+    s.Put();
+    s.Copy();
+    const Series old = s.Own();
+    s.own_history =
+        RecoveredHistory(s.own_history, s.applied.position, kWallMs, kCluster, HistoryId(2));
+    s.Restart();
+    s.OutliveRetention();
+    EXPECT_EQ(ReadSeries(&s.place, old.name)->bytes(), old.bytes());
+    EXPECT_TRUE(IsAncestor(old, s.Own()));
+    EXPECT_FALSE(IsAncestor(s.Own(), old));
+    EXPECT_TRUE(s.Foreign().empty());
+  }
+}
+
+TEST(Histories, AnOldCopyOfADirectoryKeepsTheWritesThatItLacks) {
+  for (const bool can_compare_logs : {false, true}) {
+    Shipping s;
+    for (int i = 0; i < 5; ++i) s.Put();
+    s.Copy();
+    const std::string original = s.shipper->series();
+    s.entries.resize(2);
+    if (can_compare_logs) {
+      s.ChangeLeader();
+    } else {
+      s.Restart();
+      s.CutLogBeyondBackup();
+    }
+    s.OutliveRetention();
+    s.Restart();
+    s.OutliveRetention();
+    ASSERT_EQ(s.Foreign().size(), 1u);
+    EXPECT_EQ(s.Foreign()[0].flag, "--series " + original);
+  }
+}
+
+TEST(Histories, ANodeLeavesTheSeriesThatItsCloneHasContinued) {
+  for (const bool is_idle : {false, true}) {
+    Shipping s;
+    s.Put();
+    s.Copy();
+    const std::string shared = s.shipper->series();
+    const store::AppliedRecord cloned_at = s.applied;
+    s.Put();
+    s.Put();
+    ASSERT_EQ(Shipper(s.options, &s.place, &s).Ship(s.applied), Status::Ok());
+    s.entries.resize(1);
+    s.applied = cloned_at;
+    if (!is_idle) s.Put();
+    s.Copy();
+    EXPECT_NE(s.shipper->series(), shared);
+    EXPECT_EQ(ListChanges(&s.place, shared)->size(), 2u);
+    EXPECT_EQ(s.Foreign().size(), 1u);
+  }
+}
+
+TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
+  Shipping s;
+  const auto count = [&s](ClusterId cluster, const std::string& url) {
+    return FindBackupsOf(&s.place, cluster, {url})->size();
+  };
+  s.Put();
+  ASSERT_EQ(s.Round(), Status::Ok());
+  EXPECT_EQ(count(kCluster, s.peer_url), 0u);
+  s.Copy();
+  s.CutLogBeyondBackup();
+  s.Copy();
+  EXPECT_EQ(count(kCluster, "http://b:2380"), 1u);
+  EXPECT_EQ(count(ClusterId(8), s.peer_url), 1u);
+  EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 0u);
+  s.place.Put(LabelPath(s.shipper->series()), "unreadable");
+  EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 1u);
 }
 
 // Leaders change, writes fail, the log is cut as far as the shipper allows, and deleting is cut off.

@@ -11,6 +11,7 @@
 #include "backup/place/paths.h"
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "common/errors/reason.h"
 
 namespace raftkv::backup {
 namespace {
@@ -177,10 +178,10 @@ class FileOpener {
 
  private:
   Status Damaged(const std::string& why) const {
-    return {Code::kCorruption, name_ + " is damaged: " + why};
+    return {Code::kCorruption, name_ + " is damaged: " + why, Reason::kBadBackupFile};
   }
   Status Refused(const std::string& why) const {
-    return {Code::kFailedPrecondition, name_ + " " + why};
+    return {Code::kFailedPrecondition, name_ + " " + why, Reason::kBadBackupFile};
   }
 
   Status Begin() {

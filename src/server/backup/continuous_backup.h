@@ -58,6 +58,8 @@ class ContinuousBackup final : private backup::ShipperSource {
   const raft::LogReader& log() const override { return *parts_.log; }
   Index log_first() const override { return parts_.raft_loop->status().first; }
   store::Calendar calendar() const override { return parts_.state->calendar(); }
+  ClusterHistory history() const override { return options_.history->Get(); }
+  Membership membership() const override { return *parts_.raft_loop->status().membership; }
   uint64_t Random() override;
 
   void Run(const std::stop_token& stop);

@@ -34,6 +34,8 @@ class Backups::Member final : private backup::ShipperSource, private raft::LogRe
     fixed.Add({}, /*clock_ms=*/1, /*revision=*/1);
     return fixed;
   }
+  ClusterHistory history() const override { return {HistoryId(1), SimNode::kCluster}; }
+  Membership membership() const override { return node_.core().membership(); }
   uint64_t Random() override { return rng_->Next(); }
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override {
     return node_.ReadLog(from, to, out, bytes_max);

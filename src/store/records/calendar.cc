@@ -4,12 +4,11 @@
 #include <cstdlib>
 
 #include "common/coding.h"
+#include "store/records/calendar_notes.h"
 
 namespace raftkv::store {
 namespace {
 
-// The calendar is one record, and part of each file of a continuous backup.
-constexpr size_t kPeriodsMax = 200;
 // A clock that was in use for this long is not taken to have been behind.
 constexpr uint64_t kTrustedAfterMs = 24ull * 3600 * 1000;
 // Clocks that differ by no more than this are both right.
@@ -27,6 +26,11 @@ bool ConsumeClockNote(std::string_view* in, ClockNote* note) {
   }
   *note = {static_cast<int64_t>(offset), static_cast<int64_t>(revision), Index(index)};
   return note->offset_ms > -kOffsetMaxMs && note->offset_ms < kOffsetMaxMs;
+}
+
+bool ConsumeAppliedNote(std::string_view* in, AppliedNote* applied) {
+  return ConsumeClockNote(in, &applied->note) && ConsumeVarint(in, &applied->clock_ms) &&
+         ConsumeVarint(in, &applied->revision);
 }
 
 int64_t AddOffset(uint64_t clock_ms, int64_t offset_ms) {
@@ -132,17 +136,23 @@ std::string Calendar::Encode() const {
 std::optional<Calendar> Calendar::Decode(std::string_view bytes) {
   Calendar calendar;
   while (!bytes.empty()) {
-    Period period;
-    uint64_t revision = 0;
-    if (!ConsumeClockNote(&bytes, &period.note) || !ConsumeVarint(&bytes, &period.clock_ms) ||
-        !ConsumeVarint(&bytes, &revision) || calendar.periods_.size() == kPeriodsMax) {
+    AppliedNote applied;
+    if (!ConsumeAppliedNote(&bytes, &applied) || calendar.periods_.size() == kPeriodsMax) {
       return std::nullopt;
     }
-    period.revision = static_cast<int64_t>(revision);
-    calendar.periods_.push_back(period);
+    calendar.periods_.push_back(
+        {applied.note, applied.clock_ms, static_cast<int64_t>(applied.revision)});
   }
   if (!calendar.empty()) calendar.CorrectOffsets();
   return calendar;
+}
+
+std::vector<AppliedNote> NotesOf(const Calendar& calendar) {
+  const std::string bytes = calendar.Encode();
+  std::string_view in = bytes;
+  std::vector<AppliedNote> notes;
+  for (AppliedNote applied; ConsumeAppliedNote(&in, &applied);) notes.push_back(applied);
+  return notes;
 }
 
 }  // namespace raftkv::store

@@ -1,0 +1,204 @@
+#include "backup/histories.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/formats/moment.h"
+#include "store/records/calendar_notes.h"
+
+namespace raftkv::backup {
+namespace {
+
+bool HaveIds(const Series& a, const Series& b) { return !a.id().none() && !b.id().none(); }
+
+bool IsUnreadable(const Series& series) { return !series.has_label && series.calendar.empty(); }
+
+bool HaveSameFirstNote(const Series& a, const Series& b) {
+  return !a.calendar.empty() && !b.calendar.empty() &&
+         store::NotesOf(a.calendar).front() == store::NotesOf(b.calendar).front();
+}
+
+std::optional<store::AppliedNote> FirstNoteOnlyIn(const Series& series, const Series& other) {
+  const std::vector<store::AppliedNote> known = store::NotesOf(other.calendar);
+  for (const store::AppliedNote& note : store::NotesOf(series.calendar)) {
+    if (std::ranges::count(known, note) == 0) return note;
+  }
+  return std::nullopt;
+}
+
+bool HasAncestor(const Series& series, HistoryId id, ClusterId cluster) {
+  return std::ranges::any_of(series.label.history.ancestors, [&](const HistoryBranch& branch) {
+    return branch.id == id && branch.cluster == cluster;
+  });
+}
+
+// A recovery changes the cluster id, but not the flags.
+bool HasOrHadClusterId(const Series& series, ClusterId cluster) {
+  return series.cluster == cluster ||
+         std::ranges::count(series.label.history.ancestors, cluster, &HistoryBranch::cluster) > 0;
+}
+
+// Counts the restores and recoveries that have kept the cluster id. Older versions made none.
+ptrdiff_t BranchesWithinCluster(const Series& series) {
+  return std::ranges::count(series.label.history.ancestors, series.cluster,
+                            &HistoryBranch::cluster);
+}
+
+StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
+  std::vector<Series> all;
+  for (const std::string& folder : folders) {
+    if (!ParseSeriesName(folder)) continue;
+    RAFTKV_ASSIGN_OR_RETURN(Series series, ReadOutline(place, folder));
+    if (series.HasOrHadCopy()) all.push_back(std::move(series));
+  }
+  return all;
+}
+
+}  // namespace
+
+bool SharePeerUrl(const Series& a, const Series& b) {
+  return std::ranges::find_first_of(a.label.peer_urls, b.label.peer_urls) !=
+         a.label.peer_urls.end();
+}
+
+bool AreOfOneHistory(const Series& a, const Series& b) {
+  if (a.name == b.name) return true;
+  if (HaveIds(a, b)) return a.id() == b.id();
+  return a.cluster == b.cluster && HaveSameFirstNote(a, b) &&
+         BranchesWithinCluster(a) == BranchesWithinCluster(b) &&
+         (SharePeerUrl(a, b) || a.label.peer_urls.empty() || b.label.peer_urls.empty());
+}
+
+bool IsAncestor(const Series& earlier, const Series& later) {
+  if (AreOfOneHistory(earlier, later)) return false;
+  if (!earlier.id().none() && HasAncestor(later, earlier.id(), earlier.cluster)) return true;
+  if (!HaveSameFirstNote(earlier, later)) return false;
+  if (earlier.id().none()) {
+    // Older versions did not record their restores, which always changed the cluster id.
+    return earlier.cluster != later.cluster ||
+           BranchesWithinCluster(earlier) < BranchesWithinCluster(later);
+  }
+  // `later` was restored to a moment at which `earlier` had no id yet.
+  return HasAncestor(later, HistoryId(), earlier.cluster) &&
+         !HasAncestor(earlier, HistoryId(), earlier.cluster);
+}
+
+bool AreRelated(const Series& a, const Series& b) {
+  if (AreOfOneHistory(a, b) || IsAncestor(a, b) || IsAncestor(b, a)) return true;
+  return !a.label.history.ancestors.empty() && !b.label.history.ancestors.empty() &&
+         HaveSameFirstNote(a, b);
+}
+
+bool LeadsTo(const Series& earlier, const Series& later) {
+  if (earlier.end() > later.end() || earlier.label.diverged_from.contains(later.name) ||
+      later.label.diverged_from.contains(earlier.name) || !HaveSameFirstNote(earlier, later)) {
+    return false;
+  }
+  const std::vector<store::AppliedNote> notes = store::NotesOf(later.calendar);
+  if (notes.size() < store::kPeriodsMax && FirstNoteOnlyIn(earlier, later)) return false;
+  // An old copy of a directory notes its start at an entry that the original had long passed.
+  const std::optional<store::AppliedNote> next = FirstNoteOnlyIn(later, earlier);
+  return !next || next->note.after_index >= earlier.end();
+}
+
+bool AreOfOneLog(const Series& a, const Series& b) {
+  // The only voter keeps its log when it is recovered.
+  const auto goes_on = [](const Series& earlier, const Series& later) {
+    const bool is_recovered = earlier.cluster == later.cluster && IsAncestor(earlier, later) &&
+                              FindRecovery(later.label.history, earlier.label.history);
+    return (is_recovered || AreOfOneHistory(earlier, later)) && LeadsTo(earlier, later);
+  };
+  return a.name == b.name || goes_on(a, b) || goes_on(b, a);
+}
+
+std::optional<int64_t> PartedAtMs(const Series& own, const Series& other) {
+  const std::optional<store::AppliedNote> first = FirstNoteOnlyIn(own, other);
+  if (!first) return std::nullopt;
+  return static_cast<int64_t>(first->clock_ms) + first->note.offset_ms;
+}
+
+std::string DescribeSeries(const Series& series) {
+  if (IsUnreadable(series)) {
+    return "series " + series.name + ", which can't be read: " + series.latest_fault.message();
+  }
+  std::string text = DescribeHistory(series.label.history);
+  if (!series.label.peer_urls.empty()) text += ", members";
+  for (const std::string& url : series.label.peer_urls) text += " " + url;
+  if (!series.copies.empty() && !series.calendar.empty()) {
+    text += ", from " + FormatMoment(series.MomentOf(series.copies.front()).time_ms);
+  }
+  if (series.latest) text += " to " + Describe({series.latest->time_ms(), series.latest->revision});
+  return text;
+}
+
+std::string FlagToChoose(const Series& series, const std::vector<const Series*>& others) {
+  const bool is_id_enough =
+      !series.id().none() && std::ranges::none_of(others, [&series](const Series* other) {
+        return AreOfOneHistory(series, *other) && !AreOfOneLog(series, *other);
+      });
+  return is_id_enough ? "--history " + HistoryIdText(series.id()) : "--series " + series.name;
+}
+
+std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all) {
+  std::vector<const Series*> last;
+  for (const Series* series : all) {
+    const auto same = std::ranges::find_if(
+        last, [series](const Series* other) { return AreOfOneLog(*series, *other); });
+    if (same == last.end()) {
+      last.push_back(series);
+    } else if (series->end() > (*same)->end()) {
+      *same = series;
+    }
+  }
+  return last;
+}
+
+std::string ListChoices(const std::vector<const Series*>& choices) {
+  std::string text;
+  for (const Series* series : choices) {
+    text += fmt::format("\n  {}  ({})", FlagToChoose(*series, choices), DescribeSeries(*series));
+  }
+  return text;
+}
+
+StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster_of_flags,
+                                                 const std::vector<std::string>& peer_urls) {
+  RAFTKV_RETURN_IF_ERROR(place->Prepare());
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOutlines(place));
+  Series node;
+  node.label.peer_urls.insert(peer_urls.begin(), peer_urls.end());
+  std::vector<const Series*> found;
+  for (const Series& series : all) {
+    const bool are_members_unknown = !series.has_label && series.label.peer_urls.empty();
+    if (HasOrHadClusterId(series, cluster_of_flags) || SharePeerUrl(series, node) ||
+        are_members_unknown) {
+      found.push_back(&series);
+    }
+  }
+  std::vector<std::string> lines;
+  for (const Series* series : LastOfEachLog(found)) lines.push_back(DescribeSeries(*series));
+  return lines;
+}
+
+StatusOr<std::vector<ForeignSeries>> FindForeignSeries(Place* place, const std::string& own_name) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOutlines(place));
+  RAFTKV_ASSIGN_OR_RETURN(const Series own, ReadOutline(place, own_name));
+  RAFTKV_RETURN_IF_ERROR(own.latest_fault);
+  std::vector<ForeignSeries> found;
+  for (const Series& other : all) {
+    const bool has_our_address = SharePeerUrl(other, own);
+    if (other.cluster != own.cluster && !has_our_address) continue;
+    if (AreOfOneLog(other, own) || IsAncestor(other, own)) continue;
+    // Whoever restored or recovered this cluster has chosen among what was there before.
+    const bool is_unchosen = own.label.history.ancestors.empty() || AreOfOneHistory(own, other) ||
+                             IsAncestor(own, other);
+    found.push_back({other.name, DescribeSeries(other), FlagToChoose(other, {&own}),
+                     has_our_address && HasOrHadClusterId(other, own.cluster) && is_unchosen});
+  }
+  return found;
+}
+
+}  // namespace raftkv::backup
