@@ -82,6 +82,30 @@ void BackupCopier::TidyIfDue(const std::string& series, Clock::time_point now) {
   });
 }
 
+void BackupCopier::LookForForeignIfDue(const std::string& series, Clock::time_point now) {
+  if (std::exchange(looked_from_, series) == series && now < next_look_.load()) return;
+  next_look_ = Clock::time_point::max();
+  thread_.Post([this, series] {
+    auto foreign = backup::FindForeignSeries(place_, series);
+    // Requests cost money, but an operator who has acted on a finding wants to see it go.
+    const int lags = foreign.ok() && foreign->empty() ? 60 : 6;
+    next_look_ = Clock::now() + lags * std::chrono::milliseconds(options_.lag_ms);
+    if (foreign.status().code() == Code::kCancelled) return;
+    progress_->SetError(
+        BackupProgress::Work::kLooking,
+        foreign.ok() ? "" : "can't tell whose the other series are: " + foreign.status().message());
+    if (foreign.ok()) progress_->SetForeign(*std::move(foreign));
+  });
+}
+
+void BackupCopier::ForgetForeign() {
+  looked_from_.clear();
+  thread_.Post([this] {
+    progress_->SetForeign({});
+    progress_->SetError(BackupProgress::Work::kLooking, "");
+  });
+}
+
 Status BackupCopier::Tidy(const std::string& name) {
   RAFTKV_ASSIGN_OR_RETURN(const backup::Series series, backup::ReadSeries(place_, name));
   if (series.copies.empty() || backup::IsWholeAtEnd(series)) {

@@ -1,5 +1,6 @@
 // Does the slow work of a continuous backup on a thread of its own, so that changes never wait for
-// it: writes full copies, looks for missing files, and deletes what has expired.
+// it: writes full copies, looks for missing files and for other clusters' series, and deletes what has
+// expired.
 #pragma once
 
 #include <atomic>
@@ -20,6 +21,7 @@ namespace raftkv::server {
 struct BackupCopierOptions {
   uint64_t rate_bytes = 0;  // a second; 0: no limit
   uint64_t retention_ms = 0;
+  uint64_t lag_ms = 0;
   // Returns an error if a copy must not begin or go on.
   std::function<Status()> may_copy;
   std::function<void()> on_change;  // a copy was written, or a file was found missing
@@ -42,6 +44,9 @@ class BackupCopier {
   void Copy(const std::string& series, std::shared_ptr<Backup> state);
   void NoteFailedCopy(const Status& status);
   void TidyIfDue(const std::string& series, Clock::time_point now);
+  // These two may be called at any time. Their work comes before any that is asked for later.
+  void LookForForeignIfDue(const std::string& series, Clock::time_point now);
+  void ForgetForeign();
 
   // Cancel the place first.
   void Stop() { thread_.Stop(); }
@@ -56,6 +61,8 @@ class BackupCopier {
   std::atomic<bool> is_busy_{false};
   std::atomic<Clock::time_point> next_try_{};
   std::atomic<Clock::time_point> next_tidy_{};
+  std::atomic<Clock::time_point> next_look_{};
+  std::string looked_from_;  // the series of the last look
   std::atomic<Index> broken_after_{};
   int failures_in_a_row_ = 0;  // changed only by whoever makes the copier idle, or while it is
   WorkerPool thread_{1, "backup-copy"};

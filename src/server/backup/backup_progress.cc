@@ -1,5 +1,8 @@
 #include "server/backup/backup_progress.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -22,9 +25,21 @@ void BackupProgress::AddWritten(uint64_t bytes, uint64_t copies) {
   stats_.copies += copies;
 }
 
+void BackupProgress::SetForeign(std::vector<backup::ForeignSeries> foreign) {
+  std::lock_guard lock(mutex_);
+  for (const backup::ForeignSeries& series : foreign) {
+    if (std::ranges::count(stats_.foreign, series.name, &backup::ForeignSeries::name) > 0) continue;
+    LogWarning(
+        "the backup's place also holds {}; it is kept, and raftkvctl doctor says what to do "
+        "series={}",
+        series.description, series.name);
+  }
+  stats_.foreign = std::move(foreign);
+}
+
 void BackupProgress::SetError(Work work, const std::string& error) {
   std::lock_guard lock(mutex_);
-  (work == Work::kChanges ? stats_.error : copy_error_) = error;
+  errors_[work] = error;
   if (!error.empty()) ++stats_.failures;
 }
 
@@ -64,7 +79,9 @@ Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes
 BackupStats BackupProgress::stats(Clock::time_point now) const {
   std::lock_guard lock(mutex_);
   BackupStats stats = stats_;
-  if (stats.error.empty()) stats.error = copy_error_;
+  for (const auto& [work, error] : errors_) {
+    if (stats.error.empty()) stats.error = error;
+  }
   stats.age_seconds = std::chrono::duration<double>(now - restorable_at_).count();
   return stats;
 }

@@ -7,9 +7,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <string>
+#include <vector>
 
+#include "backup/histories.h"
 #include "common/types.h"
 #include "raft.pb.h"
 #include "server/upkeep/upkeep_plan.h"
@@ -24,6 +27,7 @@ struct BackupStats {
   uint64_t failures = 0;
   uint64_t copies = 0;
   uint64_t bytes = 0;
+  std::vector<backup::ForeignSeries> foreign;  // known only while this member leads
 };
 
 // Thread-safe. No function blocks.
@@ -45,8 +49,9 @@ class BackupProgress {
   // `time_ms` is 0 if nothing can be restored. `at` is that moment by this member's clock.
   void SetRestorable(int64_t time_ms, Clock::time_point at);
   void AddWritten(uint64_t bytes, uint64_t copies);
-  // Changes and full copies fail apart from each other. An empty text ends the error.
-  enum class Work { kChanges, kCopies };
+  void SetForeign(std::vector<backup::ForeignSeries> foreign);
+  // Each kind of work fails by itself. An empty text ends the error.
+  enum class Work { kChanges, kCopies, kLooking };
   void SetError(Work work, const std::string& error);
 
   peer::v1::BackupNote ToNote(Clock::time_point now) const;
@@ -66,7 +71,7 @@ class BackupProgress {
   Index end_;  // none: not known
   Clock::time_point restorable_at_;
   BackupStats stats_;
-  std::string copy_error_;
+  std::map<Work, std::string> errors_;
   ReplayMeter applied_bytes_;
   bool has_let_go_ = false;  // of `end_`
 };

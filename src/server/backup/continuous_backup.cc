@@ -29,7 +29,7 @@ ContinuousBackup::ContinuousBackup(const ServerOptions& options, const Parts& pa
       parts_(parts),
       progress_({Clock::now(), parts.state->applied().position.index, parts.log_bytes},
                 options.backup.log_bytes_max),
-      copier_({options.snapshot_rate_bytes, options.backup.retention_ms,
+      copier_({options.snapshot_rate_bytes, options.backup.retention_ms, options.backup.lag_ms,
                [this] { return MayCopy(); }, [this] { AskForRound(); }},
               parts.place, &progress_),
       shipper_({options.cluster_id, options.backup.full_every_ms}, parts.place, this) {}
@@ -92,6 +92,7 @@ void ContinuousBackup::Step(bool is_asked, const std::stop_token& stop) {
   if (term != term_) {
     term_ = term;
     shipper_.Forget();
+    copier_.ForgetForeign();
     is_under_way_ = false;
     next_round_ = now;
     progress_.SetError(BackupProgress::Work::kChanges, "");
@@ -145,6 +146,7 @@ Status ContinuousBackup::Round(const RaftStatus& raft, const std::stop_token& st
   if (applied.awaits_raise) return ErrNotNow();
   RAFTKV_ASSIGN_OR_RETURN(const backup::Latest latest, shipper_.ShipAndMark(applied, clock_ms));
   NoteShipped();
+  copier_.LookForForeignIfDue(shipper_.series(), at);
   const bool is_whole = !shipper_.copies().empty() &&
                         shipper_.copies().back().position.index != copier_.broken_after();
   if (is_whole) {

@@ -306,6 +306,9 @@ void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_m
                   static_cast<double>(stats.restorable_ms) / 1000);
     out->SetGauge("raftkv_backup_lag_limit_seconds", "How far the backup may be behind",
                   static_cast<double>(lag_ms) / 1000);
+    out->SetGauge("raftkv_backup_foreign_series",
+                  "On the leader: series with this cluster's id or addresses, but another history",
+                  static_cast<double>(stats.foreign.size()));
     out->SetCounter("raftkv_backup_failures_total", "Tries of this member to back up that failed",
                     stats.failures);
     out->SetCounter("raftkv_backup_full_copies_total", "Full copies that this member has written",

@@ -124,7 +124,15 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(options_.history->Get()));
   if (!continuous_backup_) return;
   report->set_backup_place(AsProtoText(options_.backup.to.place));
-  report->set_backup_error(AsProtoText(continuous_backup_->stats().error));
+  const BackupStats stats = continuous_backup_->stats();
+  report->set_backup_error(AsProtoText(stats.error));
+  for (const backup::ForeignSeries& series : stats.foreign) {
+    raftkvpb::ForeignSeries* const added = report->add_foreign_series();
+    added->set_name(series.name);
+    added->set_description(AsProtoText(series.description));
+    added->set_flag(series.flag);
+    added->set_may_be_lost_data(series.may_be_lost_data);
+  }
 }
 
 void Housekeeping::KeepTime() {

@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "common/formats/moment.h"
+#include "common/ids/cluster_history.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/overview.h"
@@ -150,10 +151,29 @@ class Examination {
                            "there is no continuous backup; --backup-to makes one", ""});
       return;
     }
+    for (const MemberOverview& member : overview_.members()) ForeignSeries(member.report());
     BackupAge(*freshest, error.empty() ? "" : ": " + error);
     if (without.empty()) return;
     Warning("there is no --backup-to on " + without,
             "Only the leader backs up. Give all members the same flags.");
+  }
+
+  void ForeignSeries(const raftkvpb::ReportResponse& report) {
+    const StatusOr<ClusterHistory> own = DecodeClusterHistory(report.history());
+    for (const raftkvpb::ForeignSeries& series : report.foreign_series()) {
+      findings_.push_back(
+          {series.may_be_lost_data() ? Finding::Level::kProblem : Finding::Level::kWarning, check_,
+           fmt::format("this cluster has {} (revision {}), but {} also holds other data with its "
+                       "cluster id or addresses: {}",
+                       DescribeHistory(own.ok() ? *own : ClusterHistory()),
+                       report.status().header().revision(), report.backup_place(),
+                       series.description()),
+           fmt::format("Nothing deletes it. To go back to that data, stop this cluster and run "
+                       "'raftkvctl backup restore {0} {1} --data-dir NEW' with each member's "
+                       "flags. To keep this cluster's data, move the folder {2} out of {0}. If "
+                       "both clusters are in use, give each its own --backup-to.",
+                       report.backup_place(), series.flag(), series.name())});
+    }
   }
 
   void BackupAge(const MemberOverview& member, const std::string& error) {
