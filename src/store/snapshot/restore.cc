@@ -1,12 +1,16 @@
 #include "store/snapshot/restore.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <functional>
 #include <optional>
 
+#include "common/ids/cluster_history.h"
+#include "rpc.pb.h"
 #include "store/files/engine_files.h"
 #include "store/records/auth.h"
 #include "store/records/lease.h"
+#include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/record_kinds.h"
 #include "store/snapshot/sha256.h"
@@ -70,6 +74,48 @@ StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const Restor
   return after;
 }
 
+// Returns the encoded history in a member's record, or nothing.
+std::string HistoryIn(std::string_view key, std::string_view record) {
+  const StatusOr<std::string_view> bytes = DecodeMemberRecord(key, record);
+  etcdserverpb::Member member;
+  return bytes.ok() && member.ParseFromString(std::string(*bytes)) ? member.history() : "";
+}
+
+// Members without a history id go by the cluster id alone. A single member calls nobody.
+Status CheckCannotMix(const ClusterHistory& history, const RestoreOptions& options) {
+  bool may_mix = std::ranges::count(options.former_clusters, history.cluster) > 0;
+  const auto same = std::ranges::find(history.ancestors, history.cluster, &HistoryBranch::cluster);
+  if (same != history.ancestors.end()) {
+    may_mix = same->id.none() && (may_mix || same == history.ancestors.begin());
+  }
+  if (!may_mix || options.members.size() == 1) return Status::Ok();
+  return {Code::kFailedPrecondition,
+          "the new cluster would have the id of the one that the data comes from. That one had no "
+          "history id, so its nodes could mix with the new ones; choose another "
+          "--initial-cluster-token"};
+}
+
+// The new history depends only on the restored state, so members agree on it however each of them
+// has got that state.
+Status MakeDatabase(SnapshotSink* sink, const std::vector<std::string>& published,
+                    const RestoreOptions& options) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink->Finish());
+  auto raft_meta = options.raft_meta;
+  if (!options.members.empty()) {
+    const SnapshotHeader& source = sink->header();
+    std::optional<ClusterHistory> parent;
+    for (const std::string& each : published) KeepNewestHistory(source.cluster, each, &parent);
+    // A snapshot of etcd names no cluster, and its position is made up.
+    const LogPosition position = source.cluster.none() ? LogPosition() : source.applied.position;
+    const ClusterHistory history =
+        RestoredHistory(parent.value_or(ClusterHistory{.cluster = source.cluster}), position,
+                        source.applied.revision, options.identity.cluster, options.members);
+    RAFTKV_RETURN_IF_ERROR(CheckCannotMix(history, options));
+    raft_meta.emplace_back(kClusterHistoryKey, EncodeClusterHistory(history));
+  }
+  return Engine::Bootstrap(options.engine, options.identity, raft_meta, tables);
+}
+
 // Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.
 Status Build(const AppliedRecord& before, const RestoreOptions& options,
              const std::function<Status(SnapshotSink*)>& fill) {
@@ -81,23 +127,20 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
   if (!fs::create_directories(directory, error) || error) {
     return Status(Code::kIoError, "making " + directory + ": " + error.message());
   }
-  SnapshotSink sink(directory, std::nullopt,
-                    [&applied, &options](std::string_view key, std::string_view record,
-                                         std::optional<std::string>* replacement) {
-                      if (key == AppliedKey()) *replacement = applied;
-                      if (key.front() == kLeaseKind) *replacement = RestoredLease(key, record);
-                      if (key == AuthKey()) {
-                        *replacement = RestoredAuth(key, record, options.identity.cluster);
-                      }
-                      return IsRestored(key, options);
-                    });
+  std::vector<std::string> published;
+  SnapshotSink sink(
+      directory, std::nullopt,
+      [&](std::string_view key, std::string_view record, std::optional<std::string>* replacement) {
+        if (key == AppliedKey()) *replacement = applied;
+        if (key.front() == kLeaseKind) *replacement = RestoredLease(key, record);
+        if (key.front() == kMemberKind) published.push_back(HistoryIn(key, record));
+        if (key == AuthKey()) {
+          *replacement = RestoredAuth(key, record, options.identity.cluster);
+        }
+        return IsRestored(key, options);
+      });
   Status status = fill(&sink);
-  if (status.ok()) {
-    const StatusOr<std::vector<std::string>> tables = sink.Finish();
-    status = tables.ok()
-                 ? Engine::Bootstrap(options.engine, options.identity, options.raft_meta, *tables)
-                 : tables.status();
-  }
+  if (status.ok()) status = MakeDatabase(&sink, published, options);
   const Status removed = RemoveTree(directory);
   return status.ok() ? removed : status;
 }

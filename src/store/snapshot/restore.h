@@ -27,6 +27,11 @@ struct RestoreOptions {
   // More records for raft_meta: the log's start at kRestoredPosition, a hard state of that term,
   // and the new membership. The log's code encodes them (src/wal).
   std::vector<std::pair<std::string, std::string>> raft_meta;
+  // All members of the new cluster, which begins a new history. Leave it empty if the data only
+  // changes its format, and the cluster stays the same.
+  std::vector<NodeId> members;
+  // The ids that the source's cluster had before it was recovered, if they are known.
+  std::vector<ClusterId> former_clusters;
   // Raises the revision by exactly so much; 0: it stays. Without a value, the new cluster raises it
   // by the clock when it first starts, so that no revision is ever given out twice.
   std::optional<int64_t> revision_bump;
@@ -45,6 +50,7 @@ int64_t RestoredRevision(int64_t revision, const RestoreOptions& options);
 // Restores the backup `file`. The database is made only once all of the file has been checked. Leaves
 // out the former cluster's configuration, members and alarms. Needs disk space for the tables in the
 // directory `engine.path` + ".restore", which is removed at the end, also after a failure.
+// Returns kFailedPrecondition if members of the former cluster could mix with the new one.
 StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options);
 
 // Restores the snapshot whose chunks `fill` puts into the sink. `applied` is that of its header.

@@ -84,7 +84,6 @@ StatusOr<SnapshotSummary> CheckDownload(const Output& output, const Download& do
 Status RestoreOwnFile(const RestoreFlags& flags, const std::string& data_dir,
                       const store::RestoreOptions& options, store::SnapshotFileInfo* info) {
   RAFTKV_ASSIGN_OR_RETURN(const auto header, store::ReadSnapshotFileHeader(flags.path));
-  RAFTKV_RETURN_IF_ERROR(CheckNewCluster(header.cluster, options.identity.cluster, "the snapshot"));
   return MakeNewDirectory(data_dir, [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(*info, RestoreBackupFile(flags.path, header, options));
     return Status::Ok();
@@ -100,10 +99,7 @@ Status RestoreEtcdFile(const Output& output, const RestoreFlags& flags, const st
   const auto rule =
       flags.skip_hash_check ? etcd::DigestRule::kIgnored : etcd::DigestRule::kRequired;
   RAFTKV_ASSIGN_OR_RETURN(const auto database, etcd::OpenDatabase(flags.path, rule, &progress));
-  if (database->is_own()) {
-    RAFTKV_RETURN_IF_ERROR(
-        CheckNewCluster(database->facts().own_cluster, options.identity.cluster, "the snapshot"));
-  } else if (options.revision_bump.value_or(0) == 0) {
+  if (!database->is_own() && options.revision_bump.value_or(0) == 0) {
     options.revision_bump = 0;
     options.mark_compacted = flags.asks_to_mark_compacted;
   }

@@ -64,6 +64,7 @@ raftkv_library(raftkv_dump
     verify/version_check.cc
     commands/wal_command.cc
     read/wal_records.cc
+    read/history_reader.cc
     rebuild/timeline.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
           nlohmann_json::nlohmann_json CLI11::CLI11)

@@ -76,7 +76,7 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags) {
                       "alone)");
   command
       ->add_option("--initial-cluster-token", flags->initial_cluster_token,
-                   "Of the new cluster: not the former one's")
+                   "Of the new cluster, the same for all its members")
       ->capture_default_str();
   command
       ->add_option("--initial-advertise-peer-urls", flags->initial_advertise_peer_urls,
@@ -123,6 +123,7 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
   options.identity.cluster = DeriveClusterId(token, names);
   options.identity.node = DeriveNodeId(token, flags.name);
   options.identity.node_name = flags.name;
+  options.members.assign(membership.voters.begin(), membership.voters.end());
   options.revision_bump = flags.bump_revision;
   options.mark_compacted = flags.mark_compacted;
   options.drop_auth = flags.drop_auth;
@@ -130,14 +131,6 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
   options.raft_meta =
       wal::LogStore::BootstrapRecords(membership, start, {start.term, NodeId(), start.index});
   return options;
-}
-
-Status CheckNewCluster(ClusterId old_cluster, ClusterId new_cluster, const std::string& what) {
-  if (old_cluster != new_cluster) return Status::Ok();
-  return Status(Code::kFailedPrecondition,
-                "this would be the cluster that " + what +
-                    " was taken of, whose nodes, should one still be about, would mix with it; "
-                    "choose another --initial-cluster-token");
 }
 
 Status CheckNewDirectory(const std::string& data_dir) {

@@ -35,10 +35,6 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags);
 StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
                                                   const std::string& data_dir);
 
-// Returns kFailedPrecondition if the two clusters have the same id. Their logs differ, so their
-// nodes must not mix. `what` names the source of the data, for the message.
-Status CheckNewCluster(ClusterId old_cluster, ClusterId new_cluster, const std::string& what);
-
 // Returns kAlreadyExists if `data_dir` exists and is not an empty directory.
 Status CheckNewDirectory(const std::string& data_dir);
 // Makes `data_dir`, has `build` make the database in it, and makes the directory durable.

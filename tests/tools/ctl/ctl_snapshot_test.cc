@@ -55,7 +55,7 @@ std::string SnapshotBytes(const std::string& directory) {
   store::EngineOptions options;
   options.path = directory + "/db";
   store::NodeIdentity identity;
-  identity.cluster = DeriveClusterId("raftkv-cluster", {"n1"});
+  identity.cluster = DeriveClusterId("raftkv-cluster", {"n1", "n2"});
   identity.node = DeriveNodeId("raftkv-cluster", "n1");
   identity.node_name = "n1";
   Membership membership;
@@ -254,7 +254,6 @@ TEST_F(CtlSnapshotTest, RestoreRefusesTheOldClusterWrongFlagsAndDamage) {
   WriteBackup(bytes_);
   RestoreFlags same = Flags();
   same.initial_cluster_token = "raftkv-cluster";
-  same.initial_cluster = "n1=http://127.0.0.1:1";
   EXPECT_EQ(RunSnapshotRestore(output_, same), kExitFailed);
   EXPECT_THAT(err_.str(), HasSubstr("choose another --initial-cluster-token"));
   RestoreFlags stranger = Flags();

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "backup/histories.h"
 #include "backup/verify.h"
 #include "common/formats/moment.h"
 #include "datadir/open.h"
@@ -19,7 +20,9 @@
 #include "store/files/engine_files.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/ctl/backup/backup_target.h"
+#include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
+#include "tools/support/history_json.h"
 #include "tools/support/output_file.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -52,6 +55,10 @@ class SeriesPrinter {
                        {"to_revision", span.to.revision}});
       text += "  can be restored from " + Describe(span.from) + " to " + Describe(span.to) + "\n";
     }
+    text += "  " + DescribeHistory(series.label.history);
+    if (!series.label.peer_urls.empty()) text += ", members";
+    for (const std::string& url : series.label.peer_urls) text += " " + url;
+    text += "\n";
     for (const std::string& check : checks) text += "  " + check + "\n";
     for (const std::string& fault : survey.faults) text += "  FAULT: " + fault + "\n";
     if (!as_json_) out_ << text << std::flush;
@@ -62,10 +69,16 @@ class SeriesPrinter {
                     {"files_of_changes", series.changes.size()},
                     {"spans", spans},
                     {"checks", checks},
-                    {"faults", survey.faults}});
+                    {"faults", survey.faults},
+                    {"history", ClusterHistoryJson(series.label.history)},
+                    {"peer_urls", series.label.peer_urls}});
   }
 
-  int Finish() {
+  int Finish(const std::vector<const backup::Series*>& choices) {
+    if (!as_json_ && choices.size() > 1) {
+      out_ << "There are several histories. These flags choose one:" << backup::ListChoices(choices)
+           << "\n";
+    }
     if (as_json_) {
       const nlohmann::ordered_json whole = {{"series", all_}};
       out_ << whole.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
@@ -87,7 +100,12 @@ class SeriesPrinter {
 };
 
 // Returns a line for the report. A difference is kCorruption.
-StatusOr<std::string> CompareWithCluster(Client* client, const backup::RebuiltState& restored) {
+StatusOr<std::string> CompareWithCluster(Client* client, const StatusOr<OwnSeries>& asked,
+                                         const backup::RebuiltState& restored) {
+  if (!asked.ok()) return "NOT compared with the running cluster: " + asked.status().message();
+  if (!asked->IsOwn(restored.series())) {
+    return std::string("NOT compared with the running cluster, which is another one");
+  }
   const Progress progress("comparing with the cluster");
   etcdserverpb::HashKVRequest request;
   request.set_revision(restored.state().revision());
@@ -96,9 +114,6 @@ StatusOr<std::string> CompareWithCluster(Client* client, const backup::RebuiltSt
       &etcdserverpb::Maintenance::Stub::HashKV, request, &response));
   if (result.verdict != Verdict::kDone) {
     return "NOT compared with the running cluster: " + result.error;
-  }
-  if (response.header().cluster_id() != restored.series().cluster.value()) {
-    return std::string("NOT compared with the running cluster, which is another one");
   }
   RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash own,
                           restored.state().HashAt(0, [] { return false; }));
@@ -157,7 +172,10 @@ StatusOr<backup::Moment> WithRebuiltState(
     const Output& output, const BackupSourceFlags& flags, const backup::Target& target,
     const std::function<Status(store::SnapshotSource*)>& use) {
   RAFTKV_ASSIGN_OR_RETURN(const auto source, BackupSource::Open(flags, output));
-  RAFTKV_ASSIGN_OR_RETURN(const auto state, source->Rebuild(target));
+  RAFTKV_ASSIGN_OR_RETURN(const auto state, source->Rebuild(target, "--to"));
+  if (source->Choices().size() > 1) {
+    *output.err << "raftkvctl: this is " << backup::DescribeSeries(state->series()) << "\n";
+  }
   const backup::Moment moment = state->moment();
   if (!target.time_ms && !target.revision) {
     *output.err << "raftkvctl: the backup ends at " << FormatMoment(state->last_moment().time_ms)
@@ -177,8 +195,6 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
   // That disk is sure to be meant for this much data.
   if (source.scratch_dir.empty()) source.scratch_dir = data_dir;
   const auto restore = [&options](store::SnapshotSource* snapshot) {
-    RAFTKV_RETURN_IF_ERROR(
-        CheckNewCluster(snapshot->header().cluster, options.identity.cluster, "the backup"));
     return store::RestoreFrom(snapshot, options).status();
   };
   backup::Moment moment;
@@ -223,7 +239,7 @@ int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_
     if (!survey.ok()) return FailBy(output, "backup list", survey.status());
     printer.Add(series, *survey);
   }
-  return printer.Finish();
+  return printer.Finish((*source)->Choices());
 }
 
 int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
@@ -231,6 +247,19 @@ int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlag
   const auto opened = BackupSource::Open(flags, output);
   if (!opened.ok()) return FailBy(output, "backup verify", opened.status());
   BackupSource& source = **opened;
+  const StatusOr<OwnSeries> own =
+      client != nullptr ? OwnSeries::Ask(client, source.catalog()) : OwnSeries();
+  std::string to_compare = source.catalog().back().name;
+  if (own.ok() && own->is_in_catalog()) {
+    to_compare = own->newest().name;
+    const size_t before = source.catalog().size();
+    source.KeepOnly([&own](const auto& each) { return own->IsOwn(each) || own->IsAncestor(each); });
+    if (const size_t others = before - source.catalog().size(); others > 0) {
+      *output.err
+          << "raftkvctl: " << others
+          << " series of other histories are not verified; leave out --endpoints for those\n";
+    }
+  }
   SeriesPrinter printer(output, as_json);
   for (const backup::Series& series : source.catalog()) {
     const StatusOr<backup::RebuildOptions> options = source.NewStateOptions();
@@ -242,14 +271,14 @@ int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlag
       checks.push_back("restored it; later full copies compared with the result: " +
                        std::to_string(verified->copies_compared));
     }
-    if (verified->state != nullptr && client != nullptr && &series == &source.catalog().back()) {
-      const StatusOr<std::string> compared = CompareWithCluster(client, *verified->state);
+    if (verified->state != nullptr && client != nullptr && series.name == to_compare) {
+      const StatusOr<std::string> compared = CompareWithCluster(client, own, *verified->state);
       if (compared.ok()) checks.push_back(*compared);
       if (!compared.ok()) verified->survey.faults.push_back(compared.status().message());
     }
     printer.Add(series, verified->survey, checks);
   }
-  return printer.Finish();
+  return printer.Finish(source.Choices());
 }
 
 int RunBackupRestore(const Output& output, const BackupSourceFlags& source,

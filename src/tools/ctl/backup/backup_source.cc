@@ -1,7 +1,10 @@
 #include "tools/ctl/backup/backup_source.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 
+#include "backup/histories.h"
 #include "backup/place/open_place.h"
 #include "backup/place/place_flags.h"
 
@@ -11,6 +14,8 @@ void AddBackupSourceFlags(CLI::App* command, BackupSourceFlags* flags) {
   backup::AddPlaceFlags(command, &flags->place, /*has_short_names=*/true);
   command->add_option("--series", flags->series,
                       "Use only the series whose name begins so, such as with a cluster's id");
+  command->add_option("--history", flags->history,
+                      "Use only the history whose id begins so; backup list shows them");
   command->add_option("--scratch-dir", flags->scratch_dir,
                       "Where to rebuild the data meanwhile (default: $TMPDIR or /tmp; for restore, "
                       "the new data directory)");
@@ -21,12 +26,38 @@ StatusOr<std::unique_ptr<BackupSource>> BackupSource::Open(const BackupSourceFla
   std::unique_ptr<BackupSource> source(new BackupSource(output, flags.scratch_dir));
   RAFTKV_ASSIGN_OR_RETURN(source->place_, backup::OpenPlace(flags.place));
   RAFTKV_ASSIGN_OR_RETURN(source->catalog_, backup::ReadCatalog(source->place(), flags.series));
+  if (!flags.history.empty()) RAFTKV_RETURN_IF_ERROR(source->ChooseHistory(flags.history));
   return source;
 }
 
-void BackupSource::Prefer(ClusterId cluster) {
-  if (std::ranges::count(catalog_, cluster, &backup::Series::cluster) == 0) return;
-  std::erase_if(catalog_, [cluster](const auto& series) { return series.cluster != cluster; });
+Status BackupSource::ChooseHistory(const std::string& typed) {
+  const std::string prefix = absl::AsciiStrToLower(absl::StripAsciiWhitespace(typed));
+  const auto refuse = [&](const std::string& how_many) {
+    return InvalidArgument("--history " + typed + " fits " + how_many + " of those in " +
+                           place_->name() + ":" + backup::ListChoices(Choices()));
+  };
+  backup::Series chosen;
+  for (const backup::Series& series : catalog_) {
+    if (series.id().none() || !HistoryIdText(series.id()).starts_with(prefix)) continue;
+    if (!chosen.id().none() && chosen.id() != series.id()) return refuse("several");
+    chosen = series;
+  }
+  if (chosen.id().none()) return refuse("none");
+  KeepOnly([&chosen](const auto& series) { return backup::AreOfOneHistory(series, chosen); });
+  return Status::Ok();
+}
+
+bool BackupSource::KeepOnly(const std::function<bool(const backup::Series&)>& is_kept) {
+  if (std::ranges::none_of(catalog_, is_kept)) return false;
+  std::erase_if(catalog_, std::not_fn(is_kept));
+  return true;
+}
+
+std::vector<const backup::Series*> BackupSource::Choices() const {
+  std::vector<const backup::Series*> all;
+  all.reserve(catalog_.size());
+  for (const backup::Series& series : catalog_) all.push_back(&series);
+  return backup::LastOfEachLog(all);
 }
 
 StatusOr<backup::RebuildOptions> BackupSource::NewStateOptions() {
@@ -40,8 +71,9 @@ StatusOr<backup::RebuildOptions> BackupSource::NewStateOptions() {
 }
 
 StatusOr<std::unique_ptr<backup::RebuiltState>> BackupSource::Rebuild(
-    const backup::Target& target) {
-  RAFTKV_ASSIGN_OR_RETURN(const backup::RebuildOptions options, NewStateOptions());
+    const backup::Target& target, const std::string& revision_flag) {
+  RAFTKV_ASSIGN_OR_RETURN(backup::RebuildOptions options, NewStateOptions());
+  options.revision_flag = revision_flag;
   return backup::Rebuild(place(), catalog_, target, options, [this](const std::string& warning) {
     *output_.err << "raftkvctl: warning: " << warning << "\n";
   });

@@ -1,6 +1,7 @@
 // Opens the continuous backup that a command line names, and rebuilds states from it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,8 +21,11 @@ namespace raftkv::tools::ctl {
 
 struct BackupSourceFlags {
   backup::PlaceOptions place;
-  std::string series;  // the beginning of a series' name; empty: any
+  std::string series;   // the beginning of a series' name; empty: any
+  std::string history;  // the beginning of a history's id; empty: any
   std::string scratch_dir;
+
+  bool has_choice() const { return !series.empty() || !history.empty(); }
 };
 
 // Adds all flags but the one that names the place.
@@ -36,16 +40,21 @@ class BackupSource {
 
   backup::Place* place() const { return place_.get(); }
   const std::vector<backup::Series>& catalog() const { return catalog_; }
-  // Leaves only the series of this cluster in the catalog, if it has any.
-  void Prefer(ClusterId cluster);
+  // Drops all other series from the catalog. If none would be left, returns false instead.
+  bool KeepOnly(const std::function<bool(const backup::Series&)>& is_kept);
+  // Returns the last series of each log, as backup::ListChoices takes them.
+  std::vector<const backup::Series*> Choices() const;
 
   // Returns options for a state in the scratch directory.
   StatusOr<backup::RebuildOptions> NewStateOptions();
-  StatusOr<std::unique_ptr<backup::RebuiltState>> Rebuild(const backup::Target& target);
+  StatusOr<std::unique_ptr<backup::RebuiltState>> Rebuild(const backup::Target& target,
+                                                          const std::string& revision_flag);
 
  private:
   BackupSource(const Output& output, std::string scratch_parent)
       : output_(output), scratch_parent_(std::move(scratch_parent)) {}
+
+  Status ChooseHistory(const std::string& typed);
 
   const Output& output_;
   const std::string scratch_parent_;

@@ -1,12 +1,14 @@
 #include "tools/ctl/undo/old_state.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
-#include <absl/strings/str_replace.h>
-
+#include "backup/histories.h"
 #include "common/etcd_errors.h"
 #include "monitor.grpc.pb.h"
 #include "tools/client/range_reader.h"
+#include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/undo/moments.h"
 #include "tools/support/progress.h"
@@ -67,7 +69,7 @@ StatusOr<std::string> AskBackupPlace(Client* client) {
 }
 
 // Reads from `range`, so that a user without the right to it is refused before the long rebuild.
-StatusOr<ClusterId> AskClusterId(Client* client, etcdserverpb::RangeRequest range) {
+Status CheckMayRead(Client* client, etcdserverpb::RangeRequest range) {
   range.set_limit(1);
   range.set_keys_only(true);
   range.set_skip_count(true);
@@ -75,12 +77,12 @@ StatusOr<ClusterId> AskClusterId(Client* client, etcdserverpb::RangeRequest rang
   const CallResult result =
       client->Read(Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, range, &response));
   if (result.verdict != Verdict::kDone) return Status(Code::kUnavailable, result.error);
-  return ClusterId(response.header().cluster_id());
+  return Status::Ok();
 }
 
-// Returns whether the target belongs to the series of `cluster`. If not, it may be in those of the
+// Returns whether the target belongs to the cluster's own series. If not, it may be in those of the
 // cluster from which this one was restored.
-StatusOr<bool> IsMomentOf(ClusterId cluster, const BackupSource& source,
+StatusOr<bool> IsMomentOf(const OwnSeries& own, const BackupSource& source,
                           const backup::Target& target) {
   const int64_t wanted = target.revision ? *target.revision : *target.time_ms;
   const auto measure = [&](const backup::Moment& moment) {
@@ -89,7 +91,7 @@ StatusOr<bool> IsMomentOf(ClusterId cluster, const BackupSource& source,
   // The backup lags. What it has yet to store must not be taken from another cluster's series.
   bool is_after_end = false;
   for (const backup::Series& series : source.catalog()) {
-    if (series.cluster != cluster) continue;
+    if (!own.IsOwn(series)) continue;
     RAFTKV_ASSIGN_OR_RETURN(const backup::Survey survey,
                             backup::SurveySeries(source.place(), series));
     for (const backup::Span& span : survey.spans) {
@@ -98,6 +100,53 @@ StatusOr<bool> IsMomentOf(ClusterId cluster, const BackupSource& source,
     }
   }
   return is_after_end;
+}
+
+// Returns whether the target, as `ancestor` has it, lies in the past of the cluster of `own`. That
+// includes what a restore has dropped, which clients saw at the time.
+bool IsPastOf(const backup::Series& own, const backup::Series& ancestor,
+              const backup::Target& target) {
+  const std::optional<int64_t> parted_ms = backup::PartedAtMs(own, ancestor);
+  if (target.time_ms) return *target.time_ms < parted_ms.value_or(INT64_MAX);
+  const std::vector<HistoryBranch>& branches = own.label.history.ancestors;
+  const auto branch = std::ranges::find(branches, ancestor.id(), &HistoryBranch::id);
+  // Unless the restore raised the revision, later ones mean something else here.
+  return branch == branches.end() || branch->revision == 0 ||
+         *target.revision <= branch->revision || !own.latest || !ancestor.latest ||
+         own.copies.empty() || own.copies.front().revision > ancestor.latest->revision;
+}
+
+// Returns whether the cluster may have been made anew in the place of the one that wrote `other`.
+bool HasReplaced(const OwnSeries& own, const backup::Series& other, const backup::Target& target) {
+  if (!own.is_in_catalog()) {
+    return other.cluster != own.newest().cluster || backup::SharePeerUrl(other, own.newest());
+  }
+  return target.time_ms && other.latest &&
+         other.latest->time_ms() < backup::PartedAtMs(own.newest(), other);
+}
+
+Status ErrOtherHistory(const OwnSeries& own, const BackupSource& source) {
+  return {Code::kOutOfRange, source.place()->name() +
+                                 " does not hold that moment of this cluster, which has " +
+                                 DescribeHistory(own.newest().label.history) +
+                                 ". To take the keys from another history, name it:" +
+                                 backup::ListChoices(source.Choices())};
+}
+
+// Leaves the series in `source` from which the keys may come without the user's choice. Those of an
+// unrelated cluster count only in a place that the user has named.
+Status KeepOwnPast(const OwnSeries& own, const backup::Target& target, bool is_named,
+                   BackupSource* source) {
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_own_moment, IsMomentOf(own, *source, target));
+  const bool has_ancestor = std::ranges::any_of(
+      source->catalog(), [&own](const auto& each) { return own.IsAncestor(each); });
+  const bool has_any = source->KeepOnly([&](const backup::Series& series) {
+    if (own.IsOwn(series)) return true;
+    if (is_own_moment) return false;
+    if (own.IsAncestor(series)) return IsPastOf(own.newest(), series, target);
+    return is_named && !has_ancestor && HasReplaced(own, series, target);
+  });
+  return has_any ? Status::Ok() : ErrOtherHistory(own, *source);
 }
 
 Status CopyRange(const store::KvStore& state, etcdserverpb::RangeRequest range, StepFile* file) {
@@ -114,13 +163,21 @@ Status CopyRange(const store::KvStore& state, etcdserverpb::RangeRequest range, 
 
 StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
                                    const etcdserverpb::RangeRequest& range,
-                                   const backup::Target& target, const BackupSourceFlags& flags) {
-  RAFTKV_ASSIGN_OR_RETURN(const ClusterId cluster, AskClusterId(client, range));
+                                   const backup::Target& target, const BackupSourceFlags& flags,
+                                   bool is_named) {
+  RAFTKV_RETURN_IF_ERROR(CheckMayRead(client, range));
   RAFTKV_ASSIGN_OR_RETURN(const auto source, BackupSource::Open(flags, output));
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_own, IsMomentOf(cluster, *source, target));
-  if (is_own) source->Prefer(cluster);
-  RAFTKV_ASSIGN_OR_RETURN(const auto rebuilt, source->Rebuild(target));
-  if (rebuilt->series().cluster != cluster) {
+  RAFTKV_ASSIGN_OR_RETURN(const OwnSeries own, OwnSeries::Ask(client, source->catalog()));
+  // Twins share the cluster id with which the names of their series begin.
+  const bool is_chosen = flags.has_choice() && !own.is_in_catalog();
+  if (!is_chosen) RAFTKV_RETURN_IF_ERROR(KeepOwnPast(own, target, is_named, source.get()));
+  RAFTKV_ASSIGN_OR_RETURN(const auto rebuilt, source->Rebuild(target, "--rev"));
+  if (!own.IsOwn(rebuilt->series())) {
+    // Only now is it known when an ancestor that went on made the revision.
+    if (!is_chosen &&
+        !IsPastOf(own.newest(), rebuilt->series(), {.time_ms = rebuilt->moment().time_ms})) {
+      return ErrOtherHistory(own, *source);
+    }
     *output.err << "raftkvctl: warning: the keys come from the series " << rebuilt->series().name
                 << ", which a cluster with another id has written\n";
   }
@@ -153,11 +210,9 @@ StatusOr<OldState> FetchOldState(Client* client, const Output& output,
   }
   *output.err << "raftkvctl: undo: " << why.message() << ". Reading the backup in "
               << chosen.place.place << "\n";
-  StatusOr<OldState> restored = FetchFromBackup(client, output, range, target, chosen);
+  StatusOr<OldState> restored = FetchFromBackup(client, output, range, target, chosen, is_named);
   if (restored.ok()) return restored;
-  // The advice is worded for `backup restore`.
-  std::string message =
-      absl::StrReplaceAll(restored.status().message(), {{": use --to ", ": use --rev "}});
+  std::string message = restored.status().message();
   if (!is_named && restored.status().code() != Code::kOutOfRange) {
     message += ". If this machine has the backup in another place, name it with --backup PLACE";
   }

@@ -16,6 +16,7 @@
 #include "tools/dump/describe.h"
 #include "tools/dump/read/account_compare.h"
 #include "tools/dump/read/directory.h"
+#include "tools/dump/read/history_reader.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_compare.h"
 #include "tools/dump/read/state_reader.h"
@@ -39,6 +40,7 @@ struct Side {
   const Input* input = nullptr;
   std::unique_ptr<NodeDirectory> directory;
   std::unique_ptr<RebuiltState> replayed;
+  ClusterHistory history;
   LogMeta meta;
   LogBounds bounds;
   store::AppliedRecord applied;
@@ -64,6 +66,7 @@ Status Unreadable(const Side& side, const Status& status) {
 Status Load(Side* side) {
   const auto load = [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(side->directory, NodeDirectory::Open(side->input->directory()));
+    RAFTKV_ASSIGN_OR_RETURN(side->history, ReadHistory(*side->directory));
     side->meta = ReadLogMeta(side->log_engine());
     if (!side->meta.before_first.ok()) return side->meta.before_first.status();
     RAFTKV_ASSIGN_OR_RETURN(side->bounds, ReadLogBounds(side->log_engine(), side->meta));
@@ -194,6 +197,19 @@ class Differ {
   void CompareIdentity() {
     const store::NodeIdentity& a = a_.log_engine()->identity();
     const store::NodeIdentity& b = b_.log_engine()->identity();
+    const bool are_different = AreDifferent(a_.history, a.node, b_.history, b.node);
+    const std::string histories = "they hold different histories: A has " +
+                                  DescribeHistory(a_.history) + "; B has " +
+                                  DescribeHistory(b_.history);
+    // The only voter keeps its log when it is recovered, so there the entries decide.
+    if (a.cluster == b.cluster && are_different && !FindRecovery(a_.history, b_.history) &&
+        !FindRecovery(b_.history, a_.history)) {
+      Problem(kIdentity, {}, histories,
+              "the cluster id is the same only because the flags were; the two logs have nothing "
+              "to do with each other");
+    } else if (are_different && a_.history.id != b_.history.id) {
+      Note(kIdentity, histories);
+    }
     if (a.cluster != b.cluster) {
       Problem(kIdentity, {},
               "they belong to different clusters: A to " + IdText(a.cluster.value()) + ", B to " +
@@ -202,7 +218,7 @@ class Differ {
               "same, if one was restored from a backup of the other");
     }
     Note(kIdentity,
-         a.cluster == b.cluster && a.node == b.node
+         !are_different && a.node == b.node
              ? "one member, at two times: " + EscapeText(a.node_name)
              : "two members: " + EscapeText(a.node_name) + " and " + EscapeText(b.node_name));
   }

@@ -7,6 +7,7 @@
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/facts.h"
+#include "tools/dump/read/history_reader.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
@@ -18,6 +19,7 @@ namespace {
 // Everything the command shows, read before anything is printed.
 struct Meta {
   store::NodeIdentity identity;
+  StatusOr<ClusterHistory> history = Status(Code::kNotFound, "not read");
   LogMeta log;
   LogBounds bounds;
   std::optional<Term> last_term;
@@ -57,6 +59,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
           {"cluster_id", IdText(meta.identity.cluster.value())},
           {"node_id", IdText(meta.identity.node.value())},
           {"node_name", meta.identity.node_name},
+          {"history", HistoryJson(meta.history)},
           {"hard_state", HardStateJson(meta.log.hard_state)},
           {"membership",
            meta.log.membership.ok() ? MembershipJson(*meta.log.membership) : Json(nullptr)},
@@ -85,6 +88,8 @@ std::string MetaText(const Json& json) {
         family.erase("name");
         line(label, Words(family));
       }
+    } else if (name == "history") {
+      line(name, HistoryText(value));
     } else if (name == "wal" && !value.is_null()) {
       line("wal tail", value["tail"].get<std::string>() +
                            (value.contains("torn") ? ": " + Words(value["torn"]) : ""));
@@ -158,6 +163,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   store::Engine* const engine = directory.engine();
   Meta meta;
   meta.identity = engine->identity();
+  meta.history = ReadHistory(directory);
   meta.log = ReadLogMeta(engine);
   RAFTKV_ASSIGN_OR_RETURN(meta.bounds, ReadLogBounds(engine, meta.log));
   RAFTKV_ASSIGN_OR_RETURN(meta.last_term, ReadLastTerm(engine, meta.bounds));
@@ -172,6 +178,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   ReportUnlessOk(meta.log.before_first.status(), "the record of where the log starts", report);
   ReportUnlessOk(meta.cluster.status(), "the applied configuration and alarms", report);
   ReportUnlessOk(meta.auth.status(), "the users and roles", report);
+  ReportUnlessOk(meta.history.status(), "the history", report);
   CheckTogether(meta, report);
   RAFTKV_RETURN_IF_ERROR(CheckAppliedTerm(engine, meta, report));
   if (!quick_) {

@@ -47,14 +47,10 @@ class ReplayCommand : public DirectoryCommand {
 };
 
 Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
-  RAFTKV_RETURN_IF_ERROR(CheckNewCluster(directory.engine()->identity().cluster,
-                                         restore_.identity.cluster, "the directory"));
   // Members that a forced new cluster has left behind may come back.
   RAFTKV_ASSIGN_OR_RETURN(const datadir::FormerClusters former,
                           datadir::ReadFormerClusters(directory.engine()));
-  for (const ClusterId id : former.ids) {
-    RAFTKV_RETURN_IF_ERROR(CheckNewCluster(id, restore_.identity.cluster, "the directory"));
-  }
+  restore_.former_clusters.assign(former.ids.begin(), former.ids.end());
   RAFTKV_RETURN_IF_ERROR(flags_.FindTarget(directory, report));
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), flags_.options()));

@@ -76,13 +76,7 @@ Status SalvageCommand::Run(Report* report) {
   ReportTables(tables, report);
   ReportBlobFiles(tables, report);
   RAFTKV_RETURN_IF_ERROR(MakeState(db_path, tables));
-  if (state_->identity()) {
-    RAFTKV_RETURN_IF_ERROR(
-        CheckNewCluster(state_->identity()->cluster, restore_.identity.cluster, "the directory"));
-  }
-  for (const ClusterId id : FormerClustersIn(*database_)) {
-    RAFTKV_RETURN_IF_ERROR(CheckNewCluster(id, restore_.identity.cluster, "the directory"));
-  }
+  for (const ClusterId id : FormerClustersIn(*database_)) restore_.former_clusters.push_back(id);
   RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(out_, [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(const auto source, state_->TakeSource());
     return store::RestoreFrom(source.get(), restore_).status();

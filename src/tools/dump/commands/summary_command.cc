@@ -16,6 +16,7 @@
 #include "tools/dump/describe.h"
 #include "tools/dump/facts.h"
 #include "tools/dump/read/configurations.h"
+#include "tools/dump/read/history_reader.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/start_outlook.h"
 #include "tools/dump/read/state_reader.h"
@@ -149,6 +150,12 @@ void PrintConverted(const Input& input, const Json& whole, Report* report) {
   for (const char* field : {"index", "term"}) json["applied"].erase(field);
   std::string text;
   AppendLine("source", input.SourceText(), &text);
+  // A file is read by restoring it, so its history is the parent of the scratch directory's.
+  if (const Json::json_pointer id("/history/ancestors/0/id");
+      whole.contains(id) && whole[id].is_string()) {
+    json["history"]["id"] = whole[id];
+    AppendLine("history", whole[id].get<std::string>(), &text);
+  }
   if (input.source().contains("members")) {
     json["membership"] = whole["membership"];
     AppendLine("membership", ConfigText(json["membership"]), &text);
@@ -166,6 +173,7 @@ std::string SummaryText(const Json& json) {
                    json["node_id"].get<std::string>() + ", cluster " +
                    json["cluster_id"].get<std::string>() + ", format " +
                    json["format_version"].dump());
+  line("history", HistoryText(json["history"]));
   line("hard state", Words(json["hard_state"]));
   const Json& members = json["membership"];
   line("membership", members.is_null()
@@ -295,6 +303,8 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
   }
   const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), engine->kv());
   if (!auth.ok()) problems_.push_back("the users and roles: " + auth.status().message());
+  const StatusOr<ClusterHistory> history = ReadHistory(directory);
+  if (!history.ok()) problems_.push_back("the history: " + history.status().message());
   Json live_keys;
   if (!quick_ && applied.ok()) {
     RAFTKV_ASSIGN_OR_RETURN(live_keys,
@@ -315,6 +325,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
               {"cluster_id", IdText(identity.cluster.value())},
               {"node_id", IdText(identity.node.value())},
               {"node_name", identity.node_name},
+              {"history", HistoryJson(history)},
               {"hard_state", HardStateJson(meta.hard_state)},
               {"membership", NewestConfiguration(configurations)},
               {"log", LogJson(meta, bounds, last_term)},

@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "common/random_id.h"
+#include "datadir/history_record.h"
 #include "etcd/import.h"
 #include "replay/replay.h"
 #include "store/files/database_copy.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/dump/describe.h"
+#include "tools/dump/read/history_reader.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/progress.h"
@@ -167,7 +169,21 @@ class RebuiltState::Builder {
                             etcd::ReadOwnBackup(options_.snapshot_file, &sink));
     RAFTKV_RETURN_IF_ERROR(CheckBackup(info.header));
     RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> made, sink.Finish());
-    return Bootstrap(made);
+    RAFTKV_RETURN_IF_ERROR(Bootstrap(made));
+    return CheckHistoryOfBackup(info.header);
+  }
+
+  // Clusters with the same flags have the same cluster id, and often the same terms.
+  Status CheckHistoryOfBackup(const store::SnapshotHeader& header) const {
+    const auto of_backup = datadir::PublishedHistory(header.cluster, state_->kv_->Members());
+    // The backup may stand in for a damaged state, from which nothing can be read.
+    const StatusOr<ClusterHistory> own = ReadHistory(directory_);
+    if (!of_backup || !own.ok() || own->id.none() || own->id == of_backup->id) return Status::Ok();
+    const std::optional<HistoryBranch> recovery = FindRecovery(*own, *of_backup);
+    if (recovery && header.applied.position.index <= recovery->position.index) return Status::Ok();
+    return InvalidArgument("the backup is of another history: it has " +
+                           DescribeHistory(*of_backup) + "; the directory has " +
+                           DescribeHistory(*own));
   }
 
   // A backup of another history would be taken for the beginning of this one.

@@ -187,6 +187,7 @@ class SalvagedState::Builder {
     state_->engine_.reset();
     RAFTKV_RETURN_IF_ERROR(store::RemoveTree(state_->path_));
     store::NodeIdentity identity;
+    if (state_->identity_) identity.cluster = state_->identity_->cluster;
     identity.node_name = "salvaged";
     RAFTKV_RETURN_IF_ERROR(
         store::Engine::Bootstrap(ScratchEngineOptions(state_->path_), identity, {}));

@@ -1,0 +1,35 @@
+#include "tools/dump/read/history_reader.h"
+
+#include "datadir/history_record.h"
+#include "store/tables/member_reader.h"
+#include "tools/support/history_json.h"
+
+namespace raftkv::tools::dump {
+
+StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory) {
+  store::Engine* const engine = directory.engine();
+  RAFTKV_ASSIGN_OR_RETURN(ClusterHistory stored,
+                          datadir::ReadClusterHistory(engine, directory.path()));
+  if (!stored.id.none()) return stored;
+  RAFTKV_ASSIGN_OR_RETURN(const auto members, store::ReadMembers(engine->db(), engine->kv()));
+  return datadir::PublishedHistory(stored.cluster, members).value_or(stored);
+}
+
+Json HistoryJson(const StatusOr<ClusterHistory>& history) {
+  return history.ok() ? ClusterHistoryJson(*history) : Json(nullptr);
+}
+
+std::string HistoryText(const Json& history) {
+  if (history.is_null()) return "unknown";
+  const auto id = [](const Json& json) {
+    return json["id"].is_null() ? HistoryIdText({}) : json["id"].get<std::string>();
+  };
+  std::string text = id(history) + ", " + history["origin"].get<std::string>();
+  if (history["ancestors"].empty()) return text;
+  const Json& parent = history["ancestors"].front();
+  text += " from " + id(parent);
+  if (parent["revision"] != 0) return text + " at revision " + parent["revision"].dump();
+  return parent["index"] == 0 ? text : text + " at entry " + parent["index"].dump();
+}
+
+}  // namespace raftkv::tools::dump
