@@ -5,6 +5,7 @@
 
 #include "backup/format.h"
 #include "backup/place/encrypted_place.h"
+#include "common/sealed_record.h"
 #include "fuzz/fuzz.h"
 #include "sim/recovery/memory_place.h"
 #include "store/snapshot/sha256.h"
@@ -43,6 +44,22 @@ void TryLatest(const std::string& bytes) {
   Require(again.ok() && backup::EncodeLatest(*again) == encoded, "latest can't be read back");
 }
 
+void TryLabel(const std::string& bytes) {
+  const StatusOr<backup::Label> label = backup::DecodeLabel(bytes);
+  if (!label.ok()) return;
+  const StatusOr<backup::Label> again = backup::DecodeLabel(backup::EncodeLabel(*label));
+  Require(again.ok() && *again == *label, "a label can't be read back");
+}
+
+// The record has a checksum of its own, which mutations of a label would hardly get past.
+void TryClusterHistory(std::string record) {
+  Seal(kClusterHistoryKey, &record);
+  const StatusOr<ClusterHistory> history = DecodeClusterHistory(record);
+  if (!history.ok()) return;
+  const StatusOr<ClusterHistory> again = DecodeClusterHistory(EncodeClusterHistory(*history));
+  Require(again.ok() && *again == *history, "a history can't be read back");
+}
+
 // The seed is this text, encrypted with this key under this name. Nothing else may pass.
 void TryEncrypted(const std::string& bytes) {
   auto inner = std::make_unique<sim::MemoryPlace>(
@@ -64,9 +81,11 @@ FUZZ_TARGET(backup_files) {
   }
   std::string bytes(input);
   if ((choice & 4) != 0) bytes += store::Sha256().Digest(bytes);
+  if (choice % 4 == 0) TryClusterHistory(bytes);
   if (choice % 4 == 0) TryBackupName(input);
   if (choice % 4 == 1) TryChanges(file, bytes);
   if (choice % 4 == 2) TryLatest(bytes);
+  if (choice % 4 == 2) TryLabel(bytes);
   if (choice % 4 == 3) TryEncrypted(bytes);
 }
 

@@ -1,11 +1,13 @@
 """A rolling upgrade from each released version under load, member by member, and the way back."""
 
+import json
 import os
 import random
 import subprocess
 
 import pytest
 from harness import releases
+from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
 from harness.client import attempt, error_of, op_put
 from harness.cluster import BIN_DIR, ETCD
 from harness.lease import Leases
@@ -70,6 +72,40 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
     for node in cluster.nodes:
         wait_until(lambda node=node: node.metric("raftkv_feature_level") == LEVEL,
                    lambda node=node: f"{node} has level {LEVEL}", 10)
+
+
+BEFORE_HISTORIES = "ffaae1e4e7ed"
+
+
+@pytest.mark.deadline(1500)
+def test_a_backup_goes_on_through_the_upgrade_that_gives_the_history_an_id(make_cluster, tmp_path):
+    rng, place = random.Random(50), tmp_path / "backup"
+    cluster = make_cluster(3, backup_to=place, **QUICK)
+    new, old = cluster.binary, raftkvd_of(BEFORE_HISTORIES)
+    for node in cluster.nodes:
+        node.binary = old
+    first, second, third = cluster.start().nodes
+    wait_backed_up(cluster.leader())
+    first.client.put(b"k", b"before")
+    before, then = values(first), moment()
+    first.client.put(b"k", b"after")
+    with Workload(cluster, 0, prefix=b"load") as workload:
+        restart_each([first], new, workload, rng)
+        for leader in (first, second):  # An old member takes over from a new one.
+            raftkvctl(cluster.nodes, "move-leader", leader.name)
+            wait_backed_up(leader)
+        assert [series["history"]["id"] for series in series_in(place)] == [None]
+        restart_each([second, third], new, workload, rng)
+        named = wait_until(lambda: series_in(place)[0]["history"]["id"], "the series has an id", 30, poll_s=0.2)
+    workload.check_cluster(cluster, rng)
+    wait_backed_up(cluster.leader())
+    [series] = verified(place, first)
+    assert len(series["spans"]) == 1 and "equal those" in series["checks"][-1]
+    for node in cluster.nodes:
+        node.stop()
+        meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
+        assert json.loads(meta)["history"]["id"] == named
+    assert restored(place, "--to", then) == before
 
 
 @pytest.mark.deadline(1500)
