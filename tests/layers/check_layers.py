@@ -132,6 +132,7 @@ MESSAGE_NAME = r"\b(?:\w+_)?(?:message|error|reason|why|refusal)_?\b"
 MESSAGE_COPY = re.compile(rf"\b(\w+)\s*(?:=|\()\s*[\w.>()-]*{MESSAGE}\)?;")
 # The files that may look into messages, and why.
 MESSAGE_READERS = {
+    "src/backup/verify.cc": "does not report the same fault twice",
     "src/common/errors/wire_texts.cc": "the table",
     "src/server/config/options.cc": "adds the config file's line to a message that names a flag",
     "src/sim/machine/seams.cc": "a failed check has no Status",
@@ -144,7 +145,6 @@ MESSAGE_READERS = {
 }
 # Files and folders that have yet to move to reasons.
 NOT_YET_ON_REASONS = (
-    "src/backup/", "src/server/backup/", "src/tools/ctl/backup/", "src/tools/ctl/undo/",
     "src/server/net/peer_metadata.cc", "src/server/node/auto_start.cc", "src/server/node/healing.cc",
     "src/server/peer/first_start_wait.cc", "src/server/peer/recovery_calls.cc",
 )

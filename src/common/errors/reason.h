@@ -48,7 +48,7 @@ enum class Reason : uint8_t {
   kMessageTooLarge,  // gRPC has refused a message for its size
   kRightsLimit,      // a change of users or roles breaks a rule that etcd does not have
   kUnfinishedCopy,   // the cluster holds a copy that can't be continued
-  kBadBackupFile,  // a file of a continuous backup can't be used, and the message names it
+  kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it
 
   // About this node's membership.
   kRemoved,  // an operator has removed the member, or the leader has replaced it

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/errors/wire_texts.h"
 #include "tools/ctl/call.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -42,7 +43,7 @@ bool MayBeAboutKeys(const CallResult& result) {
          result.code == grpc::StatusCode::NOT_FOUND ||
          result.code == grpc::StatusCode::PERMISSION_DENIED ||
          (result.code == grpc::StatusCode::RESOURCE_EXHAUSTED &&
-          result.error.find("larger than max") != std::string::npos);
+          ReasonOfText(result.error) == Reason::kMessageTooLarge);
 }
 
 class StepWriter {

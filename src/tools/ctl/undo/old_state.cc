@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backup/histories.h"
-#include "common/etcd_errors.h"
+#include "common/errors/wire_texts.h"
 #include "monitor.grpc.pb.h"
 #include "tools/client/range_reader.h"
 #include "tools/ctl/backup/own_series.h"
@@ -48,7 +48,7 @@ StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
         return stored.ok();
       }).call;
   RAFTKV_RETURN_IF_ERROR(stored);
-  if (read.error.starts_with(ErrCompacted().message())) {
+  if (ReasonOfText(read.error) == Reason::kCompacted) {
     return Status(Code::kOutOfRange, "revision " + std::to_string(old.revision) + " is compacted");
   }
   if (read.verdict != Verdict::kDone) return Status(Code::kUnavailable, read.error);

@@ -11,8 +11,10 @@ StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory) {
   RAFTKV_ASSIGN_OR_RETURN(ClusterHistory stored,
                           datadir::ReadClusterHistory(engine, directory.path()));
   if (!stored.id.none()) return stored;
-  RAFTKV_ASSIGN_OR_RETURN(const auto members, store::ReadMembers(engine->db(), engine->kv()));
-  return datadir::PublishedHistory(stored.cluster, members).value_or(stored);
+  // Damage in the state is reported by the commands that are about the state.
+  const auto members = store::ReadMembers(engine->db(), engine->kv());
+  if (!members.ok()) return stored;
+  return datadir::PublishedHistory(stored.cluster, *members).value_or(stored);
 }
 
 Json HistoryJson(const StatusOr<ClusterHistory>& history) {
