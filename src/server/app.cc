@@ -33,7 +33,10 @@ App::~App() { (void)Stop(); }
 Status App::Start() {
   RAFTKV_RETURN_IF_ERROR(Open());
   if (stop_.stop_requested()) return ErrStopRequested();
-  Assemble();
+  RAFTKV_ASSIGN_OR_RETURN(wal::CommitNote commit_note,
+                          wal::CommitNote::Open(options_.data_dir + "/" + wal::kFenceFile,
+                                                directory_.data.recovered.log));
+  Assemble(std::move(commit_note));
   // Start the event loop before anything can fail, because stopping the other parts needs it.
   event_loop_->Start();
   RAFTKV_RETURN_IF_ERROR(member_->Start());
@@ -95,11 +98,11 @@ Status App::OpenDirectory() {
   return Status::Ok();
 }
 
-void App::Assemble() {
+void App::Assemble(wal::CommitNote commit_note) {
   event_loop_ = std::make_unique<rpc::EventLoop>();
-  member_ =
-      std::make_unique<Member>(options_, directory_.data, certificates_.peer, event_loop_.get(),
-                               &metrics_, static_cast<MemberListener*>(this));
+  member_ = std::make_unique<Member>(options_, directory_.data, std::move(commit_note),
+                                     certificates_.peer, event_loop_.get(), &metrics_,
+                                     static_cast<MemberListener*>(this));
 
   NodeApi::Parts parts;
   parts.engine = member_->engine();

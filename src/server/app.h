@@ -56,7 +56,7 @@ class App final : private MemberListener {
   Status Open();
   Status OpenDirectory();
   void End(const std::string& reason);
-  void Assemble();
+  void Assemble(wal::CommitNote commit_note);
   MaintenanceWork MakeMaintenanceWork();
   void LogServing() const;
 

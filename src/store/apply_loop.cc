@@ -124,6 +124,7 @@ void ApplyLoop::TakeBatch(ApplyBatch batch) {
 
 void ApplyLoop::ApplyPending() {
   if (pending_.entries.empty()) return;
+  if (options_.before_batch) options_.before_batch(pending_.entries.back().position());
   awaited_.assign(pending_.entries.size(), false);
   for (const auto& [position, callback] : pending_.waiters) awaited_[position] = true;
   results_.resize(pending_.entries.size());

@@ -37,6 +37,8 @@ struct ApplyLoopOptions {
   // batches were submitted.
   size_t batch_entries_max = 4096;
   size_t batch_bytes_max = 4 << 20;
+  // Receives the last entry of each batch, on the apply thread, before readers can see any of it.
+  std::function<void(LogPosition last)> before_batch = nullptr;
 };
 
 // Owns the apply thread, the only thread that calls the store's Apply and CompactStep.

@@ -322,7 +322,8 @@ class TortureRun {
           LeaveOut(Fault::kClock, "the nodes must be linked dynamically for it"));
     }
     for (const std::string& left_out : report_.left_out) Say("left out: " + left_out);
-    observer_ = std::make_unique<Observer>(endpoints_, names);
+    observer_ =
+        std::make_unique<Observer>(endpoints_, names, options().faults.contains(Fault::kPower));
     workload_ = std::make_unique<Workload>(options(), endpoints_, recorder_.get());
     if (security_) {
       RAFTKV_RETURN_IF_ERROR(
@@ -379,6 +380,10 @@ class TortureRun {
     // etcd reads its term and its leader one after the other, so they need not belong together.
     if (options().is_raftkv() && !observer_->two_leaders().empty())
       Problem(observer_->two_leaders());
+    // Only raftkv promises this, and only on a disk that keeps what it has synced.
+    const std::string& went_back = observer_->revisions().problem();
+    if (cluster_ && options().is_raftkv() && !options().lying_disk && !went_back.empty())
+      Problem(went_back);
     report_.seconds = static_cast<double>(NowNs()) / 1e9;
     if (cluster_ && Proven(cluster_->CheckRunning()) && options().is_raftkv())
       (void)Proven(cluster_->Stop());

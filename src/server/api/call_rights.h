@@ -219,4 +219,10 @@ template <typename Request>
 constexpr bool kTellsOnlyStatus = kIsOneOf<Request, etcdserverpb::StatusRequest,
                                            raftkvpb::ReportRequest, raftkvpb::OverviewRequest>;
 
+// Says whether a call waits until a starting member has replayed its log. The others must be able to
+// show why that takes long.
+template <typename Request>
+constexpr bool kWaitsForReplay =
+    !kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest>;
+
 }  // namespace raftkv::server

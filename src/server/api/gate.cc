@@ -70,8 +70,7 @@ bool Gate::AdmitAtOnce(ServerCall* call, const Message& request) const {
     notes.first_check = FirstCheck::kCachedLogin;
     return true;
   }
-  call->ReadCredentials();
-  if (parts_.audit != nullptr) notes.keys = rules.keys(request);
+  PrepareFullCheck(call, request);
   if (rules.needs_latest_rights || !Decide(rules, &call->context, request).ok()) return false;
   NoteFullCheck(call, request);
   return true;
@@ -87,19 +86,24 @@ bool Gate::AdmitByCachedLogin(ServerCall* call, const Message& request) const {
   return true;
 }
 
-void Gate::AdmitAfterCatchUp(ServerCall* call, const Message& request,
-                             std::function<void(Message&&)> serve) const {
+void Gate::PrepareFullCheck(ServerCall* call, const Message& request) const {
+  call->ReadCredentials();
+  if (parts_.audit != nullptr) call->gate_notes.keys = call->gate_notes.rules->keys(request);
+}
+
+void Gate::AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* call,
+                      const Message& request, std::function<void(Message&&)> serve) const {
   const RequestRules& rules = *call->gate_notes.rules;
   const std::shared_ptr<Message> waiting = CopyOfRequest(rules, request);
-  DecideAfterCatchUp(rules, &call->context, waiting,
-                     [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
-                       if (!admitted.ok()) {
-                         Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
-                         return;
-                       }
-                       NoteFullCheck(call, *waiting);
-                       serve(std::move(*waiting));
-                     });
+  (this->*decide)(rules, &call->context, waiting,
+                  [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
+                    if (!admitted.ok()) {
+                      Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
+                      return;
+                    }
+                    NoteFullCheck(call, *waiting);
+                    serve(std::move(*waiting));
+                  });
 }
 
 // --- The second check, and the answer ---------------------------------------------------------
@@ -173,6 +177,22 @@ void Gate::DecideAfterCatchUp(const RequestRules& rules, RequestContext* context
   CatchUp([this, &rules, context, request = std::move(request),
            then = std::move(then)](const Status& caught_up) {
     then(caught_up.ok() ? Decide(rules, context, *request) : caught_up);
+  });
+}
+
+void Gate::DecideAfterReplay(const RequestRules& rules, RequestContext* context,
+                             std::shared_ptr<const Message> request,
+                             std::function<void(const Status&)> then) const {
+  const auto decide = [this, &rules, context, request = std::move(request),
+                       then = std::move(then)](const Status& replayed) {
+    if (!replayed.ok()) return then(replayed);
+    context->auth_stamp = parts_.store->auth_stamp();
+    if (!rules.needs_latest_rights && Decide(rules, context, *request).ok())
+      return then(Status::Ok());
+    DecideAfterCatchUp(rules, context, request, then);
+  };
+  parts_.path->AwaitReplay([this, decide](const Status& replayed) {
+    parts_.readers->Post([decide, replayed] { decide(replayed); });
   });
 }
 

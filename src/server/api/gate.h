@@ -9,7 +9,8 @@
 // write is checked again when it is applied (store/rights_applier.h).
 //
 // A member that has just started or joined goes through old states of the rights, perhaps without
-// authentication. It admits no client until it has replayed those states.
+// authentication. It admits no client until it has replayed those states. Its keys go through old
+// states too, so calls first wait for Replica::has_replayed.
 #pragma once
 
 #include <atomic>
@@ -53,7 +54,7 @@ class Gate {
 
   // Checks and serves a call that has one request. Either finishes it with an error, or gives
   // `serve` the request, its context and a Done<Response> for the answer. Every call takes the same
-  // steps: the first check (AdmitAtOnce, or else AdmitAfterCatchUp), `serve`, and Finish.
+  // steps: the first check (AdmitAtOnce, or else AdmitLater), `serve`, and Finish.
   template <typename Response, typename Request, typename Serve>
   void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
 
@@ -99,10 +100,7 @@ class Gate {
   // Returns whether a call about keys is allowed by a login that the front end has cached, and if
   // so sets the caller. False means that the call needs the full check.
   bool AdmitByCachedLogin(ServerCall* call, const Message& request) const;
-  // Catches up and checks the call. Then finishes it with an error, or gives `serve` a copy of the
-  // request.
-  void AdmitAfterCatchUp(ServerCall* call, const Message& request,
-                         std::function<void(Message&&)> serve) const;
+  void PrepareFullCheck(ServerCall* call, const Message& request) const;
   // Ends every call that was given to Pass: checks a read again, writes the audit log, and answers.
   void Finish(ServerCall* call, Status status, Message* response, AnswerLimiter limit) const;
   // Checks a read again if rights have changed since the first check, and limits its answer.
@@ -113,6 +111,13 @@ class Gate {
   void DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
                           std::shared_ptr<const Message> request,
                           std::function<void(const Status&)> then) const;
+  void DecideAfterReplay(const RequestRules& rules, RequestContext* context,
+                         std::shared_ptr<const Message> request,
+                         std::function<void(const Status&)> then) const;
+  // Checks the call with one of the two functions above. Then finishes it with an error, or gives
+  // `serve` a copy of the request.
+  void AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* call,
+                  const Message& request, std::function<void(Message&&)> serve) const;
   bool KnowsRights() const {
     if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
     return knows_rights_;
@@ -140,17 +145,22 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
     };
     serve(static_cast<Request&&>(admitted), call->context, finish);
   };
-  if (AdmitAtOnce(call, request)) {
+  if (kWaitsForReplay<Request> && !parts_.path->has_replayed()) {
+    PrepareFullCheck(call, request);
+    AdmitLater(&Gate::DecideAfterReplay, call, request, serve_and_finish);
+  } else if (AdmitAtOnce(call, request)) {
     serve_and_finish(std::move(request));
   } else {
-    AdmitAfterCatchUp(call, request, serve_and_finish);
+    AdmitLater(&Gate::DecideAfterCatchUp, call, request, serve_and_finish);
   }
 }
 
 template <typename Request, typename Then>
 void Gate::Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const {
   const RequestRules& rules = kRulesOf<std::remove_const_t<Request>>;
-  if (!rules.needs_latest_rights && Decide(rules, context, *request).ok()) {
+  if (!parts_.path->has_replayed()) {
+    DecideAfterReplay(rules, context, std::move(request), std::move(then));
+  } else if (!rules.needs_latest_rights && Decide(rules, context, *request).ok()) {
     then(Status::Ok());
   } else {
     DecideAfterCatchUp(rules, context, std::move(request), std::move(then));

@@ -76,6 +76,10 @@ class RequestPath {
   // RaftLoop::ReadBarrier.
   void Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout = {});
 
+  // These two are as in RaftLoop.
+  bool has_replayed() const { return raft_loop_->has_replayed(); }
+  void AwaitReplay(std::function<void(Status)> done) { raft_loop_->AwaitReplay(std::move(done)); }
+
   // Returns the error for requests that only voting members serve, or OK.
   Status CheckVoting() const;
   // Returns the error for a request that wants a leader while this node knows none, or OK.

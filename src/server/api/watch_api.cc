@@ -109,6 +109,16 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     Forget(client);
     return;
   }
+  // A watch from "now" would otherwise get the events of the replay.
+  if (!parts_.path->has_replayed()) {
+    if (caught_up) return hub->Close(client, ErrCatchingUp());
+    client->is_waiting = true;
+    parts_.path->AwaitReplay([this, client,
+                              request = std::move(request)](const Status& status) mutable {
+      PostRequest(client, std::move(request), status.ok() ? std::nullopt : std::optional(status));
+    });
+    return;
+  }
   // Forget the cached rights, so that the next check covers this new watch too.
   if (request.has_create_request()) client->rights = nullptr;
   Status refused = CheckFields(request.create_request());

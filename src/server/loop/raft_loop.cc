@@ -52,7 +52,10 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
       votes_(core->membership().IsVoter(core->id())),
-      replica_({.tick = options.tick}, std::move(core), this) {}
+      replica_({.tick = options.tick, .election_ticks = options.election_ticks}, std::move(core),
+               this) {
+  has_replayed_ = replica_.has_replayed();
+}
 
 RaftLoop::~RaftLoop() { Stop(); }
 
@@ -147,6 +150,16 @@ void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout
   if (!Post(std::move(mail))) std::get<ReplicaRead>(mail).ready(ErrStopped());
 }
 
+void RaftLoop::AwaitReplay(ReadCallback ready) {
+  if (!Admit(0, /*internal=*/false)) return ready(ErrTooManyRequests());
+  const auto depart = [this, ready = std::move(ready)](Status status) {
+    Depart(0);
+    if (status.ok()) has_replayed_ = true;  // the caller may look before this turn has ended
+    ready(std::move(status));
+  };
+  if (!Post(ReplayWaiter{{depart, Clock::now() + options_.request_timeout}})) depart(ErrStopped());
+}
+
 void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
   Mail mail(
       MembersRequest{std::move(change), std::move(done), Clock::now() + options_.request_timeout});
@@ -198,6 +211,7 @@ RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
     for (Mail& item : mail_) Handle(std::move(item));
     mail_.clear();
     replica_.Work(now, WallClockMs());
+    if (!has_replayed_) has_replayed_ = replica_.has_replayed();
     awaits_appended_ = replica_.AwaitsAppended();
     awaits_applied_ = replica_.AwaitsApplied();
     PublishStatus();
@@ -227,6 +241,8 @@ void RaftLoop::Handle(Mail&& mail) {
     ready->done(replica_.OnSnapshotReady(ready->from, ready->term, std::move(ready->snapshot)));
   } else if (auto* sent = std::get_if<SnapshotSent>(&mail)) {
     replica_.OnSnapshotSent(sent->to, sent->last);
+  } else if (auto* waiter = std::get_if<ReplayWaiter>(&mail)) {
+    replica_.AwaitReplay(std::move(waiter->read));
   }
 }
 

@@ -42,6 +42,7 @@ struct RaftLoopOptions {
   std::chrono::milliseconds transfer_timeout{2000};
   // The maximum number of client requests in progress. More are refused with ErrTooManyRequests.
   size_t inflight_max = 20000;
+  uint32_t election_ticks = 10;  // as in raft::Options
 };
 
 // Holds functions that the loop calls on the raft thread. They must not block, and any may be
@@ -99,6 +100,10 @@ class RaftLoop final : private ReplicaIo {
   void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
                    bool internal = false);
 
+  // These two are as in Replica. `ready` is called as by ReadBarrier.
+  bool has_replayed() const { return has_replayed_; }
+  void AwaitReplay(ReadCallback ready);
+
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
   // ErrNotLeader if this node does not lead, or with an error if it took longer than an election
@@ -148,6 +153,9 @@ class RaftLoop final : private ReplicaIo {
     NodeId from;
     peer::v1::FrameBatch batch;
   };
+  struct ReplayWaiter {
+    ReplicaRead read;
+  };
   struct Appended {
     raft::AppendSeq seq;
   };
@@ -172,8 +180,9 @@ class RaftLoop final : private ReplicaIo {
     NodeId to;
     Index last;
   };
-  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
-                            LeadershipTransfer, MembersRequest, Cut, SnapshotReady, SnapshotSent>;
+  using Mail =
+      std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied, LeadershipTransfer,
+                   MembersRequest, Cut, SnapshotReady, SnapshotSent, ReplayWaiter>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.
@@ -221,6 +230,7 @@ class RaftLoop final : private ReplicaIo {
   Mailbox<Mail> mailbox_;
   std::atomic<uint64_t> term_{0};
   std::atomic<bool> has_leader_{false};
+  std::atomic<bool> has_replayed_{false};
   // Replica::AwaitsAppended and AwaitsApplied after the last turn.
   std::atomic<bool> awaits_appended_{true};
   std::atomic<bool> awaits_applied_{true};

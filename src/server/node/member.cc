@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/log.h"
+#include "common/log_pause.h"
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
@@ -30,7 +31,7 @@ ScanLimits LimitsForScans() {
 }
 
 std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
-                                     const datadir::Recovered& recovered) {
+                                     const datadir::Recovered& recovered, Index commit) {
   raft::Options raft_options;
   raft_options.id = options.id;
   raft_options.run = recovered.fence->run();
@@ -38,8 +39,9 @@ std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
   raft_options.defer_commit = true;
   raft_options.store_idle_commit = true;
   raft_options.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
-  return std::make_unique<raft::Core>(raft_options, recovered.StartingState(), *recovered.log_store,
-                                      Rng(RandomId()));
+  raft::PersistentState state = recovered.StartingState();
+  state.hard_state.commit = commit;
+  return std::make_unique<raft::Core>(raft_options, state, *recovered.log_store, Rng(RandomId()));
 }
 
 RaftLoopOptions OptionsForRaft(const ServerOptions& options) {
@@ -48,6 +50,7 @@ RaftLoopOptions OptionsForRaft(const ServerOptions& options) {
   loop.request_timeout = std::chrono::milliseconds(options.RequestTimeoutMs());
   loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
   loop.inflight_max = options.max_inflight_requests;
+  loop.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
   return loop;
 }
 
@@ -77,8 +80,8 @@ std::function<void(uint64_t)> ObserveMicroseconds(prometheus::Histogram* seconds
 }  // namespace
 
 Member::Member(const ServerOptions& options, const datadir::Directory& data,
-               const PortCertificates& peer_certificates, rpc::EventLoop* event_loop,
-               Metrics* metrics, MemberListener* listener)
+               wal::CommitNote commit_note, const PortCertificates& peer_certificates,
+               rpc::EventLoop* event_loop, Metrics* metrics, MemberListener* listener)
     : options_(options),
       data_(data),
       event_loop_(event_loop),
@@ -86,9 +89,11 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       listener_(listener),
       apply_seconds_(metrics->Durations("raftkv_apply_duration_seconds",
                                         "Time to apply one batch of committed entries")),
+      commit_note_(std::move(commit_note)),
       replay_from_(state()->applied().position.index),
-      replay_to_(recovered().ReplayTo()),
-      apply_loop_(state(), store::ApplyLoopOptions{}, std::bind_front(&Member::OnApplied, this)),
+      replay_to_(std::max(replay_from_, commit_note_.commit())),
+      apply_loop_(state(), {.before_batch = std::bind_front(&Member::NoteCommit, this)},
+                  std::bind_front(&Member::OnApplied, this)),
       transport_({options.cluster_id, options.history}, options.id, options.initial_cluster,
                  event_loop, options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRemoved, listener),
@@ -97,8 +102,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       lanes_(&range_readers_, LimitsForScans()),
       readers_(kReaderThreads, "reader"),
       background_(1, "background"),
-      raft_loop_(OptionsForRaft(options), MakeCore(options, recovered()), &transport_, &apply_loop_,
-                 HooksForRaft()),
+      raft_loop_(OptionsForRaft(options), MakeCore(options, recovered(), commit_note_.commit()),
+                 &transport_, &apply_loop_, HooksForRaft()),
       log_writer_(engine(), recovered().log_store.get(), recovered().fence.get(),
                   std::bind_front(&Member::OnSynced, this),
                   ObserveMicroseconds(
@@ -182,6 +187,13 @@ void Member::OnSynced(std::span<raft::AppendTask> tasks) {
   // Send votes and acknowledgements from this thread. The raft thread would only delay them.
   for (const raft::AppendTask& task : tasks) transport_.Send(task.after_sync);
   raft_loop_.OnAppended(tasks.back().seq);
+}
+
+// Without the note, the next start is like one after a power failure. That is no reason to stop.
+void Member::NoteCommit(LogPosition committed) {
+  static auto* const pause = new LogPause;
+  const Status noted = commit_note_.Write(committed);
+  if (!noted.ok() && pause->Over()) LogWarning("{}", noted.message());
 }
 
 void Member::OnApplied(Index applied, uint64_t microseconds) {

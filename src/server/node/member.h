@@ -22,6 +22,7 @@
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
 #include "store/apply_loop.h"
+#include "wal/commit_note.h"
 #include "wal/log_writer.h"
 
 namespace raftkv::server {
@@ -51,7 +52,7 @@ class MemberListener {
 class Member {
  public:
   // Call RecordStart on `data` first. All arguments must outlive the member.
-  Member(const ServerOptions& options, const datadir::Directory& data,
+  Member(const ServerOptions& options, const datadir::Directory& data, wal::CommitNote commit_note,
          const PortCertificates& peer_certificates, rpc::EventLoop* event_loop, Metrics* metrics,
          MemberListener* listener);
 
@@ -88,6 +89,7 @@ class Member {
   Term leads_in() const { return Term(leads_in_term_); }
 
  private:
+  void NoteCommit(LogPosition committed);
   RaftLoopHooks HooksForRaft();
   LeaseLoopHooks HooksForLeases();
 
@@ -105,6 +107,7 @@ class Member {
   prometheus::Histogram* const apply_seconds_;
   std::atomic<uint64_t> leads_in_term_{0};
 
+  wal::CommitNote commit_note_;
   // The entries that this start replays, and when it began; for the log and the metrics.
   Index replay_from_;
   const Index replay_to_;

@@ -24,6 +24,9 @@ Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core
     : options_(options),
       core_(std::move(core)),
       io_(io),
+      last_at_start_(core_->log().last_position()),
+      has_replayed_(core_->applied() >= last_at_start_.index ||
+                    Mutated(Mutation::kServeBeforeReplay)),
       rounds_(options.round_spacing_max),
       pacer_(core_->id(), options.batch_delay),
       member_changes_(core_.get()) {}
@@ -64,6 +67,7 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   CarryOutAll(now);
   SendIfDue(now);
   ApplyIfDue(now);
+  NoticeEndOfReplay();
   AnswerReads();
 }
 
@@ -78,13 +82,16 @@ bool Replica::AwaitsAnyCompletion() const {
 
 bool Replica::AwaitsAppended() const { return AwaitsAnyCompletion() || core_->WaitsForOwnDisk(); }
 
-bool Replica::AwaitsApplied() const { return AwaitsAnyCompletion() || !cluster_clock_.known(); }
+bool Replica::AwaitsApplied() const {
+  return AwaitsAnyCompletion() || !cluster_clock_.known() || !has_replayed_;
+}
 
 void Replica::CatchUpTicks(Time now) {
   if (now < next_tick_) return;
   // After a long pause of the process one tick is enough: the others did not happen to it, and a
   // burst of them would start an election before the heartbeats that wait are read.
   core_->Tick();
+  ticks_without_leader_ = core_->leader().none() ? ticks_without_leader_ + 1 : 0;
   next_tick_ += options_.tick;
   if (next_tick_ <= now) next_tick_ = now + options_.tick;
   Unpark();
@@ -441,6 +448,7 @@ void Replica::FailEverything() {
     FailWrite(forwarded.done, OutcomeUnknown(ErrStopped()));
   }
   MoveAll(&parked_reads_, &waiting_reads_);
+  MoveAll(&replay_waiters_, &waiting_reads_);
   for (auto& [token, reads] : reads_) MoveAll(&reads, &waiting_reads_);
   for (auto& [index, reads] : confirmed_reads_) MoveAll(&reads, &waiting_reads_);
   for (ReplicaRead& read : waiting_reads_) read.ready(ErrStopped());

@@ -35,6 +35,7 @@ struct ReplicaOptions {
   std::chrono::milliseconds batch_delay{2};
   // The longest time between two rounds of replication while writes wait (round_pacer.h).
   std::chrono::milliseconds round_spacing_max{3};
+  uint32_t election_ticks = 10;  // as in raft::Options
 };
 
 // Holds a replica's current state, and counters since its start.
@@ -105,6 +106,8 @@ class Replica {
   // --- Clients and the operator. ---
   void Write(ReplicaWrite write) { waiting_writes_.push_back(std::move(write)); }
   void Read(ReplicaRead read) { waiting_reads_.push_back(std::move(read)); }
+  // Calls `read.ready` once has_replayed() is true, or with ErrCatchingUp at the deadline.
+  void AwaitReplay(ReplicaRead read) { replay_waiters_.push_back(std::move(read)); }
   void TransferLeadership(LeadershipTransfer transfer);
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
@@ -142,6 +145,10 @@ class Replica {
   // Fails all waiting requests because the process is stopping: with ErrStopped, or with
   // kOutcomeUnknown for writes that may be in a log.
   void FailEverything();
+
+  // Returns whether the applied state has again all that clients may have seen before this start.
+  // No client may be served until then.
+  bool has_replayed() const { return has_replayed_; }
 
   const raft::Core& core() const { return *core_; }
   ReplicaStatus status() const;
@@ -199,6 +206,7 @@ class Replica {
   // In replica_reads.cc.
   void DispatchReads();
   void AnswerReads();
+  void NoticeEndOfReplay();
   void ExpireReads(Time now);
   void CarryOutReads(const raft::Output& output);
 
@@ -212,6 +220,11 @@ class Replica {
   const ReplicaOptions options_;
   const std::unique_ptr<raft::Core> core_;
   ReplicaIo* const io_;
+
+  const LogPosition last_at_start_;
+  bool has_replayed_;
+  uint64_t ticks_without_leader_ = 0;
+  std::vector<ReplicaRead> replay_waiters_;
 
   Time next_tick_;
   RoundPacer rounds_;

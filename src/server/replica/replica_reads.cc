@@ -1,8 +1,9 @@
 // A replica's linearizable reads: each gets a read index from a quorum, and waits until that index
-// is applied here.
+// is applied here. After a start, all other calls wait too, for the replay of the log.
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "common/log.h"
 #include "common/mutation.h"
 #include "server/replica/replica.h"
 
@@ -28,6 +29,32 @@ void Replica::AnswerReads() {
   }
 }
 
+// After a power failure, any entry of the log may have been applied before, and only a leader can
+// tell which. If none appears, the member goes by what it knows to be committed, because operators
+// need its data most when the majority is gone.
+void Replica::NoticeEndOfReplay() {
+  constexpr uint64_t kElectionTimeoutsToWait = 3;
+  if (!has_replayed_) {
+    const Index applied = io_->applied();
+    // An entry of a later term follows all committed entries of earlier terms.
+    const bool is_certain = applied >= last_at_start_.index ||
+                            core_->log().TermAt(applied).value_or(Term()) > last_at_start_.term;
+    const bool is_sole_voter = core_->membership().voters.size() == 1 &&
+                               core_->membership().IsVoter(core_->id()) &&
+                               !core_->membership().IsJoint();
+    const bool is_alone =
+        !is_sole_voter && core_->leader().none() &&
+        ticks_without_leader_ >= kElectionTimeoutsToWait * options_.election_ticks;
+    if (!is_certain && (!is_alone || applied < core_->commit())) return;
+    if (!is_certain) {
+      LogWarning("no leader says whether the entries after {} are committed: serving without them",
+                 applied.value());
+    }
+    has_replayed_ = true;
+  }
+  for (const ReplicaRead& read : std::exchange(replay_waiters_, {})) read.ready(Status::Ok());
+}
+
 void Replica::CarryOutReads(const raft::Output& output) {
   for (const raft::ReadReady& ready : output.reads) {
     auto node = reads_.extract(ready.token);
@@ -50,6 +77,7 @@ void Replica::ExpireReads(Time now) {
     });
     return reads->empty();
   };
+  expire(&replay_waiters_, ErrCatchingUp());
   expire(&waiting_reads_, core_->leader().none() ? ErrNoLeader() : ErrTimeout());
   // Kept even when nobody waits any more: the core still has the token.
   for (auto& [token, reads] : reads_) expire(&reads, ErrTimeout());

@@ -100,6 +100,7 @@ void Checker::OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
     found.terms.insert(found.terms.end(), end - log.terms[i].first, log.terms[i].term);
   }
   commit_seen_.erase(node.id());
+  served_[node.id()].started_us = node.clock().steady;
   const auto known = shadows_.find(node.id());
   // Where its disk was damaged, the node is about to find that out itself, and must not start.
   if (known != shadows_.end() && applied.position.index > log.last) {
@@ -180,6 +181,7 @@ void Checker::MatchLogs(const SimNode& node, const raft::AppendTask& task) {
 void Checker::OnDamaged(NodeId node) {
   promised_[node].push_back(shadows_[node]);
   shadows_.erase(node);
+  served_.erase(node);
   writing_.erase(node);
 }
 
@@ -237,7 +239,25 @@ void Checker::CheckConfig(const SimNode& node) const {
   }
 }
 
+// The one exception is in docs/internals/durability.md: after a power failure, no leader has appeared.
+void Checker::CheckServed(const SimNode& node) {
+  if (!node.serves()) return;
+  Served& served = served_[node.id()];
+  const bool has_waited = std::chrono::microseconds(node.clock().steady - served.started_us) >=
+                          3 * node.options().raft.election_ticks * node.options().replica.tick;
+  const bool is_excused =
+      node.unsynced_losses() > served.unsynced_losses && has_waited && node.core().leader().none();
+  const int64_t revision = node.store().revision();
+  if (revision < served.revision && !is_excused) {
+    Fail(node, "serves revision " + std::to_string(revision) + ", but has served " +
+                   std::to_string(served.revision) + " before its restart");
+  }
+  served.revision = revision;
+  served.unsynced_losses = node.unsynced_losses();
+}
+
 void Checker::AfterInput(const SimNode& node) {
+  CheckServed(node);
   const raft::Core& core = node.core();
   CheckConfig(node);
   if (core.role() == raft::Role::kLeader) CheckLeader(node);

@@ -102,6 +102,14 @@ class Checker : public NodeObserver {
     std::optional<std::string> result;  // the result of applying it
   };
 
+  // Holds what a node's clients could last see.
+  struct Served {
+    int64_t revision = 0;
+    uint64_t unsynced_losses = 0;
+    uint64_t started_us = 0;
+  };
+
+  void CheckServed(const SimNode& node);
   [[noreturn]] void Fail(const SimNode& node, const std::string& what) const;
   void CheckHardState(const SimNode& node, const HardState& before, const HardState& after) const;
   void CheckTruncation(const SimNode& node, const raft::AppendTask& task) const;
@@ -114,6 +122,7 @@ class Checker : public NodeObserver {
   void CheckStoredByQuorum(const SimNode& node, LogPosition position) const;
   void CheckOverlap(const SimNode& node, const Membership& membership);
 
+  std::map<NodeId, Served> served_;
   std::map<NodeId, Shadow> shadows_;
   std::map<NodeId, std::vector<Shadow>> promised_;  // each node's shadows before disk damage
   std::map<NodeId, std::vector<raft::AppendTask>> writing_;

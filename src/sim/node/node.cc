@@ -147,10 +147,14 @@ Status SimNode::Recover(Process* process) {
   raft::Options raft = options_.raft;
   raft.id = id_;
   raft.run = recovered.fence->run();
+  RAFTKV_ASSIGN_OR_RETURN(process->commit_note,
+                          wal::CommitNote::Open(kFence, recovered.log, &env_));
+  raft::PersistentState state = recovered.StartingState();
+  state.hard_state.commit = process->commit_note.commit();
+  server::ReplicaOptions replica = options_.replica;
+  replica.election_ticks = raft.election_ticks;
   process->replica = std::make_unique<server::Replica>(
-      options_.replica,
-      std::make_unique<raft::Core>(raft, recovered.StartingState(), *recovered.log_store,
-                                   Rng(rng_.Next())),
+      replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
       static_cast<server::ReplicaIo*>(this));
   process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
                                                    process->replica.get(), rng_.Next());
@@ -201,6 +205,7 @@ void SimNode::Crash(CrashKind kind) {
   disk_.Kill();
   process_.reset();
   first_start_.reset();
+  if (kind != CrashKind::kProcess) ++unsynced_losses_;
   disk_.Restart(kind);
 }
 
@@ -448,6 +453,9 @@ void SimNode::ApplyEntries(store::ApplyBatch batch) {
   std::vector<store::ApplyResult> results;
   std::vector<bool> awaited(batch.entries.size());
   for (const auto& waiter : batch.waiters) awaited[waiter.first] = true;
+  const Status noted = process_->commit_note.Write(batch.entries.back().position());
+  if (!noted.ok()) ++unsynced_losses_;
+  OrFail(noted);
   store.Apply(batch.entries, awaited, &results);
   for (size_t i = 0; i < batch.entries.size(); ++i) {
     observer_->OnApplied(*this, batch.entries[i], results[i]);

@@ -25,6 +25,7 @@
 #include "sim/node/watch_service.h"
 #include "store/engine/blob_collector.h"
 #include "store/kv_store.h"
+#include "wal/commit_note.h"
 #include "wal/first_start.h"
 
 namespace raftkv::sim {
@@ -139,6 +140,11 @@ class SimNode : private server::ReplicaIo {
   const SimClock& clock() const { return clock_; }
   const raft::Core& core() const { return process_->replica->core(); }
   const store::KvStore& store() const { return *process_->recovered.kv_store; }
+  // Returns whether a real node would let clients in.
+  bool serves() const { return process_->replica->has_replayed(); }
+  // Counts the events that may have destroyed what was written, but not synced.
+  uint64_t unsynced_losses() const { return unsynced_losses_; }
+  const NodeOptions& options() const { return options_; }
   // Reads entries of the log as it is on disk.
   Status ReadLog(Index from, Index to, std::vector<Entry>* out,
                  uint64_t bytes_max = UINT64_MAX) const;
@@ -237,6 +243,7 @@ class SimNode : private server::ReplicaIo {
     std::unique_ptr<store::Engine> engine;
     std::unique_ptr<store::BlobCollector> collector;
     datadir::Recovered recovered;
+    wal::CommitNote commit_note;
     std::unique_ptr<server::Replica> replica;
     std::unique_ptr<WatchService> watches;
     std::unique_ptr<LeaseService> leases;
@@ -303,6 +310,7 @@ class SimNode : private server::ReplicaIo {
   SimDisk disk_;
   SimEnv env_;
   bool had_database_ = false;
+  uint64_t unsynced_losses_ = 0;
   std::set<NodeId> removed_members_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<Process> process_;

@@ -48,8 +48,9 @@ Status Until(double seconds, const std::function<Status()>& done) {
   }
 }
 
-Observer::Observer(std::vector<std::string> endpoints, std::vector<std::string> names)
-    : endpoints_(std::move(endpoints)), names_(std::move(names)) {
+Observer::Observer(std::vector<std::string> endpoints, std::vector<std::string> names,
+                   bool has_power_cuts)
+    : endpoints_(std::move(endpoints)), names_(std::move(names)), revisions_(has_power_cuts) {
   thread_ = std::thread([this] { Run(); });
 }
 
@@ -71,6 +72,7 @@ void Observer::Run() {
           endpoints_[i], Bind<Maintenance>(&Maintenance::Stub::Status, request, &response));
       if (result.verdict != Verdict::kDone) continue;
       name_of_member_[response.header().member_id()] = names_[i];
+      revisions_.Add(response.header().member_id(), names_[i], response.header().revision());
       const uint64_t term = response.raftterm();
       const uint64_t leader = response.leader();
       if (leader == 0) continue;

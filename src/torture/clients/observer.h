@@ -11,6 +11,7 @@
 
 #include "common/status.h"
 #include "torture/clients/recorder.h"
+#include "torture/judges/revision_judge.h"
 
 namespace raftkv::torture {
 
@@ -18,7 +19,7 @@ namespace raftkv::torture {
 class Observer {
  public:
   // Starts asking the nodes at `endpoints`. `names` are their names in messages.
-  Observer(std::vector<std::string> endpoints, std::vector<std::string> names);
+  Observer(std::vector<std::string> endpoints, std::vector<std::string> names, bool has_power_cuts);
   ~Observer();
 
   void Stop();
@@ -26,6 +27,7 @@ class Observer {
   const std::vector<LeaderChange>& leader_changes() const { return changes_; }
   // Describes a term that had two leaders; empty if there was none.
   const std::string& two_leaders() const { return two_leaders_; }
+  const RevisionJudge& revisions() const { return revisions_; }
 
  private:
   void Run();
@@ -36,6 +38,7 @@ class Observer {
   std::map<uint64_t, uint64_t> leader_of_term_;
   std::map<uint64_t, std::string> name_of_member_;
   std::string two_leaders_;
+  RevisionJudge revisions_;
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };
