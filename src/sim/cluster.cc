@@ -46,7 +46,7 @@ std::string ToString(const RunSummary& summary) {
   std::string all = fmt::format(
       "simulated hours {:.3f}, steps {}, disk operations {}, messages {}\n"
       "entries committed {}, answers checked {}, leaders {}, state hashes compared {}\n"
-      "restarts {}, starts refused after a harsh loss {}, healed after a loss {}, snapshots {}, "
+      "restarts {}, starts refused after damage {}, healed after a loss {}, snapshots {}, "
       "configurations {}\n"
       "watches: events checked {}, resumed {}, compacted {}, reports of progress {}; "
       "leases ended {}\n"
@@ -210,7 +210,7 @@ void Cluster::Start(Host* host) {
     const bool by_fault = FailedByFault(*host);
     // Damage is refused, by a node that says so: it does not stumble over it.
     const bool is_refusal = status.code() == Code::kCorruption || status.code() == Code::kIoError;
-    if (!by_fault && (!host->at_risk || host->must_start || !is_refusal)) {
+    if (!by_fault && (!host->may_refuse || !is_refusal)) {
       throw Crashed(host->node.name() + " refuses to start: " + status.ToString());
     }
     if (!by_fault) {
@@ -232,7 +232,7 @@ void Cluster::Start(Host* host) {
     throw Violation(host->node.name() +
                     " believes that it lost what it acknowledged, but it has not");
   }
-  host->must_start = false;
+  host->may_refuse = host->rotten;
   Maintain(host);
   Do(host, [] {});
 }
@@ -280,7 +280,7 @@ void Cluster::Ended(Host* host, const std::string& why) {
   }
   // After a failed disk operation the process ends and the machine goes on, or not.
   const bool machine_goes_on = !by_power && rng_.Percent(50);
-  const CrashKind kind = machine_goes_on ? CrashKind::kProcess : CrashKind::kPower;
+  const CrashKind kind = machine_goes_on ? CrashKind::kProcess : plan_.power_loss();
   Crash(host, kind, rng_.Between(10 * kMillisecond, 3000 * kMillisecond));
 }
 

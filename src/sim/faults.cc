@@ -2,6 +2,7 @@
 #include "sim/faults.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "sim/units.h"
@@ -37,7 +38,7 @@ void Faults::Start() {
       }
     });
   };
-  crash(Fault::kPowerLoss, CrashKind::kPower);
+  crash(Fault::kPowerLoss, plan_.power_loss());
   crash(Fault::kProcessKill, CrashKind::kProcess);
   Repeat(Fault::kMidIo, [this](Rng* rng) {
     Host* const host = AnyUp(rng);
@@ -48,11 +49,12 @@ void Faults::Start() {
   });
   Repeat(Fault::kHarshLoss, [this](Rng* rng) {
     Host* const host = AnyUp(rng);
-    const uint64_t down = rng->Below(kSecond);
-    if (!PutAtRisk(host)) return;
-    host->must_start = false;
+    // Just before a sync, a file has the most to lose. Every path has a slash.
+    constexpr std::array kFiles{"MANIFEST", "MANIFEST", "MANIFEST", ".log", "fence", "/"};
+    const char* const file = kFiles[rng->Below(kFiles.size())];
+    if (host == nullptr) return;
     dice_->Happened(Fault::kHarshLoss);
-    world_->Crash(host, CrashKind::kHarsh, down);
+    host->node.disk().KillAtSyncOf(file);
   });
   Repeat(Fault::kLostTail, [this](Rng* rng) { LoseTail(rng, rng->Percent(50)); });
   Repeat(Fault::kWiped, [this](Rng* rng) {
@@ -124,6 +126,7 @@ void Faults::Heal() {
     disk.SetCapacity(0);
     disk.SetFaultHook(nullptr);
     disk.KillAfter(UINT64_MAX);
+    disk.SpareSyncs();
   }
 }
 
@@ -180,7 +183,7 @@ bool Faults::StopToDamage(Host* host, uint64_t down, Fault fault) {
   world_->Crash(host, CrashKind::kProcess, down);
   checker_->OnDamaged(host->node.id());
   host->damaged = true;
-  host->must_start = false;
+  host->may_refuse = true;
   host->node.disk().SyncEverything();
   dice_->Happened(fault);
   return true;
@@ -208,7 +211,7 @@ void Faults::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down)
   SimDisk& disk = host->node.disk();
   if (put_back && !host->copy.empty()) {
     disk.PutBack(SimNode::kDatabase, host->copy);
-    host->must_start = !host->rotten;
+    host->may_refuse = host->rotten;
     return;
   }
   std::string newest;

@@ -23,12 +23,12 @@ struct Host {
   int64_t clock_offset_us = 0;
   uint64_t slow_until = 0;    // the time until which its disk is slow
   bool disk_failed = false;   // an operation has failed since the start
-  bool at_risk = false;       // its disk loses synced data: the node may refuse to start
+  bool at_risk = false;       // it is one of the minority whose disks may lose synced data
   bool damaged = false;       // synced data was damaged: the node may also end when it notices
   bool rotten = false;        // bits flipped or files disappeared
   SimDisk::Copy copy;         // an older copy of its database
   bool must_refuse = false;   // the node must not open what is left of the database
-  bool must_start = false;    // the database is intact, only old
+  bool may_refuse = false;    // synced data is damaged now: the node may refuse to start
   bool was_short = false;     // the node started without entries that it had acknowledged
   bool lost = false;          // refused to start or was removed: the node stays away
   Host* successor = nullptr;  // the same machine under a new id, if it is healed

@@ -117,7 +117,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   sometimes(Fault::kPowerLoss, 60, 2 * kSecond, 30 * kSecond);
   sometimes(Fault::kProcessKill, 40, 2 * kSecond, 30 * kSecond);
   sometimes(Fault::kMidIo, 60, 2 * kSecond, 30 * kSecond);
-  sometimes(Fault::kHarshLoss, 25, 3 * kSecond, 30 * kSecond);
+  sometimes(Fault::kHarshLoss, 40, 1 * kSecond, 15 * kSecond);
   sometimes(Fault::kLostTail, 30, 2 * kSecond, 20 * kSecond);
   sometimes(Fault::kBitRot, 20, 5 * kSecond, 40 * kSecond);
   sometimes(Fault::kPause, 30, 5 * kSecond, 30 * kSecond);
@@ -141,7 +141,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   if (members_change) {
     plan.spares = 3;
     // A node that a disk takes away could be half of what is left of the members.
-    for (const Fault fault : {Fault::kHarshLoss, Fault::kLostTail, Fault::kBitRot}) {
+    for (const Fault fault : {Fault::kLostTail, Fault::kBitRot}) {
       plan.faults[static_cast<size_t>(fault)] = 0;
     }
   }

@@ -74,6 +74,10 @@ struct Plan {
   std::array<uint64_t, kFaultKinds> faults{};
 
   uint64_t of(Fault fault) const { return faults[static_cast<size_t>(fault)]; }
+  // Returns what every loss of power does to a disk in this run.
+  CrashKind power_loss() const {
+    return of(Fault::kHarshLoss) > 0 ? CrashKind::kHarsh : CrashKind::kPower;
+  }
 };
 
 // Holds the changes that the command line makes to a plan.

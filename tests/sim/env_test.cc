@@ -81,7 +81,11 @@ DiskTrace WriteAndCrash(uint64_t seed, int crashes, CrashKind kind) {
     if (!recovered.ok()) break;
     EXPECT_GE(recovered->last, synced);
     Index last = recovered->last;
-    if (rng.Percent(70)) machine.disk.KillAfter(rng.Below(200));
+    if (kind == CrashKind::kHarsh && rng.Percent(50)) {
+      machine.disk.KillAtSyncOf("MANIFEST");
+    } else if (rng.Percent(70)) {
+      machine.disk.KillAfter(rng.Below(200));
+    }
     for (int i = 0; i < 30; ++i) {
       raft::AppendTask task;
       task.hard_state = HardState{Term(1), NodeId(1), Index()};
@@ -101,6 +105,7 @@ DiskTrace WriteAndCrash(uint64_t seed, int crashes, CrashKind kind) {
     }
     machine.disk.Kill();
     engine->reset();
+    machine.disk.SpareSyncs();
     machine.disk.Restart(kind);
   }
   return machine.disk.trace();
@@ -110,6 +115,7 @@ TEST(SimEnvTest, WhatWasSyncedSurvivesPowerLosses) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     WriteAndCrash(seed, 10, CrashKind::kPower);
+    WriteAndCrash(seed, 10, CrashKind::kHarsh);
   }
 }
 

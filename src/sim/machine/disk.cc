@@ -112,6 +112,13 @@ DiskResult SimDisk::Write(const std::string& path, Inode* file, uint64_t offset,
 }
 
 DiskResult SimDisk::Sync(const std::string& path, Inode* file) {
+  // A new file is not in use yet, and an append within one sector can't be torn.
+  const size_t before = file->synced.size();
+  const bool is_small_append =
+      file->data.size() > before && (file->data.size() - 1) / kSectorBytes == before / kSectorBytes;
+  const auto names_it = [&path](const std::string& part) { return path.find(part) != path.npos; };
+  if (!dead_ && before > 0 && !is_small_append && std::erase_if(fatal_syncs_, names_it) > 0)
+    KillAfter(0);
   const DiskResult result = Begin(DiskOp::kSync, path, 0, file->data.size());
   if (dead_) return result;
   if (result == DiskResult::kOk) {
@@ -433,7 +440,8 @@ void SimDisk::LosePages(CrashKind kind, Inode* file) {
       if (kind == CrashKind::kHarsh) {
         const uint64_t fate = rng_.Below(4);
         if (fate == 0) continue;
-        if (fate == 1) n = TornAt(n);
+        // A disk writes a sector as a whole. Anything else can't be told from bit rot.
+        if (fate == 1) n = TornAt(n) / kSectorBytes * kSectorBytes;
       } else {
         if (i > keep) break;
         if (i == keep) n = TornAt(n);
@@ -442,7 +450,7 @@ void SimDisk::LosePages(CrashKind kind, Inode* file) {
       image.replace(from, n, file->data, from, n);
     }
     // The length may have reached the disk before the data did.
-    if (kind == CrashKind::kHarsh && image.size() < file->data.size() && rng_.Percent(30)) {
+    if (kind == CrashKind::kHarsh && image.size() < file->data.size() && rng_.Percent(70)) {
       image.resize(file->data.size());
     }
     file->data = std::move(image);

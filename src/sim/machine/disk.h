@@ -45,7 +45,7 @@ enum class DiskOp : uint8_t {
 enum class CrashKind {
   kProcess,  // only the process ends: nothing is lost
   kPower,    // only the first unsynced pages of each file are kept; the last one may be torn
-  kHarsh,    // any of the pages are kept, some torn, with zeros in the holes
+  kHarsh,    // any of the pages are kept, some only in part, with zeros in the holes
 };
 
 // Holds a file or directory, independent of its names.
@@ -98,7 +98,10 @@ class SimDisk {
   void Kill() { dead_ = true; }
   // Lets `changes` more operations other than reads happen, and kills the disk at the next one.
   void KillAfter(uint64_t changes) { changes_left_ = changes; }
-  // Returns whether KillAfter has taken effect since the last Restart.
+  // Kills the disk at the next sync that could tear a file with `part` in its path, also after a Restart.
+  void KillAtSyncOf(std::string part) { fatal_syncs_.insert(std::move(part)); }
+  void SpareSyncs() { fatal_syncs_.clear(); }
+  // Returns whether such a kill has taken effect since the last Restart.
   bool power_failed() const { return power_failed_; }
   // Decides whether an operation fails; kOk lets it happen. A failed sync marks its pages as clean
   // although they are not durable (Rebello et al., 2020). A failed write writes a part of its data.
@@ -165,6 +168,7 @@ class SimDisk {
   uint64_t capacity_ = 0;
   FaultHook fault_hook_;
   std::string unreadable_;
+  std::set<std::string> fatal_syncs_;
   DiskTrace trace_;
 };
 

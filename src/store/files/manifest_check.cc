@@ -1,9 +1,15 @@
 #include "store/files/manifest_check.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <optional>
+#include <set>
 #include <string_view>
 
+#include "common/coding.h"
 #include "common/crc32c.h"
+#include "common/mutation.h"
+#include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
 #include "store/files/wal_format.h"
 
@@ -52,7 +58,85 @@ Status Damaged(const std::string& path, uint64_t offset, const std::string& why)
                     "directory from a backup, or remove it and let the node join anew");
 }
 
+// Returns whether the damaged chunk at `offset` has nothing but zeros in one of its sectors.
+bool HasUnwrittenSector(std::string_view file, uint64_t offset) {
+  constexpr uint64_t kSector = 512;
+  if (file.size() - offset < kWalChunkHeaderBytes) return false;
+  const uint64_t length =
+      static_cast<uint8_t>(file[offset + 4]) + 256u * static_cast<uint8_t>(file[offset + 5]);
+  const uint64_t end = std::min<uint64_t>(file.size(), offset + kWalChunkHeaderBytes + length);
+  for (uint64_t at = offset; at < end; at += kSector - at % kSector) {
+    if (file.substr(at, kSector - at % kSector).find_first_not_of('\0') == file.npos) return true;
+  }
+  return false;
+}
+
+// Holds two of the numbers with which a record begins (RocksDB's db/version_edit.h); 0 if it lacks one.
+struct EditNumbers {
+  uint64_t next_file = 0;
+  uint64_t oldest_wal = 0;
+};
+
+EditNumbers NumbersOf(std::string_view rest) {
+  enum : uint64_t { kWal = 2, kNextFile = 3, kPreviousWal = 9, kOldestWal = 10, kLastFamily = 203 };
+  EditNumbers numbers;
+  for (uint64_t tag = 0, value = 0; ConsumeVarint(&rest, &tag) && ConsumeVarint(&rest, &value);) {
+    if (tag == kNextFile) {
+      numbers.next_file = value;
+    } else if (tag == kOldestWal) {
+      numbers.oldest_wal = value;
+    } else if (tag != kWal && tag != kPreviousWal && tag != kLastFamily) {
+      break;
+    }
+  }
+  return numbers;
+}
+
+// One append may hold several records. These name the same next file.
+bool IsRestOfOneAppend(const ManifestFile& manifest, uint64_t offset) {
+  std::set<uint64_t> next_files;
+  while (const auto found = FindBehind(manifest.bytes, offset, manifest.number)) {
+    const uint64_t in_block = *found % kWalBlockBytes;
+    const WalChunk chunk =
+        ReadWalChunk(Block(manifest.bytes, *found - in_block), in_block, manifest.number);
+    const uint64_t next = NumbersOf(chunk.payload).next_file;
+    if (chunk.type == WalChunkType::kFull && next != 0) next_files.insert(next);
+    if (next_files.size() > 1) return false;
+    offset = *found + chunk.bytes - 1;
+  }
+  return true;
+}
+
+// Returns whether the oldest WAL file that the intact records need is still there.
+bool HasOldestWal(const ManifestFile& manifest, rocksdb::Env* env) {
+  EditNumbers needed;
+  std::string record;
+  (void)WalkChunks(manifest, [&](const WalChunk& chunk) {
+    record.append(chunk.payload);
+    if (chunk.type != WalChunkType::kFull && chunk.type != WalChunkType::kLast) return;
+    const EditNumbers numbers = NumbersOf(record);
+    record.clear();
+    if (numbers.oldest_wal > needed.oldest_wal) needed = numbers;
+    if (needed.next_file == 0) needed.next_file = numbers.next_file;
+  });
+  // A flush names the file itself. A start, which also begins a new MANIFEST, names a lower bound.
+  const uint64_t end =
+      needed.oldest_wal > manifest.number ? needed.oldest_wal + 1 : needed.next_file;
+  const auto files = WalFiles(std::filesystem::path(manifest.path).parent_path(), env);
+  return files.ok() && std::ranges::any_of(*files, [&](const WalFile& file) {
+           return file.number >= needed.oldest_wal && file.number < end;
+         });
+}
+
 }  // namespace
+
+std::optional<uint64_t> FindTornAppend(const ManifestFile& manifest, rocksdb::Env* env) {
+  if (Mutated(Mutation::kTornManifestRefused)) return std::nullopt;
+  const std::optional<ManifestStop> stop = WalkChunks(manifest, [](const WalChunk&) {});
+  const bool is_torn = stop && HasUnwrittenSector(manifest.bytes, stop->offset) &&
+                       IsRestOfOneAppend(manifest, stop->offset) && HasOldestWal(manifest, env);
+  return is_torn ? std::optional(stop->offset) : std::nullopt;
+}
 
 Status CheckManifest(const std::string& db_path, rocksdb::Env* env) {
   const std::optional<ManifestFile> manifest = ReadManifest(db_path, env);
@@ -60,7 +144,7 @@ Status CheckManifest(const std::string& db_path, rocksdb::Env* env) {
   const std::string& path = manifest->path;
   const std::string_view bytes = manifest->bytes;
   const std::optional<ManifestStop> stop = WalkChunks(*manifest, [](const WalChunk&) {});
-  if (!stop) return Status::Ok();
+  if (!stop || FindTornAppend(*manifest, env)) return Status::Ok();
   if (const auto intact = FindBehind(bytes, stop->offset, manifest->number)) {
     return Damaged(path, stop->offset,
                    "intact records follow, the first at offset " + std::to_string(*intact));

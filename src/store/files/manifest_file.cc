@@ -7,10 +7,17 @@ namespace {
 
 constexpr std::string_view kPrefix = "MANIFEST-";
 
+// Reads by offset, because sequential reads don't show a torn append (manifest_file_system.h).
 std::optional<std::string> ReadWhole(const std::string& path, rocksdb::Env* env) {
+  std::unique_ptr<rocksdb::RandomAccessFile> file;
+  if (!env->NewRandomAccessFile(path, &file, rocksdb::EnvOptions()).ok()) return std::nullopt;
   std::string bytes;
-  if (!rocksdb::ReadFileToString(env, path, &bytes).ok()) return std::nullopt;
-  return bytes;
+  std::string buffer(kWalBlockBytes, '\0');
+  for (rocksdb::Slice read; file->Read(bytes.size(), buffer.size(), &read, buffer.data()).ok();) {
+    if (read.empty()) return bytes;
+    bytes.append(read.ToStringView());
+  }
+  return std::nullopt;
 }
 
 }  // namespace

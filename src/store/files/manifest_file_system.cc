@@ -1,10 +1,13 @@
 #include "store/files/manifest_file_system.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <mutex>
 #include <string>
 #include <utility>
+
+#include "store/files/manifest_check.h"
 
 namespace raftkv::store {
 namespace {
@@ -140,6 +143,27 @@ class WatchedDirectory : public rocksdb::FSDirectoryWrapper {
   OpenDatabases* const databases_;
 };
 
+// Reads a file as if it ended after `bytes`.
+class ShortenedFile : public rocksdb::FSSequentialFileOwnerWrapper {
+ public:
+  ShortenedFile(std::unique_ptr<rocksdb::FSSequentialFile> file, uint64_t bytes)
+      : FSSequentialFileOwnerWrapper(std::move(file)), left_(bytes) {}
+
+  IOStatus Read(size_t n, const IOOptions& options, rocksdb::Slice* result, char* scratch,
+                IODebugContext* debug) override {
+    IOStatus status = target()->Read(std::min<uint64_t>(n, left_), options, result, scratch, debug);
+    if (status.ok()) left_ -= result->size();
+    return status;
+  }
+  IOStatus Skip(uint64_t n) override {
+    left_ -= std::min(n, left_);
+    return target()->Skip(n);
+  }
+
+ private:
+  uint64_t left_;
+};
+
 class ManifestFileSystem : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
@@ -168,6 +192,19 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
     return status;
   }
 
+  IOStatus NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
+                             std::unique_ptr<rocksdb::FSSequentialFile>* out,
+                             IODebugContext* debug) override {
+    IOStatus status = FileSystemWrapper::NewSequentialFile(path, options, out, debug);
+    if (!status.ok() || !IsManifest(path)) return status;
+    const auto manifest = ReadManifest(std::filesystem::path(path).parent_path(), base_env_.get());
+    if (!manifest || manifest->name != NameOf(path)) return status;
+    if (const auto torn = FindTornAppend(*manifest, base_env_.get())) {
+      *out = std::make_unique<ShortenedFile>(std::move(*out), *torn);
+    }
+    return status;
+  }
+
   IOStatus NewDirectory(const std::string& path, const IOOptions& options,
                         std::unique_ptr<rocksdb::FSDirectory>* out,
                         IODebugContext* debug) override {
@@ -191,6 +228,7 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
   }
 
  private:
+  const std::unique_ptr<rocksdb::Env> base_env_ = rocksdb::NewCompositeEnv(target_);
   OpenDatabases databases_;
 };
 

@@ -3,6 +3,8 @@
 // A change to the MANIFEST whose write or sync failed may still be there at the next start. But
 // CompactFiles and IngestExternalFile then delete the files that the change adds, and the database
 // can't be opened again. If a new MANIFEST can't be put in place, RocksDB may delete the old one.
+//
+// It also hides a torn append (manifest_check.h) from RocksDB, without changing the file.
 #pragma once
 
 #include <memory>

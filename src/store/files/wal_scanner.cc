@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "store/files/engine_files.h"
+#include "store/files/manifest_check.h"
 #include "store/files/wal_file_scan.h"
 #include "store/files/wal_file_system.h"
 #include "store/files/wal_format.h"
@@ -72,6 +73,14 @@ StatusOr<WalScan> ScanWalFiles(const std::string& db_path, rocksdb::Env* env,
   }
   for (size_t i = 0; i < scans.size(); ++i) {
     if (!scans[i].damage.empty()) return JudgeDamage(db_path, scans, i, std::move(result));
+  }
+  // A start must be as careful before it drops the end of the MANIFEST as with that of the WAL.
+  const std::optional<ManifestFile> manifest = ReadManifest(db_path, env);
+  if (const auto torn = manifest ? FindTornAppend(*manifest, env) : std::nullopt) {
+    result.recovery = WalRecovery::kTornTail;
+    result.torn_file = manifest->name;
+    result.torn_offset = *torn;
+    result.torn_bytes = manifest->bytes.size() - *torn;
   }
   return result;
 }
