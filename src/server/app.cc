@@ -1,6 +1,7 @@
 #include "server/app.h"
 
 #include <chrono>
+#include <future>
 #include <utility>
 
 #include "backup/place/open_place.h"
@@ -153,6 +154,21 @@ MaintenanceWork App::MakeMaintenanceWork() {
   };
   work.room_bytes = [this] { return housekeeping_->space().room_bytes(); };
   return work;
+}
+
+bool App::WaitUntilWorking() {
+  constexpr auto kPause = std::chrono::milliseconds(20);
+  do {
+    const auto answer = std::make_shared<std::promise<bool>>();
+    std::future<bool> works = answer->get_future();
+    member_->raft_loop().ReadBarrier(
+        [answer](const Status& status) { answer->set_value(status.ok()); }, {}, /*internal=*/true);
+    while (works.wait_for(kPause) != std::future_status::ready) {
+      if (stop_.stop_requested()) return false;
+    }
+    if (works.get()) return true;
+  } while (!WaitForStop(stop_, kPause));
+  return false;
 }
 
 void App::LogServing() const {

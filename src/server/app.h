@@ -40,6 +40,10 @@ class App final : private MemberListener {
   // requested, but can't interrupt RocksDB.
   Status Start();
 
+  // Waits until this member knows a leader and has caught up with it. Returns false if a stop is
+  // requested first. Call it after Start.
+  bool WaitUntilWorking();
+
   // Transfers leadership, refuses new requests, finishes those under way (for a second at most),
   // and flushes. Returns OK if all data is flushed. A slow disk can delay this, but it is
   // safe to end the process at any point, as StopSignals does.

@@ -17,6 +17,7 @@
 #include "server/process/memory_limit.h"
 #include "server/process/stderr_relay.h"
 #include "server/process/stop_signals.h"
+#include "server/process/systemd.h"
 #include "server/run_node.h"
 #include "tls/resolver.h"
 
@@ -29,6 +30,7 @@ constexpr auto kLogPatience = std::chrono::seconds(1);
 // The process keeps its id, so a supervisor notices nothing. Returns only if that fails.
 void StartAgain(char** argv) {
   constexpr char kSelf[] = "/proc/self/exe";
+  NoteStartAgain();
   // The process would be called "exe" if it were started by that link.
   std::error_code error;
   execv(std::filesystem::read_symlink(kSelf, error).c_str(), argv);

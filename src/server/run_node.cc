@@ -1,6 +1,5 @@
 #include "server/run_node.h"
 
-#include <atomic>
 #include <memory>
 
 #include "common/log.h"
@@ -15,12 +14,9 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
   LogInfo("starting raftkvd version={} name={} node={:x} cluster={:x} dir={}", Version(),
           options.name, options.id.value(), options.cluster_id.value(), options.data_dir);
   // A node that can't go on stops as if it had been asked to.
-  std::atomic<bool> starts_again{false};
-  const auto on_end = [&] {
-    starts_again = !stop.stop_requested();
-    signals->StopItself();
-  };
-  auto app = std::make_unique<App>(options, on_end, stop);
+  auto app = std::make_unique<App>(options, [signals] { signals->StopItself(); }, stop);
+  // A start may wait for other members for as long as it takes.
+  std::jthread feeder = HasStartedAgain() ? FeedWatchdog() : std::jthread();
   if (const Status status = app->Start(); !status.ok()) {
     const bool asked = status.code() == Code::kCancelled && stop.stop_requested();
     if (asked) {
@@ -31,21 +27,27 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     (void)app->Stop();
     return asked ? 0 : 1;
   }
-  NotifySystemd("READY=1");
+  // Scripts restart the next member on this signal, so this one must be able to stand in for it.
+  if (app->WaitUntilWorking()) NotifySystemd("READY=1");
+  feeder = {};
   const std::optional<std::chrono::microseconds> watchdog = WatchdogInterval();
   while (!WaitForStop(stop, watchdog.value_or(std::chrono::hours(24)))) {
     // The event loop sends it, so that systemd restarts a node whose loop hangs.
     if (watchdog) app->PostToEventLoop([] { NotifySystemd("WATCHDOG=1"); });
   }
   LogInfo("stopping");
-  if (const Status status = app->Stop(); !status.ok()) {
-    LogError("stopped, but not all state was flushed: {}", status.message());
-    return starts_again ? kStartAgain : 1;  // damage, which is to be healed, fails the flush too
-  }
-  const int exit_code = app->end_reason().empty() ? 0 : 1;
+  feeder = FeedWatchdog();
+  const Status flushed = app->Stop();
+  const bool cannot_go_on = !app->end_reason().empty();
   app.reset();  // "stopped" promises that the directory is closed
-  LogInfo("stopped");
-  return starts_again ? kStartAgain : exit_code;
+  if (flushed.ok()) {
+    LogInfo("stopped");
+  } else {
+    LogError("stopped, but not all state was flushed: {}", flushed.message());
+  }
+  // Also after a failed flush: damage, which is to be healed, causes that.
+  if (cannot_go_on && !signals->was_signalled()) return kStartAgain;
+  return flushed.ok() && !cannot_go_on ? 0 : 1;
 }
 
 }  // namespace raftkv::server

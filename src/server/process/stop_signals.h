@@ -6,7 +6,7 @@
 
 namespace raftkv::server {
 
-// The longest time from a stop request until the process has ended, whatever it was doing.
+// The longest time from a signal until the process has ended, whatever it was doing.
 // Supervisors usually kill a process after 10 s or more; people are less patient.
 inline constexpr auto kStopBound = std::chrono::milliseconds(1800);
 
@@ -25,8 +25,10 @@ class StopSignals {
   // Returns a token that reports a stop request.
   std::stop_token token() const { return source_.get_token(); }
 
-  // Requests a stop like a signal does, but makes the process end with exit code 1. Use it when the
-  // process can't continue. Thread-safe; does not block.
+  bool was_signalled() const;
+
+  // Requests a stop after which the process is to start again. kStopBound does not apply, unless a
+  // signal comes too. Thread-safe; does not block.
   void StopItself();
 
   // Reports that the process is about to end by itself and can no longer log. The time limit still
@@ -35,6 +37,7 @@ class StopSignals {
 
  private:
   std::stop_source source_;
+  int descriptor_ = -1;
 };
 
 }  // namespace raftkv::server

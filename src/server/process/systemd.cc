@@ -11,8 +11,14 @@
 #include <string_view>
 
 #include "common/log.h"
+#include "common/stop.h"
 
 namespace raftkv::server {
+namespace {
+
+constexpr char kStartedAgainVariable[] = "_RAFTKVD_STARTED_AGAIN";
+
+}  // namespace
 
 void NotifySystemd(std::string_view state) {
   const char* const path = std::getenv("NOTIFY_SOCKET");
@@ -42,6 +48,20 @@ std::optional<std::chrono::microseconds> WatchdogInterval() {
   // A third of the timeout leaves room for one that is late.
   const std::chrono::microseconds interval(std::atoll(timeout) / 3);
   return interval.count() > 0 ? std::optional(interval) : std::nullopt;
+}
+
+void NoteStartAgain() { setenv(kStartedAgainVariable, "1", /*replace=*/1); }
+
+bool HasStartedAgain() { return std::getenv(kStartedAgainVariable) != nullptr; }
+
+std::jthread FeedWatchdog() {
+  const std::optional<std::chrono::microseconds> interval = WatchdogInterval();
+  if (!interval) return {};
+  return std::jthread([interval](const std::stop_token& stop) {
+    do {
+      NotifySystemd("WATCHDOG=1");
+    } while (!WaitForStop(stop, *interval));
+  });
 }
 
 }  // namespace raftkv::server

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <optional>
 #include <string_view>
+#include <thread>
 
 namespace raftkv::server {
 
@@ -15,5 +16,12 @@ void NotifySystemd(std::string_view state);
 
 // Returns how often to send "WATCHDOG=1", or nothing if no watchdog is set for this process.
 std::optional<std::chrono::microseconds> WatchdogInterval();
+
+// Call it before the process starts again by exec. systemd does not notice that, so its watchdog keeps running.
+void NoteStartAgain();
+bool HasStartedAgain();
+
+// Sends "WATCHDOG=1" until the result is destroyed. It is for the times without an event loop.
+std::jthread FeedWatchdog();
 
 }  // namespace raftkv::server
