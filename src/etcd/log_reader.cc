@@ -111,10 +111,23 @@ class LogBuilder {
       log_.entries.pop_back();
     }
     log_.last = {Index(entry.index()), Term(entry.term())};
+    NoteV2Request(entry);
     if (log_.last.index <= after_ && entry.type() == pb::Entry::REQUEST) return true;
     kept_bytes_ += kEntryOverheadBytes + entry.data().size();
     log_.entries.push_back(std::move(entry));
     return true;
+  }
+
+  void NoteV2Request(const pb::Entry& entry) {
+    auto& requests = log_.v2_requests;
+    requests.erase(requests.lower_bound(Index(entry.index())), requests.end());
+    pb::V2Request request;
+    if (entry.type() != pb::Entry::REQUEST || !request.ParseFromString(entry.data())) return;
+    // Request.v2 has the same number as the method.
+    if (request.path().empty() && !request.ParseFromString(std::string(request.method()))) return;
+    if (request.method().empty() || !request.path().starts_with("/1")) return;
+    request.DiscardUnknownFields();
+    requests.emplace(Index(entry.index()), request);
   }
 
   const Index after_;

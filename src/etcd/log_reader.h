@@ -1,6 +1,7 @@
 // Reads etcd's write-ahead log, and checks all of it.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ struct Log {
   LogPosition last;
   // All changes of members, and all entries after the index that was asked for, in order.
   std::vector<pb::Entry> entries;
+  std::map<Index, pb::V2Request> v2_requests;  // those for clients' keys, without their values
   bool has_torn_end = false;  // a crash has cut off a write, which nobody had been told of
 };
 

@@ -2,22 +2,19 @@
 
 #include <algorithm>
 #include <charconv>
-#include <filesystem>
 #include <optional>
 
 #include <fmt/core.h>
 #include <nlohmann/json.hpp>
 
-#include "common/crc32c.h"
 #include "common/url.h"
 #include "etcd/buckets.h"
+#include "etcd/v2_store.h"
 
 namespace raftkv::etcd {
 namespace {
 
 using nlohmann::json;
-
-constexpr uint64_t kSnapFileBytesMax = 256 << 20;
 
 NodeId IdFromHex(std::string_view digits) {
   uint64_t id = 0;
@@ -68,20 +65,8 @@ StatusOr<Members> MembersInDatabase(const Database& database) {
 
 // Reads them from the v2 store in a file TERM-INDEX.snap. Returns none if there is no such file.
 StatusOr<Members> MembersInSnapFile(const std::string& directory, const LogPosition& position) {
-  const std::string path = fmt::format("{}/{:016x}-{:016x}.snap", directory, position.term.value(),
-                                       position.index.value());
-  std::error_code error;
-  if (!std::filesystem::exists(path, error)) return Members();
-  RAFTKV_ASSIGN_OR_RETURN(const auto file, InputFile::Open(path));
-  std::string bytes;
-  RAFTKV_RETURN_IF_ERROR(file->Read(0, std::min(file->size(), kSnapFileBytesMax), &bytes));
-  pb::SnapFile snap;
-  pb::SnapData data;
-  if (!snap.ParseFromString(bytes) || snap.crc() != Crc32c(snap.data()) ||
-      !data.ParseFromString(snap.data())) {
-    return file->Damaged("its checksum is wrong");
-  }
-  const json store = ParseJson(data.v2_store());
+  RAFTKV_ASSIGN_OR_RETURN(const std::string text, ReadV2Store(directory, position));
+  const json store = ParseJson(text);
   const json& cluster = PartOf(store, {"Root", "Children", "0", "Children"});
   const auto value = [](const json& node, const char* name) {
     return ParseJson(TextOf(PartOf(node, {"Children", name, "Value"})));

@@ -15,7 +15,9 @@
 #include "common/stop.h"
 #include "datadir/markers.h"
 #include "etcd/convert.h"
+#include "etcd/file_stamps.h"
 #include "etcd/origin.h"
+#include "etcd/v2_store.h"
 #include "server/node/node_directory.h"
 #include "server/process/systemd.h"
 #include "store/files/engine_files.h"
@@ -59,18 +61,37 @@ Status AdoptOrigin(const Origin& origin, ServerOptions* options) {
   return Status::Ok();
 }
 
+std::string MarkerIn(const std::string& etcd_path) {
+  return etcd_path + "/" + etcd::kConvertedMarker;
+}
+
+StatusOr<std::string> ReadConvertedMarker(const std::string& etcd_path) {
+  std::string bytes;
+  if (!Exists(MarkerIn(etcd_path))) return bytes;
+  RAFTKV_ASSIGN_OR_RETURN(const auto marker, etcd::InputFile::Open(MarkerIn(etcd_path)));
+  RAFTKV_RETURN_IF_ERROR(marker->Read(0, marker->size(), &bytes));
+  return bytes;
+}
+
+StatusOr<std::string> StampsOf(const std::string& etcd_path, const std::string& own_path) {
+  return etcd::StampFiles(etcd_path + "/member/snap/db", own_path + "/" + etcd::kOriginFile);
+}
+
 // Notices that etcd has run again, or that a snapshot was restored beside the node's data.
 Status CheckEtcdFilesAreOld(const std::string& etcd_path, const std::string& own_path,
                             const Origin& origin) {
   if (!Exists(etcd_path + "/member/snap/db")) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(const etcd::FilesMark mark, etcd::MarkOfFiles(etcd_path));
-  const std::string choice = "To go on with etcd's data, move " + own_path +
-                             " away on every member. To go on with raftkv's, move " + etcd_path +
-                             "/member away";
-  if (mark.digest != origin.files_digest()) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::string stamps, StampsOf(etcd_path, own_path));
+  RAFTKV_ASSIGN_OR_RETURN(std::string stamps_before, ReadConvertedMarker(etcd_path));
+  stamps_before.erase(0, mark.digest.size());
+  const std::string choice =
+      "To go on with etcd's data, move " + own_path + " and " + MarkerIn(etcd_path) +
+      " away on every member. To go on with raftkv's, move " + etcd_path + "/member away";
+  if (mark.digest != origin.files_digest() || etcd::WasReplacedAlone(stamps_before, stamps)) {
     return {Code::kFailedPrecondition,
-            "etcd's files have changed since raftkv converted them, so each may have writes that "
-            "the other lacks. " +
+            "etcd's files have changed since raftkv converted them: etcd has run, or a snapshot "
+            "was restored. " +
                 choice};
   }
   if (mark.modified_s != origin.files_time()) {
@@ -78,6 +99,10 @@ Status CheckEtcdFilesAreOld(const std::string& etcd_path, const std::string& own
         "etcd's files were copied or restored since raftkv converted them, and are not used. {}",
         choice);
   }
+  if (stamps == stamps_before) return Status::Ok();
+  // The directory was copied, or an older version converted it.
+  const Status stored = store::ReplaceFile(MarkerIn(etcd_path), mark.digest + stamps);
+  if (!stored.ok()) LogWarning("{}", stored.message());
   return Status::Ok();
 }
 
@@ -108,6 +133,14 @@ class Takeover {
         etcd::OpenDataDirectory(etcd_path_, options_->etcd_wal_dir, &progress_));
     RAFTKV_RETURN_IF_ERROR(Describe(directory));
     RAFTKV_RETURN_IF_ERROR(CheckNotConvertedBefore());
+    RAFTKV_ASSIGN_OR_RETURN(const size_t v2_keys,
+                            etcd::CountV2Keys(etcd_path_ + "/member/snap", directory.log));
+    if (v2_keys > 0) {
+      LogWarning(
+          "etcd's v2 store has about {} key{}, which raftkv leaves behind: it serves only the v3 "
+          "API. To keep that data, go back to etcd and copy it to the v3 API first",
+          v2_keys, v2_keys == 1 ? "" : "s");
+    }
     RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(own_path_));
     chmod(own_path_.c_str(), 0700);
     RAFTKV_ASSIGN_OR_RETURN(const auto lock, store::DirectoryLock::Acquire(own_path_));
@@ -119,7 +152,7 @@ class Takeover {
 
  private:
   std::string OriginPath() const { return own_path_ + "/" + etcd::kOriginFile; }
-  std::string MarkerPath() const { return etcd_path_ + "/" + etcd::kConvertedMarker; }
+  std::string MarkerPath() const { return MarkerIn(etcd_path_); }
 
   Status Describe(const etcd::DataDirectory& directory) {
     const etcd::Log& log = directory.log;
@@ -218,15 +251,18 @@ class Takeover {
     return chosen;
   }
 
-  Status MarkConverted() const { return store::ReplaceFile(MarkerPath(), origin_.files_digest()); }
+  Status MarkConverted() const {
+    RAFTKV_ASSIGN_OR_RETURN(const std::string stamps, StampsOf(etcd_path_, own_path_));
+    return store::ReplaceFile(MarkerPath(), origin_.files_digest() + stamps);
+  }
 
   // A member that has run must not begin anew: it would forget its writes and its votes.
   Status CheckNotConvertedBefore() const {
     if (!Exists(MarkerPath()) || Exists(OriginPath())) return Status::Ok();
-    RAFTKV_ASSIGN_OR_RETURN(const auto marker, etcd::InputFile::Open(MarkerPath()));
-    std::string digest;
-    RAFTKV_RETURN_IF_ERROR(marker->Read(0, origin_.files_digest().size(), &digest));
-    if (digest != origin_.files_digest()) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const std::string marker, ReadConvertedMarker(etcd_path_));
+    // A marker that was cut short is no proof that these are other files.
+    if (!origin_.files_digest().starts_with(marker.substr(0, origin_.files_digest().size())))
+      return Status::Ok();
     return {
         Code::kFailedPrecondition,
         "raftkv has run on " + etcd_path_ + ", but its data (" + own_path_ +
@@ -268,6 +304,14 @@ Status ConvertEtcdData(ServerOptions* options, const NodeCertificates& certifica
 
 StatusOr<bool> LookForEtcdData(ServerOptions* options) {
   const std::string given = options->data_dir;
+  if (Exists(datadir::DatabasePath(given)) && etcd::HasEtcdFiles(given)) {
+    return Status{Code::kFailedPrecondition, "etcd's files (" + given +
+                                                 "/member) were put beside raftkv's data. To go on "
+                                                 "with etcd's data, move everything else out of " +
+                                                 given +
+                                                 " on every member. To go on with raftkv's, move " +
+                                                 given + "/member away"};
+  }
   if (Exists(datadir::DatabasePath(given)) && !Exists(given + "/" + etcd::kOriginFile))
     return false;
   const std::string own = OwnFolder(given);
