@@ -14,6 +14,7 @@
 #include "store/records/put_body.h"
 #include "store/records/session.h"
 #include "store/records/session_limits.h"
+#include "store/records/shared_calendar.h"
 #include "store/tables/session_answer.h"
 
 namespace raftkv::store {
@@ -311,6 +312,8 @@ void BatchApplier::StoreMember(const etcdserverpb::Member& member) {
   cluster_changed_ = true;
   // The note is no command of its own, so that older versions can pass over it.
   if (const std::optional<ClockNote> note = DecodeClockNote(member.clock_note())) {
+    if (auto shared = SharedCalendarOf(member.clock_note()))
+      cluster_->calendar = *std::move(shared);
     cluster_->calendar.Add(*note, applied_.time_ms, writer_.begin_revision());
     Put(CalendarKey(), EncodeCalendarRecord(cluster_->calendar));
   }

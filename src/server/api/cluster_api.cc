@@ -14,6 +14,7 @@
 #include "datadir/history_record.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
+#include "store/records/shared_calendar.h"
 
 namespace raftkv::server {
 namespace {
@@ -251,6 +252,9 @@ void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
   // Otherwise this would overwrite the id before the others have seen it.
   if (term == naming_term_) self.set_history(proposed_history_);
   self.set_clock_note(store::EncodeClockNote(note));
+  if (raft_loop_->feature_level() >= store::kFeatureLevelOfSharedCalendar) {
+    store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
+  }
   path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(), std::move(done),
                    term);
 }

@@ -13,6 +13,7 @@
 #include "server/peer/peer_hash.h"
 #include "server/upkeep/catch_up_hold.h"
 #include "store/engine/merge_limiter.h"
+#include "store/records/shared_calendar.h"
 #include "wal/cut_entries.h"
 
 namespace raftkv::server {
@@ -146,6 +147,7 @@ void Housekeeping::KeepTime() {
   view.term = raft.term;
   view.leader = raft.leader;
   view.voters = raft.membership->voters;
+  view.can_share = member_->raft_loop().feature_level() >= store::kFeatureLevelOfSharedCalendar;
   if (const store::Calendar calendar = state.calendar(); !calendar.empty()) {
     view.offset_ms = calendar.offset_ms();
   }
@@ -167,6 +169,11 @@ TimekeeperHooks Housekeeping::HooksForTimekeeper() {
     peer::v1::Notes notes;
     notes.set_wall_ms(wall_ms);
     member_->transport().SendNotes(leader, notes);
+  };
+  hooks.was_shared = [this] {
+    return std::ranges::any_of(member_->state()->Members(), [](const etcdserverpb::Member& member) {
+      return store::SharedCalendarOf(member.clock_note()).has_value();
+    });
   };
   hooks.propose = [this](const store::ClockNote& note, Term term,
                          std::function<void(Status)> done) {

@@ -28,6 +28,7 @@ struct TimekeeperView {
   Term term;
   NodeId leader;
   std::set<NodeId> voters;
+  bool can_share = false;  // all members would take a calendar (store/records/shared_calendar.h)
   // These are of the applied state.
   std::optional<int64_t> offset_ms;  // none: the calendar is empty
   store::TermStart term_start;
@@ -40,6 +41,8 @@ struct TimekeeperHooks {
   std::function<void(NodeId leader, int64_t wall_ms)> tell;
   // Proposes a note if this member still leads in `term`, and calls `done` once, on any thread.
   std::function<void(const store::ClockNote&, Term term, std::function<void(Status)> done)> propose;
+  // Returns whether the applied state shows that a leader has shared its calendar. Called once a term.
+  std::function<bool()> was_shared = nullptr;
 };
 
 class Timekeeper {
@@ -65,6 +68,7 @@ class Timekeeper {
   };
 
   void Lead(const TimekeeperView& view, uint64_t cluster_ms);
+  void Propose(const TimekeeperView& view, int64_t offset_ms);
   Agreement Agree(const TimekeeperView& view, uint64_t cluster_ms) const;
 
   const NodeId self_;
@@ -79,6 +83,7 @@ class Timekeeper {
   store::ClockNote since_;
   std::optional<Clock::time_point> was_right_;
   std::atomic<bool> is_proposing_{false};
+  std::atomic<bool> must_share_{false};  // some member may have passed over a note
 
   mutable std::mutex mutex_;
   std::map<NodeId, Reading> readings_;
