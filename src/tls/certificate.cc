@@ -10,6 +10,7 @@
 #include <ctime>
 
 #include "tls/chain.h"
+#include "tls/lenient.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -66,6 +67,7 @@ StatusOr<KeyPtr> ParseKey(const std::string& pem) {
 bool IsValidFor(const X509* certificate, const std::string& host) {
   constexpr int kNoAddress = -2;
   X509* const leaf = const_cast<X509*>(certificate);  // NOLINT: OpenSSL's functions only read it
+  if (HasIrregularNameFor(leaf, host)) return true;
   if (const int found = X509_check_ip_asc(leaf, host.c_str(), 0); found != kNoAddress) {
     return found == 1;
   }

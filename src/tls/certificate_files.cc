@@ -10,6 +10,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "tls/lenient.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -147,6 +148,7 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     const SslContextPtr context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
     const Status usable = UseIdentity(*chain, key->get(), context.get());
     if (!usable.ok()) return InFile(cert_file_, usable);
+    if (side_ == Side::kServer) WarnOfIrregularNames(chain->front().get(), cert_file_);
   }
   if (!config_.ca_file.empty()) {
     RAFTKV_ASSIGN_OR_RETURN(const std::string text, ReadPemFile(config_.ca_file));
@@ -154,6 +156,9 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     if (!authorities.ok()) return InFile(config_.ca_file, authorities.status());
     RAFTKV_ASSIGN_OR_RETURN(loaded.ca_pem, ToPem(*authorities));
     if (loaded.ca_pem != certificates->ca_pem) loaded.authorities = TrustOnly(*authorities);
+    for (const X509Ptr& authority : *authorities) {
+      if (side_ == Side::kServer) WarnOfIrregularRoot(authority.get(), config_.ca_file);
+    }
   }
   *certificates = std::move(loaded);
   return Status::Ok();

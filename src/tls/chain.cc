@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/text.h"
+#include "tls/lenient.h"
 
 namespace raftkv::tls {
 namespace {
@@ -51,7 +52,8 @@ Status CheckAlone(X509* certificate, Usage usage) {
 Status CheckAuthority(X509* issuer, const std::vector<X509*>& below, bool is_trusted) {
   const uint32_t flags = X509_get_extension_flags(issuer);
   // Version 1 has no extensions that could say so.
-  const bool is_authority = (flags & EXFLAG_CA) != 0 || (is_trusted && (flags & EXFLAG_V1) != 0);
+  const bool is_authority = (flags & EXFLAG_CA) != 0 ||
+                            (is_trusted && ((flags & EXFLAG_V1) != 0 || IsIrregularRoot(issuer)));
   if (!is_authority || (X509_get_key_usage(issuer) & KU_KEY_CERT_SIGN) == 0) {
     return Fault(issuer, "is not that of an authority, so it can't sign others");
   }

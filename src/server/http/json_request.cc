@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
+#include <fmt/core.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/json_util.h>
 
@@ -25,6 +26,14 @@ std::string WithoutCaseAndUnderscores(std::string name) {
   return name;
 }
 
+const FieldDescriptor* FindFieldSpeltLike(const Descriptor* type, const std::string& name) {
+  const std::string folded = WithoutCaseAndUnderscores(name);
+  for (int i = 0; i < type->field_count(); ++i) {
+    if (WithoutCaseAndUnderscores(type->field(i)->name()) == folded) return type->field(i);
+  }
+  return nullptr;
+}
+
 // Finds what protobuf's JSON parser would drop or misread without an error. When that parser is
 // told to skip unknown fields, it also skips unknown enum names. And it drops a null in a list, and
 // the first of two values for one field.
@@ -34,6 +43,8 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
 
   const Status& status() const { return status_; }
   bool has_syntax_error() const { return has_syntax_error_; }
+  // Returns whether protobuf would skip a name because of its letter case or underscores.
+  bool needs_respelling() const { return needs_respelling_; }
 
   // The parser's events. Each returns false to stop it.
   bool null() override {
@@ -74,10 +85,10 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
         return true;
       }
     }
-    const std::string folded = WithoutCaseAndUnderscores(name);
-    for (int i = 0; i < level.type->field_count(); ++i) {
-      const FieldDescriptor* const field = level.type->field(i);
-      if (IsSpeltLike(field->name(), folded)) level.misspelt.push_back(field);
+    if (const FieldDescriptor* const field = FindFieldSpeltLike(level.type, name)) {
+      level.misspelt.push_back(field);
+      // Respelling would hide a field that is given twice within it.
+      if (field->message_type() != nullptr) level.field = field;
     }
     return true;
   }
@@ -87,7 +98,8 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
       // A client may send a field in several spellings, to suit several servers.
       if (std::ranges::count(level.given, field) > 0) continue;
       level.field = field;
-      return Refuse("is misspelt: write it as \"" + field->name() + "\"");
+      if (std::ranges::count(level.misspelt, field) > 1) return Refuse("is given twice");
+      needs_respelling_ = true;
     }
     levels_.pop_back();
     return true;
@@ -123,16 +135,6 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
     std::vector<const FieldDescriptor*> misspelt = {};
   };
 
-  // Compares a field's name with the result of WithoutCaseAndUnderscores.
-  static bool IsSpeltLike(std::string_view name, std::string_view folded) {
-    for (const char c : name) {
-      if (c == '_') continue;
-      if (!folded.starts_with(absl::ascii_tolower(c))) return false;
-      folded.remove_prefix(1);
-    }
-    return folded.empty();
-  }
-
   const FieldDescriptor* Field() const { return levels_.back().field; }
 
   // Counts a value. Returns whether it is for a known field.
@@ -160,6 +162,10 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
     if (Field()->message_type() != nullptr) return Refuse("must be an object");
     const google::protobuf::EnumDescriptor* const type = Field()->enum_type();
     if (type == nullptr || type->FindValueByName(text) != nullptr) return true;
+    if (type->FindValueByName(absl::AsciiStrToUpper(text)) != nullptr) {
+      needs_respelling_ = true;
+      return true;
+    }
     int number = 0;
     if (absl::SimpleAtoi(text, &number) && type->FindValueByNumber(number) != nullptr) return true;
     std::string names;
@@ -188,6 +194,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   std::vector<Level> levels_;
   Status status_;
   bool has_syntax_error_ = false;
+  bool needs_respelling_ = false;
 };
 
 // Appends the string at the beginning of `text` in double quotes, and removes it from `text`.
@@ -199,7 +206,7 @@ void MoveJsonString(std::string_view* text, std::string* out) {
     const bool is_escaped = (*text)[i] == '\\' && i + 1 < text->size();
     const char c = (*text)[is_escaped ? ++i : i];
     if (absl::ascii_iscntrl(c)) {
-      *out += ' ';
+      *out += fmt::format("\\u{:04x}", static_cast<int>(c));
       continue;
     }
     if (c == '"' || (is_escaped && c != '\'')) *out += '\\';
@@ -234,13 +241,51 @@ std::string ToStandardJson(std::string_view text) {
   return out;
 }
 
-Status CheckJsonRequest(const std::string& text, const Descriptor* type) {
+void RespellMessage(const Descriptor* type, nlohmann::json* object);
+
+void RespellValue(const FieldDescriptor* field, nlohmann::json* value) {
+  if (value->is_array()) {
+    for (nlohmann::json& element : *value) RespellValue(field, &element);
+  } else if (value->is_object() && field->message_type() != nullptr) {
+    RespellMessage(field->message_type(), value);
+  } else if (value->is_string() && field->enum_type() != nullptr) {
+    absl::AsciiStrToUpper(value->get_ptr<std::string*>());
+  }
+}
+
+// Gives fields and enum values the names that protobuf knows. Of several spellings, the exact one counts.
+void RespellMessage(const Descriptor* type, nlohmann::json* object) {
+  nlohmann::json respelt = nlohmann::json::object();
+  for (auto& [name, value] : object->get_ref<nlohmann::json::object_t&>()) {
+    const FieldDescriptor* const field = FindFieldSpeltLike(type, name);
+    if (field == nullptr) continue;
+    const bool is_exact = name == field->name() || name == field->json_name();
+    if (!is_exact && respelt.contains(field->name())) continue;
+    RespellValue(field, &value);
+    respelt[field->name()] = std::move(value);
+  }
+  *object = std::move(respelt);
+}
+
+StatusOr<std::string> RespellIfNeeded(const JsonRequestChecker& checker, const std::string& text,
+                                      const Descriptor* type) {
+  RAFTKV_RETURN_IF_ERROR(checker.status());
+  if (!checker.needs_respelling()) return std::string();
+  nlohmann::json request = nlohmann::json::parse(text);
+  RespellMessage(type, &request);
+  return request.dump();
+}
+
+// Returns the text that protobuf must get in place of `text`, or "" if that is fine as it is.
+StatusOr<std::string> CheckJsonRequest(const std::string& text, const Descriptor* type) {
   JsonRequestChecker checker(type);
   nlohmann::json::sax_parse(text, &checker);
-  if (!checker.has_syntax_error()) return checker.status();
+  if (!checker.has_syntax_error()) return RespellIfNeeded(checker, text, type);
   JsonRequestChecker lenient(type);
-  nlohmann::json::sax_parse(ToStandardJson(text), &lenient);
-  return lenient.has_syntax_error() ? checker.status() : lenient.status();
+  const std::string standard = ToStandardJson(text);
+  nlohmann::json::sax_parse(standard, &lenient);
+  if (lenient.has_syntax_error()) return checker.status();
+  return RespellIfNeeded(lenient, standard, type);
 }
 
 }  // namespace
@@ -251,10 +296,15 @@ Status ParseJsonRequest(const std::string& text, google::protobuf::Message* requ
     const std::string normal = NormalizeText(text);
     if (normal.starts_with('{')) return ParseJsonRequest(normal, request);
   }
-  RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(text, request->GetDescriptor()));
+  RAFTKV_ASSIGN_OR_RETURN(const std::string respelt,
+                          CheckJsonRequest(text, request->GetDescriptor()));
+  // Checked again, because the values of misspelt fields were skipped.
+  if (!respelt.empty())
+    RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(respelt, request->GetDescriptor()).status());
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
-  const auto status = google::protobuf::util::JsonStringToMessage(text, request, options);
+  const auto status = google::protobuf::util::JsonStringToMessage(respelt.empty() ? text : respelt,
+                                                                  request, options);
   return status.ok() ? Status::Ok() : InvalidArgument(std::string(status.message()));
 }
 
