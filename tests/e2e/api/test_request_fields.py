@@ -177,22 +177,22 @@ def guarded(**compare):
 
 
 @pytest.mark.parametrize("path, body, field", [
-    ("kv/txn", guarded(result="greater"), "compare[0].result"),
+    ("kv/txn", guarded(result="larger"), "compare[0].result"),
     ("kv/txn", guarded(result=""), "compare[0].result"),
     ("kv/txn", guarded(result=9), "compare[0].result"),
     ("kv/txn", guarded(result="9"), "compare[0].result"),
     ("kv/txn", guarded(result=True), "compare[0].result"),
     ("kv/txn", guarded(result=1.5), "compare[0].result"),
     ("kv/txn", guarded(result=["GREATER"]), "compare[0].result"),
-    ("kv/txn", guarded(target="value"), "compare[0].target"),
-    ("kv/txn", guarded(Result="GREATER"), "compare[0].result"),
+    ("kv/txn", guarded(target="values"), "compare[0].target"),
+    ("kv/txn", guarded(Result="LARGER"), "compare[0].result"),
     ("kv/txn", guarded(version=0, value=""), "value"),
     ("kv/txn", {"compare": [None], "success": [PUT]}, "compare[0]"),
     ("kv/txn", {"compare": "none", "success": [PUT]}, "compare"),
     ("kv/txn", {"success": [PUT, {"requestTxn": guarded(result="NOTEQUAL")}]},
      "success[1].request_txn.compare[0].result"),
-    ("kv/txn", {"success": [{"request_range": {"key": KEY, "sortTarget": "mod"}}]}, "sort_target"),
-    ("kv/txn", "{compare: [{key: '%s', result: 'greater'},]}" % KEY, "compare[0].result"),
+    ("kv/txn", {"success": [{"request_range": {"key": KEY, "sortTarget": "modified"}}]}, "sort_target"),
+    ("kv/txn", "{compare: [{key: '%s', result: 'larger'},]}" % KEY, "compare[0].result"),
     ("kv/range", {"key": KEY, "sort_order": "DESC"}, "sort_order"),
     ("kv/range", {"key": KEY, "sort_order": 7}, "sort_order"),
     ("kv/range", {"key": KEY, "limit": "many"}, "limit"),
@@ -208,16 +208,16 @@ def guarded(**compare):
     ("kv/put", '{"key": "%s", "lease": 7.5878e18}' % KEY, "lease"),
     ("kv/put", '{"key": "YQ==", "key": "%s"}' % KEY, "key"),
     ("kv/put", {"key": KEY, "prev_kv": True, "prevKv": False}, "prev_kv"),
-    ("lease/grant", {"ttl": 60}, "TTL"),
+    ("lease/grant", {"ttl": 60, "Ttl": 5}, "TTL"),
     ("lease/keepalive", '{"ID": 1}{"ID": "one"}', "ID"),
-    ("auth/role/grant", {"name": "r", "perm": {"key": KEY, "permType": "write"}}, "perm.permType"),
-    ("auth/role/grant", {"name": "r", "perm": {"key": KEY, "perm_type": "WRITE"}}, "perm.permType"),
+    ("auth/role/grant", {"name": "r", "perm": {"key": KEY, "permType": "writing"}}, "perm.permType"),
+    ("auth/role/grant", {"name": "r", "perm": {"key": KEY, "perm_type": "ALL"}}, "perm.permType"),
     ("auth/user/add", {"name": 7}, "name"),
     ("cluster/member/remove", {"ID": -1}, "ID"),
-    ("maintenance/alarm", {"action": "deactivate"}, "action"),
+    ("maintenance/alarm", {"action": "disarm"}, "action"),
     ("maintenance/alarm", {"alarm": "FULL"}, "alarm"),
     ("maintenance/snapshot", "[]", "JSON object"),
-    ("watch", {"create_request": {"key": KEY, "filters": ["NOPUT", "nodelete"]}}, "create_request.filters[1]"),
+    ("watch", {"create_request": {"key": KEY, "filters": ["NOPUT", "nodel"]}}, "create_request.filters[1]"),
     ("watch", {"create_request": {"key": KEY, "filters": [2]}}, "create_request.filters[0]"),
     ("lock/lock", '{"name": "YQ=="}{"name": "Yg=="}', "one request"),
 ], ids=lambda value: json.dumps(value)[:70])
@@ -231,6 +231,8 @@ def test_json_that_would_be_misread_is_refused(node, path, body, field):
 @pytest.mark.parametrize("body", [
     '{"key": "bA==", "range_end": "bQ==", "sort_order": 2, "limit": 1e0, "retry": {"sort_order": ["x", null]}}',
     '{"key": "bA==", "rangeEnd": "bQ", "sortOrder": "2", "limit": "1", "Limit": 1, "revision": null}',
+    '{"Key": "bA==", "RangeEnd": "bQ==", "sort_order": "descend", "LIMIT": 5, "limit": 1}',
+    "{KEY: 'bA==', range_end: 'bQ==', SortOrder: 'Descend', Limit: 1,}",
     '{"key": "bA==", "range_end": "bQ==", "sort_order": 2.0, "limit": 1, "serializable": "true"}',
     "{key: 'bA==', range_end: 'bQ==', 'sort_order': 'DESCEND', limit: 1, note: 'it\\'s\n\"x\"',}"])
 def test_json_that_is_read_as_it_was_meant_is_accepted(node, body):
@@ -253,3 +255,13 @@ def test_one_value_stands_for_a_list_of_one(node):
 def test_a_rest_parameter_that_would_be_misread_is_refused(node, method, path, name):
     reply = call(node, method, path)
     assert reply.status == 400 and name in reply.json()["error"]["message"], reply
+
+
+def test_json_names_are_read_in_any_letter_case(node):
+    for result, holds in (("equal", True), ("greater", False), ("Not_Equal", False)):
+        compare = {"key": b64(b"missing"), "result": result, "target": "version", "version": 0}
+        assert get(node, "/v3/kv/txn", {"Compare": [compare]}).get("succeeded", False) == holds
+    assert "alarms" not in get(node, "/v3/maintenance/alarm", {"action": "get"})
+    assert get(node, "/v3/lease/grant", {"id": 0, "TTL": 60})["TTL"] == "60"
+    granted = get(node, "/v3/lease/grant", {"id": 2**63 - 1, "ttl": 70})
+    assert (granted["ID"], granted["TTL"]) == (str(2**63 - 1), "70")

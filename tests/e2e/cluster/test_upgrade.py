@@ -12,7 +12,7 @@ from harness.client import attempt, error_of, op_put
 from harness.cluster import BIN_DIR, ETCD
 from harness.lease import Leases
 from harness.tiers import unavailable
-from harness.tools import raftkvctl, restore
+from harness.tools import raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
 from harness.workload import Workload
 
@@ -272,3 +272,29 @@ def test_an_older_member_can_join_a_cluster_of_format_2(make_cluster, previous):
     old.start().wait_ready()
     assert old.metric("raftkv_snapshots_installed_total") == 1
     assert len(cluster.assert_same_contents()) == 50
+
+
+@pytest.mark.deadline(1500)
+@pytest.mark.parametrize("by_way_of", [[], ["ffaae1e4e7ed"]], ids=["directly", "by way of 0.3.0"])
+def test_members_that_passed_over_the_clock_note_get_times(make_cluster, by_way_of):
+    cluster = make_cluster(3)
+    first = cluster.nodes[0]
+    for node in cluster.nodes:
+        node.binary = raftkvd_of(BEFORE_RAISES)
+    cluster.start()
+    first.client.put(b"k", b"old")
+
+    def wait_for_value(node, value):
+        wait_until(lambda: value in run_raftkvctl([node], "get", "k", "--at", "now").stdout, f"{node} has times", 20)
+
+    for binary in (*map(raftkvd_of, by_way_of), None):
+        for node in cluster.nodes:
+            node.stop()
+            node.binary = binary
+            node.start().wait_ready()
+            if (leader := cluster.leader()) is not first:
+                leader.client.invoke("Maintenance/MoveLeader", targetID=first.status().header.member_id)
+            wait_for_value(first, b"old")
+    first.client.put(b"k", b"new")
+    for node in cluster.nodes:
+        wait_for_value(node, b"new")

@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import time
+import urllib.request
 
 import pytest
 from harness.auth import DENIED, Auth, enable, log_in, log_in_root, outcome
@@ -70,7 +71,7 @@ def test_three_members_go_on_with_their_ids_users_and_history(make_cluster):
     cluster.metadata = log_in_root(first.client).metadata
     for node in cluster.nodes:
         assert_answers(node.client, expected, history.compacted)
-        assert "fetches the data" not in node.log_text()
+        assert "fetches the data" not in node.log_text() and "v2 store" not in node.log_text()
     wait_until(lambda: sorted((m.ID, m.name, list(m.peerURLs)) for m in second.client.members().members) == members,
                "the members are the same")
     history.write(second.client, 20)
@@ -284,3 +285,52 @@ def test_it_survives_kills_at_any_point(make_cluster):
             node.start()
     for node in cluster.wait_ready(60).nodes:
         assert_answers(node.client, expected)
+
+
+@pytest.mark.parametrize("copy", [None, "cp -r", "cp -a", "mv"])
+def test_a_replaced_member_folder_is_told_from_a_copy_of_everything(make_cluster, copy):
+    (node,) = make_cluster(1).nodes
+    unpack_sample("stopped", node)
+    log_in(node.start().wait_ready().client, "root", "root-secret").put(b"new", b"v")
+    node.stop()
+    if copy:
+        subprocess.run([*copy.split(), node.data_dir, node.cluster.dir / "copy"], check=True)
+        node.data_dir = node.cluster.dir / "copy"
+        subprocess.run(["chown", "-R", str(os.getuid()), node.data_dir], check=True)
+        assert log_in(node.start().wait_ready().client, "root", "root-secret").get(b"new") == b"v"
+        node.stop()
+    # The new folder has the same content, and the same times.
+    subprocess.run(["cp", "-a", node.data_dir / "member", node.cluster.dir / "member"], check=True)
+    shutil.rmtree(node.data_dir / "member")
+    (node.cluster.dir / "member").rename(node.data_dir / "member")
+    assert "etcd's files have changed" in refusal(node)
+    shutil.rmtree(node.data_dir / "raftkv")
+    (node.data_dir / "converted-by-raftkv").unlink()
+    assert log_in(node.start().wait_ready().client, "root", "root-secret").get(b"new") is None
+
+
+def test_etcds_files_in_a_directory_of_raftkv_are_named_as_the_cause(make_cluster):
+    (node,), (other,) = make_cluster(1).start().nodes, make_cluster(1).nodes
+    node.client.put(b"k", b"v")
+    node.stop()
+    unpack_sample("stopped", other)
+    (node.data_dir / "member").unlink()
+    (other.data_dir / "member").rename(node.data_dir / "member")
+    assert "etcd's files" in refusal(node, heal="true")
+    shutil.rmtree(node.data_dir / "member")
+    assert node.start().wait_ready().client.get(b"k") == b"v"
+
+
+@pytest.mark.parametrize("snapshot_count", [10, 10000], ids=["in a snapshot", "only in the log"])
+def test_keys_of_the_v2_store_are_counted_in_a_warning(make_cluster, snapshot_count):
+    cluster = make_cluster(1, etcd=ETCD_PROGRAM, snapshot_count=snapshot_count)
+    node = cluster.nodes[0].start(enable_v2="true").wait_ready()
+    requests = [*(("PUT", f"app/{i}?value=v") for i in range(20)), ("PUT", "app/1?value=again"), ("DELETE", "app/2"),
+                ("PUT", "empty?dir=true"), ("PUT", "gone/k?value=v"), ("DELETE", "gone?recursive=true"),
+                ("POST", "queue?value=v"), ("POST", "queue?value=v")]
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for method, path in requests:
+        direct.open(urllib.request.Request(f"http://{node.address}/v2/keys/{path}", method=method), timeout=20).close()
+    stop_etcd(node)
+    swap(cluster)
+    node.wait_for_log("v2 store has about 21 keys")

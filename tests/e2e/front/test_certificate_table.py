@@ -55,6 +55,7 @@ def make_table():
     crossed = authority("middle", expired, key=middle.private_key)
     old_serial = x509.AuthorityKeyIdentifier(None, [x509.DirectoryName(root.certificate.subject)], 1)
     unknown = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.3.6.1.4.1.99999.1"), b"\x05\0")
+    bare = pki.make("bare", root, extensions=[key_usage("key_cert_sign")])
     both = {
         "signed by a root": ([leaf(root)], True),
         "only the issuing CA is trusted": ([leaf(issuing)], True),
@@ -74,6 +75,7 @@ def make_table():
         "itself in the CA file": ([pinned], True),
         "signed by a trusted certificate that is no CA": ([leaf(pinned)], False),
         "self-signed": ([stranger], False),
+        "an intermediate without basicConstraints": ([leaf(bare), bare], False),
         "signed by a leaf": ([leaf(no_ca), no_ca], False),
         "signed by a CA that may not sign": ([leaf(no_signer), no_signer], False),
         "beyond the path length": ([leaf(too_deep), too_deep], False),
@@ -287,3 +289,20 @@ def test_a_member_says_why_it_refuses_another_ones_certificate(make_cluster, tmp
         node.start()
     wait_until(lambda: any("not valid for 127.0.0.1, but for elsewhere.example" in node.log_text()
                            for node in cluster.nodes), "a member says what is wrong", 25)
+
+
+@pytest.mark.parametrize("flaw", ["as a DNS name", "lacks basicConstraints"])
+def test_certificates_that_only_openssl_accepts_work_with_a_warning(make_cluster, tmp_path, flaw):
+    if flaw == "as a DNS name":
+        root, host = authority("root"), x509.DNSName("127.0.0.1")
+    else:
+        root, host = pki.make("root", extensions=[key_usage("key_cert_sign")]), "127.0.0.1"
+    cert, key = pki.save(tmp_path, "peer", leaf(root, hosts=(host,)))
+    cluster = make_cluster(2, peer_cert_file=cert, peer_key_file=key,
+                           peer_trusted_ca_file=pki.save(tmp_path, "ca", root)[0])
+    cluster.extra_flags["initial-cluster"] = ",".join(f"{n}=https://127.0.0.1:{n.peer_port}" for n in cluster.nodes)
+    for node in cluster.nodes:
+        url = f"https://127.0.0.1:{node.peer_port}"
+        node.own_flags.update({"listen-peer-urls": url, "initial-advertise-peer-urls": url})
+    cluster.start().follower().client.put(b"k", b"v")
+    cluster.nodes[0].wait_for_log(flaw)

@@ -37,14 +37,36 @@ class TimekeeperTest : public testing::Test {
     }
   }
 
+  bool was_shared_ = true;
   TimekeeperView view_;
   std::vector<store::ClockNote> notes_;
-  Timekeeper keeper_{NodeId(1), {nullptr, [this](const auto& note, Term, const auto& done) {
-                                   notes_.push_back(note);
-                                   view_.offset_ms = note.offset_ms;
-                                   done(Status::Ok());
-                                 }}};
+  Timekeeper keeper_{NodeId(1),
+                     {nullptr,
+                      [this](const auto& note, Term, const auto& done) {
+                        notes_.push_back(note);
+                        view_.offset_ms = note.offset_ms;
+                        done(Status::Ok());
+                      },
+                      [this] { return was_shared_; }}};
 };
+
+TEST_F(TimekeeperTest, TheCalendarIsSharedOnceWhenTheLastMemberIsUpgraded) {
+  Run({0, 0, 0});
+  EXPECT_TRUE(notes_.empty());
+  view_.can_share = true;
+  Run({0, 0, 0});
+  EXPECT_EQ(notes_, (std::vector<store::ClockNote>{{0, 9, Index()}}));
+}
+
+TEST_F(TimekeeperTest, ANewLeaderSharesTheCalendarOnlyIfNobodyHas) {
+  view_.can_share = true;
+  Run({0, 0, 0});
+  EXPECT_TRUE(notes_.empty());
+  was_shared_ = false;
+  view_.term = view_.term_start.term = Term(3);
+  Run({0, 0, 0});
+  EXPECT_EQ(notes_.size(), 1u);
+}
 
 TEST_F(TimekeeperTest, OneWrongClockChangesNothingAlsoWhileAMemberIsDown) {
   Run({kYearMs, 0, 0});
