@@ -83,6 +83,7 @@ StatusOr<Survivor> ExamineSurvivor(store::Engine* engine, const Recovered& recov
                   "this member has never got the cluster's data; use another survivor, or restore "
                   "a backup");
   }
+  survivor.history = recovered.history;
   survivor.unconfirmed = survivor.last.index - recovered.ReplayTo();
   survivor.lost_acknowledged = !recovered.verdict.lost.empty();
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(recovered));

@@ -26,6 +26,7 @@ struct Survivor {
   uint64_t unconfirmed = 0;        // the entries that it does not know to be committed
   int64_t last_write_ms = 0;       // the time of its last command, since 1970; 0: not known
   bool lost_acknowledged = false;  // its own log lacks entries that it had acknowledged
+  ClusterHistory history = {};
 
   bool IsOnlyVoter() const {
     return !membership.IsJoint() && membership.voters == std::set<NodeId>{identity.node};

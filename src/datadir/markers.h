@@ -8,8 +8,10 @@ namespace raftkv::datadir {
 inline constexpr char kMemberMarker[] = "member";
 // Marks the directory of a member that was removed from its cluster. It contains the reason.
 inline constexpr char kRemovedMarker[] = "removed";
-// Says that the ids in the database don't follow from the flags, because the member was healed or
-// has made a new cluster. It contains peer URLs of other members, one on each line.
+// That file contains these words if a recovery has left the member out. Members also send them.
+inline constexpr char kLeftOutNote[] = "the cluster was recovered from a lost majority without it";
+// Contains peer URLs of other members, one on each line. It also tells version 0.3.0 that the ids in
+// the database don't follow from the flags.
 inline constexpr char kGivenIdMarker[] = "given-id";
 // Says that the running member has found its data damaged. It contains how.
 inline constexpr char kDamagedMarker[] = "damaged";

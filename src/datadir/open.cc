@@ -16,7 +16,6 @@ double SecondsSince(Clock::time_point begin) {
 }
 
 StatusOr<Recovered> CheckAndRecover(store::Engine* engine, const OpenOptions& options) {
-  if (options.check_identity) RAFTKV_RETURN_IF_ERROR(options.check_identity(engine->identity()));
   return Recover(engine, {options.path, options.engine.env, options.stop});
 }
 

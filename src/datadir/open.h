@@ -2,7 +2,6 @@
 // agree on what counts as damage.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -26,9 +25,7 @@ struct OpenOptions {
   std::string path;
   Purpose purpose = Purpose::kStart;
   store::EngineOptions engine = {};  // Open overwrites `path` and `wal_recovery`
-  // Refuses a start on another node's directory. If it is empty, any directory is accepted.
-  std::function<Status(const store::NodeIdentity&)> check_identity = nullptr;
-  std::stop_token stop = {};  // interrupts long reads; the result is then kCancelled
+  std::stop_token stop = {};         // interrupts long reads; the result is then kCancelled
 };
 
 struct Directory {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/status.h"
+#include "datadir/marker_files.h"
 
 namespace raftkv::datadir {
 
@@ -13,18 +14,17 @@ struct RecoverRequest {
   bool ignores_better_survivors = false;
 };
 
-Status WriteRecoverRequest(const std::string& data_dir, const RecoverRequest& request);
-std::optional<RecoverRequest> ReadRecoverRequest(const std::string& data_dir);
+Status WriteRecoverRequest(const std::string& data_dir, const RecoverRequest& request,
+                           rocksdb::Env* env = nullptr);
+std::optional<RecoverRequest> ReadRecoverRequest(const std::string& data_dir,
+                                                 rocksdb::Env* env = nullptr);
 
 // Ends the request with a report, or with the reason why it is refused.
-Status AnswerRecoverRequest(const std::string& data_dir, const StatusOr<std::string>& answer);
+Status AnswerRecoverRequest(const std::string& data_dir, const StatusOr<std::string>& answer,
+                            rocksdb::Env* env = nullptr);
 // Returns and removes the answer, once the request has ended. A refusal is kOutOfRange if another
 // survivor has more, and else kFailedPrecondition.
-std::optional<StatusOr<std::string>> TakeRecoverAnswer(const std::string& data_dir);
-
-// Returns the content of a small file, or nothing if it can't be read.
-std::optional<std::string> ReadMarker(const std::string& data_dir, const char* name);
-// Removes a file durably, if it exists.
-Status RemoveMarker(const std::string& data_dir, const char* name);
+std::optional<StatusOr<std::string>> TakeRecoverAnswer(const std::string& data_dir,
+                                                       rocksdb::Env* env = nullptr);
 
 }  // namespace raftkv::datadir

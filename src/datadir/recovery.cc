@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "datadir/history_record.h"
+#include "datadir/marker_files.h"
 #include "store/records/command.h"
 #include "store/tables/member_reader.h"
 
@@ -90,7 +91,7 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
   const wal::StartVerdict& verdict = recovered->verdict;
   const store::NodeIdentity& identity = engine->identity();
   if (recovered->has_former_fence) {
-    rocksdb::Env* const env = options.env != nullptr ? options.env : rocksdb::Env::Default();
+    rocksdb::Env* const env = EnvOrDefault(options.env);
     RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
         env->DeleteFile(options.data_dir + "/" + wal::kFenceFile), "removing the former fence"));
   }

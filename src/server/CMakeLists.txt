@@ -49,9 +49,9 @@ raftkv_library(raftkv_server
     metrics/peer_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
     net/listening.cc net/peer_metadata.cc net/port_certificates.cc net/rpc_status.cc net/server_arguments.cc
-    peer/caller_check.cc peer/first_start_wait.cc peer/join.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
+    peer/caller_check.cc peer/first_start_wait.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
     peer/address_names.cc peer/transport.cc
-    process/exposure.cc process/foreign_directory.cc process/logging.cc process/marker_file.cc process/systemd.cc process/stderr_relay.cc
+    process/exposure.cc process/foreign_directory.cc process/logging.cc process/systemd.cc process/stderr_relay.cc
     process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/backup_transfers.cc snapshot/token_bucket.cc
@@ -62,15 +62,14 @@ raftkv_library(raftkv_server
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
     backup/backup_copier.cc backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
-    node/healing.cc node/lost_majority.cc node/recovery_watch.cc peer/recovery_calls.cc
-    node/auto_start.cc
+    node/recovery_watch.cc peer/recovery_calls.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_start raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

@@ -5,13 +5,11 @@
 #include <utility>
 
 #include "backup/place/open_place.h"
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/metrics/part_metrics.h"
-#include "server/node/auto_start.h"
-#include "server/node/etcd_takeover.h"
-#include "server/node/lost_majority.h"
 #include "server/process/exposure.h"
 
 namespace raftkv::server {
@@ -36,7 +34,7 @@ Status App::Start() {
   if (stop_.stop_requested()) return ErrStopRequested();
   RAFTKV_ASSIGN_OR_RETURN(wal::CommitNote commit_note,
                           wal::CommitNote::Open(options_.data_dir + "/" + wal::kFenceFile,
-                                                directory_.data.recovered.log));
+                                                directory_.started->data.recovered.log));
   Assemble(std::move(commit_note));
   // Start the event loop before anything can fail, because stopping the other parts needs it.
   event_loop_->Start();
@@ -61,12 +59,14 @@ Status App::Open() {
     place.keep_free_bytes = 2 * options_.free_space_reserve_bytes;
     RAFTKV_ASSIGN_OR_RETURN(backup_place_, backup::OpenPlace(place));
   }
-  RAFTKV_RETURN_IF_ERROR(OpenDirectory());
+  RAFTKV_ASSIGN_OR_RETURN(directory_,
+                          OpenNodeDirectory(&options_, certificates_, descriptors_.tables_max,
+                                            backup_place_.get(), stop_));
   RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, &metrics_));
-  RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.data));
+  RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.started->data));
   // Entries that are not applied yet may turn authentication on, and their secrets are in memory
   // before they are applied.
-  const datadir::Recovered& recovered = directory_.data.recovered;
+  const datadir::Recovered& recovered = directory_.started->data.recovered;
   if (recovered.kv_store->auth_stamp() != 0 ||
       recovered.last_rights_change > recovered.kv_store->applied().position.index) {
     ForbidCoreFiles();
@@ -74,36 +74,14 @@ Status App::Open() {
   return Status::Ok();
 }
 
-Status App::OpenDirectory() {
-  const auto adopt_ids = [this] {
-    options_.id = directory_.data.engine->identity().node;
-    options_.cluster_id = directory_.data.engine->identity().cluster;
-    options_.history = std::make_shared<SharedHistory>(directory_.data.recovered.history);
-  };
-  const int tables_max = descriptors_.tables_max;
-  RAFTKV_ASSIGN_OR_RETURN(const bool converts, LookForEtcdData(&options_));
-  if (converts) RAFTKV_RETURN_IF_ERROR(ConvertEtcdData(&options_, certificates_, stop_));
-  RAFTKV_RETURN_IF_ERROR(DiscoverMembers(&options_));
-  RAFTKV_RETURN_IF_ERROR(CheckHasDataToForce(options_));
-  RAFTKV_ASSIGN_OR_RETURN(directory_, FoundOrJoin(options_, certificates_, tables_max, stop_));
-  adopt_ids();
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_forced, ForceIfAsked(options_, &directory_.data,
-                                                             certificates_.peer.dialer, stop_));
-  if (!is_forced) return Status::Ok();
-  {
-    const NodeDirectory closed = std::move(directory_);
-  }
-  RAFTKV_ASSIGN_OR_RETURN(directory_,
-                          OpenNodeDirectory(options_, certificates_, tables_max, stop_));
-  adopt_ids();
-  return Status::Ok();
-}
-
 void App::Assemble(wal::CommitNote commit_note) {
   event_loop_ = std::make_unique<rpc::EventLoop>();
-  member_ = std::make_unique<Member>(options_, directory_.data, std::move(commit_note),
+  member_ = std::make_unique<Member>(options_, directory_.started->data, std::move(commit_note),
                                      certificates_.peer, event_loop_.get(), &metrics_,
                                      static_cast<MemberListener*>(this));
+  recovery_watch_ =
+      std::make_unique<RecoveryWatch>(options_, *directory_.started, member_.get(), certificates_,
+                                      &metrics_, std::bind_front(&App::End, this));
 
   NodeApi::Parts parts;
   parts.engine = member_->engine();
@@ -120,11 +98,16 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().last_rights_change;
   parts.metrics = [this] { return metrics_.Collect(); };
-  parts.complete_report = [this](auto* report) { housekeeping_->AddToReport(report); };
+  parts.complete_report = [this](auto* report) {
+    housekeeping_->AddToReport(report);
+    recovery_watch_->AddToReport(report);
+  };
   api_ = std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
   AddMetrics(&metrics_, [this] { return api_->watch().stats(); });
   metrics_.Add(&api_->calls());
+  api_->cluster().SetForeignNodes(
+      [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
   member_->state()->SetClusterObserver([this] {
     if (member_->state()->auth_stamp() != 0) ForbidCoreFiles();
     api_->cluster().UpdateFeatureLevel();
@@ -136,10 +119,7 @@ void App::Assemble(wal::CommitNote commit_note) {
       std::make_unique<Housekeeping>(options_, member_.get(), api_.get(), tokens,
                                      certificates_.peer.dialer, backup_place_.get(), &metrics_);
   front_ends_ = std::make_unique<FrontEnds>(options_, descriptors_, member_.get(), api_.get(),
-                                            tokens, &metrics_);
-  recovery_watch_ =
-      std::make_unique<RecoveryWatch>(options_, member_.get(), certificates_.peer.dialer, &metrics_,
-                                      std::bind_front(&App::End, this));
+                                            recovery_watch_.get(), tokens, &metrics_);
 }
 
 MaintenanceWork App::MakeMaintenanceWork() {
@@ -206,8 +186,13 @@ bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
 void App::LookForLeader() { api_->leases().LookForLeader(); }
 
 void App::OnRemoved(const std::string& reason) {
-  MarkRemoved(options_, reason);
+  recovery_watch_->supervisor().OnRemoved(reason);
   End("this member was removed from the cluster (" + reason + ")");
+}
+
+void App::OnRefused(const Status& refusal) {
+  if (refusal.reason() == Reason::kRemoved) return OnRemoved(refusal.message());
+  recovery_watch_->supervisor().OnRefusal(refusal.reason() == Reason::kLeftOut);
 }
 
 void App::End(const std::string& reason) {
@@ -254,7 +239,7 @@ Status App::Stop() {
     event_loop_->Stop();
   }
   // Flush, so that the next start replays nothing.
-  return directory_.data.engine ? directory_.data.engine->FlushAll() : Status::Ok();
+  return directory_.started ? directory_.started->data.engine->FlushAll() : Status::Ok();
 }
 
 }  // namespace raftkv::server

@@ -58,7 +58,6 @@ class App final : private MemberListener {
 
  private:
   Status Open();
-  Status OpenDirectory();
   void End(const std::string& reason);
   void Assemble(wal::CommitNote commit_note);
   MaintenanceWork MakeMaintenanceWork();
@@ -70,6 +69,7 @@ class App final : private MemberListener {
   void OnInstalling(const raft::SnapshotMeta& snapshot) override;
   void OnApplied() override;
   void OnRemoved(const std::string& reason) override;
+  void OnRefused(const Status& refusal) override;
   bool IsReadOnly() override;
   void LookForLeader() override;
 
@@ -93,10 +93,10 @@ class App final : private MemberListener {
   // Assemble creates these six together; before that all are null.
   std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Member> member_;
+  std::unique_ptr<RecoveryWatch> recovery_watch_;
   std::unique_ptr<NodeApi> api_;
   std::unique_ptr<Housekeeping> housekeeping_;
   std::unique_ptr<FrontEnds> front_ends_;
-  std::unique_ptr<RecoveryWatch> recovery_watch_;
 };
 
 }  // namespace raftkv::server

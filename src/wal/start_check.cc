@@ -1,5 +1,6 @@
 #include "wal/start_check.h"
 
+#include "common/errors/reason.h"
 #include "common/membership.h"
 #include "raft/acknowledged.h"
 
@@ -21,7 +22,8 @@ StatusOr<StartVerdict> CheckStart(const RecoveredLog& log, const std::optional<F
   if (is_committed && newest.removed.contains(node)) {
     return Status(Code::kFailedPrecondition,
                   "this node was removed from its cluster; to join again, remove " + data_dir +
-                      ", run raftkvctl member add and start with --initial-cluster-state existing");
+                      ", run raftkvctl member add and start with --initial-cluster-state existing",
+                  Reason::kRemoved);
   }
   StartVerdict verdict;
   verdict.hard_state = log.hard_state;

@@ -68,7 +68,7 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "replay", "backup/place", "backup", "server/replica",
+MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/replica",
           "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
@@ -89,6 +89,8 @@ LAYERS = {
     **{folder: Layer(STORE[:STORE.index(folder) + 1], STORE_SYSTEM, MESSAGES)
        for folder in STORE[3:]},
     "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)", MESSAGES),
+    "start": Layer([*STORE, "raft", "wal", "datadir", "start"], r"fmt/core\.h|absl/(strings|time)/.*", MESSAGES,
+                   std=STD - {"thread", "future", "filesystem", "fstream", "random"}),
     "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
     "backup/place": Layer(["backup/place", "common"], r"(CLI|curl|openssl|fmt|absl)/.*|(pugixml|tinyxml2|expat)\.h(pp)?"),
     "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h|absl/time/.*"),

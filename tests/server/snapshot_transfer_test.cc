@@ -10,6 +10,7 @@
 #include <mutex>
 #include <set>
 
+#include "common/errors/reason.h"
 #include "server/net/dialer.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer_node.h"
@@ -434,7 +435,7 @@ TEST_F(SnapshotTransfer, TheStreamOfASenderThatIsRemovedEnds) {
   follower_.service()->SetMembers(without_it);
   Answer answer;
   EXPECT_FALSE(open.stream->Read(&answer)) << "it did not have to send anything";
-  EXPECT_TRUE(IsRemovedStatus(open.Finish()));
+  EXPECT_EQ(FromPeerStatus(open.Finish(), "").reason(), Reason::kRemoved);
 }
 
 TEST_F(SnapshotTransfer, ChunksOutOfTurnAndOfOthersAreNotTaken) {

@@ -12,6 +12,7 @@
 #include <set>
 #include <thread>
 
+#include "common/errors/reason.h"
 #include "server/eventually.h"
 #include "server/peer_node.h"
 
@@ -282,10 +283,11 @@ struct RemovedReport {
   std::condition_variable changed;
   std::vector<std::string> reasons;
 
-  Transport::OnRemoved Callback() {
-    return [this](const std::string& reason) {
+  Transport::OnRefused Callback() {
+    return [this](const Status& refusal) {
+      EXPECT_EQ(refusal.reason(), Reason::kRemoved);
       std::lock_guard lock(mutex);
-      reasons.push_back(reason);
+      reasons.push_back(refusal.message());
       changed.notify_all();
     };
   }

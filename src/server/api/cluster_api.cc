@@ -14,6 +14,7 @@
 #include "datadir/history_record.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
+#include "start/rules.h"
 #include "store/records/shared_calendar.h"
 
 namespace raftkv::server {
@@ -173,11 +174,20 @@ void ClusterApi::MemberAdd(etcdserverpb::MemberAddRequest request, const Request
 
 void ClusterApi::Heal(raftkvpb::HealRequest request, const RequestContext& context,
                       Done<etcdserverpb::MemberAddResponse> done) {
-  const NodeId id(RandomId());
+  const NodeId old(request.id());
+  const std::vector<std::string> old_urls = AppliedConfiguration().info[old].peer_urls;
+  std::vector<start::Standing> foreign = foreign_nodes_();
+  std::erase_if(foreign, [&](const start::Standing& node) {
+    return old.none() ? node.name != request.name()
+                      : !std::ranges::is_permutation(node.peer_urls, old_urls);
+  });
+  const NodeId id = foreign.empty() ? NodeId(RandomId())
+                                    : start::IdThatGivesUp(foreign.front().history, RandomId());
   Change(
       "/raftkvpb.Recovery/Heal", request, context,
-      [id, old = NodeId(request.id())](const ClusterView& view) {
-        return ReplaceInPlace(view, old, id);
+      [id, old, foreign](const ClusterView& view) {
+        return old.none() && foreign.size() == 1 ? AdmitInPlace(view, foreign.front().peer_urls, id)
+                                                 : ReplaceInPlace(view, old, id);
       },
       NamingTheNewMember(id, std::move(done)));
 }

@@ -13,6 +13,7 @@
 #include "server/api/request_path.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
+#include "start/facts.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -42,6 +43,9 @@ class ClusterApi {
                      Done<etcdserverpb::MemberPromoteResponse> done);
   void Heal(raftkvpb::HealRequest request, const RequestContext& context,
             Done<etcdserverpb::MemberAddResponse> done);
+  // Lets Heal know of the nodes that were seen with another history. Call it before serving.
+  using ForeignNodes = std::function<std::vector<start::Standing>()>;
+  void SetForeignNodes(ForeignNodes nodes) { foreign_nodes_ = std::move(nodes); }
 
   // Returns the configuration as of the applied position.
   Membership AppliedConfiguration() const;
@@ -91,6 +95,7 @@ class ClusterApi {
   WorkerPool* const readers_;
   WorkerPool* const admin_;
   const Dialer dialer_;
+  ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
   mutable std::mutex base_mutex_;
   Membership base_;
   std::mutex level_mutex_;  // so that an older level never overwrites a newer one

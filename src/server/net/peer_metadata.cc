@@ -2,7 +2,9 @@
 
 #include <absl/strings/escaping.h>
 
+#include "common/errors/wire_texts.h"
 #include "common/log.h"
+#include "datadir/markers.h"
 
 namespace raftkv::server {
 
@@ -50,23 +52,18 @@ grpc::Status RemovedRefusal(NodeId id) {
 grpc::Status LeftOutRefusal() {
   return {grpc::StatusCode::PERMISSION_DENIED,
           fmt::format("{}: {}; start it with --heal to join the recovered cluster", kRemovedMessage,
-                      kLeftOutMessage)};
-}
-
-bool IsRemovedStatus(const grpc::Status& status) {
-  return status.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
-         status.error_message().starts_with(kRemovedMessage);
+                      datadir::kLeftOutNote)};
 }
 
 Status FromPeerStatus(const grpc::Status& status, const std::string& what) {
   if (status.ok()) return Status::Ok();
-  const std::string message = what + ": " + status.error_message();
+  const std::string message = (what.empty() ? "" : what + ": ") + status.error_message();
   switch (status.error_code()) {
     case grpc::StatusCode::OUT_OF_RANGE:
       return {Code::kOutOfRange, message};
     case grpc::StatusCode::FAILED_PRECONDITION:
     case grpc::StatusCode::PERMISSION_DENIED:
-      return {Code::kFailedPrecondition, message};
+      return {Code::kFailedPrecondition, message, ReasonOfText(status.error_message())};
     case grpc::StatusCode::UNIMPLEMENTED:
       return {Code::kUnimplemented, message};
     case grpc::StatusCode::DATA_LOSS:

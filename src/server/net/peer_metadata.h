@@ -48,9 +48,6 @@ RaftStreamMark ReadRaftStreamMark(std::string_view start);
 // The message that a removed member gets from its former peers, with the code PERMISSION_DENIED. No
 // other refusal has this code.
 inline constexpr char kRemovedMessage[] = "this member was removed from the cluster";
-// What follows it for a member of a cluster that the other side has left by force.
-inline constexpr char kLeftOutMessage[] =
-    "the cluster was recovered from a lost majority without it";
 
 rpc::Fields PeerMetadata(const PeerCluster& cluster, NodeId from, NodeId to,
                          const std::string& advertise_url);
@@ -61,10 +58,9 @@ void AddPeerMetadata(grpc::ClientContext* context, const PeerCluster& cluster, N
 grpc::Status RemovedRefusal(NodeId id);
 // Returns the error for calls from a former cluster. Every version takes it for a removal.
 grpc::Status LeftOutRefusal();
-// Returns whether `status` says that the caller was removed from the cluster.
-bool IsRemovedStatus(const grpc::Status& status);
 
-// Converts the status of a failed peer call; `what` says what was being done.
+// Converts the status of a failed peer call; `what` says what was being done. The reason
+// kRemoved or kLeftOut says that the caller is no member any more.
 Status FromPeerStatus(const grpc::Status& status, const std::string& what);
 
 }  // namespace raftkv::server

@@ -24,11 +24,13 @@ constexpr auto kMembersTimeout = std::chrono::milliseconds(1500);
 }  // namespace
 
 FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descriptors,
-                     Member* member, NodeApi* api, Tokens* tokens, Metrics* metrics)
+                     Member* member, NodeApi* api, RecoveryWatch* recovery, Tokens* tokens,
+                     Metrics* metrics)
     : options_(options),
       descriptors_(descriptors),
       member_(member),
       api_(api),
+      recovery_(recovery),
       tokens_(tokens),
       metrics_(metrics),
       peer_connections_("peer", descriptors.peers_end),
@@ -41,9 +43,11 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
                         OnNotes on_notes) {
   PeerHandlers handlers = HandlersForPeers(std::move(on_notes));
   handlers.caller_rules = certificates.caller_rules;
-  handlers.caller_rules.former_clusters = member_->recovered().former.ids;
-  peer_service_ =
-      std::make_unique<PeerService>(options_.cluster_id, options_.id, std::move(handlers));
+  handlers.caller_rules.on_other_history = [this] {
+    recovery_->supervisor().OnRefusal(/*is_left_out=*/false);
+  };
+  peer_service_ = std::make_unique<PeerService>(PeerCluster(options_.cluster_id, options_.history),
+                                                options_.id, std::move(handlers));
   RAFTKV_RETURN_IF_ERROR(peer_service_->Listen(options_.listen_peer_urls, event_loop,
                                                &peer_connections_, certificates.peer_tls));
   const tls::CertificateFiles* for_clients = certificates.client.own.get();
@@ -68,7 +72,7 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
     if (batch.frames_size() > 0) raft->OnPeerBatch(from, std::move(batch));
   };
   handlers.heal = std::bind_front(&FrontEnds::Heal, this);
-  handlers.standing = std::bind_front(&FrontEnds::Standing, this);
+  handlers.standing = std::bind_front(&RecoveryWatch::Answer, recovery_);
   handlers.members = std::bind_front(&FrontEnds::AnswerMembers, this);
   handlers.token_uses = [this] { return tokens_->EncodeUses(Tokens::Clock::now()); };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
@@ -103,11 +107,16 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
 
 void FrontEnds::Heal(const peer::v1::HealRequest& request,
                      const std::function<void(Status)>& done) {
+  const StatusOr<ClusterHistory> meant = DecodeClusterHistory(request.history());
+  if (meant.ok() && AreDifferent(*meant, NodeId(), options_.history->Get(), options_.id)) {
+    return done({Code::kUnavailable, "it holds another history than the caller means to join"});
+  }
   HealRequest heal{{request.peer_urls().begin(), request.peer_urls().end()},
                    NodeId(request.new_id()),
                    request.was_left_out()};
   // A node that joins with an empty directory has no cluster id by which it could be told.
   heal.left_behind = member_->recovered().former.left_behind;
+  heal.running_as = NodeId(request.running_as());
   member_->raft_loop().ChangeMembers(
       [heal](const ClusterView& view) { return HealMember(view, heal); },
       [this, done, fresh = heal.fresh](const StatusOr<Membership>& result) {
@@ -116,20 +125,6 @@ void FrontEnds::Heal(const peer::v1::HealRequest& request,
         const bool is_applied = api_->cluster().AppliedConfiguration().Contains(fresh);
         done(is_applied ? Status::Ok() : Status(Code::kUnavailable, "the change is under way"));
       });
-}
-
-peer::v1::StandingResponse FrontEnds::Standing() const {
-  const RaftStatus status = member_->raft_loop().status();
-  // Before the raft loop runs, its status is empty.
-  const LogPosition last = status.membership != nullptr ? LogPosition{status.last, status.last_term}
-                                                        : wal::EndOf(member_->recovered().log);
-  peer::v1::StandingResponse response;
-  response.set_cluster(options_.cluster_id.value());
-  response.set_name(options_.name);
-  response.set_leader(status.leader.value());
-  response.mutable_last()->set_index(last.index.value());
-  response.mutable_last()->set_term(last.term.value());
-  return response;
 }
 
 // Uses a linearizable read. A member with an empty directory may join only while it is a learner, and
@@ -150,6 +145,7 @@ JoinedCluster FrontEnds::KnownCluster() const {
   const RaftStatus status = member_->raft_loop().status();
   JoinedCluster cluster;
   cluster.cluster = options_.cluster_id;
+  cluster.history = options_.history->Get();
   cluster.self = options_.id;
   cluster.leader = status.leader;
   if (status.membership == nullptr) return cluster;

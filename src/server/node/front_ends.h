@@ -13,6 +13,7 @@
 #include "server/metrics/metrics.h"
 #include "server/net/descriptors.h"
 #include "server/node/member.h"
+#include "server/node/recovery_watch.h"
 #include "server/node/security.h"
 #include "server/peer/peer_service.h"
 #include "wal/first_start.h"
@@ -24,7 +25,7 @@ class FrontEnds {
  public:
   // All arguments but `descriptors` must outlive this object.
   FrontEnds(const ServerOptions& options, const DescriptorShares& descriptors, Member* member,
-            NodeApi* api, Tokens* tokens, Metrics* metrics);
+            NodeApi* api, RecoveryWatch* recovery, Tokens* tokens, Metrics* metrics);
 
   // Binds the addresses, and serves on `event_loop`. Call it after Member::Start.
   // The servers must be stopped even if this fails.
@@ -46,7 +47,6 @@ class FrontEnds {
  private:
   PeerHandlers HandlersForPeers(OnNotes on_notes);
   void Heal(const peer::v1::HealRequest& request, const std::function<void(Status)>& done);
-  peer::v1::StandingResponse Standing() const;
   void AnswerMembers(const PeerHandlers::MembersDone& done);
   JoinedCluster KnownCluster() const;
 
@@ -54,6 +54,7 @@ class FrontEnds {
   const DescriptorShares descriptors_;
   Member* const member_;
   NodeApi* const api_;
+  RecoveryWatch* const recovery_;
   Tokens* const tokens_;
   Metrics* const metrics_;
 

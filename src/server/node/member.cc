@@ -96,7 +96,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
                   std::bind_front(&Member::OnApplied, this)),
       transport_({options.cluster_id, options.history}, options.id, options.initial_cluster,
                  event_loop, options.initial_advertise_peer_urls[0].ToString(),
-                 std::bind_front(&MemberListener::OnRemoved, listener),
+                 std::bind_front(&MemberListener::OnRefused, listener),
                  peer_certificates.to_show.get()),
       range_readers_(kReaderThreads, "range-reader"),
       lanes_(&range_readers_, LimitsForScans()),
@@ -112,10 +112,11 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
                   ObserveMicroseconds(UpkeepDurations(metrics, UpkeepTask::kCut))),
       lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
                   HooksForLeases()),
-      snapshot_sender_(OptionsForSnapshots(options, peer_certificates.dialer),
-                       StoreChunkSource(engine(), options.data_dir + "/" + kOutgoingSnapshotFolder),
-                       std::bind_front(&Transport::AddressOf, &transport_),
-                       std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
+      snapshot_sender_(
+          OptionsForSnapshots(options, peer_certificates.dialer),
+          StoreChunkSource(engine(), options.data_dir + "/" + kOutgoingSnapshotFolder, state()),
+          std::bind_front(&Transport::AddressOf, &transport_),
+          std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
   raft_loop_.SetLogWriter(&log_writer_);
   SetReplayMetrics(metrics, replay_to_ - replay_from_, 0);
   AddMetrics(metrics, &raft_loop_);

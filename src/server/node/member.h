@@ -42,6 +42,8 @@ class MemberListener {
   virtual void OnApplied() = 0;
   // Reports that the cluster has removed this member. May run more than once, on any thread.
   virtual void OnRemoved(const std::string& reason) = 0;
+  // Works like Transport::OnRefused.
+  virtual void OnRefused(const Status& refusal) = 0;
 
   // These two are the LeaseLoopHooks. They run on the lease thread, after Member::Start.
   virtual bool IsReadOnly() = 0;

@@ -7,13 +7,14 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/histories.h"
 #include "common/log.h"
-#include "datadir/markers.h"
+#include "common/stop.h"
+#include "server/node/etcd_takeover.h"
 #include "server/peer/first_start_wait.h"
-#include "server/peer/join.h"
+#include "server/peer/recovery_calls.h"
 #include "server/peer/srv_discovery.h"
 #include "server/process/foreign_directory.h"
-#include "server/process/marker_file.h"
 #include "server/snapshot/backup.h"
 #include "store/files/engine_files.h"
 #include "wal/first_start.h"
@@ -22,9 +23,6 @@ namespace raftkv::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-// How long a node that joins asks the members of the cluster who it is.
-constexpr auto kJoinTimeout = std::chrono::seconds(30);
 
 Status MakeDirectory(const std::string& path) {
   // This syncs the new directory. If a power failure lost it, the node would forget its votes.
@@ -38,7 +36,6 @@ Status MakeDirectory(const std::string& path) {
 
 store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_max) {
   store::EngineOptions engine;
-  engine.path = datadir::DatabasePath(options.data_dir);
   engine.block_cache_bytes = options.block_cache_bytes;
   engine.kv_memtable_bytes = options.memtable_bytes;
   engine.log_memtable_bytes = options.log_memtable_bytes;
@@ -68,113 +65,100 @@ Status RemoveCheckpoints(const std::string& data_dir) {
   return Status::Ok();
 }
 
-// A new member of a new cluster knows who it is from its flags; one that joins asks the others.
-// Those are `rejoin_at` if that is not empty, whatever the flags say.
-Status BootstrapDirectory(const ServerOptions& options, const NodeCertificates& certificates,
-                          const store::EngineOptions& engine, const std::vector<Url>& rejoin_at,
-                          const std::stop_token& stop) {
-  store::NodeIdentity identity;
-  identity.cluster = options.cluster_id;
-  identity.node = options.id;
-  identity.node_name = options.name;
-  Membership membership;
-  if (options.join_existing || !rejoin_at.empty()) {
-    std::vector<Url> others = rejoin_at;
-    for (const MemberOptions& member : options.initial_cluster) {
-      if (member.name == options.name || !rejoin_at.empty()) continue;
-      for (const Url& url : member.peer_urls()) others.push_back(url);
-    }
-    LogInfo("joining a cluster: asking {} of its members who this node is", others.size());
-    RAFTKV_ASSIGN_OR_RETURN(const JoinedCluster cluster,
-                            AskToJoin(others, options.initial_advertise_peer_urls, kJoinTimeout,
-                                      stop, certificates.peer.dialer));
-    identity.cluster = cluster.cluster;
-    identity.node = cluster.self;
-    // No members: it never campaigns, and learns of the others from the leader's log or snapshot.
-  } else {
-    if (options.initial_cluster.size() > 1) {
-      RAFTKV_RETURN_IF_ERROR(WaitForFirstStart(MakeFirstStartOptions(options, certificates), stop));
-    }
-    for (const MemberOptions& member : options.initial_cluster) {
-      membership.voters.insert(member.id);
-      for (const Url& url : member.peer_urls()) {
-        membership.info[member.id].peer_urls.push_back(url.ToString());
-      }
-    }
-  }
-  RAFTKV_RETURN_IF_ERROR(
-      store::Engine::Bootstrap(engine, identity, wal::LogStore::BootstrapRecords(membership)));
-  LogInfo("bootstrapped dir={} cluster={:x} node={:x}", options.data_dir, identity.cluster.value(),
-          identity.node.value());
-  return Status::Ok();
+start::Urls UrlTexts(const std::vector<Url>& urls) {
+  start::Urls texts;
+  for (const Url& url : urls) texts.push_back(url.ToString());
+  return texts;
 }
 
-Status CheckIdentity(const ServerOptions& options, const store::NodeIdentity& found) {
-  // The cluster gave this node its id, and may have had other members when it was made.
-  // And DNS is asked only at the first start.
-  const bool has_given_id = options.join_existing || !options.discovery_srv.empty() ||
-                            options.forces_new_cluster ||
-                            fs::exists(options.data_dir + "/" + datadir::kGivenIdMarker);
-  if (has_given_id && found.node_name == options.name) return Status::Ok();
-  if (found.node == options.id && found.cluster == options.cluster_id) return Status::Ok();
-  // Ids follow from the token too, so another cluster's node of the same name has another id.
-  const bool same_node = found.node == options.id || found.node_name == options.name;
-  return {Code::kFailedPrecondition,
-          options.data_dir + " belongs to " +
-              (same_node ? "another cluster" : "node '" + found.node_name + "'") +
-              ", not to node '" + options.name +
-              "' of this cluster; check --name, "
-              "--initial-cluster, --initial-cluster-token and --data-dir" +
-              (found.node_name == options.name
-                   ? ". If it is the right directory and the cluster's members have changed since "
-                     "it was made, add --initial-cluster-state existing"
-                   : "")};
+start::Flags StartFlags(const ServerOptions& options) {
+  start::Flags flags{options.name, options.data_dir, UrlTexts(options.initial_advertise_peer_urls),
+                     options.cluster_id, options.id};
+  for (const MemberOptions& member : options.initial_cluster) {
+    flags.members.push_back({member.id, member.name, UrlTexts(member.peer_urls())});
+  }
+  if (options.join_existing) flags.state = start::InitialState::kExisting;
+  if (options.may_found_cluster) flags.state = start::InitialState::kAuto;
+  flags.heals = options.heals;
+  flags.forces_new_cluster = options.forces_new_cluster;
+  return flags;
 }
 
-// Refuses the directory of a removed member, and one that has lost its database.
-Status CheckMarkers(const std::string& data_dir) {
-  const auto has = [&data_dir](const char* name) { return fs::exists(data_dir + "/" + name); };
-  if (has(datadir::kRemovedMarker)) {
-    return {Code::kFailedPrecondition,
-            data_dir +
-                " belongs to a member that was removed from its cluster and can't come back; to "
-                "join again, remove the directory, run raftkvctl member add and start with "
-                "--initial-cluster-state existing"};
-  }
-  // A node that lost its log must not come back empty, with the same vote.
-  if (!fs::exists(datadir::DatabasePath(data_dir)) &&
-      (has(datadir::kMemberMarker) || has(wal::kFenceFile))) {
-    return {Code::kCorruption, data_dir +
-                                   " belonged to a node, but its database (db) is gone. Starting "
-                                   "empty under the same identity could lose acknowledged writes"};
-  }
-  return Status::Ok();
-}
+class MachineHost final : public start::StartHost {
+ public:
+  MachineHost(ServerOptions* options, const NodeCertificates& certificates,
+              backup::Place* backup_place, std::stop_token stop)
+      : options_(options),
+        certificates_(certificates),
+        backup_place_(backup_place),
+        stop_(std::move(stop)) {}
 
-StatusOr<NodeDirectory> OpenOrRejoin(const ServerOptions& options,
-                                     const NodeCertificates& certificates, int tables_max,
-                                     const std::vector<Url>& rejoin_at,
-                                     const std::stop_token& stop) {
-  const std::string& path = options.data_dir;
-  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options));
-  RAFTKV_RETURN_IF_ERROR(MakeDirectory(path));
-  NodeDirectory directory;
-  RAFTKV_ASSIGN_OR_RETURN(directory.lock, store::DirectoryLock::Acquire(path));
-  if (rejoin_at.empty()) RAFTKV_RETURN_IF_ERROR(CheckMarkers(path));
-  const store::EngineOptions engine = MakeEngineOptions(options, tables_max);
-  if (!fs::exists(engine.path)) {
-    RAFTKV_RETURN_IF_ERROR(BootstrapDirectory(options, certificates, engine, rejoin_at, stop));
+  StatusOr<std::optional<start::Flags>> ClaimDirectory() override {
+    if (options_->etcd_origin.empty()) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool is_of_etcd, LookForEtcdData(options_));
+      if (is_of_etcd) return std::optional<start::Flags>();
+    }
+    RAFTKV_RETURN_IF_ERROR(DiscoverMembers());
+    RAFTKV_RETURN_IF_ERROR(CheckNotForeign(*options_));
+    RAFTKV_RETURN_IF_ERROR(MakeDirectory(options_->data_dir));
+    RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(options_->data_dir));
+    // Without the database, a checkpoint may be all that is left of it.
+    if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(options_->data_dir));
+    return std::optional(StartFlags(*options_));
   }
-  RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(path));
-  const auto check_identity = [&options](const store::NodeIdentity& found) {
-    return CheckIdentity(options, found);
-  };
-  RAFTKV_ASSIGN_OR_RETURN(directory.data, datadir::Open({path, datadir::Purpose::kStart, engine,
-                                                         check_identity, stop}));
-  RAFTKV_RETURN_IF_ERROR(WriteMarkerFile(path + "/" + datadir::kMemberMarker,
-                                         directory.data.engine->identity().node_name + "\n"));
-  return directory;
-}
+
+  Status ConvertEtcdData() override {
+    return server::ConvertEtcdData(options_, certificates_, stop_);
+  }
+
+  Status AnswerFounders(const wal::FirstStart* record) override {
+    founders_.reset();
+    if (record == nullptr) return Status::Ok();
+    const FirstStartOptions first = MakeFirstStartOptions(*options_, certificates_);
+    return founders_.emplace(first, record).Start(first);
+  }
+
+  start::Urls DiscoverPeers() override {
+    if (options_->discovery_srv.empty()) return {};
+    const StatusOr<std::vector<Url>> found = LookUpMembers(*options_);
+    return found.ok() ? UrlTexts(*found) : start::Urls();
+  }
+
+  StatusOr<std::vector<std::string>> ListBackups() override {
+    if (backup_place_ == nullptr) return std::vector<std::string>();
+    start::Urls urls;
+    for (const MemberOptions& member : options_->initial_cluster) {
+      std::ranges::move(UrlTexts(member.peer_urls()), std::back_inserter(urls));
+    }
+    return backup::FindBackupsOf(backup_place_, options_->cluster_id, urls);
+  }
+
+  std::unique_ptr<store::DirectoryLock> TakeLock() { return std::move(lock_); }
+
+ private:
+  bool HasDatabase() const {
+    return datadir::PathExists(datadir::DatabasePath(options_->data_dir));
+  }
+
+  // Carries out --discovery-srv.
+  Status DiscoverMembers() {
+    if (options_->discovery_srv.empty() || !options_->etcd_origin.empty()) return Status::Ok();
+    if (HasDatabase()) {
+      options_->initial_cluster.clear();  // the directory knows the members
+      return Status::Ok();
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> urls, LookUpMembers(*options_));
+    LogInfo("found {} members in DNS domain={}", urls.size(), options_->discovery_srv);
+    return SetDiscoveredMembers(urls, options_);
+  }
+
+  ServerOptions* const options_;
+  const NodeCertificates& certificates_;
+  backup::Place* const backup_place_;
+  const std::stop_token stop_;
+  std::unique_ptr<store::DirectoryLock> lock_;
+  std::optional<FounderService> founders_;
+};
 
 }  // namespace
 
@@ -192,28 +176,22 @@ FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
   return first;
 }
 
-Status DiscoverMembers(ServerOptions* options) {
-  if (options->discovery_srv.empty() || !options->etcd_origin.empty()) return Status::Ok();
-  if (fs::exists(datadir::DatabasePath(options->data_dir))) {
-    options->initial_cluster.clear();  // the directory knows the members
-    return Status::Ok();
-  }
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> urls, LookUpMembers(*options));
-  LogInfo("found {} members in DNS domain={}", urls.size(), options->discovery_srv);
-  return SetDiscoveredMembers(urls, options);
-}
-
-StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options,
+StatusOr<NodeDirectory> OpenNodeDirectory(ServerOptions* options,
                                           const NodeCertificates& certificates, int tables_max,
+                                          backup::Place* backup_place,
                                           const std::stop_token& stop) {
-  return OpenOrRejoin(options, certificates, tables_max, /*rejoin_at=*/{}, stop);
-}
-
-StatusOr<NodeDirectory> RejoinInDirectory(const ServerOptions& options,
-                                          const NodeCertificates& certificates, int tables_max,
-                                          const std::vector<Url>& others,
-                                          const std::stop_token& stop) {
-  return OpenOrRejoin(options, certificates, tables_max, others, stop);
+  MachineHost host(options, certificates, backup_place, stop);
+  RecoveryCalls calls(*options, certificates.peer.dialer, certificates.client.dialer, stop);
+  start::Starter starter(&host, &calls, MakeEngineOptions(*options, tables_max), stop);
+  do {
+    RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<start::Started> started, starter.Step());
+    if (started == nullptr) continue;
+    options->id = started->standing.member;
+    options->cluster_id = started->standing.history.cluster;
+    options->history = std::make_shared<SharedHistory>(started->standing.history);
+    return NodeDirectory{host.TakeLock(), std::move(started)};
+  } while (!WaitForStop(stop, std::chrono::milliseconds(start::Starter::kPauseMs)));
+  return ErrStopRequested();
 }
 
 Status RecordStart(const ServerOptions& options, datadir::Directory* data) {
@@ -233,12 +211,6 @@ Status RecordStart(const ServerOptions& options, datadir::Directory* data) {
       recovered.kv_store->revision(), data->recovery_seconds + took.count(),
       recovered.ReplayTo() - applied);
   return Status::Ok();
-}
-
-void MarkRemoved(const ServerOptions& options, const std::string& reason) {
-  const Status marked =
-      WriteMarkerFile(options.data_dir + "/" + datadir::kRemovedMarker, reason + "\n");
-  if (!marked.ok()) LogError("{}", marked.message());
 }
 
 }  // namespace raftkv::server

@@ -1,5 +1,7 @@
 #include "server/peer/caller_check.h"
 
+#include <absl/strings/escaping.h>
+
 #include <charconv>
 #include <string_view>
 #include <utility>
@@ -9,6 +11,7 @@
 #include "common/percent.h"
 #include "common/url.h"
 #include "server/net/peer_metadata.h"
+#include "start/rules.h"
 
 namespace raftkv::server {
 namespace {
@@ -30,6 +33,7 @@ PeerCaller ReadMetadata(const Find& find) {
   caller.from = NodeId(ParseId(find(kPeerMetaFrom)));
   caller.to = NodeId(ParseId(find(kPeerMetaTo)));
   caller.from_url = find(kPeerMetaFromUrl);
+  caller.history = absl::HexStringToBytes(find(kPeerMetaHistory));
   return caller;
 }
 
@@ -113,9 +117,30 @@ grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,
   return Logged(caller, version.ok() ? CheckCertificate(caller, peer_urls) : version);
 }
 
+grpc::Status CallerCheck::CheckHistory(const PeerCaller& caller) const {
+  if (!cluster_.history) return grpc::Status::OK;
+  const start::Standing own{.member = self_, .history = cluster_.history->Get()};
+  start::Standing other{.member = caller.from, .knows_histories = !caller.history.empty()};
+  if (other.knows_histories) {
+    const StatusOr<ClusterHistory> history = DecodeClusterHistory(caller.history);
+    if (!history.ok()) return Refusal(history.status().message());
+    other.history = *history;
+  }
+  other.history.cluster = ClusterId(caller.cluster);
+  const start::Admission admission = start::AdmitCaller(own, other);
+  if (admission == start::Admission::kAdmitted) return grpc::Status::OK;
+  if (other.knows_histories && rules_.on_other_history) rules_.on_other_history();
+  if (admission == start::Admission::kLeftOut) return LeftOutRefusal();
+  if (caller.cluster != cluster_.id.value()) return grpc::Status::OK;  // has its own message
+  return Refusal(fmt::format(
+      "history mismatch: the caller holds {}, and the called member {}; run raftkvctl doctor",
+      DescribeHistory(other.history), DescribeHistory(own.history)));
+}
+
 grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
   if (const grpc::Status version = CheckVersion(caller); !version.ok()) return version;
-  if (rules_.former_clusters.contains(ClusterId(caller.cluster))) return LeftOutRefusal();
+  // Before the removal: ids mean nothing in another history.
+  if (grpc::Status history = CheckHistory(caller); !history.ok()) return history;
   if (caller.cluster != cluster_.id.value()) {
     return Refusal("cluster id mismatch; check --initial-cluster and --initial-cluster-token");
   }

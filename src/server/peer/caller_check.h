@@ -25,6 +25,7 @@ struct PeerCaller {
   NodeId from;
   NodeId to;
   std::string from_url;
+  std::string history;  // encoded; empty from an older version, or from a node without data
   std::string address;  // for the log
   bool has_certificate = false;
   tls::X509Ptr certificate;  // null if it can't be read
@@ -38,8 +39,9 @@ struct CallerRules {
   bool admits_any_host = false;
   // Certificates without any host are usually those of clients, and often from the same CA.
   bool admits_no_host = false;
-  bool looks_up_names = false;               // admits those with a DNS name of the caller's address
-  std::set<ClusterId> former_clusters = {};  // their members are told to stop
+  bool looks_up_names = false;  // admits those with a DNS name of the caller's address
+  // Reports that a caller was refused for its history. Must not block.
+  std::function<void()> on_other_history = nullptr;
 };
 
 // Checks the identity of callers. Thread-safe.
@@ -69,6 +71,7 @@ class CallerCheck {
 
  private:
   static grpc::Status CheckVersion(const PeerCaller& caller);
+  grpc::Status CheckHistory(const PeerCaller& caller) const;
   grpc::Status FindFault(const PeerCaller& caller) const;
   // Returns an error if the caller's certificate belongs to another member or to a client.
   grpc::Status CheckCertificate(const PeerCaller& caller, std::vector<std::string> urls = {}) const;

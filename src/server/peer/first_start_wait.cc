@@ -4,12 +4,14 @@
 #include <map>
 #include <set>
 
+#include "common/errors/reason.h"
 #include "common/log.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "raft.grpc.pb.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/peer_service.h"
+#include "start/decide_rejoin.h"
 #include "wal/first_start.h"
 
 namespace raftkv::server {
@@ -28,33 +30,20 @@ constexpr auto kFirstStartPause = std::chrono::milliseconds(200);
 // gRPC puts this before the reason for which the certificate of a server is refused.
 constexpr std::string_view kGrpcRefusal = "verification check failed with error: ";
 
-// kUnimplemented: the member is of a version that does not know the question. kFailedPrecondition:
-// this member was removed. kUnavailable: anything that may pass, or that only the operator can
-// settle.
+bool IsNoMember(const Status& refusal) {
+  return refusal.reason() == Reason::kRemoved || refusal.reason() == Reason::kLeftOut;
+}
+
+// kFailedPrecondition: this member was removed. kUnavailable: anything that may pass, or that only
+// the operator can settle.
 StatusOr<peer::v1::FirstStartResponse> AskAt(const FirstStartOptions& options,
                                              const MemberOptions& member, const Url& url,
                                              const std::stop_token& stop) {
-  const auto stub = peer::v1::Peer::NewStub(options.dialer.ConnectToPeer(url));
-  grpc::ClientContext context;
-  AddPeerMetadata(&context, options.cluster, options.self, member.id, "");
-  context.set_deadline(std::chrono::system_clock::now() + kFirstStartTimeout);
-  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
-  peer::v1::FirstStartResponse response;
-  const grpc::Status status = stub->FirstStart(&context, {}, &response);
-  if (IsRemovedStatus(status)) return Status(Code::kFailedPrecondition, status.error_message());
-  if (status.error_code() == grpc::StatusCode::FAILED_PRECONDITION) {
-    return Status(Code::kUnavailable, ", which says: " + status.error_message());
-  }
-  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
-    return Status(Code::kUnimplemented, "");
-  // Without this, a refused certificate would look like a member that is not up yet.
-  const size_t refusal = status.error_message().find(kGrpcRefusal);
-  if (refusal != std::string::npos) {
-    return Status(Code::kUnavailable, ", which is refused: " + status.error_message().substr(
-                                                                   refusal + kGrpcRefusal.size()));
-  }
-  if (!status.ok()) return Status(Code::kUnavailable, "");
-  return response;
+  auto answer = AskFirstStart(options.dialer, url, options.cluster, options.self, member.id, stop);
+  const Status& status = answer.status();
+  if (status.ok() || IsNoMember(status)) return answer;
+  return Status(Code::kUnavailable,
+                status.code() == Code::kUnavailable ? "" : ", " + status.message());
 }
 
 // Tries the member's URLs in turn.
@@ -66,14 +55,6 @@ StatusOr<peer::v1::FirstStartResponse> Ask(const FirstStartOptions& options,
     if (answer.status().code() == Code::kUnavailable) answer = AskAt(options, member, url, stop);
   }
   return answer;
-}
-
-Status LostDirectory(const MemberOptions& witness, NodeId self) {
-  return {Code::kCorruption,
-          "this member belongs to a cluster that has started already, as member " + witness.name +
-              " says, and its data directory is gone. " + HowToReplaceLostMember(self) +
-              ". If the cluster has never served a request, remove the data directories of all "
-              "members instead and start them together"};
 }
 
 // Asks every member whose answer is missing, once. Returns those that gave none, for the log.
@@ -92,11 +73,10 @@ StatusOr<std::string> AskMissing(const FirstStartOptions& options, const Origins
     } else if (answer.ok()) {
       const Status taken = first->Take(
           member.id, {answer->directory(), answer->started(), answer->asker_directory()});
-      if (taken.code() == Code::kFailedPrecondition) return LostDirectory(member, options.self);
+      if (taken.code() == Code::kFailedPrecondition) {
+        return start::ErrLostDirectory(member.name, options.self);
+      }
       RAFTKV_RETURN_IF_ERROR(taken);
-    } else if (answer.status().code() == Code::kUnimplemented) {
-      // A version from before this question creates its database without asking.
-      return LostDirectory(member, options.self);
     } else if (answer.status().code() == Code::kFailedPrecondition) {
       return answer.status();
     } else {
@@ -158,6 +138,47 @@ StatusOr<OriginsByMember> CompareOrigins(const FirstStartOptions& options,
 
 }  // namespace
 
+StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const Url& url,
+                                                     ClusterId cluster, NodeId self, NodeId member,
+                                                     const std::stop_token& stop) {
+  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
+  grpc::ClientContext context;
+  AddPeerMetadata(&context, cluster, self, member, "");
+  context.set_deadline(std::chrono::system_clock::now() + kFirstStartTimeout);
+  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
+  peer::v1::FirstStartResponse response;
+  const Status status = FromPeerStatus(stub->FirstStart(&context, {}, &response), "");
+  // A version from before this question creates its database without asking.
+  if (status.code() == Code::kUnimplemented) response.set_started(true);
+  if (status.ok() || response.started()) return response;
+  if (IsNoMember(status)) return status;
+  if (status.code() == Code::kFailedPrecondition) {
+    return status.WithMessage("which says: " + status.message());
+  }
+  // Without this, a refused certificate would look like a member that is not up yet.
+  const size_t refusal = status.message().find(kGrpcRefusal);
+  if (refusal != std::string::npos) {
+    return Status(Code::kFailedPrecondition,
+                  "which is refused: " + status.message().substr(refusal + kGrpcRefusal.size()));
+  }
+  return Status(Code::kUnavailable, "asking " + url.ToString() + ": " + status.message());
+}
+
+// The database is not open yet: what is left with the lowest limit is enough.
+FounderService::FounderService(const FirstStartOptions& options, const wal::FirstStart* record)
+    : connections_("peer", ShareDescriptors(kDescriptorsMin).peers_end),
+      service_(options.cluster, options.self,
+               {.caller_rules = options.caller_rules,
+                .first_start = std::bind_front(&wal::FirstStart::Answer, record),
+                .etcd_origin = options.etcd_origin}) {}
+
+Status FounderService::Start(const FirstStartOptions& options) {
+  RAFTKV_RETURN_IF_ERROR(service_.Listen(options.listen_peer_urls, /*event_loop=*/nullptr,
+                                         &connections_, options.tls));
+  service_.Start();
+  return Status::Ok();
+}
+
 Status WaitForFirstStart(const FirstStartOptions& options, const std::stop_token& stop) {
   std::set<NodeId> others;
   for (const MemberOptions& member : options.members) {
@@ -165,23 +186,10 @@ Status WaitForFirstStart(const FirstStartOptions& options, const std::stop_token
   }
   RAFTKV_ASSIGN_OR_RETURN(const std::unique_ptr<wal::FirstStart> first,
                           wal::FirstStart::Open(options.record_path, others, RandomId()));
-  if (first->may_start() && !options.take_origins) return Status::Ok();
   // The other members ask the same question meanwhile.
-  PeerHandlers handlers;
-  handlers.caller_rules = options.caller_rules;
-  handlers.first_start = [&first](NodeId asker) { return first->Answer(asker); };
-  handlers.etcd_origin = options.etcd_origin;
-  // The database is not open yet: what is left with the lowest limit is enough.
-  ConnectionLimit connections("peer", ShareDescriptors(kDescriptorsMin).peers_end);
-  PeerService service(options.cluster, options.self, std::move(handlers));
-  RAFTKV_RETURN_IF_ERROR(
-      service.Listen(options.listen_peer_urls, /*event_loop=*/nullptr, &connections, options.tls));
-  service.Start();
-
-  OriginsByMember origins;
-  if (options.take_origins) {
-    RAFTKV_ASSIGN_OR_RETURN(origins, CompareOrigins(options, stop));
-  }
+  FounderService service(options, first.get());
+  RAFTKV_RETURN_IF_ERROR(service.Start(options));
+  RAFTKV_ASSIGN_OR_RETURN(const OriginsByMember origins, CompareOrigins(options, stop));
   return AskUntilAllAnswer(
       "a new cluster starts once all of its members have been up together",
       [&] { return AskMissing(options, origins, first.get(), stop); },

@@ -15,6 +15,7 @@
 #include "server/net/connection_acceptor.h"
 #include "server/net/dialer.h"
 #include "server/peer/caller_check.h"
+#include "server/peer/peer_service.h"
 
 namespace raftkv::server {
 
@@ -33,7 +34,24 @@ struct FirstStartOptions {
   std::function<Status(const std::map<NodeId, std::string>&)> take_origins;
 };
 
-// Waits until every other member of the new cluster has confirmed that this one may start
+// Asks `member` whether `self` may start. Returns kFailedPrecondition if the call is refused, and
+// kUnavailable if nobody answers.
+StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const Url& url,
+                                                     ClusterId cluster, NodeId self, NodeId member,
+                                                     const std::stop_token& stop);
+
+// Answers that question for the other members, while this one has no database.
+class FounderService {
+ public:
+  FounderService(const FirstStartOptions& options, const wal::FirstStart* record);
+  Status Start(const FirstStartOptions& options);
+
+ private:
+  ConnectionLimit connections_;
+  PeerService service_;
+};
+
+// For members that come from etcd. Waits until every other one has confirmed that this one may start
 // (wal/first_start.h). Meanwhile it answers the same question for them, at the peer URLs. It blocks
 // as long as a member is missing, and regularly logs which one. Errors:
 //   kCancelled           a stop was requested

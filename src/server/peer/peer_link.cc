@@ -191,7 +191,7 @@ void PeerLink::GiveUpUrl(const std::string& reason) {
   current_ = (current_ + 1) % options_.urls.size();
 }
 
-std::string PeerLink::Close(const std::string& reason) {
+Status PeerLink::Close(const std::string& reason) {
   const grpc::Status status = call_->status();
   const std::string& why = status.error_message().empty() ? reason : status.error_message();
   options_.loop->Remove(socket_, this);
@@ -202,11 +202,13 @@ std::string PeerLink::Close(const std::string& reason) {
   closing_ = false;
   ping_sent_.reset();
   stats_.send_failures += std::exchange(unaccepted_frames_, 0);
-  if (status.error_code() == grpc::StatusCode::FAILED_PRECONDITION || IsRemovedStatus(status)) {
+  const Status refusal = FromPeerStatus(status, "");
+  const bool is_refused = refusal.code() == Code::kFailedPrecondition;
+  if (is_refused) {
     next_attempt_ = std::chrono::steady_clock::now() + kRefusedPause;
   }
   GiveUpUrl(why);
-  return !stopped_ && IsRemovedStatus(status) ? why : "";
+  return !stopped_ && is_refused ? refusal : Status::Ok();
 }
 
 // --- The loop's thread --------------------------------------------------------------------------
@@ -214,7 +216,7 @@ std::string PeerLink::Close(const std::string& reason) {
 void PeerLink::OnReady(uint32_t events) {
   // Others may give up the link as soon as it has ended.
   const std::shared_ptr<PeerLink> self = shared_from_this();
-  std::string removed;
+  Status refusal;
   {
     std::lock_guard lock(mutex_);
     if (socket_ < 0) return;
@@ -226,15 +228,15 @@ void PeerLink::OnReady(uint32_t events) {
       Flush();
       return;
     }
-    removed = Close(error.empty() ? "the peer has closed it" : error);
-    reports_ = !removed.empty();
+    refusal = Close(error.empty() ? "the peer has closed it" : error);
+    reports_ = !refusal.ok();
     if (!reports_) {
       ended_.notify_all();
       return;
     }
   }
   // Before the link counts as ended: what this calls may be gone then.
-  options_.on_removed(removed);
+  options_.on_refused(refusal);
   std::lock_guard lock(mutex_);
   reports_ = false;
   ended_.notify_all();

@@ -35,8 +35,8 @@ struct PeerLinkOptions {
   std::vector<Url> urls;  // the addresses of the peer, tried in turn; at least one
   std::string advertise_url;
   rpc::EventLoop* loop = nullptr;  // waits for the connection
-  // Reports, on the loop's thread, that the peer says that this node was removed.
-  std::function<void(const std::string& reason)> on_removed;
+  // Reports, on the loop's thread, that the peer has refused the stream (FromPeerStatus).
+  std::function<void(const Status& refusal)> on_refused;
   const tls::CertificateFiles* certificates = nullptr;  // for https:// URLs; null: the system's CAs
 };
 
@@ -83,9 +83,8 @@ class PeerLink final : public rpc::EventLoop::Socket,
   void Flush() override;
   void GiveUpUrl(const std::string& reason);
   void CloseSoon();
-  // Closes the connection, on the loop's thread. Returns why the peer says that this node was
-  // removed, or "".
-  std::string Close(const std::string& reason);
+  // Closes the connection, on the loop's thread. Returns the refusal of the peer, or OK.
+  Status Close(const std::string& reason);
 
   const PeerLinkOptions options_;
   std::atomic<uint64_t> dropped_{0};
@@ -103,7 +102,7 @@ class PeerLink final : public rpc::EventLoop::Socket,
   std::unique_ptr<rpc::Connection> connection_;
   bool connected_ = false;  // the peer has accepted the stream
   bool closing_ = false;    // the loop will close the connection
-  bool reports_ = false;    // on_removed is being called
+  bool reports_ = false;    // on_refused is being called
   bool reported_down_ = false;
   std::chrono::steady_clock::time_point next_attempt_;
   std::chrono::steady_clock::time_point next_ping_;

@@ -23,6 +23,7 @@ constexpr size_t kBatchBytesMax = 1 << 30;
 peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
   peer::v1::MembersResponse response;
   response.set_cluster(cluster.cluster.value());
+  response.set_history(EncodeClusterHistory(cluster.history));
   response.set_from(cluster.self.value());
   response.set_leader(cluster.leader.value());
   for (const ClusterMember& member : cluster.members) {
@@ -336,7 +337,8 @@ void PeerService::AcceptStanding() {
         if (fault.ok() && !handlers_.standing) {
           fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
         }
-        call->FinishAs(fault, fault.ok() ? handlers_.standing() : peer::v1::StandingResponse());
+        call->FinishAs(
+            fault, fault.ok() ? handlers_.standing(call->request()) : peer::v1::StandingResponse());
       });
 }
 

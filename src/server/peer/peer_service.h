@@ -18,7 +18,7 @@
 #include "server/net/grpc_loop.h"
 #include "server/net/peer_cluster.h"
 #include "server/peer/caller_check.h"
-#include "server/peer/join.h"
+#include "server/peer/member_list.h"
 #include "server/peer/peer_hash.h"
 #include "wal/first_start.h"
 
@@ -47,7 +47,7 @@ struct PeerHandlers {
   std::function<void(MembersDone done)> members;
   // Asks for a new member in the place of one without data. `done` is called once, on any thread.
   std::function<void(const peer::v1::HealRequest&, std::function<void(Status)> done)> heal;
-  std::function<peer::v1::StandingResponse()> standing;
+  std::function<peer::v1::StandingResponse(const peer::v1::StandingRequest&)> standing;
   // Answers a member that starts for the first time.
   std::function<wal::FirstStartAnswer(NodeId asker)> first_start;
   std::string etcd_origin;  // goes with each such answer; see ServerOptions

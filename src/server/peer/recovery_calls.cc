@@ -1,16 +1,15 @@
 #include "server/peer/recovery_calls.h"
 
 #include <algorithm>
+#include <chrono>
 #include <future>
-#include <optional>
-#include <string>
 
-#include "common/log.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "raft.grpc.pb.h"
+#include "server/net/member_client.h"
 #include "server/net/peer_metadata.h"
-#include "server/peer/join.h"
+#include "server/peer/first_start_wait.h"
 
 namespace raftkv::server {
 namespace {
@@ -18,61 +17,198 @@ namespace {
 constexpr auto kQuestionPatience = std::chrono::seconds(2);
 // A change of members takes a round of Raft, and may wait for an election.
 constexpr auto kHealCallPatience = std::chrono::seconds(8);
-constexpr auto kHealPause = std::chrono::milliseconds(200);
 
 template <typename Request, typename Response>
-grpc::Status CallPeer(const PeerCalls& calls, const Url& url, std::chrono::seconds patience,
+grpc::Status CallPeer(const Dialer& dialer, const std::stop_token& stop, const Url& url,
+                      std::chrono::seconds patience,
                       grpc::Status (peer::v1::Peer::Stub::*method)(grpc::ClientContext*,
                                                                    const Request&, Response*),
                       const Request& request, Response* response) {
-  const auto stub = peer::v1::Peer::NewStub(calls.dialer.ConnectToPeer(url));
+  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
   grpc::ClientContext context;
   context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
   context.set_deadline(std::chrono::system_clock::now() + patience);
-  const std::stop_callback cancel(calls.stop, [&context] { context.TryCancel(); });
+  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
   return (stub.get()->*method)(&context, request, response);
 }
 
-// Calls `ask` for all other members at once, and returns the results in their order.
-template <typename Ask>
-auto AskEach(const PeerCalls& calls, const Ask& ask) {
-  std::vector<std::future<decltype(ask(Url()))>> asked;
-  asked.reserve(calls.others.size());
-  for (const Url& url : calls.others) asked.push_back(std::async(std::launch::async, ask, url));
-  std::vector<decltype(ask(Url()))> answers;
-  answers.reserve(asked.size());
-  for (auto& each : asked) answers.push_back(each.get());
-  return answers;
+void SetHistory(uint64_t cluster, const std::string& encoded, start::Standing* standing) {
+  const StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
+  standing->knows_histories = history.ok();
+  standing->history = history.ok() ? *history : ClusterHistory();
+  standing->history.cluster = ClusterId(cluster);
 }
 
-std::vector<StatusOr<JoinedCluster>> AskEachForMembers(const PeerCalls& calls) {
-  return AskEach(calls, [&calls](const Url& url) {
-    return AskMembers(url, kQuestionPatience, calls.stop, calls.dialer);
-  });
-}
-
-// Returns where the leader is, if a member that has a majority says so.
-StatusOr<std::vector<Url>> FindLeader(const PeerCalls& calls) {
-  for (const StatusOr<JoinedCluster>& cluster : AskEachForMembers(calls)) {
-    if (!cluster.ok()) continue;
-    const auto leader = std::ranges::find(cluster->members, cluster->leader, &ClusterMember::id);
-    if (leader == cluster->members.end()) continue;
-    std::vector<Url> urls;
-    for (const std::string& text : leader->peer_urls) {
-      if (StatusOr<Url> url = ParseUrl(text); url.ok()) urls.push_back(*std::move(url));
-    }
-    return urls;
+// Makes two spellings of one URL equal.
+start::Urls CanonicalUrls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
+  start::Urls urls;
+  for (const std::string& text : texts) {
+    const StatusOr<Url> url = ParseUrl(text);
+    urls.push_back(url.ok() ? url->ToString() : text);
   }
-  return Status(Code::kUnavailable, "no majority of the other members answers");
+  return urls;
 }
 
-Status TryToHeal(const PeerCalls& calls, const peer::v1::HealRequest& request) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> leader, FindLeader(calls));
+}  // namespace
+
+peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64_t wall_ms) {
+  peer::v1::StandingResponse message;
+  message.set_cluster(standing.history.cluster.value());
+  message.set_name(standing.name);
+  message.set_leader(standing.leader.value());
+  message.mutable_last()->set_index(standing.last.index.value());
+  message.mutable_last()->set_term(standing.last.term.value());
+  message.set_history(EncodeClusterHistory(standing.history));
+  message.set_member(standing.member.value());
+  for (const std::string& url : standing.peer_urls) message.add_peer_urls(url);
+  message.set_revision(standing.revision);
+  message.set_wall_ms(wall_ms);
+  message.mutable_last_write()->set_index(standing.last_write.index.value());
+  message.mutable_last_write()->set_term(standing.last_write.term.value());
+  message.set_worked_ms(standing.worked_ms);
+  message.set_is_damaged(standing.is_damaged);
+  return message;
+}
+
+start::Standing DecodeStanding(const peer::v1::StandingResponse& message) {
+  start::Standing standing{message.name(), NodeId(message.member()),
+                           CanonicalUrls(message.peer_urls())};
+  SetHistory(message.cluster(), message.history(), &standing);
+  standing.leader = NodeId(message.leader());
+  standing.last = {Index(message.last().index()), Term(message.last().term())};
+  standing.revision = message.revision();
+  standing.last_write = {Index(message.last_write().index()), Term(message.last_write().term())};
+  standing.worked_ms = message.worked_ms();
+  standing.is_damaged = message.is_damaged();
+  return standing;
+}
+
+StatusOr<std::vector<start::Peer>> RecoveryCalls::Ask(const start::Questions& questions) {
+  std::vector<std::future<start::Peer>> asked;
+  asked.reserve(questions.urls.size());
+  for (const std::string& url : questions.urls) {
+    asked.push_back(std::async(std::launch::async, [&] { return AskAt(url, questions); }));
+  }
+  std::vector<start::Peer> peers;
+  peers.reserve(asked.size());
+  for (auto& each : asked) peers.push_back(each.get());
+  if (stop_.stop_requested()) return ErrStopRequested();
+  return peers;
+}
+
+start::Peer RecoveryCalls::AskAt(const std::string& text, const start::Questions& questions) {
+  start::Peer peer{text};
+  const StatusOr<Url> url = ParseListenUrl(text);
+  peer.failure = url.status();
+  if (!url.ok()) return peer;
+  if (questions.founders.contains(text)) {
+    peer.failure = AskFounder(*url, questions.founders.at(text), &peer);
+    const bool has_nothing = peer.first_start && !peer.first_start->started;
+    if (has_nothing || peer.failure.code() == Code::kUnavailable) return peer;
+  }
+  Status asked = AskStanding(*url, questions.own, &peer);
+  // A member names its leader for a while after that one has gone, so that proves no majority.
+  if (asked.code() == Code::kUnimplemented || (peer.standing && !peer.standing->leader.none())) {
+    asked = AskMembers(*url, &peer);
+  } else if (asked.ok()) {
+    asked = {Code::kUnavailable, "asking " + text + ": it has no leader"};
+  }
+  if (peer.failure.ok()) peer.failure = asked;
+  if (!peer.standing && questions.own && questions.client_urls.contains(text)) {
+    const auto& [member, client_url] = questions.client_urls.at(text);
+    AskAtClientUrl(member, client_url, *questions.own, &peer);
+  }
+  if (peer.standing && peer.standing->peer_urls.empty()) peer.standing->peer_urls = {text};
+  return peer;
+}
+
+Status RecoveryCalls::AskFounder(const Url& url, NodeId member, start::Peer* peer) const {
+  RAFTKV_ASSIGN_OR_RETURN(
+      const peer::v1::FirstStartResponse answer,
+      AskFirstStart(peers_, url, options_.cluster_id, options_.id, member, stop_));
+  peer->first_start = {answer.directory(), answer.started(), answer.asker_directory()};
+  return Status::Ok();
+}
+
+Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Standing>& own,
+                                  start::Peer* peer) {
+  const int64_t asked_ms = WallMs();
+  peer::v1::StandingRequest request;
+  if (own) *request.mutable_own() = EncodeStanding(*own, asked_ms);
+  peer::v1::StandingResponse response;
+  RAFTKV_RETURN_IF_ERROR(
+      FromPeerStatus(CallPeer(peers_, stop_, url, kQuestionPatience,
+                              &peer::v1::Peer::Stub::Standing, request, &response),
+                     "asking " + url.ToString()));
+  peer->standing = DecodeStanding(response);
+  // The peer read its clock at some moment of the call.
+  if (const int64_t theirs = response.wall_ms(); theirs != 0) {
+    peer->clock_ahead_ms = theirs - std::clamp(theirs, asked_ms, std::max(asked_ms, WallMs()));
+  }
+  return Status::Ok();
+}
+
+Status RecoveryCalls::AskMembers(const Url& url, start::Peer* peer) const {
+  peer::v1::MembersResponse response;
+  RAFTKV_RETURN_IF_ERROR(
+      FromPeerStatus(CallPeer(peers_, stop_, url, kQuestionPatience, &peer::v1::Peer::Stub::Members,
+                              peer::v1::MembersRequest(), &response),
+                     "asking " + url.ToString()));
+  if (response.cluster() == 0 || response.from() == 0) {
+    return {Code::kUnavailable, "asking " + url.ToString() + ": it has no cluster yet"};
+  }
+  // The node may have restarted with other data since it told its standing.
+  start::Standing standing = peer->standing.value_or(start::Standing());
+  SetHistory(response.cluster(), response.history(), &standing);
+  standing.member = NodeId(response.from());
+  standing.leader = NodeId(response.leader());
+  peer->standing = std::move(standing);
+  for (const peer::v1::PeerMember& member : response.members()) {
+    peer->members.push_back({NodeId(member.id()), member.name(), CanonicalUrls(member.peer_urls()),
+                             member.learner(), member.removed()});
+  }
+  return Status::Ok();
+}
+
+// A linearizable list of members needs a majority, but no login.
+void RecoveryCalls::AskAtClientUrl(NodeId member, const std::string& url,
+                                   const start::Standing& own, start::Peer* peer) const {
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(true);
+  etcdserverpb::MemberListResponse response;
+  if (stop_.stop_requested() ||
+      !AskMember(clients_, url, "/etcdserverpb.Cluster/MemberList", "", request, &response,
+                 kQuestionPatience)
+           .ok() ||
+      response.header().cluster_id() != own.history.cluster.value() ||
+      response.header().member_id() != member.value()) {
+    return;
+  }
+  peer->url = url;
+  SetHistory(response.header().cluster_id(), "", &peer->standing.emplace());
+  for (const etcdserverpb::Member& each : response.members()) {
+    peer->members.push_back({NodeId(each.id())});
+  }
+}
+
+Status RecoveryCalls::AskToHeal(const start::Peer& cluster, const start::HealCall& call) {
+  const start::Standing standing = cluster.standing.value_or(start::Standing());
+  peer::v1::HealRequest request;
+  for (const std::string& url : call.peer_urls) request.add_peer_urls(url);
+  request.set_new_id(call.fresh.value());
+  request.set_was_left_out(call.was_left_out);
+  request.set_running_as(call.running_as.value());
+  request.set_history(EncodeClusterHistory(standing.history));
   Status failure(Code::kUnavailable, "the leader has no address");
-  for (const Url& url : leader) {
+  const auto leader =
+      std::ranges::find(cluster.members, standing.leader, &start::ClusterMember::id);
+  if (leader == cluster.members.end()) return failure;
+  for (const std::string& text : leader->peer_urls) {
+    const StatusOr<Url> url = ParseUrl(text);
+    if (!url.ok()) continue;
     peer::v1::HealResponse response;
-    const grpc::Status status =
-        CallPeer(calls, url, kHealCallPatience, &peer::v1::Peer::Stub::Heal, request, &response);
+    const grpc::Status status = CallPeer(peers_, stop_, *url, kHealCallPatience,
+                                         &peer::v1::Peer::Stub::Heal, request, &response);
     if (status.ok()) return Status::Ok();
     if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
       return {Code::kUnimplemented, "the leader runs a version that can't heal members"};
@@ -85,66 +221,14 @@ Status TryToHeal(const PeerCalls& calls, const peer::v1::HealRequest& request) {
   return failure;
 }
 
-}  // namespace
-
-std::optional<OwnListing> FindOwnListing(const PeerCalls& calls) {
-  std::vector<std::string> own;
-  own.reserve(calls.own.size());
-  for (const Url& url : calls.own) own.push_back(url.ToString());
-  std::optional<OwnListing> found;
-  for (const StatusOr<JoinedCluster>& cluster : AskEachForMembers(calls)) {
-    if (!cluster.ok()) continue;
-    for (const ClusterMember& member : cluster->members) {
-      if (!std::ranges::is_permutation(member.peer_urls, own)) continue;
-      found = {cluster->cluster, member.learner && !member.removed && member.name.empty()};
-      if (found->is_awaited) return found;
-    }
-  }
-  return found;
+int64_t RecoveryCalls::WallMs() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
-Status AskToHeal(const PeerCalls& calls, bool was_left_out, std::chrono::milliseconds patience) {
-  if (calls.others.empty()) {
-    return {Code::kNotFound, "no other member is known; name them in --initial-cluster"};
-  }
-  peer::v1::HealRequest request;
-  for (const Url& url : calls.own) request.add_peer_urls(url.ToString());
-  request.set_new_id(RandomId());
-  request.set_was_left_out(was_left_out);
-  const auto deadline = std::chrono::steady_clock::now() + patience;
-  std::string logged;
-  while (true) {
-    Status status = TryToHeal(calls, request);
-    if (calls.stop.stop_requested()) return ErrStopRequested();
-    if (status.code() != Code::kUnavailable || std::chrono::steady_clock::now() >= deadline) {
-      return status;
-    }
-    if (std::exchange(logged, status.message()) != status.message()) {
-      LogInfo("healing has to wait: {}", status.message());
-    }
-    if (WaitForStop(calls.stop, kHealPause)) return ErrStopRequested();
-  }
+int64_t RecoveryCalls::SteadyMs() {
+  return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
-std::vector<OtherMember> AskOthers(const PeerCalls& calls) {
-  const auto ask = [&calls](const Url& url) -> std::optional<OtherMember> {
-    OtherMember other{url};
-    const grpc::Status status =
-        CallPeer(calls, url, kQuestionPatience, &peer::v1::Peer::Stub::Standing,
-                 peer::v1::StandingRequest(), &other.standing);
-    const bool is_older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
-    if (!status.ok() && !is_older) return std::nullopt;
-    // A member names its leader for a while after that one has gone.
-    if (is_older || other.standing.leader() != 0) {
-      other.has_majority = AskMembers(url, kQuestionPatience, calls.stop, calls.dialer).ok();
-    }
-    return other;
-  };
-  std::vector<OtherMember> others;
-  for (std::optional<OtherMember>& other : AskEach(calls, ask)) {
-    if (other) others.push_back(*std::move(other));
-  }
-  return others;
-}
+uint64_t RecoveryCalls::Random() { return RandomId(); }
 
 }  // namespace raftkv::server

@@ -1,46 +1,51 @@
-// Makes the calls to other members by which a node heals itself, or prepares to go on without them.
-// All block, and end early if `stop` is requested.
+// Makes the calls to other nodes by which a node finds its cluster, heals itself, or prepares to go
+// on alone. It is the real network and clock for the code in src/start.
 #pragma once
 
-#include <chrono>
 #include <optional>
 #include <stop_token>
+#include <string>
+#include <utility>
 #include <vector>
 
-#include "common/status.h"
-#include "common/types.h"
-#include "common/url.h"
 #include "raft.pb.h"
+#include "server/config/options.h"
 #include "server/net/dialer.h"
+#include "start/surroundings.h"
 
 namespace raftkv::server {
 
-struct PeerCalls {
-  std::vector<Url> others;
-  std::vector<Url> own;
-  Dialer dialer;
-  std::stop_token stop;
+peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64_t wall_ms);
+start::Standing DecodeStanding(const peer::v1::StandingResponse& message);
+
+// The calls block, and end early if `stop` is requested. Thread-safe.
+class RecoveryCalls final : public start::Surroundings {
+ public:
+  // `options` must outlive this object. The dialers are for peer URLs and for client URLs.
+  RecoveryCalls(const ServerOptions& options, Dialer peers, Dialer clients, std::stop_token stop)
+      : options_(options),
+        peers_(std::move(peers)),
+        clients_(std::move(clients)),
+        stop_(std::move(stop)) {}
+
+  StatusOr<std::vector<start::Peer>> Ask(const start::Questions& questions) override;
+  Status AskToHeal(const start::Peer& cluster, const start::HealCall& call) override;
+  int64_t WallMs() override;
+  int64_t SteadyMs() override;
+  uint64_t Random() override;
+
+ private:
+  start::Peer AskAt(const std::string& text, const start::Questions& questions);
+  Status AskFounder(const Url& url, NodeId member, start::Peer* peer) const;
+  Status AskStanding(const Url& url, const std::optional<start::Standing>& own, start::Peer* peer);
+  Status AskMembers(const Url& url, start::Peer* peer) const;
+  void AskAtClientUrl(NodeId member, const std::string& url, const start::Standing& own,
+                      start::Peer* peer) const;
+
+  const ServerOptions& options_;
+  const Dialer peers_;
+  const Dialer clients_;
+  const std::stop_token stop_;
 };
-
-struct OwnListing {
-  ClusterId cluster;
-  bool is_awaited = false;  // as a new member that has never started
-};
-
-// Returns how a cluster with a majority lists this node's URLs, if it has or had such a member.
-std::optional<OwnListing> FindOwnListing(const PeerCalls& calls);
-
-// Has the leader put a new member in the place of the one with this node's URLs. Tries until
-// `patience` is over, unless the leader refuses for good.
-Status AskToHeal(const PeerCalls& calls, bool was_left_out, std::chrono::milliseconds patience);
-
-struct OtherMember {
-  Url url;
-  peer::v1::StandingResponse standing;  // empty if its version can't tell
-  bool has_majority = false;            // its cluster works
-};
-
-// Asks all others at once how they stand, and returns those that answer.
-std::vector<OtherMember> AskOthers(const PeerCalls& calls);
 
 }  // namespace raftkv::server

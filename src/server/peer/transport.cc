@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/errors/reason.h"
 #include "common/log.h"
 #include "server/peer/peer_codec.h"
 #include "server/peer/peer_link.h"
@@ -32,13 +33,13 @@ std::string LinkName(NodeId id, const std::map<NodeId, MemberOptions>& initial_c
 
 Transport::Transport(const PeerCluster& cluster, NodeId self,
                      const std::vector<MemberOptions>& initial_cluster, rpc::EventLoop* loop,
-                     std::string advertise_url, OnRemoved on_removed,
+                     std::string advertise_url, OnRefused on_refused,
                      const tls::CertificateFiles* certificates)
     : cluster_(cluster),
       self_(self),
       loop_(loop),
       advertise_url_(std::move(advertise_url)),
-      on_removed_(std::move(on_removed)),
+      on_refused_(std::move(on_refused)),
       certificates_(certificates) {
   for (const MemberOptions& member : initial_cluster) {
     initial_cluster_[member.id] = member;
@@ -120,15 +121,10 @@ std::optional<Url> Transport::AddressOf(NodeId id) const {
 // --- Links; under mutex_ ------------------------------------------------------------------------
 
 void Transport::OpenLink(NodeId id, std::vector<Url> urls, bool member) {
-  PeerLinkOptions options{cluster_,
-                          self_,
-                          id,
-                          LinkName(id, initial_cluster_),
-                          std::move(urls),
-                          advertise_url_,
-                          loop_,
-                          [this](const std::string& reason) { ReportRemoved(reason); },
-                          certificates_};
+  PeerLinkOptions options{
+      cluster_,        self_,          id,    LinkName(id, initial_cluster_),
+      std::move(urls), advertise_url_, loop_, std::bind_front(&Transport::ReportRefusal, this),
+      certificates_};
   links_[id] = {std::make_shared<PeerLink>(std::move(options)), member, ++uses_};
 }
 
@@ -166,9 +162,9 @@ void Transport::CloseLeastUsedContact() {
   if (contacts >= kContactLinksMax) CloseLink(oldest->first);
 }
 
-void Transport::ReportRemoved(const std::string& reason) {
-  if (removed_reported_.exchange(true)) return;
-  if (on_removed_) on_removed_(reason);
+void Transport::ReportRefusal(const Status& refusal) {
+  if (refusal.reason() == Reason::kRemoved && removed_reported_.exchange(true)) return;
+  if (on_refused_) on_refused_(refusal);
 }
 
 // --- Sending ------------------------------------------------------------------------------------

@@ -35,9 +35,9 @@ class PeerLink;
 // send messages.
 class Transport {
  public:
-  // Reports that a peer has refused a stream because this node was removed from the cluster. Called
-  // at most once, on the loop's thread; must not block.
-  using OnRemoved = std::function<void(const std::string& reason)>;
+  // Reports that a peer has refused a stream: at most once with the reason kRemoved, and else every
+  // few seconds. Called on the loop's thread; must not block.
+  using OnRefused = std::function<void(const Status& refusal)>;
 
   // Creates the transport. `initial_cluster` provides the addresses of members for which the
   // membership has none. Each of its members except `self` gets a link, which connects when the
@@ -46,7 +46,7 @@ class Transport {
   // null, the system's CAs are used. `loop` and `certificates` must outlive the transport.
   Transport(const PeerCluster& cluster, NodeId self,
             const std::vector<MemberOptions>& initial_cluster, rpc::EventLoop* loop,
-            std::string advertise_url = "", OnRemoved on_removed = nullptr,
+            std::string advertise_url = "", OnRefused on_refused = nullptr,
             const tls::CertificateFiles* certificates = nullptr);
   // Cancels the streams and waits for them to end. The loop must still run.
   ~Transport();
@@ -101,13 +101,13 @@ class Transport {
   void CloseLink(NodeId id);
   void CloseLeastUsedContact();
 
-  void ReportRemoved(const std::string& reason);
+  void ReportRefusal(const Status& refusal);
 
   const PeerCluster cluster_;
   const NodeId self_;
   rpc::EventLoop* const loop_;
   const std::string advertise_url_;
-  const OnRemoved on_removed_;
+  const OnRefused on_refused_;
   const tls::CertificateFiles* const certificates_;
   std::atomic<bool> removed_reported_{false};
   std::map<NodeId, MemberOptions> initial_cluster_;

@@ -20,6 +20,20 @@ bool UrlIsTaken(const Membership& membership, NodeId self, const std::vector<std
   return false;
 }
 
+// Members that are being healed count as missing voters, so that damaged members take turns.
+bool CanSpare(const ClusterView& view, NodeId id) {
+  if (!view.membership.IsVoter(id) || Mutated(Mutation::kHealWithoutTurns)) return true;
+  std::set<NodeId> voters = view.membership.voters;
+  std::set<NodeId> active = view.active;
+  active.erase(id);
+  for (const auto& [learner, info] : view.membership.info) {
+    if (!view.membership.IsLearner(learner) || !info.promote) continue;
+    voters.insert(learner);
+    active.erase(learner);
+  }
+  return HasQuorum(voters, active);
+}
+
 }  // namespace
 
 bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active) {
@@ -108,7 +122,9 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
       ++former_members;
       is_left_behind = is_left_behind || request.left_behind.Contains(id);
       has_come_back = has_come_back || !request.left_behind.info.contains(id);
-    } else if (view.active.contains(id)) {
+    } else if (id == request.running_as && !CanSpare(view, id)) {
+      return Status(Code::kUnavailable, "its vote is needed while others are down or being healed");
+    } else if (id != request.running_as && view.active.contains(id)) {
       return Status(Code::kUnavailable, "the member with these peer URLs is still running");
     } else {
       return ReplaceInPlace(view, id, request.fresh);
@@ -120,6 +136,16 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
   return Status(Code::kNotFound, former_members > 0
                                      ? "the member with these peer URLs was removed on purpose"
                                      : "no member has exactly these peer URLs");
+}
+
+StatusOr<Membership> AdmitInPlace(const ClusterView& view,
+                                  const std::vector<std::string>& peer_urls, NodeId fresh) {
+  for (const auto& [id, info] : view.membership.info) {
+    if (view.membership.Contains(id) && std::ranges::is_permutation(info.peer_urls, peer_urls)) {
+      return ReplaceInPlace(view, id, fresh);
+    }
+  }
+  return AddMember(view, fresh, peer_urls, /*learner=*/false, SIZE_MAX);
 }
 
 NodeId LearnerToPromote(const ClusterView& view) {

@@ -48,12 +48,17 @@ struct HealRequest {
   NodeId fresh;
   bool was_left_out = false;  // the cluster was recovered from a lost majority without this node
   Membership left_behind;     // the configuration before that recovery, if this member knows it
+  NodeId running_as;          // set if the node can go on as this member until it is its turn
 };
 
 // Works like ReplaceInPlace, for the member that has these URLs. Returns kAlreadyExists if that was
-// done before, kUnavailable while that member still answers, and kNotFound if there is none. A member
-// that an operator has removed stays out.
+// done before, and kNotFound if there is none. Returns kUnavailable while another node answers as that
+// member, or while the cluster needs its vote. A member that an operator has removed stays out.
 StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& request);
+
+// Gives the node at `peer_urls` the place of a new member, whether or not it has one now.
+StatusOr<Membership> AdmitInPlace(const ClusterView& view,
+                                  const std::vector<std::string>& peer_urls, NodeId fresh);
 
 // Returns the learner to promote automatically, or none.
 NodeId LearnerToPromote(const ClusterView& view);

@@ -16,8 +16,9 @@ namespace {
 // Removes the checkpoint, and with it the hard links that keep deleted files alive.
 class Source : public ChunkSource {
  public:
-  Source(std::string path, std::unique_ptr<store::SnapshotSource> source)
-      : path_(std::move(path)), source_(std::move(source)) {}
+  Source(std::string path, std::unique_ptr<store::SnapshotSource> source,
+         const store::KvStore* state)
+      : path_(std::move(path)), source_(std::move(source)), state_(state) {}
   ~Source() override {
     source_.reset();
     (void)store::RemoveTree(path_);  // the next checkpoint tries again
@@ -26,7 +27,11 @@ class Source : public ChunkSource {
   uint64_t id() const override { return source_->header().id; }
   LogPosition last() const override { return source_->header().applied.position; }
   uint64_t bytes_expected() const override { return source_->header().bytes_expected; }
-  StatusOr<bool> Next(std::string* chunk) override { return source_->Next(chunk); }
+  StatusOr<bool> Next(std::string* chunk) override {
+    StatusOr<bool> more = source_->Next(chunk);
+    if (state_ != nullptr) (void)state_->NoteDamage(more.status());
+    return more;
+  }
   Status Rewind(uint64_t number) override { return source_->Rewind(number); }
   bool UseQuickDigest(bool is_quick) override {
     return source_->UseDigest(is_quick ? store::DigestKind::kQuick : store::DigestKind::kSha256);
@@ -35,6 +40,7 @@ class Source : public ChunkSource {
  private:
   const std::string path_;
   std::unique_ptr<store::SnapshotSource> source_;
+  const store::KvStore* const state_;
 };
 
 class Sink : public ChunkSink {
@@ -68,12 +74,13 @@ class Sink : public ChunkSink {
   store::SnapshotSink sink_;
 };
 
-StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const std::string& path) {
+StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const std::string& path,
+                                                  const store::KvStore* state) {
   RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path));
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(path));
   RAFTKV_ASSIGN_OR_RETURN(auto source,
                           OpenCheckpointSource(CheckpointOptions(*engine, path), RandomId()));
-  return std::unique_ptr<ChunkSource>(std::make_unique<Source>(path, std::move(source)));
+  return std::unique_ptr<ChunkSource>(std::make_unique<Source>(path, std::move(source), state));
 }
 
 }  // namespace
@@ -101,9 +108,10 @@ StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(
   return store::SnapshotSource::Open(std::move(checkpoint), base, id);
 }
 
-OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory) {
-  return [engine, path = std::move(directory)]() -> StatusOr<std::unique_ptr<ChunkSource>> {
-    auto source = MakeSource(engine, path);
+OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory,
+                                 const store::KvStore* state) {
+  return [engine, state, path = std::move(directory)]() -> StatusOr<std::unique_ptr<ChunkSource>> {
+    auto source = MakeSource(engine, path, state);
     if (!source.ok()) (void)store::RemoveTree(path);
     return source;
   };

@@ -6,6 +6,7 @@
 
 #include "server/snapshot/snapshot_stream.h"
 #include "store/engine/engine.h"
+#include "store/kv_store.h"
 #include "store/snapshot/snapshot_source.h"
 
 namespace raftkv::server {
@@ -20,8 +21,9 @@ StatusOr<std::unique_ptr<store::SnapshotSource>> OpenCheckpointSource(
 
 // Returns a function that makes a checkpoint of `engine` below `directory`, which must have no
 // other use. The checkpoint is removed with its source. The first call removes what an earlier
-// process left there.
-OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory);
+// process left there. Damage that a snapshot meets is reported to `state`, unless that is null.
+OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory,
+                                 const store::KvStore* state = nullptr);
 
 // Returns a function that receives snapshots. ChunkSink::Finish stages the tables in `engine`.
 // Snapshots of another cluster are refused.

@@ -12,7 +12,7 @@ raftkv_library(raftkv_ctl
           ../client/watch_client.cc
           migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
           migrate/compare.cc migrate/exact_copy.cc migrate/late_leases.cc migrate/revision_writer.cc
-          migrate/rewrite.cc migrate/source_snapshot.cc migrate/side.cc monitor/doctor.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
+          migrate/rewrite.cc migrate/source_snapshot.cc migrate/side.cc monitor/doctor.cc monitor/history_findings.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
           backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
           member_set.cc

@@ -78,14 +78,12 @@ void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
                     "Keep revisions and history: only if all clients that watch are restarted");
   recover->add_flag("--here", recover_.request.ignores_better_survivors,
                     "Go on even if another running survivor has newer writes");
-  CLI::App* heal =
-      commands->Add(app->get_subcommand("member"), "heal",
-                    "Have a member whose data is damaged or gone get it anew from the "
-                    "others, at the same address",
-                    "raftkvctl member heal n2", [this](const Context& c) {
-                      return WithMember(c.client, c.output, "member heal", member_,
-                                        std::bind_front(RunMemberHeal, c.client, c.output));
-                    });
+  CLI::App* heal = commands->Add(app->get_subcommand("member"), "heal",
+                                 "Have a member whose data is damaged or gone get it anew from the "
+                                 "others, at the same address",
+                                 "raftkvctl member heal n2", [this](const Context& c) {
+                                   return RunMemberHeal(c.client, c.output, member_);
+                                 });
   heal->add_option("member", member_, kMemberArgumentHelp)->required();
 }
 

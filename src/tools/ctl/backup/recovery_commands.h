@@ -20,6 +20,6 @@ struct RecoverFlags {
 // because only it has the certificates to ask the other members: at once, or at its next start.
 int RunRecover(const Output& output, const RecoverFlags& flags);
 
-int RunMemberHeal(Client* client, const Output& output, uint64_t id);
+int RunMemberHeal(Client* client, const Output& output, const std::string& member);
 
 }  // namespace raftkv::tools::ctl

@@ -11,6 +11,7 @@
 #include "common/ids/cluster_history.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/monitor/history_findings.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/support/text.h"
 
@@ -32,6 +33,7 @@ class Examination {
           &Examination::Quorum);
     Check("alarms", "no alarm is raised", &Examination::Alarms);
     Check("data", "no read has met damaged data", &Examination::Damage);
+    std::ranges::move(CheckHistories(overview_), std::back_inserter(findings_));
     Check("old members", "no member of a former cluster is seen running", &Examination::Former);
     Check("backup", "", &Examination::Backup);
     Check("history", "history is compacted, or short", &Examination::History);
@@ -126,8 +128,8 @@ class Examination {
     if (running == 0) return;
     Problem(fmt::format("{} sees {:.0f} members of the cluster that it was recovered from",
                         NameOf(member), running),
-            "They can form a second cluster and take writes. Its log names them. Stop them, and "
-            "start them with --heal once they can reach it.");
+            "They can form a second cluster and take writes. Keep clients away from one side. "
+            "The check 'identity' names both, and says how to keep either.");
   }
 
   void Backup() {

@@ -1,0 +1,215 @@
+#include "start/decide.h"
+
+#include <algorithm>
+#include <array>
+
+#include "common/errors/reason.h"
+#include "common/text.h"
+#include "start/decide_rejoin.h"
+#include "start/rules.h"
+
+namespace raftkv::start {
+namespace {
+
+Decision RefuseStart(std::string why) {
+  return {Action::kRefuse, std::move(why), Code::kFailedPrecondition};
+}
+
+bool ShareUrl(const Urls& a, const Urls& b) { return std::ranges::find_first_of(a, b) != a.end(); }
+
+// --- An empty directory ---------------------------------------------------------------------------
+
+// Holds what the other members in --initial-cluster say about founding a cluster.
+struct FounderAnswers {
+  Status too_late;                // the cluster has started without this directory
+  bool has_begun = false;         // it has started with it
+  bool is_other_cluster = false;  // one of them runs under another cluster id
+  Urls missing;                   // those that have not answered, for the log
+};
+
+FounderAnswers ReadFounderAnswers(const Facts& facts, std::span<const Peer> peers) {
+  FounderAnswers answers;
+  for (const ClusterMember& member : facts.flags.members) {
+    if (member.id == facts.flags.id) continue;
+    bool has_answered = false;
+    std::string refusal;
+    for (const Peer& peer : peers) {
+      if (std::ranges::count(member.peer_urls, peer.url) == 0) continue;
+      const Reason reason = peer.failure.reason();
+      if (reason == Reason::kRemoved || reason == Reason::kLeftOut) answers.too_late = peer.failure;
+      if (peer.failure.code() == Code::kFailedPrecondition) refusal = ", " + peer.failure.message();
+      if (peer.standing && peer.standing->history.cluster != facts.flags.cluster) {
+        answers.is_other_cluster = answers.is_other_cluster || !peer.first_start;
+      }
+      if (!peer.first_start) continue;
+      has_answered = true;
+      if (!peer.first_start->started) continue;
+      if (peer.first_start->asker_directory == facts.directory.id) {
+        answers.has_begun = true;
+      } else {
+        answers.too_late = ErrLostDirectory(member.name, facts.flags.id);
+      }
+    }
+    if (!has_answered) {
+      answers.missing.push_back(member.name + " (" + member.peer_urls.front() + ")" + refusal);
+    }
+  }
+  return answers;
+}
+
+// With `auto`, nobody has said that the cluster is new. If it has a backup, then it has lost its data,
+// and founding it again would serve an empty store without logins.
+std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
+  if (!facts.backups) return Decision{Action::kListBackups};
+  const StatusOr<std::vector<std::string>>& backups = *facts.backups;
+  if (backups.ok() && backups->empty()) return std::nullopt;
+  const std::string why =
+      backups.ok() ? "no member has data, but the backup has " + Join(*backups, "; ") +
+                         ". So this is a loss, and not a first start. Mount the members' volumes "
+                         "or run raftkvctl backup restore, and start them again"
+                   : "the backup can't be listed, so a first start can't be told from a loss of "
+                     "all data: " +
+                         backups.status().message();
+  return Decision{Action::kWait, why +
+                                     ". To begin empty, start once with --initial-cluster-state "
+                                     "new, or choose another --backup-to"};
+}
+
+Decision DecideEmpty(const Facts& facts) {
+  const Flags& flags = facts.flags;
+  if (flags.state == InitialState::kExisting) return DecideRejoin(facts, Status::Ok());
+  if (facts.directory.is_founder) {
+    return {Action::kBootstrap, "all members had agreed on a new cluster before this start"};
+  }
+  FounderAnswers answers;
+  if (flags.members.size() > 1) {
+    if (!facts.peers) return {Action::kAskPeers};
+    answers = ReadFounderAnswers(facts, *facts.peers);
+  }
+  const bool is_auto = flags.state == InitialState::kAuto;
+  if (!answers.too_late.ok()) return DecideRejoin(facts, is_auto ? Status::Ok() : answers.too_late);
+  std::string remedy;
+  if (answers.is_other_cluster) {
+    // A cluster that came from etcd, a restore or a recovery has another id than the flags give.
+    Decision rejoin = DecideRejoin(facts, Status::Ok());
+    if (is_auto || rejoin.action == Action::kJoin || rejoin.action == Action::kHeal) return rejoin;
+    remedy =
+        ". If this node has lost its data, start it with --heal, or run raftkvctl member heal " +
+        flags.name;
+  }
+  if (!answers.missing.empty()) {
+    return {Action::kWait,
+            "a new cluster starts once all of its members have been up together; waiting for " +
+                Join(answers.missing, "; ") + remedy};
+  }
+  if (is_auto && !answers.has_begun) {
+    if (std::optional<Decision> wait = WaitIfBackedUp(facts)) return *wait;
+  }
+  return {Action::kBootstrap, flags.members.size() > 1
+                                  ? "the directory is empty, and no other member has older data"
+                                  : "the directory is empty, and the flags name no other member"};
+}
+
+// --- A directory with data ------------------------------------------------------------------------
+
+// The directory outranks the flags. But if they describe another member of its cluster, then the
+// directories were mixed up, and two nodes could run with one id.
+bool IsOfAnotherMember(const Flags& flags, const DirectoryFacts& directory) {
+  const Standing& own = directory.standing;
+  if (own.name.empty() || own.name == flags.name) return false;
+  if (std::ranges::count(flags.members, own.name, &ClusterMember::name) > 0) return true;
+  const auto recorded = directory.membership.info.find(own.member);
+  return directory.membership.All().size() > 1 &&
+         (recorded == directory.membership.info.end() ||
+          !ShareUrl(recorded->second.peer_urls, flags.peer_urls));
+}
+
+bool FlagsDiffer(const Flags& flags, const Standing& own) {
+  return flags.id != own.member || flags.cluster != own.history.cluster;
+}
+
+// A member at a new address may have moved, or may be a copy of one that still runs.
+std::optional<Decision> RefuseIfRunning(const Facts& facts) {
+  const Standing& own = facts.directory.standing;
+  const Membership& members = facts.directory.membership;
+  const auto recorded = members.info.find(own.member);
+  // A copy of a single node calls nobody, and earlier versions start it under the same name.
+  const bool is_harmless =
+      members.All().size() == 1 && (own.name == facts.flags.name || own.history.id.none());
+  if (is_harmless || recorded == members.info.end() ||
+      ShareUrl(recorded->second.peer_urls, facts.flags.peer_urls)) {
+    return std::nullopt;
+  }
+  if (!facts.peers) return Decision{Action::kAskOwnAddress};
+  for (const Peer& peer : *facts.peers) {
+    if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
+    const Standing& other = *peer.standing;
+    if (other.member.none() ? other.name != own.name : other.member != own.member) continue;
+    return RefuseStart(facts.flags.data_dir + " belongs to node '" + own.name +
+                       "', which is running at " + peer.url +
+                       ". Two nodes can't be one member: stop that one, or check --data-dir");
+  }
+  return std::nullopt;
+}
+
+Decision DecideRecovery(const Facts& facts) {
+  if (!facts.peers) return {Action::kAskPeers};
+  const DirectoryFacts& directory = facts.directory;
+  const bool is_requested = directory.recover_request.has_value();
+  const Status allowed =
+      CheckMayGoOnAlone(directory.standing, *facts.peers,
+                        directory.recover_request.value_or(datadir::RecoverRequest()));
+  if (allowed.ok()) {
+    return {Action::kForce,
+            std::string(is_requested ? "raftkvctl recover" : "--force-new-cluster") +
+                " asks for it, and no majority or better survivor answers"};
+  }
+  if (is_requested) return {Action::kDeclineRecovery, allowed.message(), allowed.code()};
+  return {Action::kRefuse, "no new cluster was made: " + allowed.message(), allowed.code()};
+}
+
+}  // namespace
+
+std::string_view ActionName(Action action) {
+  constexpr std::array<std::string_view, 12> kNames = {
+      "ask-peers", "ask-own-address", "list-backups",     "open",    "bootstrap", "join",
+      "heal",      "force",           "decline-recovery", "convert", "wait",      "refuse"};
+  return kNames.at(static_cast<size_t>(action));
+}
+
+Decision Decide(const Facts& facts) {
+  const Flags& flags = facts.flags;
+  const DirectoryFacts& directory = facts.directory;
+  if (directory.contents == Contents::kUnusable) {
+    return {Action::kRefuse, directory.fault.message(), directory.fault.code()};
+  }
+  if (directory.contents == Contents::kEtcd) {
+    return {Action::kConvert, "the directory holds etcd's data"};
+  }
+  if (!directory.has_data() && flags.forces_new_cluster &&
+      (flags.members.size() > 1 || flags.state != InitialState::kNew)) {
+    return RefuseStart("--force-new-cluster goes on with a member's data, but " + flags.data_dir +
+                       " has none; check --data-dir, use another survivor, or restore a backup");
+  }
+  if (directory.contents == Contents::kEmpty) return DecideEmpty(facts);
+  const Standing& own = directory.standing;
+  if (directory.has_data() && directory.removal != Removal::kRemoved &&
+      IsOfAnotherMember(flags, directory)) {
+    return RefuseStart(flags.data_dir + " belongs to node '" + own.name + "', not to node '" +
+                       flags.name + "'; check --name and --data-dir");
+  }
+  if (directory.opens() &&
+      (directory.recover_request || (flags.forces_new_cluster && !directory.was_forced))) {
+    return DecideRecovery(facts);
+  }
+  if (directory.contents != Contents::kSound || directory.removal != Removal::kNone ||
+      directory.may_be_given_up) {
+    return DecideRejoin(facts, directory.fault);
+  }
+  if (std::optional<Decision> refusal = RefuseIfRunning(facts)) return *refusal;
+  return {Action::kOpen,
+          "the directory holds member " + own.name + " of " + DescribeHistory(own.history) +
+              (FlagsDiffer(flags, own) ? "; its ids and members outrank those in the flags" : "")};
+}
+
+}  // namespace raftkv::start

@@ -1,0 +1,44 @@
+// Decides what a starting node does next. It is a pure function of the facts; starter.h gathers
+// them and carries out the decision.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "start/facts.h"
+
+namespace raftkv::start {
+
+enum class Action : uint8_t {
+  // These three ask for more facts.
+  kAskPeers,
+  kAskOwnAddress,  // at the peer URLs that the directory has for this member
+  kListBackups,
+
+  kOpen,
+  kBootstrap,        // found a cluster, with a new history
+  kJoin,             // as the member that a cluster has added; old data is set aside first
+  kHeal,             // ask a cluster's leader to add such a member
+  kForce,            // make a cluster of this member alone, with a new history
+  kDeclineRecovery,  // answer `raftkvctl recover` with a refusal, and decide again
+  kConvert,          // etcd's files
+  kWait,
+  kRefuse,
+};
+std::string_view ActionName(Action action);
+
+struct Decision {
+  Action action = Action::kRefuse;
+  std::string why;        // for kWait and kRefuse, it also says what the operator can do
+  Code code = Code::kOk;  // for kRefuse and kDeclineRecovery
+  size_t peer = 0;        // for kJoin and kHeal: the peer that speaks for the cluster
+};
+
+// How long a node waits for a majority, unless it has --initial-cluster-state auto.
+inline constexpr int64_t kMajorityPatienceMs = 30'000;
+
+Decision Decide(const Facts& facts);
+
+}  // namespace raftkv::start

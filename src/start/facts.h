@@ -1,0 +1,128 @@
+// Holds all that a node knows when it decides how to start: its flags, its directory, the other
+// nodes' answers and its backup.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/ids/cluster_history.h"
+#include "common/membership.h"
+#include "common/status.h"
+#include "common/types.h"
+#include "datadir/recover_request.h"
+#include "wal/first_start.h"
+
+namespace raftkv::start {
+
+// Peer URLs, in the form of Url::ToString.
+using Urls = std::vector<std::string>;
+
+struct ClusterMember {
+  NodeId id;
+  std::string name;  // empty until it has started
+  Urls peer_urls;
+  bool learner = false;
+  bool removed = false;  // listed only so that it can learn of its removal
+
+  bool operator==(const ClusterMember&) const = default;
+};
+
+enum class InitialState : uint8_t { kNew, kExisting, kAuto };
+
+struct Flags {
+  std::string name;
+  std::string data_dir;
+  Urls peer_urls;
+  // The next three count only for founding a cluster, and as places to ask.
+  ClusterId cluster;
+  NodeId id;
+  std::vector<ClusterMember> members;  // includes this node
+  InitialState state = InitialState::kNew;
+  bool heals = false;
+  bool forces_new_cluster = false;
+};
+
+// Describes a node that has data. Older versions tell only the name, the cluster id, the leader and
+// `last`.
+struct Standing {
+  std::string name;
+  NodeId member;
+  Urls peer_urls;
+  ClusterHistory history;
+  bool knows_histories = true;
+  NodeId leader;
+  LogPosition last;
+  int64_t revision = 0;
+  // The log has no write of a client after this entry.
+  LogPosition last_write;
+  // The last time at which the member is known to have been part of a working cluster, by its own
+  // clock, since 1970. It is a lower bound.
+  int64_t worked_ms = 0;
+  bool is_damaged = false;
+};
+
+// Holds what was learned at one peer URL.
+struct Peer {
+  std::string url;
+  std::optional<Standing> standing;
+  int64_t clock_ahead_ms = 0;  // of this node's clock
+  // Only if a majority has just confirmed them. Then `standing` is set too.
+  std::vector<ClusterMember> members;
+  std::optional<wal::FirstStartAnswer> first_start;
+  // Why an answer is missing. kFailedPrecondition means that the node has refused the call.
+  Status failure;
+
+  bool has_majority() const { return !members.empty(); }
+};
+
+enum class Contents : uint8_t {
+  kUnusable,  // no start can do anything with the directory
+  kEmpty,     // it has never held a member
+  kEtcd,      // etcd's files, which are not converted yet
+  kLost,      // it has held a member, but the database is gone
+  kBroken,    // the database can't be opened
+  kDamaged,   // the database opens, but some of its data can't be read
+  kSound,
+};
+
+enum class Removal : uint8_t {
+  kNone,
+  kRemoved,  // by an operator, or to be healed
+  kLeftOut,  // by a recovery
+};
+
+struct DirectoryFacts {
+  Contents contents = Contents::kEmpty;
+  Status fault;  // what is wrong with it
+  Removal removal = Removal::kNone;
+  // The next three are filled in as far as the files still tell.
+  Standing standing;
+  Membership membership;
+  Urls known_urls;  // of nodes that are or were other members
+  // The running member has seen that an operator wants it in another history.
+  bool may_be_given_up = false;
+  std::optional<datadir::RecoverRequest> recover_request;
+  bool was_forced = false;  // --force-new-cluster has been carried out
+  // For kEmpty: its random id, and whether all founders have already agreed to start with it.
+  uint64_t id = 0;
+  bool is_founder = false;
+
+  bool opens() const { return contents == Contents::kSound || contents == Contents::kDamaged; }
+  bool has_data() const { return opens() || contents == Contents::kBroken; }
+};
+
+struct Facts {
+  Flags flags;
+  DirectoryFacts directory;
+  // These two take time to get, so they are missing until a decision asks for them.
+  std::optional<std::vector<Peer>> peers;
+  std::optional<StatusOr<std::vector<std::string>>> backups;  // those that may be of this cluster
+  // How the last request to be healed has failed. Only kUnavailable may pass.
+  Status heal_failure;
+  int64_t now_ms = 0;     // since 1970
+  int64_t waited_ms = 0;  // since the directory was inspected
+};
+
+}  // namespace raftkv::start

@@ -1,0 +1,92 @@
+#include "start/member_note.h"
+
+#include <algorithm>
+
+#include "common/coding.h"
+#include "common/sealed_record.h"
+#include "datadir/force_new_cluster.h"
+#include "store/files/engine_files.h"
+#include "store/records/command.h"
+
+namespace raftkv::start {
+namespace {
+
+constexpr uint8_t kMemberNoteVersion = 1;
+// If so many entries at the log's end have no write, the next older one is assumed to be one.
+constexpr int kEntriesSearchedMax = 1000;
+
+// Members propose the other commands by themselves, also in a cluster that no client uses.
+bool IsClientWrite(store::CommandType type) {
+  using enum store::CommandType;
+  return type != kMemberAttributes && type != kAlarm && type != kSessionLimits &&
+         type != kLeaseExpire && type != kLeaseCheckpoint && type != kCompact &&
+         type != kRaiseRevision;
+}
+
+}  // namespace
+
+std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env) {
+  const std::string bytes = datadir::ReadMarker(data_dir, kMemberNoteFile, env).value_or("");
+  std::string_view body = OpenSealed(kMemberNoteFile, bytes).value_or("");
+  std::string_view encoded;
+  uint8_t version = 0, may_be_given_up = 0;
+  uint64_t member = 0, worked_ms = 0, began_ms = 0, index = 0, term = 0;
+  if (!ConsumeByte(&body, &version) || version != kMemberNoteVersion ||
+      !ConsumeLengthPrefixed(&body, &encoded) || !ConsumeVarint(&body, &member) ||
+      !ConsumeVarint(&body, &worked_ms) || !ConsumeVarint(&body, &began_ms) ||
+      !ConsumeVarint(&body, &index) || !ConsumeVarint(&body, &term) ||
+      !ConsumeByte(&body, &may_be_given_up)) {
+    return std::nullopt;
+  }
+  StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
+  if (!history.ok()) return std::nullopt;
+  return MemberNote{*std::move(history),
+                    NodeId(member),
+                    static_cast<int64_t>(worked_ms),
+                    static_cast<int64_t>(began_ms),
+                    {Index(index), Term(term)},
+                    may_be_given_up != 0};
+}
+
+Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env) {
+  std::string bytes(1, static_cast<char>(kMemberNoteVersion));
+  AppendLengthPrefixed(&bytes, EncodeClusterHistory(note.history));
+  AppendVarint(&bytes, note.member.value());
+  AppendVarint(&bytes, static_cast<uint64_t>(note.worked_ms));
+  AppendVarint(&bytes, static_cast<uint64_t>(note.run_began_ms));
+  AppendVarint(&bytes, note.run_began_at.index.value());
+  AppendVarint(&bytes, note.run_began_at.term.value());
+  bytes.push_back(static_cast<char>(note.may_be_given_up));
+  Seal(kMemberNoteFile, &bytes);
+  return store::ReplaceFile(data_dir + "/" + kMemberNoteFile, bytes, env);
+}
+
+void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition last,
+                   const MemberNote& note, Standing* standing) {
+  // Where the log does not tell, both stay upper bounds. That errs towards keeping the data.
+  LogPosition position = last;
+  uint64_t stamp_ms = recovered.kv_store->applied().time_ms;
+  for (int i = 0; i < kEntriesSearchedMax && position.index >= std::max(first, Index(1)); ++i) {
+    std::vector<Entry> entries;
+    if (!recovered.log_store->Read(position.index, position.index, 0, &entries).ok()) break;
+    position.term = entries.front().term;
+    if (entries.front().kind == EntryKind::kCommand) {
+      const StatusOr<store::Command> command = store::DecodeCommand(entries.front().bytes());
+      if (command.ok()) stamp_ms = command->time_ms;
+      if (!command.ok() || IsClientWrite(command->type)) break;
+    }
+    position.index = position.index - 1;
+  }
+  standing->worked_ms = std::max(standing->worked_ms, note.worked_ms);
+  if (position.index.none()) return;
+  if (datadir::IsAtLeastAsGood(position, standing->last_write)) standing->last_write = position;
+  // The cluster's clock began as a wall clock, and can only have fallen behind since.
+  const store::Calendar calendar = recovered.kv_store->calendar();
+  const int64_t written_ms = calendar.empty() ? static_cast<int64_t>(stamp_ms)
+                                              : calendar.TimeOfEntry(position.index, stamp_ms);
+  const bool is_of_last_run = !datadir::IsAtLeastAsGood(note.run_began_at, position);
+  standing->worked_ms =
+      std::max({standing->worked_ms, written_ms, is_of_last_run ? note.run_began_ms : 0});
+}
+
+}  // namespace raftkv::start

@@ -1,0 +1,34 @@
+// Keeps what a start must know about a member even if its database can't be opened, and when the
+// member was last part of a working cluster.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "datadir/recovery.h"
+#include "start/facts.h"
+
+namespace raftkv::start {
+
+inline constexpr char kMemberNoteFile[] = "history";
+
+struct MemberNote {
+  ClusterHistory history;
+  NodeId member;
+  int64_t worked_ms = 0;  // as in Standing
+  // When the last run began, and where the log ended then. Later entries arrived after that time,
+  // even if the cluster's clock had stood still.
+  int64_t run_began_ms = 0;
+  LogPosition run_began_at;
+  bool may_be_given_up = false;  // as in DirectoryFacts
+};
+
+// Returns nothing if the file is missing or damaged.
+std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env);
+Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env);
+
+// Raises `last_write` and `worked_ms` to what `note` and the log up to `last` show.
+void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition last,
+                   const MemberNote& note, Standing* standing);
+
+}  // namespace raftkv::start

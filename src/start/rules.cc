@@ -1,0 +1,137 @@
+#include "start/rules.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "common/identity.h"
+#include "common/mutation.h"
+#include "common/text.h"
+#include "datadir/force_new_cluster.h"
+
+namespace raftkv::start {
+namespace {
+
+// An older version does not record when it recovered. A cluster that has worked this recently is
+// then taken to have outlived the recovery.
+constexpr int64_t kRecentlyMs = 1000;
+
+}  // namespace
+
+const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool removed) {
+  const auto found = std::ranges::find_if(cluster.members, [&](const ClusterMember& member) {
+    return member.removed == removed && std::ranges::is_permutation(member.peer_urls, urls);
+  });
+  return found == cluster.members.end() ? nullptr : &*found;
+}
+
+void AddUrls(const Urls& more, const Urls& own, Urls* urls) {
+  for (const std::string& url : more) {
+    if (std::ranges::count(own, url) + std::ranges::count(*urls, url) == 0) urls->push_back(url);
+  }
+}
+
+Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
+  Urls urls;
+  for (const NodeId id : members.All()) {
+    if (id == self) continue;
+    const auto listed = std::ranges::find(flags.members, id, &ClusterMember::id);
+    if (members.info.contains(id)) {
+      AddUrls(members.info.at(id).peer_urls, flags.peer_urls, &urls);
+    } else if (listed != flags.members.end()) {
+      AddUrls(listed->peer_urls, flags.peer_urls, &urls);
+    }
+  }
+  return urls;
+}
+
+bool HoldsOtherHistory(const Standing& own, const Standing& other) {
+  return AreDifferent(own.history, own.member, other.history,
+                      other.knows_histories ? other.member : NodeId());
+}
+
+Admission AdmitCaller(const Standing& own, const Standing& caller) {
+  if (!HoldsOtherHistory(own, caller) ||
+      (Mutated(Mutation::kHistoryUnchecked) && own.history.cluster == caller.history.cluster)) {
+    return Admission::kAdmitted;
+  }
+  return FindRecovery(own.history, caller.history) ? Admission::kLeftOut : Admission::kOtherHistory;
+}
+
+std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other,
+                                                 bool was_told) {
+  if (!HoldsOtherHistory(own, other)) return std::nullopt;
+  if (other.knows_histories) return FindRecovery(other.history, own.history);
+  return was_told ? std::optional(HistoryBranch{.is_recovery = true}) : std::nullopt;
+}
+
+bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
+                 std::span<const Peer> peers, int64_t now_ms) {
+  if (Mutated(Mutation::kLeftOutAlwaysHeals)) return false;
+  bool has_more = !datadir::IsAtLeastAsGood(recovery.position, own.last_write);
+  int64_t worked_ms = own.worked_ms;
+  for (const Peer& peer : peers) {
+    if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
+    // What such a peer says about its last write may be a few seconds old.
+    const bool may_have_more = peer.standing->revision > own.revision || recovery.time_ms == 0;
+    if (peer.has_majority() && may_have_more) return true;
+    has_more = has_more || !datadir::IsAtLeastAsGood(recovery.position, peer.standing->last_write);
+    worked_ms = std::max(worked_ms, peer.standing->worked_ms - peer.clock_ahead_ms);
+  }
+  const int64_t recovered_ms =
+      recovery.time_ms == 0 ? now_ms - kRecentlyMs : recovery.time_ms - recovered.clock_ahead_ms;
+  return has_more && worked_ms >= recovered_ms;
+}
+
+NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random) {
+  constexpr uint64_t kLowHalf = 0xffffffff;
+  const uint64_t high_half = random & ~kLowHalf;
+  const uint64_t digest = Digest64(std::to_string(high_half) + EncodeClusterHistory(history));
+  return NodeId(high_half | (digest & kLowHalf));
+}
+
+bool IsGivenUpBy(const Peer& cluster, const Standing& own) {
+  const ClusterMember* const member = FindMember(cluster, own.peer_urls);
+  return member != nullptr && member->learner && member->name.empty() &&
+         member->id == IdThatGivesUp(own.history, member->id.value());
+}
+
+Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
+                         const datadir::RecoverRequest& request) {
+  const Peer* best = nullptr;
+  Standing best_standing = own;
+  for (const Peer& peer : peers) {
+    if (!peer.standing) continue;
+    const bool is_ours = !HoldsOtherHistory(own, *peer.standing);
+    // A cluster with an unrelated history does not have this member's data, however well it works.
+    if (peer.has_majority() &&
+        (is_ours || FindRecoveryWithout(own, *peer.standing, /*was_told=*/true))) {
+      return {Code::kFailedPrecondition,
+              "the cluster works: the member at " + peer.url +
+                  " has a majority, so this would make a second cluster. Start this member as "
+                  "usual, or with --heal if the cluster was recovered without it"};
+    }
+    if (is_ours && !datadir::IsAtLeastAsGood(best_standing.last, peer.standing->last)) {
+      best = &peer;
+      best_standing = *peer.standing;
+    }
+  }
+  if (best == nullptr || request.ignores_better_survivors) return Status::Ok();
+  return {
+      Code::kOutOfRange,
+      fmt::format("the survivor {} ({}) has newer writes: its log ends at entry {} of term {}, "
+                  "and this one's at {} of term {}. Recover there. To give those writes up, "
+                  "stop that member first",
+                  best_standing.name, best->url, best_standing.last.index.value(),
+                  best_standing.last.term.value(), own.last.index.value(), own.last.term.value())};
+}
+
+std::string DescribeConflict(const Standing& own, const Standing& other) {
+  return fmt::format(
+      "this node holds {}, but {} ({}) holds {}. Each may have writes that the other lacks, so "
+      "neither is given up automatically. raftkvctl doctor shows the command for each choice",
+      DescribeHistory(own.history), other.name, Join(other.peer_urls, ","),
+      DescribeHistory(other.history));
+}
+
+}  // namespace raftkv::start

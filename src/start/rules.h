@@ -1,0 +1,54 @@
+// Holds the rules about other histories that a start and a running member share. All are pure.
+//
+// They apply one principle: a node gives up its data only if its own history keeps that data
+// elsewhere, or if an operator has given it up.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "start/facts.h"
+
+namespace raftkv::start {
+
+// Returns the member with exactly these URLs, or null. `removed` chooses former or present ones.
+const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool removed = false);
+
+// Returns the peer URLs of the members other than `self`. `flags` fill in for a configuration of an
+// older version, which has none.
+Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags);
+// Appends the URLs that are neither in `urls` nor in `own`.
+void AddUrls(const Urls& more, const Urls& own, Urls* urls);
+
+bool HoldsOtherHistory(const Standing& own, const Standing& other);
+
+// Decides whether a member takes entries, votes and snapshots from `caller`.
+enum class Admission : uint8_t { kAdmitted, kOtherHistory, kLeftOut };
+Admission AdmitCaller(const Standing& own, const Standing& caller);
+
+// Returns the recovery by which `other` has left this member's history. Older versions don't tell
+// their ancestors, so for them it counts whether this member `was_told` that it is left out.
+std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other,
+                                                 bool was_told);
+
+// Returns whether this member's cluster has writes that `recovery` lacks, and was still working when
+// it was made. An operator who recovers gives up the writes of lost members, but not those.
+bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
+                 std::span<const Peer> peers, int64_t now_ms);
+
+// `raftkvctl member heal` gives up the history that the node is seen to hold. The new member's id
+// says so, because the id is replicated with the change, and is used only once.
+NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random);
+// Returns whether `cluster` waits for this node under such an id.
+bool IsGivenUpBy(const Peer& cluster, const Standing& own);
+
+// Checks whether this member should go on without the others. Returns kFailedPrecondition if they
+// have a majority, and kOutOfRange if one of them has more.
+Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
+                         const datadir::RecoverRequest& request);
+
+// Names both sides of a conflict, for the log.
+std::string DescribeConflict(const Standing& own, const Standing& other);
+
+}  // namespace raftkv::start

@@ -1,0 +1,105 @@
+// Takes a node from its flags to an open data directory. It gathers the facts, lets Decide choose,
+// and carries out the choice, until the choice is to open or to refuse.
+//
+// Every action leaves a directory that the next inspection understands, so a crash may come at any
+// point. The class has no threads and no clock, so the simulator runs it too.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "datadir/open.h"
+#include "start/decide.h"
+#include "start/member_note.h"
+#include "start/surroundings.h"
+
+namespace raftkv::start {
+
+// Does the parts of a start that depend on the machine.
+class StartHost {
+ public:
+  virtual ~StartHost() = default;
+
+  // Makes and locks the data directory, and returns the flags as they apply to it. Returns nothing
+  // if the directory holds etcd's data, and is then called again after ConvertEtcdData.
+  virtual StatusOr<std::optional<Flags>> ClaimDirectory() = 0;
+  virtual Status ConvertEtcdData() = 0;
+  // Answers the other founders from `record`, until it is called with null.
+  virtual Status AnswerFounders(const wal::FirstStart* record) = 0;
+  // Returns the peer URLs that DNS has, if the node is told to look there.
+  virtual Urls DiscoverPeers() = 0;
+  // Describes the backups that may be of this node's cluster.
+  virtual StatusOr<std::vector<std::string>> ListBackups() = 0;
+};
+
+// Holds what the running member takes over from its start.
+struct Started {
+  Flags flags;
+  Standing standing;
+  MemberNote note;
+  Urls known_urls;
+  datadir::Directory data;  // call datadir::BeginRun next
+};
+
+class Starter {
+ public:
+  // How long the caller waits between two steps.
+  static constexpr int64_t kPauseMs = 200;
+
+  // The pointers must outlive this object. All files are reached through `engine.env`.
+  Starter(StartHost* host, Surroundings* world, store::EngineOptions engine,
+          std::stop_token stop = {});
+  ~Starter();
+
+  // Goes on as far as it can. Returns null if the node has to wait, and an error if it must not
+  // start.
+  StatusOr<std::unique_ptr<Started>> Step();
+
+  const Decision& last_decision() const { return decision_; }
+
+ private:
+  void InspectDirectory();
+  Status ClaimAndInspect();
+  void CloseDirectory();
+  void LogDecision();
+  // Returns false if the node has to wait.
+  StatusOr<bool> CarryOut();
+
+  Status AskPeers();
+  Status AskOwnAddress();
+  Status Bootstrap(std::span<const Peer> peers);
+  Status Join(const Peer& cluster);
+  bool Heal(const Peer& cluster);
+  Status Force();
+  Status DeclineRecovery(const Status& refusal);
+  StatusOr<std::unique_ptr<Started>> Open();
+  Status CreateDatabase(const ClusterHistory& history, NodeId member, const Membership& members);
+
+  StartHost* const host_;
+  Surroundings* const world_;
+  const store::EngineOptions engine_;
+  rocksdb::Env* const env_;
+  const std::stop_token stop_;
+
+  bool is_claimed_ = false;
+  bool is_inspected_ = false;
+  bool has_forced_ = false;
+  int64_t inspected_ms_ = 0;
+  Facts facts_;
+  std::optional<datadir::Directory> data_;
+  std::unique_ptr<wal::FirstStart> first_start_;
+  // A founder that has answered need not stay up, so its last answer is kept.
+  std::map<std::string, wal::FirstStartAnswer> founder_answers_;
+  // Stays the same until the leader has agreed, so that a repeated request adds only one member.
+  NodeId fresh_id_;
+  int64_t next_slow_retry_ms_ = 0;
+
+  Decision decision_;
+  std::string logged_;
+  int64_t logged_ms_ = 0;
+};
+
+}  // namespace raftkv::start

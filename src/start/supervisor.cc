@@ -1,0 +1,293 @@
+#include "start/supervisor.h"
+
+#include <algorithm>
+
+#include "common/log.h"
+#include "common/text.h"
+#include "datadir/markers.h"
+#include "start/inspect.h"
+#include "start/rules.h"
+
+namespace raftkv::start {
+namespace {
+
+// A merge that meets damage ends the process without a note, and does so again soon after the next
+// start. Such a run must not count as sound, or no start would ever look for the damage.
+constexpr int64_t kSoundAfterMs = 600'000;
+constexpr int64_t kHealRetryMs = 1000;
+// Lost members that come back together may elect a leader just before they hear of a recovery. That
+// does not make them a working cluster.
+constexpr int64_t kWorkingAfterMs = 1000;
+constexpr int64_t kWorkNoteIntervalMs = 5000;
+constexpr int64_t kConflictLookIntervalMs = 1000;
+constexpr int64_t kFormerLookIntervalMs = 5000;
+constexpr int64_t kSightingLifeMs = 12'000;
+constexpr int64_t kComplaintIntervalMs = 60'000;
+constexpr size_t kSightingsMax = 64;
+
+bool LogIfFailed(const Status& status) {
+  if (!status.ok()) LogError("{}", status.message());
+  return status.ok();
+}
+
+}  // namespace
+
+Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
+                       rocksdb::Env* env)
+    : started_(started),
+      flags_(started.flags),
+      recovered_(started.data.recovered),
+      member_(member),
+      world_(world),
+      env_(env),
+      started_ms_(world->SteadyMs()),
+      fresh_id_(world->Random()),
+      note_(started.note),
+      // A lost member should hear of a recovery before it elects a leader with other lost ones.
+      must_look_(flags_.heals),
+      own_(started.standing) {
+  own_.name = flags_.name;
+}
+
+std::optional<std::string> Supervisor::Step() {
+  const MemberView view = member_->View();
+  const int64_t now_ms = world_->SteadyMs();
+  if (!view.leader.none() && !first_leader_ms_) first_leader_ms_ = now_ms;
+  if (std::exchange(note_.history, view.history) != view.history) SaveNote();
+  NoteDamage(view);
+  HealIfDue(view);
+  if (auto reason = LookForRequest(view)) return reason;
+
+  // Only a member that lacks committed entries can lose any by a recovery.
+  const bool is_one_stuck = lagging_at_ == view.held_by_all;
+  const bool is_one_behind = view.held_by_all < view.commit && view.membership.All().size() > 1;
+  lagging_at_ = is_one_behind ? std::optional(view.held_by_all) : std::nullopt;
+  if (is_one_stuck && now_ms >= next_work_note_ms_) NoteWork(view);
+
+  // Former members that can't reach this one must be looked for.
+  const bool misses_former =
+      !recovered_.former.ids.empty() &&
+      UrlsToAsk(view) != UrlsOfOthers(view.membership, started_.standing.member, flags_);
+  const bool is_due = now_ms >= next_look_ms_ && (misses_former || !ForeignNodes().empty());
+  if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
+  return std::nullopt;
+}
+
+Standing Supervisor::StandingAt(const MemberView& view) const {
+  const store::KvStore& state = *recovered_.kv_store;
+  const std::lock_guard lock(mutex_);
+  Standing own = own_;
+  own.history = view.history;
+  own.leader = view.leader;
+  own.last = view.last;
+  own.revision = state.revision();
+  own.is_damaged =
+      own.is_damaged || state.damaged_reads() > 0 || state.raised_alarms().self_corrupt;
+  return own;
+}
+
+bool Supervisor::SaveNote() { return LogIfFailed(WriteMemberNote(flags_.data_dir, note_, env_)); }
+
+// --- Damage ---------------------------------------------------------------------------------------
+
+void Supervisor::NoteDamage(const MemberView& view) {
+  const store::KvStore& state = *recovered_.kv_store;
+  if (state.damaged_reads() > 0 && !std::exchange(has_noted_damage_, true)) {
+    // If the disk takes no new file, the next start still looks for the damage by itself.
+    LogIfFailed(datadir::RemoveMarker(flags_.data_dir, datadir::kSoundMarker, env_));
+    LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kDamagedMarker,
+                                     "reads have met damaged data\n", env_));
+  }
+  const bool has_run_well = !view.leader.none() &&
+                            state.applied().position.index >= recovered_.log.last &&
+                            world_->SteadyMs() - started_ms_ >= kSoundAfterMs;
+  if (has_run_well && !std::exchange(has_noted_soundness_, true)) OnCleanStop();
+}
+
+void Supervisor::OnCleanStop() {
+  if (!flags_.heals || started_.standing.is_damaged || recovered_.kv_store->damaged_reads() > 0) {
+    return;
+  }
+  LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kSoundMarker, "\n", env_));
+}
+
+// The member goes on until the leader has replaced it, and then learns of its removal. The leader
+// makes one change after the other, so damaged members can't leave at the same time.
+void Supervisor::HealIfDue(const MemberView& view) {
+  if (!flags_.heals || view.leader.none() || world_->SteadyMs() < next_heal_ms_) return;
+  const Standing own = StandingAt(view);
+  if (!own.is_damaged) return;
+  next_heal_ms_ = world_->SteadyMs() + kHealRetryMs;
+  // An alarm may have ended in entries that this member has yet to apply.
+  if (!member_->ConfirmMajority() || !StandingAt(view).is_damaged) return;
+  const auto peers = world_->Ask({UrlsOfOthers(view.membership, own.member, flags_), own});
+  if (!peers.ok()) return;
+  Status healed(Code::kUnavailable, "no intact member leads");
+  for (const Peer& peer : *peers) {
+    if (!peer.standing || !peer.has_majority()) continue;
+    const Standing& other = *peer.standing;
+    if (other.is_damaged || HoldsOtherHistory(own, other)) continue;
+    // The leader sends the data to healed members, so it must be intact.
+    if (view.leader == own.member && view.membership.IsVoter(other.member)) {
+      LogWarning("this member's data is damaged, so it hands leadership to {}", other.name);
+      return member_->TransferLeadership(other.member);
+    }
+    if (other.member != view.leader) continue;
+    healed = world_->AskToHeal(peer, {flags_.peer_urls, fresh_id_, false, own.member});
+    break;
+  }
+  if (healed.ok()) {
+    LogWarning("healing this member: its data is damaged");
+  } else if (!std::exchange(has_logged_heal_wait_, true)) {
+    LogWarning("this member's data is damaged, but healing has to wait: {}", healed.message());
+  }
+}
+
+void Supervisor::OnRemoved(const std::string& reason) const {
+  LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kRemovedMarker, reason + "\n", env_));
+}
+
+// --- Recovery -------------------------------------------------------------------------------------
+
+// The next start repeats this check. Checking here avoids a restart if the request is refused.
+std::optional<std::string> Supervisor::LookForRequest(const MemberView& view) {
+  const auto request = datadir::ReadRecoverRequest(flags_.data_dir, env_);
+  if (!request) return std::nullopt;
+  const Standing own = StandingAt(view);
+  Questions questions{UrlsOfOthers(view.membership, own.member, flags_), own};
+  AddClientUrls(view.membership, recovered_.kv_store->Members(), &questions);
+  const auto peers = world_->Ask(questions);
+  if (!peers.ok()) return std::nullopt;
+  const Status allowed = CheckMayGoOnAlone(own, *peers, *request);
+  if (allowed.ok()) return "raftkvctl recover asks this member to go on alone";
+  LogWarning("raftkvctl recover was refused: {}", allowed.message());
+  LogIfFailed(datadir::AnswerRecoverRequest(flags_.data_dir, allowed, env_));
+  return std::nullopt;
+}
+
+// Records that the cluster works now, so that a recovery elsewhere does not take it for lost.
+void Supervisor::NoteWork(const MemberView& view) {
+  Standing own = StandingAt(view);
+  const int64_t asked_ms = world_->WallMs();
+  const bool is_due = world_->SteadyMs() >= next_work_note_ms_;
+  if (!view.leader.none() && first_leader_ms_ &&
+      world_->SteadyMs() - *first_leader_ms_ >= kWorkingAfterMs && member_->ConfirmMajority()) {
+    own.worked_ms = std::max(own.worked_ms, asked_ms);
+  }
+  FindLastWrite(recovered_, view.first, recovered_.kv_store->applied().position, note_, &own);
+  {
+    const std::lock_guard lock(mutex_);
+    own_.last_write = own.last_write;
+    own_.worked_ms = own.worked_ms;
+  }
+  if (own.worked_ms == note_.worked_ms || (!is_due && has_noted_conflict_)) return;
+  note_.worked_ms = own.worked_ms;
+  next_work_note_ms_ = world_->SteadyMs() + kWorkNoteIntervalMs;
+  SaveNote();
+}
+
+// --- Other histories ------------------------------------------------------------------------------
+
+void Supervisor::OnRefusal(bool is_left_out) {
+  if (is_left_out) was_told_left_out_ = true;
+  must_look_ = true;
+}
+
+Standing Supervisor::Answer(const std::optional<Standing>& asker) {
+  Standing own = StandingAt(member_->View());
+  if (asker) See(own, *asker);
+  return own;
+}
+
+void Supervisor::See(const Standing& own, const Standing& other) {
+  if (other.peer_urls.empty()) return;
+  const std::string& url = other.peer_urls.front();
+  const std::lock_guard lock(mutex_);
+  if (!HoldsOtherHistory(own, other)) {
+    foreign_.erase(url);
+  } else if (foreign_.contains(url) || foreign_.size() < kSightingsMax) {
+    foreign_[url] = {other, world_->SteadyMs()};
+  }
+}
+
+std::vector<Standing> Supervisor::ForeignNodes() const {
+  std::vector<Standing> nodes;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [url, seen] : foreign_) {
+    if (world_->SteadyMs() - seen.at_ms < kSightingLifeMs) nodes.push_back(seen.standing);
+  }
+  return nodes;
+}
+
+std::vector<Standing> Supervisor::ForeignNodesEverSeen() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Standing> nodes;
+  nodes.reserve(foreign_.size());
+  for (const auto& [url, seen] : foreign_) nodes.push_back(seen.standing);
+  return nodes;
+}
+
+Urls Supervisor::UrlsToAsk(const MemberView& view) const {
+  const NodeId self = started_.standing.member;
+  Urls urls = UrlsOfOthers(view.membership, self, flags_);
+  // A member that has just joined has no configuration yet.
+  if (view.membership.voters.empty()) urls = started_.known_urls;
+  AddUrls(UrlsOfOthers(recovered_.former.left_behind, self, flags_), {}, &urls);
+  return urls;
+}
+
+std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& view) {
+  Questions questions{UrlsToAsk(view), StandingAt(view)};
+  const size_t known = questions.urls.size();
+  for (const Standing& node : ForeignNodes()) {
+    AddUrls(node.peer_urls, flags_.peer_urls, &questions.urls);
+  }
+  StatusOr<std::vector<Peer>> peers = world_->Ask(questions);
+  if (!peers.ok()) return std::nullopt;
+  for (const Peer& peer : *peers) {
+    if (peer.standing) See(StandingAt(view), *peer.standing);
+  }
+  const std::vector<Standing> foreign = ForeignNodes();
+  const int64_t now_ms = world_->SteadyMs();
+  next_look_ms_ = now_ms + (foreign.empty() ? kFormerLookIntervalMs : kConflictLookIntervalMs);
+  if (foreign.empty()) return std::nullopt;
+  NoteWork(view);
+  has_noted_conflict_ = true;
+  const Standing own = StandingAt(view);
+  // A recovered node at an address that was never a member's may be a copy that someone is trying
+  // out. Only an operator's word takes this member there.
+  for (size_t i = peers->size(); i > known; --i) {
+    if (!IsGivenUpBy((*peers)[i - 1], own)) (*peers)[i - 1] = {};
+  }
+  if (auto reason = LeaveIfGivenUp(own, *peers)) return reason;
+  if (now_ms >= next_complaint_ms_) {
+    next_complaint_ms_ = now_ms + kComplaintIntervalMs;
+    for (const Standing& node : foreign) LogError("{}", DescribeConflict(own, node));
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> Supervisor::LeaveIfGivenUp(const Standing& own,
+                                                      std::span<const Peer> peers) {
+  for (const Peer& peer : peers) {
+    if (!peer.standing || !HoldsOtherHistory(own, *peer.standing)) continue;
+    if (IsGivenUpBy(peer, own)) {
+      Urls urls = started_.known_urls;
+      AddUrls({peer.url}, {}, &urls);
+      note_.may_be_given_up = true;
+      const bool is_noted = LogIfFailed(datadir::WriteMarker(
+          flags_.data_dir, datadir::kGivenIdMarker, Join(urls, "\n") + "\n", env_));
+      if (!is_noted || !SaveNote()) return std::nullopt;
+      return "an operator has given up this member's data, so that it joins " +
+             DescribeHistory(peer.standing->history);
+    }
+    const auto recovery = FindRecoveryWithout(own, *peer.standing, was_told_left_out_);
+    if (recovery && !WentOnAfter(*recovery, peer, own, peers, world_->WallMs())) {
+      OnRemoved(datadir::kLeftOutNote);
+      return std::string("this member was removed from the cluster: ") + datadir::kLeftOutNote;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace raftkv::start

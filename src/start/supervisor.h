@@ -1,0 +1,114 @@
+// Watches a running member for bad days: for damage of its data, for a request of `raftkvctl
+// recover`, and for nodes of other histories.
+//
+// Healing and recovering change who the member is, so only a start does them. This class prepares
+// that, and says when the process must start again. It has no threads and no clock, so the simulator
+// runs it too.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "start/starter.h"
+
+namespace raftkv::start {
+
+// Holds the state of a running member at one moment.
+struct MemberView {
+  ClusterHistory history;
+  Membership membership;
+  NodeId leader;
+  Index first;
+  LogPosition last;
+  Index commit;
+  Index held_by_all;
+};
+
+class RunningMember {
+ public:
+  virtual ~RunningMember() = default;
+
+  // Must not block, and must be thread-safe.
+  virtual MemberView View() const = 0;
+  // Passes a read barrier. Returns false if that takes more than a few seconds.
+  virtual bool ConfirmMajority() = 0;
+  virtual void TransferLeadership(NodeId to) = 0;
+};
+
+class Supervisor {
+ public:
+  // How long the caller waits between two steps.
+  static constexpr int64_t kPauseMs = 500;
+
+  // The arguments must outlive this object. `env` is as in store::EngineOptions.
+  Supervisor(const Started& started, RunningMember* member, Surroundings* world, rocksdb::Env* env);
+
+  // Returns the reason if the process must start again. One thread calls this and OnCleanStop.
+  std::optional<std::string> Step();
+  void OnCleanStop();
+
+  // The rest is thread-safe, and only OnRemoved waits for the disk.
+
+  // Marks the directory of a removed member, so that it does not run under its id again.
+  void OnRemoved(const std::string& reason) const;
+  // Reports that this member has refused a call for its history, or that another node has refused
+  // one of this member's. `is_left_out` says that the other node spoke of a recovery.
+  void OnRefusal(bool is_left_out);
+  // Answers Surroundings::Ask.
+  Standing Answer(const std::optional<Standing>& asker);
+
+  // Returns the nodes of other histories that were seen in the last seconds.
+  std::vector<Standing> ForeignNodes() const;
+  // Returns them including those that have stopped since.
+  std::vector<Standing> ForeignNodesEverSeen() const;
+
+ private:
+  struct Sighting {
+    Standing standing;
+    int64_t at_ms = 0;
+  };
+
+  Standing StandingAt(const MemberView& view) const;
+  Urls UrlsToAsk(const MemberView& view) const;
+  void See(const Standing& own, const Standing& other);
+  bool SaveNote();
+  void NoteWork(const MemberView& view);
+  void NoteDamage(const MemberView& view);
+  void HealIfDue(const MemberView& view);
+  std::optional<std::string> LookForRequest(const MemberView& view);
+  std::optional<std::string> LookAtOtherHistories(const MemberView& view);
+  std::optional<std::string> LeaveIfGivenUp(const Standing& own, std::span<const Peer> peers);
+
+  const Started& started_;
+  const Flags& flags_;
+  const datadir::Recovered& recovered_;
+  RunningMember* const member_;
+  Surroundings* const world_;
+  rocksdb::Env* const env_;
+  const int64_t started_ms_;
+  const NodeId fresh_id_;
+
+  MemberNote note_;
+  bool has_noted_damage_ = false;
+  bool has_noted_soundness_ = false;
+  bool has_noted_conflict_ = false;
+  bool has_logged_heal_wait_ = false;
+  std::optional<int64_t> first_leader_ms_;
+  std::optional<Index> lagging_at_;
+  int64_t next_work_note_ms_ = 0;
+  int64_t next_heal_ms_ = 0;
+  int64_t next_look_ms_ = 0;
+  int64_t next_complaint_ms_ = 0;
+
+  std::atomic<bool> must_look_;
+  std::atomic<bool> was_told_left_out_{false};
+  mutable std::mutex mutex_;
+  Standing own_;                             // what is not in the view
+  std::map<std::string, Sighting> foreign_;  // by first peer URL
+};
+
+}  // namespace raftkv::start

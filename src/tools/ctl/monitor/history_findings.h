@@ -1,0 +1,14 @@
+// Tells the operator about nodes that hold different histories, and how to keep either one.
+#pragma once
+
+#include <vector>
+
+#include "monitor.pb.h"
+#include "tools/ctl/monitor/doctor.h"
+
+namespace raftkv::tools::ctl {
+
+// Returns at least one finding.
+std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview);
+
+}  // namespace raftkv::tools::ctl
