@@ -217,9 +217,9 @@ TEST_F(AppTest, ADeletedCurrentIsRefused) {
   EXPECT_TRUE(RunOnce().ok());
 }
 
-TEST_F(AppTest, AnotherNodesDirectoryIsRefused) {
+TEST_F(AppTest, ASingleNodeMayChangeItsName) {
   ASSERT_TRUE(RunOnce("n1").ok());
-  ExpectRefused("belongs to", "n2");
+  EXPECT_TRUE(RunOnce("n2").ok());
   EXPECT_TRUE(RunOnce("n1").ok());
 }
 

@@ -1,25 +1,32 @@
 // A node that is to join, against members that answer over loopback.
 
-#include "server/peer/join.h"
-
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
 #include <future>
 #include <thread>
 
+#include "server/peer/recovery_calls.h"
 #include "server/peer_node.h"
+#include "start/decide.h"
+#include "start/rules.h"
 
 namespace raftkv::server {
 namespace {
 
 const std::vector<Url> kOwn = {{"127.0.0.1", 7001}, {"127.0.0.1", 7002}};
 
+PeerHandlers WithLeader() {
+  PeerHandlers handlers;
+  handlers.standing = [](const auto&) { return EncodeStanding({.leader = NodeId(1)}, 0); };
+  return handlers;
+}
+
 class AskedMember {
  public:
   explicit AskedMember(const JoinedCluster& knows)
       : peer_(knows.cluster, knows.self, [&knows] {
-          PeerHandlers handlers;
+          PeerHandlers handlers = WithLeader();
           handlers.members = [knows](const PeerHandlers::MembersDone& done) { done(knows); };
           return handlers;
         }()) {}
@@ -44,11 +51,29 @@ ClusterMember Us(bool removed) {
   return {NodeId(5), "", {"http://127.0.0.1:7002", "http://127.0.0.1:7001"}, true, removed};
 }
 
+// Asks once, and decides as an empty node with --initial-cluster-state existing whose time is up.
+StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::stop_token& stop = {}) {
+  start::Facts facts{.waited_ms = start::kMajorityPatienceMs};
+  facts.flags.state = start::InitialState::kExisting;
+  for (const Url& url : kOwn) facts.flags.peer_urls.push_back(url.ToString());
+  start::Questions questions;
+  for (const Url& url : ask)
+    start::AddUrls({url.ToString()}, facts.flags.peer_urls, &questions.urls);
+  const ServerOptions options;
+  RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(options, {}, {}, stop).Ask(questions));
+  const start::Decision decision = start::Decide(facts);
+  if (decision.action != start::Action::kJoin) return Status(decision.code, decision.why);
+  const start::Peer& peer = facts.peers->at(decision.peer);
+  return JoinedCluster{peer.standing->history.cluster,
+                       start::FindMember(peer, facts.flags.peer_urls)->id, peer.standing->leader,
+                       peer.members};
+}
+
 TEST(AskToJoin, FindsItselfByItsPeerUrls) {
   JoinedCluster knows = Knows(1);
   knows.members.push_back(Us(false));
   AskedMember member(knows);
-  const auto joined = AskToJoin({kOwn[0], member.url()}, kOwn, std::chrono::seconds(20));
+  const auto joined = AskToJoin({kOwn[0], member.url()});
   ASSERT_TRUE(joined.ok()) << joined.status();
   EXPECT_EQ(joined->cluster, ClusterId(9));
   EXPECT_EQ(joined->self, NodeId(5));
@@ -60,14 +85,14 @@ TEST(AskToJoin, AMemberThatLagsBehindDoesNotSettleIt) {
   knows.members.push_back(Us(false));
   AskedMember leader(knows);
   AskedMember lagging(Knows(2));
-  const auto joined = AskToJoin({lagging.url(), leader.url()}, kOwn, std::chrono::seconds(20));
+  const auto joined = AskToJoin({lagging.url(), leader.url()});
   ASSERT_TRUE(joined.ok()) << joined.status();
   EXPECT_EQ(joined->self, NodeId(5));
 }
 
 TEST(AskToJoin, OneThatWasNotAddedIsToldToBe) {
   AskedMember leader(Knows(1));  // it has a member with one of our URLs, but not with both
-  const auto joined = AskToJoin({leader.url()}, kOwn, std::chrono::seconds(20));
+  const auto joined = AskToJoin({leader.url()});
   EXPECT_EQ(joined.status().code(), Code::kNotFound);
   EXPECT_NE(joined.status().message().find("member add"), std::string::npos);
 }
@@ -76,7 +101,7 @@ TEST(AskToJoin, OneThatWasRemovedLearnsIt) {
   JoinedCluster knows = Knows(1);
   knows.members.push_back(Us(true));
   AskedMember leader(knows);
-  const auto joined = AskToJoin({leader.url()}, kOwn, std::chrono::seconds(20));
+  const auto joined = AskToJoin({leader.url()});
   EXPECT_EQ(joined.status().code(), Code::kFailedPrecondition);
   EXPECT_NE(joined.status().message().find("was removed"), std::string::npos);
 }
@@ -87,15 +112,15 @@ TEST(AskToJoin, OneThatVotesHasLostItsDirectory) {
   knows.members.push_back(Us(false));
   knows.members.back().learner = false;
   AskedMember leader(knows);
-  const auto joined = AskToJoin({leader.url()}, kOwn, std::chrono::seconds(20));
+  const auto joined = AskToJoin({leader.url()});
   EXPECT_EQ(joined.status().code(), Code::kCorruption);
   EXPECT_NE(joined.status().message().find("member remove 5"), std::string::npos);
 }
 
-// It would ask for an hour otherwise, whether nobody is there or somebody does not answer.
+// Whether nobody is there or somebody does not answer.
 TEST(AskToJoin, GivesUpWhenAStopIsRequested) {
   std::promise<PeerHandlers::MembersDone> asked;
-  PeerHandlers handlers;
+  PeerHandlers handlers = WithLeader();
   handlers.members = [&asked](const PeerHandlers::MembersDone& done) { asked.set_value(done); };
   ListeningPeer silent(ClusterId(9), NodeId(1), std::move(handlers));
   std::stop_source stop;
@@ -104,19 +129,17 @@ TEST(AskToJoin, GivesUpWhenAStopIsRequested) {
     answer = asked.get_future().get();
     stop.request_stop();
   });
-  const auto joined = AskToJoin({silent.url()}, kOwn, std::chrono::hours(1), stop.get_token());
+  const auto joined = AskToJoin({silent.url()}, stop.get_token());
   stopper.join();
   answer(Knows(1));  // every call wants one
   EXPECT_EQ(joined.status().code(), Code::kCancelled);
-  EXPECT_EQ(
-      AskToJoin({{"127.0.0.1", 1}}, kOwn, std::chrono::hours(1), stop.get_token()).status().code(),
-      Code::kCancelled);
+  EXPECT_EQ(AskToJoin({{"127.0.0.1", 1}}, stop.get_token()).status().code(), Code::kCancelled);
 }
 
 TEST(AskToJoin, NobodyThere) {
-  const auto joined = AskToJoin({{"127.0.0.1", 1}}, kOwn, std::chrono::milliseconds(300));
+  const auto joined = AskToJoin({{"127.0.0.1", 1}});
   EXPECT_EQ(joined.status().code(), Code::kUnavailable);
-  EXPECT_EQ(AskToJoin(kOwn, kOwn, std::chrono::seconds(1)).status().code(), Code::kInvalidArgument);
+  EXPECT_EQ(AskToJoin(kOwn).status().code(), Code::kInvalidArgument);
 }
 
 }  // namespace

@@ -267,17 +267,14 @@ def test_directory_in_use(make_cluster, single):
 
 def test_directory_of_another_cluster_or_node(make_cluster, single):
     single.stop()
-    refuses(single, single.data_dir, "another cluster", initial_cluster_token="another")
-    other = f"other=http://127.0.0.1:{single.peer_port}"
-    refuses(single, "n1", "other", name="other", initial_cluster=other)
-    # Other members make another cluster, too.
     more = f"n1=http://127.0.0.1:{single.peer_port},n2=http://127.0.0.1:{free_port()}"
-    refuses(single, single.data_dir, "--initial-cluster-state existing", initial_cluster=more)
-    starts_with_its_data(single)
-    # What the message says is the way.
-    single.stop()
-    single.start(initial_cluster=more, initial_cluster_state="existing").wait_ready()
-    assert single.client.get(b"held") == b"data"
+    refuses(single, single.data_dir, "belongs to node 'n1'", name="n2", initial_cluster=more)
+    # Otherwise the directory outranks the flags of a first start.
+    for flags in ({"initial_cluster_token": "another"}, {"name": "other", "initial_cluster": None},
+                  {"initial_cluster": more}, {"initial_cluster": more, "initial_cluster_state": "existing"}):
+        assert single.start(**flags).wait_ready().client.get(b"held") == b"data"
+        single.stop()
+    assert "the directory holds a cluster of one" in single.log_text()
 
 
 def test_nodes_of_different_clusters_do_not_join(make_cluster):

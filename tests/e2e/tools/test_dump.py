@@ -180,16 +180,13 @@ def test_it_is_not_the_old_member(crashed, make_cluster, tmp_path):
         dump(*command, "--out", tmp_path / "same", "--name", node.name, "--initial-cluster-token",
              "e2e", "--initial-advertise-peer-urls", node.peer_url, code=2)
         assert not (tmp_path / "same" / "db").exists()
-    # With the old flags a node refuses the directory.
+    # The directory outranks the old flags.
     out = tmp_path / "made"
     dump("salvage", directory, "--out", out, "--name", node.name, "--initial-cluster-token", "new",
          "--initial-advertise-peer-urls", node.peer_url)
     shutil.rmtree(node.data_dir)
     shutil.copytree(out, node.data_dir)
-    node.start()
-    node.process.wait(20)
-    assert node.process.returncode == 1
-    assert "belongs to another cluster" in node.log_tail(2000)
+    node.start().wait_ready().wait_for_log("outrank those in the flags")
 
 
 @pytest.mark.parametrize("damage", ["flip", "delete", "manifest", "current"])
