@@ -244,9 +244,11 @@ TEST_F(AppTest, ADirectoryOfSomethingElseIsRefusedAndLeftAlone) {
 
 TEST_F(AppTest, AStartRemovesItsOwnCheckpointsAndNothingElse) {
   ASSERT_TRUE(RunOnce().ok());
-  const std::vector<std::string> ours = {"backup.17", "backup.17.tmp", "snapshot.out",
+  const std::vector<std::string> ours = {"backup.8146519872390457117",
+                                         "backup.8146519872390457117.tmp", "snapshot.out",
                                          "snapshot.out.tmp"};
-  const std::vector<std::string> others = {"backup.db", "backup.", "backup.17x", "backups"};
+  const std::vector<std::string> others = {
+      "backup.db", "backup.", "backup.17x", "backup.1", "backup.20261230120000", "backups"};
   for (const auto* names : {&ours, &others}) {
     for (const std::string& name : *names) {
       fs::create_directory(data() + "/" + name);

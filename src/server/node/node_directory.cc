@@ -51,7 +51,9 @@ bool IsCheckpoint(std::string_view name) {
   if (name == kOutgoingSnapshotFolder) return true;
   if (!name.starts_with(kBackupDirectoryPrefix)) return false;
   name.remove_prefix(kBackupDirectoryPrefix.size());
-  return !name.empty() && name.find_first_not_of("0123456789") == std::string_view::npos;
+  // The number is a random id. A shorter one may be the date of a copy that an operator has made.
+  return name.size() >= kBackupIdDigitsMin &&
+         name.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 // Removes the checkpoints of an earlier process, but no other folder and no file of an operator.

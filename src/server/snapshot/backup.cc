@@ -96,7 +96,7 @@ StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
 
 StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std::string& data_dir,
                                                BackupScope scope, BackupFormat format) {
-  const uint64_t id = RandomId();
+  const uint64_t id = RandomId() | uint64_t{1} << 62;  // has more than kBackupIdDigitsMin digits
   std::unique_ptr<Backup> backup(
       new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id)));
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(backup->path_));

@@ -17,6 +17,7 @@ namespace raftkv::server {
 
 // The directories of backups that are being read are called so, followed by a number.
 inline constexpr std::string_view kBackupDirectoryPrefix = "backup.";
+inline constexpr size_t kBackupIdDigitsMin = 15;
 
 enum class BackupScope {
   // What the member has applied. Use it when a majority has confirmed that this is all there is.

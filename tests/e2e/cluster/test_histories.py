@@ -205,7 +205,7 @@ def test_recover_refuses_while_a_majority_answers_at_its_client_ports(make_clust
     cut_off = cluster.follower()
     put(cut_off, b"k", 1)
     auth.secure(cluster)
-    cluster.network.isolate(cut_off.name)
+    cluster.network.isolate([cut_off.name])
     assert "has a majority" in raftkvctl([], "recover", cut_off.data_dir, code=1)
     cut_off.stop()
     assert cut_off.start(force_new_cluster="true").process.wait(60) == 1 and "has a majority" in cut_off.log_tail()
