@@ -136,3 +136,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Members from before a recovery are running, and can form a second cluster. The log of {{ $labels.instance }} names them."
+
+      - alert: RaftkvHistoriesDiffer
+        expr: raftkv_foreign_history_nodes > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} meets nodes that hold another history. Run raftkvctl doctor, and choose which data to keep."

@@ -37,6 +37,8 @@ tests:
       - {series: 'raftkv_backup_failures_total{job="raftkv-sick"}', values: '0+9x30'}
       - {series: 'raftkv_former_members_running{job="raftkv-well"}', values: '0x30'}
       - {series: 'raftkv_former_members_running{job="raftkv-sick"}', values: '2x30'}
+      - {series: 'raftkv_foreign_history_nodes{job="raftkv-well"}', values: '0x30'}
+      - {series: 'raftkv_foreign_history_nodes{job="raftkv-sick"}', values: '1x30'}
       - {series: 'raftkv_apply_duration_seconds_bucket{job="raftkv-well", le="0.1"}', values: '0+9x30'}
       - {series: 'raftkv_apply_duration_seconds_bucket{job="raftkv-sick", le="0.1"}', values: '0+5x30'}
       - {series: 'raftkv_apply_duration_seconds_bucket{job="raftkv-well", le="1"}', values: '0+9x30'}
@@ -61,7 +63,7 @@ tests:
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 30m
-        exp_samples: [{labels: '{job="raftkv-sick"}', value: 18}]
+        exp_samples: [{labels: '{job="raftkv-sick"}', value: 19}]
   - interval: 1m
     input_series:
       - {series: 'raftkv_db_size_bytes{job="raftkv-well"}', values: '1000000000x50 400000000x20'}
