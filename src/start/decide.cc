@@ -64,12 +64,13 @@ std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
   const StatusOr<std::vector<std::string>>& backups = *facts.backups;
   if (backups.ok() && backups->empty()) return std::nullopt;
   const std::string why =
-      backups.ok() ? "no member has data, but the backup has " + Join(*backups, "; ") +
-                         ". So this is a loss, and not a first start. Mount the members' volumes "
-                         "or run raftkvctl backup restore, and start them again"
-                   : "the backup can't be listed, so a first start can't be told from a loss of "
-                     "all data: " +
-                         backups.status().message();
+      backups.ok()
+          ? "no member has data, but the backup has " + Join(*backups, "; ") +
+                ". So this is a loss, and not a first start. Stop the members, mount their volumes "
+                "or run raftkvctl backup restore, and start them again"
+          : "the backup can't be listed, so a first start can't be told from a loss of "
+            "all data: " +
+                backups.status().message();
   return Decision{Action::kWait, why +
                                      ". To begin empty, start once with --initial-cluster-state "
                                      "new, or choose another --backup-to"};

@@ -137,6 +137,7 @@ MESSAGE_READERS = {
     "src/backup/verify.cc": "does not report the same fault twice",
     "src/common/errors/wire_texts.cc": "the table",
     "src/server/config/options.cc": "adds the config file's line to a message that names a flag",
+    "src/server/peer/first_start_wait.cc": "gRPC tells only in words why it refuses a certificate",
     "src/sim/machine/seams.cc": "a failed check has no Status",
     "src/store/files/reserve_file_system.cc": "RocksDB's status has no room for a reason",
     "src/tls/certificate_files.cc": "does not log the same line twice",
@@ -145,11 +146,6 @@ MESSAGE_READERS = {
     "src/torture/backup/backup_proof.cc": "follows the advice that raftkvctl prints",
     "src/torture/reports/wording.cc": "shortens a message for people",
 }
-# Files and folders that have yet to move to reasons.
-NOT_YET_ON_REASONS = (
-    "src/server/net/peer_metadata.cc", "src/server/node/auto_start.cc", "src/server/node/healing.cc",
-    "src/server/peer/first_start_wait.cc", "src/server/peer/recovery_calls.cc",
-)
 
 
 def layer_of(path):
@@ -214,7 +210,7 @@ def check_file(root, path):
 def check_messages(root, path):
     """Finds code that searches or compares an error's text. Comparing with ErrX() does that too."""
     relative = str(path.relative_to(root))
-    if relative in MESSAGE_READERS or relative.startswith(NOT_YET_ON_REASONS):
+    if relative in MESSAGE_READERS:
         return
     code = re.sub(r"(?m)(^|[ ])//.*", "", path.read_text(errors="replace"))
     copies = "".join(rf"|\b{name}\b" for name in sorted(set(MESSAGE_COPY.findall(code))))

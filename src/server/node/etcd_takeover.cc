@@ -141,12 +141,15 @@ class Takeover {
           "API. To keep that data, go back to etcd and copy it to the v3 API first",
           v2_keys, v2_keys == 1 ? "" : "s");
     }
+    const bool was_there = Exists(own_path_);
     RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(own_path_));
     chmod(own_path_.c_str(), 0700);
     RAFTKV_ASSIGN_OR_RETURN(const auto lock, store::DirectoryLock::Acquire(own_path_));
     Status status = ConvertAndAgree(directory, certificates);
-    // Once the origin is written, other members may have heard of this directory.
-    const Status removed = store::RemoveTree(Exists(OriginPath()) ? converting_ : own_path_);
+    // Once the origin is written, other members may have heard of this directory. And a folder that
+    // was there before may hold an operator's files.
+    const Status removed =
+        store::RemoveTree(was_there || Exists(OriginPath()) ? converting_ : own_path_);
     return status.ok() ? removed : status;
   }
 

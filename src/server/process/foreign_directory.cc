@@ -12,9 +12,10 @@ namespace {
 namespace fs = std::filesystem;
 
 // What may be there before there is a database: the lock file, the record of the first start, a
-// bootstrap that was cut short, and what a file system of its own puts into its root.
-const std::set<std::string> kHarmless = {"raftkv.lock",  "first-start", "first-start.new",
-                                         "db.bootstrap", "lost+found",  datadir::kSelfSignedFolder};
+// bootstrap or join that was cut short, and what a file system of its own puts into its root.
+const std::set<std::string> kHarmless = {
+    "raftkv.lock",  "first-start", "first-start.new",         "given-id.new",
+    "db.bootstrap", "lost+found",  datadir::kSelfSignedFolder};
 
 // Returns the names in the data directory that are, or lead to, the config file or a log file.
 std::set<std::string> OwnEntries(const ServerOptions& options) {

@@ -1,5 +1,6 @@
 #include "tools/support/new_cluster.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <set>
@@ -10,7 +11,10 @@
 #include "common/identity.h"
 #include "common/url.h"
 #include "common/utf8.h"
+#include "datadir/markers.h"
+#include "store/engine/directory_lock.h"
 #include "store/files/engine_files.h"
+#include "wal/first_start.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools {
@@ -65,6 +69,13 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
                            " than --initial-advertise-peer-urls; make them the same");
   }
   return members;
+}
+
+// A node that has waited on an empty volume leaves these, and the backup is then restored there.
+bool HoldsNoData(const fs::directory_entry& entry) {
+  const std::string name = entry.path().filename();
+  return name == "raftkv.lock" || name == wal::kFirstStartFile || name == "lost+found" ||
+         name == datadir::kSelfSignedFolder;
 }
 
 }  // namespace
@@ -136,7 +147,12 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
 Status CheckNewDirectory(const std::string& data_dir) {
   std::error_code error;
   if (!fs::exists(data_dir, error)) return Status::Ok();
-  if (fs::is_directory(data_dir, error) && fs::is_empty(data_dir, error)) return Status::Ok();
+  const fs::directory_iterator entries(data_dir, error);
+  if (!error && std::all_of(entries, {}, HoldsNoData)) {
+    const auto holder = store::DirectoryLock::Holder(data_dir);
+    if (!holder.ok() || !holder->has_value()) return Status::Ok();
+    return Status(Code::kAlreadyExists, data_dir + " is in use: stop the node that waits there");
+  }
   return Status(Code::kAlreadyExists,
                 data_dir + " is not empty: name a directory that does not exist yet");
 }
@@ -147,15 +163,16 @@ Status MakeNewDirectory(const std::string& data_dir, const std::function<Status(
   const bool is_new = !fs::exists(data_dir, error);
   RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(data_dir));
   if (const Status status = build(); !status.ok()) {
-    // What could not be finished must not look like a node's directory, nor take up space. All that
-    // is in it was made here.
+    // What could not be finished must not look like a node's directory, nor take up space. All data
+    // in it was made here.
     for (const auto& entry : fs::directory_iterator(data_dir, error)) {
       std::error_code ignored;
-      fs::remove_all(entry.path(), ignored);
+      if (!HoldsNoData(entry)) fs::remove_all(entry.path(), ignored);
     }
     if (is_new) fs::remove(data_dir, error);
     return status;
   }
+  fs::remove(data_dir + "/" + wal::kFirstStartFile, error);
   RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(data_dir));
   // The user may have made the directory a moment ago.
   return store::SyncDirectory(data_dir + "/..");

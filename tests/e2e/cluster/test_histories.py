@@ -139,11 +139,18 @@ def test_auto_does_not_take_the_loss_of_all_volumes_for_a_first_start(make_clust
     for node in cluster.nodes:
         wait_logged(node, "this is a loss, and not a first start")
     assert not any(node.ready() or node.db_dir.exists() for node in cluster.nodes)
-    # The way out that the message names.
-    assert cluster["n1"].stop()[0] == 0
-    cluster["n1"].start(initial_cluster_state="new")
-    for node in cluster.nodes:
-        node.wait_ready()
+    # The ways out that the message names.
+    first = cluster["n1"]
+    restoring = ["backup", "restore", tmp_path, "--data-dir", first.data_dir]
+    assert b"stop the node" in run_raftkvctl([], *restoring).stderr
+    assert first.stop()[0] == 0
+    if size == 1:
+        raftkvctl([], *restoring)
+        assert auth.outcome(first.start().wait_ready().client.with_metadata().get, b"k") == auth.NOBODY
+    else:
+        first.start(initial_cluster_state="new")
+        for node in cluster.nodes:
+            node.wait_ready()
 
 
 def recover_unseen(survivor, others):
