@@ -34,6 +34,7 @@ void AddToSide(const raftkvpb::ForeignNode& node, const std::string& endpoint,
   if (side == sides->end()) side = sides->insert(side, {*history});
   const std::string name = EscapeText(node.name());
   if (std::ranges::count(side->names, name) == 0) side->names.push_back(name);
+  std::ranges::sort(side->names);
   if (side->endpoint.empty()) side->endpoint = endpoint;
   side->revision = std::max(side->revision, node.revision());
   side->has_leader = side->has_leader || node.has_leader();
