@@ -5,7 +5,7 @@ set(quick auth_clients clients gateway history ports replay)  # also in `make ch
 set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
     python_etcd3 rest_watch snapshot torture torture_etcd watch_cluster web_page)
 # These start first, so that no run ends with one of them alone.
-set(long auth_secrets bench crash damaged_tables disk_doctor disk_space etcd_takeover lifecycle limits membership migrate
+set(long auth_secrets bench crash damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
     patroni python_etcd3 raft releases snapshot torture torture_etcd upgrade watch_cluster web_page)
 
 # Adds the ctest test `test`, which runs those tests of a file whose markers match `selection`.

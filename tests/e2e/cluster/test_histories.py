@@ -15,9 +15,13 @@ from harness.wait import wait_until
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(200)]
 
 
+def put_until_done(node, key, value):
+    wait_until(lambda: auth.outcome(node.client.put, key, value) == "OK", "a put works", 30)
+
+
 def put(node, prefix, count):
     for i in range(count):
-        wait_until(lambda i=i: auth.outcome(node.client.put, b"%s/%d" % (prefix, i), b"v") == "OK", "a put works", 30)
+        put_until_done(node, b"%s/%d" % (prefix, i), b"v")
     return values(node)
 
 
@@ -89,7 +93,7 @@ def boot_without_volumes(cluster, older=None):
     return old, new
 
 
-@pytest.mark.parametrize("keeps_old", [False, True])
+@pytest.mark.parametrize("keeps_old", [pytest.param(False, marks=pytest.mark.journey), True])
 def test_a_volume_that_comes_back_does_not_mix_with_the_cluster_founded_meanwhile(make_cluster, keeps_old):
     cluster = make_cluster(3, heal="true")
     first, *rest = cluster.nodes
@@ -181,6 +185,10 @@ def test_a_majority_that_went_on_after_a_mistaken_recovery_waits_for_an_operator
         for node in rest:
             node.start()
     else:
+        # On a busy machine an election may come just when they meet the survivor, so let them note their work first.
+        for note in [node.data_dir / "history" for node in rest if story == "wrote before"] * 2:
+            noted = note.read_bytes()
+            wait_until(lambda: note.read_bytes() != noted, "the member notes that it works", 30)
         first.start()
     wait_for_conflict([first], rest)
     for node in rest:
@@ -192,7 +200,7 @@ def test_a_majority_that_went_on_after_a_mistaken_recovery_waits_for_an_operator
 
 
 def test_members_that_were_really_lost_heal_although_they_had_more(make_cluster):
-    cluster = make_cluster(3, heal="true", election_ms=1000).start()
+    cluster = make_cluster(3, heal="true").start()
     first, *rest = cluster.nodes
     state = put(first, b"before", 3)
     first.stop()
@@ -201,7 +209,7 @@ def test_members_that_were_really_lost_heal_although_they_had_more(make_cluster)
     raftkvctl([], "recover", first.data_dir)
     first.start().wait_ready()
     for node in rest:
-        node.start()
+        wait_logged(node.start(), "start decision: join")
     wait_united(cluster, state)
     assert set_aside(cluster) == rest
 
@@ -247,7 +255,7 @@ def test_two_damaged_members_take_turns(make_cluster, found_by):
     sound, *damaged = cluster.nodes
     rng = random.Random(1)
     for i in range(200):
-        sound.client.put(b"large/%03d" % i, rng.randbytes(500))
+        put_until_done(sound, b"large/%03d" % i, rng.randbytes(500))
     state = values(sound)
     cluster.wait_converged()
     cluster.stop()
