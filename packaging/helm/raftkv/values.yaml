@@ -64,7 +64,8 @@ backup:
 restore:
   enabled: false
   to: ""  # a revision or a time; default: the newest moment
-  series: ""  # as raftkvctl backup list names it, if the backup has several clusters
+  history: ""  # as raftkvctl backup list names it, if the backup has several clusters
+  series: ""  # the same, for backups that have no history id
 
 # Objects for the Prometheus Operator.
 prometheus:

@@ -74,7 +74,7 @@ backup-key-file: /etc/raftkv/backup-key/key
 - --keep-existing
 {{- $flags = pick $flags "name" "data-dir" "initial-advertise-peer-urls" "backup-key-file" "backup-s3-endpoint" "backup-s3-region" "backup-s3-ca-file" }}
 {{- /* Each restore needs a token that no earlier cluster had. */}}
-{{- $flags = merge $flags (pick .Values.restore "to" "series") (dict "initial-cluster-token" "restored-$(POD_UID)") }}
+{{- $flags = merge $flags (pick .Values.restore "to" "series" "history") (dict "initial-cluster-token" "restored-$(POD_UID)") }}
 {{- range $flag, $value := $flags }}
 {{- if $value }}
 - {{ include "raftkv.argument" (list $flag $value) }}
