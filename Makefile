@@ -94,7 +94,8 @@ soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load 
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
 	@scripts/build release raftkv-sim
-	@build/release/bin/raftkv-sim --hours $(or $(HOURS),1) --jobs 0 --shrink
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) * 3 / 4 }') --jobs 0 --shrink
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 4 }') --jobs 0 --bad-days
 
 bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench

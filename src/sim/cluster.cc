@@ -40,6 +40,7 @@ void RunSummary::Add(const RunSummary& other) {
   leases_ended += other.leases_ended;
   lists.Add(other.lists);
   for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
+  for (size_t i = 0; i < bad_days.size(); ++i) bad_days[i] += other.bad_days[i];
 }
 
 std::string ToString(const RunSummary& summary) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/bad_days/counts.h"
 #include "sim/clients/kv_clients.h"
 #include "sim/clients/lease_clients.h"
 #include "sim/clients/list_clients.h"
@@ -61,6 +62,7 @@ struct RunSummary {
   uint64_t leases_ended = 0;
   ListCounts lists;
   std::array<uint64_t, kFaultKinds> faults{};  // how often each kind happened
+  bad_days::Counts bad_days{};
 
   void Add(const RunSummary& other);
 };

@@ -85,6 +85,16 @@ void PrintFailure(const RunResult& result, const CommandLine& line) {
   std::fflush(stdout);
 }
 
+std::string DescribeBadDays(const RunSummary& total) {
+  std::string text = "simulated seconds " + std::to_string(total.micros / 1'000'000) + ", starts " +
+                     std::to_string(total.restarts) + ", writes acknowledged " +
+                     std::to_string(total.acknowledged) + "\nevents:";
+  for (size_t i = 0; i < total.bad_days.size(); ++i) {
+    text += " " + std::string(bad_days::kEventNames[i]) + " " + std::to_string(total.bad_days[i]);
+  }
+  return text;
+}
+
 int Run(const CommandLine& line) {
   std::random_device device;
   const uint64_t first = line.seed ? *line.seed : device();
@@ -120,7 +130,7 @@ int Run(const CommandLine& line) {
   const double elapsed = std::chrono::duration<double>(Clock::now() - start).count();
   std::printf("seeds from %llu: %llu passed, in %.1f s\n%s\n",
               static_cast<unsigned long long>(first), static_cast<unsigned long long>(passed),
-              elapsed, ToString(total).c_str());
+              elapsed, (line.limits.is_bad_day ? DescribeBadDays(total) : ToString(total)).c_str());
   if (line.seeds == 1) {
     std::printf("trace hash %016llx\n", static_cast<unsigned long long>(total.hash));
   }
@@ -160,6 +170,9 @@ int Main(int argc, char** argv) {
   app.add_flag(
       "--timed", is_timed,
       "Simulate the speed of the cluster that standard input describes; bench/regions uses it");
+  app.add_flag("--bad-days", line.limits.is_bad_day,
+               "Simulate an operator's mishaps with volumes, twin clusters and recoveries")
+      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed");
   if (const auto code = cli::Parse(&app, argc, argv)) return *code == 0 ? 0 : 2;
   if (is_timed) {
     const Status status = PrintSpeed();

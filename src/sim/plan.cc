@@ -81,6 +81,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   Rng rng(seed);
   Plan plan;
   plan.seed = seed;
+  plan.is_bad_day = limits.is_bad_day;
   const uint64_t size = rng.Below(10);
   plan.nodes = size == 0 ? 1 : size < 7 ? 3 : 5;
   plan.readers = rng.Below(3);
@@ -187,6 +188,7 @@ uint64_t LeaseSeed(const Plan& plan) { return GeneratorSeed(plan, kLeaseNumbers)
 uint64_t ListSeed(const Plan& plan) { return GeneratorSeed(plan, kListNumbers); }
 
 std::string ToString(const Plan& plan) {
+  if (plan.is_bad_day) return "a bad day; --trace tells its story";
   std::string text = fmt::format(
       "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "
       "fill={} "

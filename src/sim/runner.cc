@@ -15,6 +15,8 @@
 
 #include <spdlog/spdlog.h>
 
+#include "sim/bad_days/story.h"
+
 namespace raftkv::sim {
 namespace {
 
@@ -38,12 +40,13 @@ void WriteAll(int fd, const char* bytes, size_t n) {
   }
 }
 
+template <typename Simulation>
 RunResult RunHere(const Plan& plan, bool trace) {
   spdlog::set_level(spdlog::level::off);
   RunResult result;
   result.seed = plan.seed;
   // Kept when a run fails: its nodes are not to be closed tidily.
-  auto cluster = std::make_unique<Cluster>(plan, trace);
+  auto cluster = std::make_unique<Simulation>(plan, trace);
   try {
     result.summary = cluster->Run();
     return result;
@@ -66,7 +69,8 @@ RunResult RunHere(const Plan& plan, bool trace) {
   itimerval limit{};
   limit.it_value.tv_sec = kSecondsMax;
   setitimer(ITIMER_PROF, &limit, nullptr);
-  const RunResult result = RunHere(plan, trace);
+  const RunResult result =
+      plan.is_bad_day ? RunHere<bad_days::Story>(plan, trace) : RunHere<Cluster>(plan, trace);
   std::fflush(stdout);
   WriteAll(fd, reinterpret_cast<const char*>(&result.summary), sizeof(result.summary));
   WriteAll(fd, result.message.data(), result.message.size());
@@ -208,6 +212,7 @@ PlanLimits Shrink(uint64_t seed, const PlanLimits& limits, Outcome outcome,
 
 std::string ReplayArguments(uint64_t seed, const PlanLimits& limits) {
   std::string command = "--seed " + std::to_string(seed);
+  if (limits.is_bad_day) command += " --bad-days";
   if (limits.steps) command += " --steps " + std::to_string(*limits.steps);
   if (limits.clients) command += " --clients " + std::to_string(*limits.clients);
   for (const Fault fault : limits.without) {

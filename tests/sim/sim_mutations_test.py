@@ -82,6 +82,14 @@ class SimMutationsTest(unittest.TestCase):
         self.assert_wrong("without any mutation raftkv-sim ended with 10", FOUND, unmutated=FOUND)
         self.assert_wrong("without any mutation", FOUND, unmutated="true")
 
+    def test_a_bug_of_bad_days_is_looked_for_there_after_a_run_without_it(self):
+        files = {"header": HEADER.replace("StaleTail", "HealWithoutTurns").replace("stale-tail", "heal-without-turns"),
+                 "sources": {**SOURCES, "rules.cc": "Mutation::kHealWithoutTurns"}}
+        on_bad_days = f'case "$*" in *--bad-days*) {FOUND} ;; *) {PASSED} ;; esac'
+        self.assertTrue(self.run_on(on_bad_days, names=["heal-without-turns"], **files)[0])
+        self.assertFalse(self.run_on(on_bad_days, names=["forget-vote"], **files)[0])
+        self.assert_wrong("without any mutation", FOUND, unmutated=on_bad_days, **files)
+
     def test_a_name_that_there_is_not(self):
         self.assert_wrong("there is no mutation forgot-vote", FOUND, names=["forgot-vote"])
 

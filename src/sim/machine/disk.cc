@@ -239,12 +239,24 @@ DiskResult SimDisk::SyncDir(const std::string& name) {
     return begun;
   }
   if (!Find(path)) return DiskResult::kNotFound;
-  std::erase_if(name_changes_, [&](const NameChange& change) {
+  std::vector<NameChange> left;
+  for (NameChange& change : name_changes_) {
     const bool here = ParentOf(change.path) == path ||
                       (change.kind == NameChange::Kind::kRename && ParentOf(change.to) == path);
-    if (here) Apply(change, &durable_names_);
-    return here;
-  });
+    if (!here) {
+      left.push_back(std::move(change));
+      continue;
+    }
+    Apply(change, &durable_names_);
+    if (change.kind != NameChange::Kind::kRename) continue;
+    // Unsynced changes in a directory move with it, because another one may get its name.
+    for (NameChange& earlier : left) {
+      for (std::string* moved : {&earlier.path, &earlier.to}) {
+        if (IsBelow(*moved, change.path)) moved->replace(0, change.path.size(), change.to);
+      }
+    }
+  }
+  name_changes_ = std::move(left);
   return DiskResult::kOk;
 }
 

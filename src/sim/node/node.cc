@@ -200,6 +200,18 @@ Status SimNode::Start(const Membership& bootstrap) {
   return Status::Ok();
 }
 
+Status SimNode::StartOn(std::shared_ptr<datadir::Directory> directory) {
+  const SimEnv::Scope scope(&env_);
+  id_ = directory->engine->identity().node;
+  removed_members_.clear();
+  std::unique_ptr<Process> process(new Process{std::move(directory)});
+  RAFTKV_RETURN_IF_ERROR(Recover(process.get()));
+  RAFTKV_ASSIGN_OR_RETURN(first_start_, wal::FirstStart::OfStarted(kFirstStart, &env_));
+  process_ = std::move(process);
+  process_->replica->Start(SteadyNow());
+  return Status::Ok();
+}
+
 void SimNode::Crash(CrashKind kind) {
   const SimEnv::Scope scope(&env_);
   disk_.Kill();

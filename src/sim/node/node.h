@@ -15,6 +15,7 @@
 
 #include "common/rng.h"
 #include "datadir/force_new_cluster.h"
+#include "datadir/open.h"
 #include "datadir/recovery.h"
 #include "raft/core.h"
 #include "server/replica/replica.h"
@@ -134,6 +135,8 @@ class SimNode : private server::ReplicaIo {
   bool up() const { return process_ != nullptr; }
   // Returns the members whose removal this node has seen committed, also before a crash.
   const std::set<NodeId>& removed_members() const { return removed_members_; }
+  SimEnv* env() { return &env_; }
+  server::ReplicaStatus status() const { return process_->replica->status(); }
   SimDisk& disk() { return disk_; }
   const SimDisk& disk() const { return disk_; }
   SimClock& clock() { return clock_; }
@@ -155,6 +158,8 @@ class SimNode : private server::ReplicaIo {
   // Opens the directory as App does, and creates the database if there never was one. If the result
   // is not OK, the node refuses to start.
   Status Start(const Membership& bootstrap);
+  // Runs the member of a directory that the caller has opened, and takes its id.
+  Status StartOn(std::shared_ptr<datadir::Directory> directory);
   // These run the first start of a member of a new cluster (wal/first_start.h). The node is not up
   // during that time.
   bool has_database() const { return had_database_; }
@@ -240,9 +245,10 @@ class SimNode : private server::ReplicaIo {
     Index index;
   };
   struct Process {
-    std::unique_ptr<store::Engine> engine;
+    std::shared_ptr<datadir::Directory> directory = std::make_shared<datadir::Directory>();
+    std::unique_ptr<store::Engine>& engine = directory->engine;
     std::unique_ptr<store::BlobCollector> collector;
-    datadir::Recovered recovered;
+    datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
     std::unique_ptr<server::Replica> replica;
     std::unique_ptr<WatchService> watches;
@@ -302,7 +308,7 @@ class SimNode : private server::ReplicaIo {
 
   static void OrFail(const Status& status);
 
-  const NodeId id_;
+  NodeId id_;
   const NodeOptions options_;
   NodeObserver* const observer_;
   Rng rng_;

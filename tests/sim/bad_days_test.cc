@@ -1,0 +1,34 @@
+// An operator's bad days, simulated: fixed seeds, and that a run can be repeated.
+#include <gtest/gtest.h>
+
+#include "sim/runner.h"
+
+namespace raftkv::sim {
+namespace {
+
+RunSummary ExpectBadDayToPass(uint64_t seed) {
+  const PlanLimits limits{.is_bad_day = true};
+  const RunResult result = RunApart(MakePlan(seed, limits), /*trace=*/false);
+  EXPECT_EQ(result.outcome, Outcome::kOk)
+      << result.message << "\n  replay: build/release/bin/raftkv-sim "
+      << ReplayArguments(seed, limits);
+  return result.summary;
+}
+
+TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
+  RunSummary all;
+  for (uint64_t seed = 1; seed <= 30; ++seed) all.Add(ExpectBadDayToPass(seed));
+  for (size_t i = 0; i < all.bad_days.size(); ++i) {
+    EXPECT_GT(all.bad_days[i], 0u) << bad_days::kEventNames[i];
+  }
+  EXPECT_GT(all.snapshots, 0u);
+}
+
+TEST(SimBadDaysTest, ASeedAlwaysGivesTheSameRun) {
+  const uint64_t hash = ExpectBadDayToPass(1).hash;
+  EXPECT_EQ(ExpectBadDayToPass(1).hash, hash);
+  EXPECT_NE(ExpectBadDayToPass(2).hash, hash);
+}
+
+}  // namespace
+}  // namespace raftkv::sim
