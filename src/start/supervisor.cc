@@ -30,6 +30,14 @@ bool LogIfFailed(const Status& status) {
   return status.ok();
 }
 
+// The list shows a change before it is committed. That is no proof against a member that may vote, but
+// such a member calls the others, and is told then.
+bool HasRemoved(const Peer& cluster, const Standing& own) {
+  const auto listed = std::ranges::find(cluster.members, own.member, &ClusterMember::id);
+  return listed != cluster.members.end() && listed->removed && cluster.standing &&
+         !HoldsOtherHistory(own, *cluster.standing);
+}
+
 }  // namespace
 
 Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
@@ -68,7 +76,11 @@ std::optional<std::string> Supervisor::Step() {
   const bool misses_former =
       !recovered_.former.ids.empty() &&
       UrlsToAsk(view) != UrlsOfOthers(view.membership, started_.standing.member, flags_);
-  const bool is_due = now_ms >= next_look_ms_ && (misses_former || !ForeignNodes().empty());
+  // A learner calls nobody by itself, so no refusal would tell it that it is no longer wanted.
+  const bool is_forgotten =
+      view.leader.none() && !view.membership.IsVoter(started_.standing.member);
+  const bool is_due =
+      now_ms >= next_look_ms_ && (misses_former || is_forgotten || !ForeignNodes().empty());
   if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
   return std::nullopt;
 }
@@ -245,7 +257,13 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   StatusOr<std::vector<Peer>> peers = world_->Ask(questions);
   if (!peers.ok()) return std::nullopt;
   for (const Peer& peer : *peers) {
-    if (peer.standing) See(StandingAt(view), *peer.standing);
+    if (!peer.standing) continue;
+    See(StandingAt(view), *peer.standing);
+    if (view.membership.IsVoter(started_.standing.member) || !HasRemoved(peer, StandingAt(view)))
+      continue;
+    const std::string reason = peer.standing->name + " lists it as removed";
+    OnRemoved(reason);
+    return "this member was removed from the cluster (" + reason + ")";
   }
   const std::vector<Standing> foreign = ForeignNodes();
   const int64_t now_ms = world_->SteadyMs();
