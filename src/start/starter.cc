@@ -36,6 +36,10 @@ Starter::~Starter() { CloseDirectory(); }
 
 StatusOr<std::unique_ptr<Started>> Starter::Step() {
   facts_.peers.reset();
+  // A node that waits for a majority may be the only survivor.
+  if (is_inspected_ && data_) {
+    facts_.directory.recover_request = datadir::ReadRecoverRequest(facts_.flags.data_dir, env_);
+  }
   if (world_->SteadyMs() >= next_slow_retry_ms_) {
     next_slow_retry_ms_ = world_->SteadyMs() + kSlowRetryMs;
     facts_.backups.reset();
