@@ -256,9 +256,13 @@ Status Starter::Join(const Peer& cluster) {
   RAFTKV_RETURN_IF_ERROR(datadir::WriteMarker(flags.data_dir, datadir::kGivenIdMarker,
                                               raftkv::Join(others, "\n") + "\n", env_));
   RAFTKV_RETURN_IF_ERROR(SetAside(flags.data_dir, world_->WallMs(), env_));
+  // Others take the time of a recovery to be by the clock of whichever member tells them of it.
+  ClusterHistory history = cluster.standing.value_or(Standing()).history;
+  for (HistoryBranch& branch : history.ancestors) {
+    if (branch.time_ms != 0) branch.time_ms -= cluster.clock_ahead_ms;
+  }
   // Without members it never campaigns. It learns of them from the leader's log or snapshot.
-  return CreateDatabase(cluster.standing.value_or(Standing()).history,
-                        FindMember(cluster, flags.peer_urls)->id, {});
+  return CreateDatabase(history, FindMember(cluster, flags.peer_urls)->id, {});
 }
 
 // Returns whether to decide again at once. The next answers show the new member, if there is one.
