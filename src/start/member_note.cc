@@ -23,6 +23,20 @@ bool IsClientWrite(store::CommandType type) {
          type != kRaiseRevision;
 }
 
+// Returns the time by the calendar. At a start, its newest notes may still be only in the log.
+int64_t TimeOfEntry(const datadir::Recovered& recovered, Index index, uint64_t stamp_ms) {
+  std::optional<int64_t> noted_ms;
+  for (const etcdserverpb::Member& member : recovered.published) {
+    const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note());
+    if (note && note->after_index < index)
+      noted_ms = static_cast<int64_t>(stamp_ms) + note->offset_ms;
+  }
+  const store::Calendar calendar = recovered.kv_store->calendar();
+  // The cluster's clock began as a wall clock, and can only have fallen behind since.
+  if (calendar.empty()) return noted_ms.value_or(static_cast<int64_t>(stamp_ms));
+  return std::max(calendar.TimeOfEntry(index, stamp_ms), noted_ms.value_or(0));
+}
+
 }  // namespace
 
 std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env) {
@@ -80,10 +94,7 @@ void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition
   standing->worked_ms = std::max(standing->worked_ms, note.worked_ms);
   if (position.index.none()) return;
   if (datadir::IsAtLeastAsGood(position, standing->last_write)) standing->last_write = position;
-  // The cluster's clock began as a wall clock, and can only have fallen behind since.
-  const store::Calendar calendar = recovered.kv_store->calendar();
-  const int64_t written_ms = calendar.empty() ? static_cast<int64_t>(stamp_ms)
-                                              : calendar.TimeOfEntry(position.index, stamp_ms);
+  const int64_t written_ms = TimeOfEntry(recovered, position.index, stamp_ms);
   const bool is_of_last_run = !datadir::IsAtLeastAsGood(note.run_began_at, position);
   standing->worked_ms =
       std::max({standing->worked_ms, written_ms, is_of_last_run ? note.run_began_ms : 0});
