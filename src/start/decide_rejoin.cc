@@ -101,9 +101,12 @@ class Rejoin {
     if (own.member.none()) own.member = cluster.listed_as;
     cluster.is_own_history = !HoldsOtherHistory(own, standing);
     const auto recovery = FindRecoveryWithout(own, standing, was_left_out());
+    // A removed member's data is kept by its own history, which may have been lost since.
+    const bool is_added_again =
+        directory_.removal == Removal::kRemoved && cluster.place == Place::kAwaited;
     cluster.may_replace_data =
-        !directory_.has_data() || cluster.is_own_history ||
-        directory_.removal == Removal::kRemoved || IsGivenUpBy(peer, own) ||
+        !directory_.has_data() || cluster.is_own_history || is_added_again ||
+        IsGivenUpBy(peer, own) ||
         (recovery && !WentOnAfter(*recovery, peer, own, peers_, facts_.now_ms)) ||
         Mutated(Mutation::kHealAcrossHistories);
     // Intact data is no reason to heal within its own history.
