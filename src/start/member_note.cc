@@ -54,12 +54,16 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
   }
   StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
   if (!history.ok()) return std::nullopt;
+  std::optional<int64_t> clock_ahead_ms;
+  if (uint64_t ahead = 0; ConsumeVarint(&body, &ahead))
+    clock_ahead_ms = static_cast<int64_t>(ahead);
   return MemberNote{*std::move(history),
                     NodeId(member),
                     static_cast<int64_t>(worked_ms),
                     static_cast<int64_t>(began_ms),
                     {Index(index), Term(term)},
-                    may_be_given_up != 0};
+                    may_be_given_up != 0,
+                    clock_ahead_ms};
 }
 
 Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env) {
@@ -71,6 +75,7 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   AppendVarint(&bytes, note.run_began_at.index.value());
   AppendVarint(&bytes, note.run_began_at.term.value());
   bytes.push_back(static_cast<char>(note.may_be_given_up));
+  if (note.clock_ahead_ms) AppendVarint(&bytes, static_cast<uint64_t>(*note.clock_ahead_ms));
   Seal(kMemberNoteFile, &bytes);
   return store::ReplaceFile(data_dir + "/" + kMemberNoteFile, bytes, env);
 }
@@ -94,7 +99,8 @@ void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition
   standing->worked_ms = std::max(standing->worked_ms, note.worked_ms);
   if (position.index.none()) return;
   if (datadir::IsAtLeastAsGood(position, standing->last_write)) standing->last_write = position;
-  const int64_t written_ms = TimeOfEntry(recovered, position.index, stamp_ms);
+  const int64_t written_ms =
+      TimeOfEntry(recovered, position.index, stamp_ms) + note.clock_ahead_ms.value_or(0);
   const bool is_of_last_run = !datadir::IsAtLeastAsGood(note.run_began_at, position);
   standing->worked_ms =
       std::max({standing->worked_ms, written_ms, is_of_last_run ? note.run_began_ms : 0});

@@ -1,6 +1,7 @@
 #include "start/supervisor.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "common/log.h"
 #include "common/text.h"
@@ -19,6 +20,9 @@ constexpr int64_t kHealRetryMs = 1000;
 // does not make them a working cluster.
 constexpr int64_t kWorkingAfterMs = 1000;
 constexpr int64_t kWorkNoteIntervalMs = 5000;
+constexpr int64_t kClockComparisonIntervalMs = 60'000;
+constexpr int64_t kClockComparisonRetryMs = 1000;
+constexpr int64_t kClocksAgreeWithinMs = 1000;
 constexpr int64_t kConflictLookIntervalMs = 1000;
 constexpr int64_t kFormerLookIntervalMs = 5000;
 constexpr int64_t kSightingLifeMs = 12'000;
@@ -82,6 +86,7 @@ std::optional<std::string> Supervisor::Step() {
   const bool is_due =
       now_ms >= next_look_ms_ && (misses_former || is_forgotten || !ForeignNodes().empty());
   if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
+  CompareClocks(view);
   return std::nullopt;
 }
 
@@ -175,6 +180,37 @@ std::optional<std::string> Supervisor::LookForRequest(const MemberView& view) {
   LogWarning("raftkvctl recover was refused: {}", allowed.message());
   LogIfFailed(datadir::AnswerRecoverRequest(flags_.data_dir, allowed, env_));
   return std::nullopt;
+}
+
+// The calendar dates the last write, but that time is compared with others by this machine's clock.
+void Supervisor::CompareClocks(const MemberView& view) {
+  const std::set<NodeId>& voters = view.membership.voters;
+  if (view.leader.none() || view.membership.All().size() < 2 ||
+      (voters == compared_with_ && world_->SteadyMs() < next_comparison_ms_)) {
+    return;
+  }
+  const Standing own = StandingAt(view);
+  const auto peers = world_->Ask({UrlsOfOthers(view.membership, own.member, flags_)});
+  if (!peers.ok()) return;
+  compared_with_ = voters;
+  next_comparison_ms_ = world_->SteadyMs() + kClockComparisonIntervalMs;
+  std::set<NodeId> heard;
+  std::vector<int64_t> leads_ms{0};
+  for (const Peer& peer : *peers) {
+    if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
+    if (heard.insert(peer.standing->member).second) leads_ms.push_back(-peer.clock_ahead_ms);
+  }
+  std::ranges::sort(leads_ms);
+  // Of two in the middle, the higher makes writes seem later, which errs towards keeping them.
+  const int64_t median_ms = leads_ms[leads_ms.size() / 2];
+  const auto agreeing = std::ranges::count_if(leads_ms, [median_ms](int64_t lead_ms) {
+    return std::abs(lead_ms - median_ms) <= kClocksAgreeWithinMs;
+  });
+  if (static_cast<size_t>(agreeing) <= std::max<size_t>(voters.size() / 2, 1)) {
+    next_comparison_ms_ = world_->SteadyMs() + kClockComparisonRetryMs;
+    if (note_.clock_ahead_ms || heard.empty()) return;
+  }
+  if (std::exchange(note_.clock_ahead_ms, median_ms) != median_ms) SaveNote();
 }
 
 // Records that the cluster works now, so that a recovery elsewhere does not take it for lost.

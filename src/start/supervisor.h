@@ -10,6 +10,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -76,6 +77,7 @@ class Supervisor {
   Urls UrlsToAsk(const MemberView& view) const;
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
+  void CompareClocks(const MemberView& view);
   void NoteWork(const MemberView& view);
   void NoteDamage(const MemberView& view);
   void HealIfDue(const MemberView& view);
@@ -99,6 +101,8 @@ class Supervisor {
   bool has_logged_heal_wait_ = false;
   std::optional<int64_t> first_leader_ms_;
   std::optional<Index> lagging_at_;
+  std::set<NodeId> compared_with_;
+  int64_t next_comparison_ms_ = 0;
   int64_t next_work_note_ms_ = 0;
   int64_t next_heal_ms_ = 0;
   int64_t next_look_ms_ = 0;
