@@ -330,7 +330,8 @@ Status Starter::Force() {
 StatusOr<std::unique_ptr<Started>> Starter::Open() {
   if (!data_) return Status(Code::kInternal, "the directory is not open");
   const Flags& flags = facts_.flags;
-  const Standing& own = facts_.directory.standing;
+  Standing& own = facts_.directory.standing;
+  own.worked_ms = std::min(own.worked_ms, world_->WallMs());  // as in Supervisor::NoteWork
   if (!flags.forces_new_cluster) {
     RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kForcedMarker, env_));
   } else if (!has_forced_) {

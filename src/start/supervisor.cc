@@ -223,6 +223,8 @@ void Supervisor::NoteWork(const MemberView& view) {
     own.worked_ms = std::max(own.worked_ms, asked_ms);
   }
   FindLastWrite(recovered_, view.first, recovered_.kv_store->applied().position, note_, &own);
+  // A time in the future comes from a wrong clock, and would outlast every later recovery.
+  own.worked_ms = std::min(own.worked_ms, world_->WallMs());
   {
     const std::lock_guard lock(mutex_);
     own_.last_write = own.last_write;
