@@ -6,4 +6,6 @@ if(RAFTKV_CCACHE)
       ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
       CCACHE_SLOPPINESS=pch_defines,time_macros  # lets it keep what uses a precompiled header
       ${RAFTKV_CCACHE})
+  # Units include their files by absolute paths, which __FILE__ would otherwise put into each result.
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=>)
 endif()

@@ -1,7 +1,7 @@
 # How this project's targets are made: the same warnings everywhere, one include root.
 
 # A newer compiler's warnings must not stop a user's build. scripts/build turns this on in CI.
-option(RAFTKV_WERROR "Treat warnings as errors" ON)
+option(RAFTKV_WERROR "Treat warnings as errors" OFF)
 
 # Options for our own code only; generated code is compiled without them.
 add_library(raftkv_options INTERFACE)
