@@ -61,6 +61,8 @@ struct Standing {
   // clock, since 1970. It is a lower bound.
   int64_t worked_ms = 0;
   bool is_damaged = false;
+  // When the member first met a recovery by an older version, which has no time. Not told to others.
+  int64_t met_recovery_ms = 0;
 };
 
 // Holds what was learned at one peer URL.

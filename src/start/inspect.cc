@@ -56,6 +56,7 @@ class Inspector {
     }
     AddUrls(UrlsOfOthers(facts_.membership, facts_.standing.member, flags_), {},
             &facts_.known_urls);
+    facts_.standing.met_recovery_ms = note_.met_recovery_ms;
     facts_.standing.peer_urls = flags_.peer_urls;
     facts_.standing.is_damaged = facts_.contents != Contents::kSound;
     return {std::move(facts_), std::move(data_)};

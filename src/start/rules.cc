@@ -12,8 +12,8 @@
 namespace raftkv::start {
 namespace {
 
-// An older version does not record when it recovered. A cluster that has worked this recently is
-// then taken to have outlived the recovery.
+// An older version does not record when it recovered. A cluster that has worked since shortly before
+// it first met the survivor is then taken to have outlived the recovery.
 constexpr int64_t kRecentlyMs = 1000;
 
 }  // namespace
@@ -78,8 +78,9 @@ bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Sta
     has_more = has_more || !datadir::IsAtLeastAsGood(recovery.position, peer.standing->last_write);
     worked_ms = std::max(worked_ms, peer.standing->worked_ms - peer.clock_ahead_ms);
   }
+  const int64_t met_ms = own.met_recovery_ms != 0 ? own.met_recovery_ms : now_ms;
   const int64_t recovered_ms =
-      recovery.time_ms == 0 ? now_ms - kRecentlyMs : recovery.time_ms - recovered.clock_ahead_ms;
+      recovery.time_ms == 0 ? met_ms - kRecentlyMs : recovery.time_ms - recovered.clock_ahead_ms;
   return has_more && worked_ms >= recovered_ms;
 }
 

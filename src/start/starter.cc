@@ -349,7 +349,8 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
   }
   RAFTKV_RETURN_IF_ERROR(
       datadir::WriteMarker(flags.data_dir, datadir::kMemberMarker, own.name + "\n", env_));
-  MemberNote note{own.history, own.member, own.worked_ms, world_->WallMs(), own.last};
+  MemberNote note{own.history, own.member, own.worked_ms,      world_->WallMs(),
+                  own.last,    false,      own.met_recovery_ms};
   note.clock_ahead_ms = ReadMemberNote(flags.data_dir, env_).value_or(note).clock_ahead_ms;
   // A node on a full disk must still start.
   if (const Status noted = WriteMemberNote(flags.data_dir, note, env_); !noted.ok()) {

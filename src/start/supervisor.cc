@@ -236,6 +236,18 @@ void Supervisor::NoteWork(const MemberView& view) {
   SaveNote();
 }
 
+void Supervisor::NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign) {
+  const auto is_undated = [&](const Standing& other) {
+    const auto recovery = FindRecoveryWithout(own, other, was_told_left_out_);
+    return recovery && recovery->time_ms == 0;
+  };
+  if (note_.met_recovery_ms != 0 || std::ranges::none_of(foreign, is_undated)) return;
+  note_.met_recovery_ms = world_->WallMs();
+  SaveNote();
+  const std::lock_guard lock(mutex_);
+  own_.met_recovery_ms = note_.met_recovery_ms;
+}
+
 // --- Other histories ------------------------------------------------------------------------------
 
 void Supervisor::OnRefusal(bool is_left_out) {
@@ -307,6 +319,7 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   const int64_t now_ms = world_->SteadyMs();
   next_look_ms_ = now_ms + (foreign.empty() ? kFormerLookIntervalMs : kConflictLookIntervalMs);
   if (foreign.empty()) return std::nullopt;
+  NoteUndatedRecovery(StandingAt(view), foreign);
   NoteWork(view);
   has_noted_conflict_ = true;
   const Standing own = StandingAt(view);

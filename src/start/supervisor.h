@@ -79,6 +79,7 @@ class Supervisor {
   bool SaveNote();
   void CompareClocks(const MemberView& view);
   void NoteWork(const MemberView& view);
+  void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
   void HealIfDue(const MemberView& view);
   std::optional<std::string> LookForRequest(const MemberView& view);

@@ -240,6 +240,17 @@ TEST(Decide, ADamagedMemberRunsUntilItIsItsTurn) {
   EXPECT_EQ(Decided(facts), "open");
 }
 
+TEST(Decide, AClusterThatOutlivedARecoveryByAnOlderVersionStaysAfterLosingItsMajority) {
+  Peer survivor = Other(2, "recovered");
+  survivor.standing = Standing{.history = {HistoryId(), ClusterId(8)}, .knows_histories = false};
+  Facts facts = Make("went-on", "heal", "silent");
+  facts.peers = {survivor};
+  facts.now_ms = 2 * kRecoveredMs;
+  EXPECT_EQ(Decided(facts), "heal");
+  facts.directory.standing.met_recovery_ms = kRecoveredMs;
+  EXPECT_EQ(Decided(facts), "open");
+}
+
 TEST(Decide, TheSurvivorsClockDoesNotDecideWhoWasLost) {
   for (const int64_t ahead_ms : {-600'000, 600'000}) {
     Peer survivor = Other(2, "recovered");
