@@ -42,4 +42,16 @@ std::optional<ClusterHistory> PublishedHistory(ClusterId cluster,
   return newest;
 }
 
+void AddIdHolders(std::span<const etcdserverpb::Member> members, ClusterHistory* history) {
+  if (history->origin != HistoryOrigin::kRestored || history->id.none()) return;
+  for (const etcdserverpb::Member& member : members) {
+    const NodeId id(member.id());
+    // The leader publishes an id to propose it, and may crash before it learns the outcome.
+    const StatusOr<ClusterHistory> published = DecodeClusterHistory(member.history());
+    if (published.ok() && published->id_holders.contains(id) && history->founders.contains(id)) {
+      history->id_holders.insert(id);
+    }
+  }
+}
+
 }  // namespace raftkv::datadir

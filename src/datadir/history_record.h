@@ -23,4 +23,7 @@ Status WriteClusterHistory(store::Engine* engine, const ClusterHistory& history)
 std::optional<ClusterHistory> PublishedHistory(ClusterId cluster,
                                                std::span<const etcdserverpb::Member> members);
 
+// Adds those of `members` to `id_holders` that have published the id.
+void AddIdHolders(std::span<const etcdserverpb::Member> members, ClusterHistory* history);
+
 }  // namespace raftkv::datadir

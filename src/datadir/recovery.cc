@@ -83,6 +83,7 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   RAFTKV_RETURN_IF_ERROR(
       recovered.log_store->CheckApplied(recovered.kv_store->applied().position, recovered.log));
   RAFTKV_RETURN_IF_ERROR(RecoverHistory(engine, options, attributes, &recovered));
+  AddIdHolders(recovered.published, &recovered.history);
   return recovered;
 }
 

@@ -175,7 +175,7 @@ class Inspector {
     // The note may have an id that raft_meta lacks.
     const auto stored = datadir::ReadClusterHistory(engine, flags_.data_dir, env_);
     if (stored.ok() &&
-        (own.history.id.none() || AreDifferent(*stored, own.member, own.history, own.member))) {
+        (own.history.id.none() || AreDifferent(*stored, NodeId(), own.history, NodeId()))) {
       own.history = *stored;
     }
     const auto cluster = store::ReadClusterState(engine->db(), engine->kv());

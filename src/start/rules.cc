@@ -87,7 +87,9 @@ bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Sta
 NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random) {
   constexpr uint64_t kLowHalf = 0xffffffff;
   const uint64_t high_half = random & ~kLowHalf;
-  const uint64_t digest = Digest64(std::to_string(high_half) + EncodeClusterHistory(history));
+  const std::string name =
+      history.id.none() ? EncodeClusterHistory(history) : HistoryIdText(history.id);
+  const uint64_t digest = Digest64(std::to_string(high_half) + name);
   return NodeId(high_half | (digest & kLowHalf));
 }
 

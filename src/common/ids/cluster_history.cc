@@ -89,7 +89,8 @@ bool AreDifferent(const ClusterHistory& a, NodeId a_member, const ClusterHistory
                   NodeId b_member) {
   if (!a.cluster.none() && !b.cluster.none() && a.cluster != b.cluster) return true;
   if (!a.id.none() && !b.id.none()) return a.id != b.id;
-  return HaveDifferentFounders(a, b) || PosesAsFounder(a, a_member, b) ||
+  return a.id_holders.contains(b_member) || b.id_holders.contains(a_member) ||
+         HaveDifferentFounders(a, b) || PosesAsFounder(a, a_member, b) ||
          PosesAsFounder(b, b_member, a);
 }
 
@@ -148,6 +149,8 @@ std::string EncodeClusterHistory(const ClusterHistory& history) {
     AppendVarint(&record, static_cast<uint64_t>(branch.time_ms));
     record.push_back(static_cast<char>(branch.is_recovery));
   }
+  if (!history.id_holders.empty()) AppendVarint(&record, history.id_holders.size());
+  for (const NodeId member : history.id_holders) AppendLittleEndian64(&record, member.value());
   Seal(kClusterHistoryKey, &record);
   return record;
 }
@@ -178,6 +181,11 @@ StatusOr<ClusterHistory> DecodeClusterHistory(std::string_view record) {
   if (!ConsumeVarint(&body, &count)) return damaged;
   for (; count > 0; --count) {
     if (!ConsumeBranch(&body, &history.ancestors.emplace_back())) return damaged;
+  }
+  if (!body.empty() && !ConsumeVarint(&body, &count)) return damaged;
+  for (uint64_t member = 0; count > 0; --count) {
+    if (!ConsumeLittleEndian64(&body, &member)) return damaged;
+    history.id_holders.insert(NodeId(member));
   }
   // Later versions may append fields.
   return history;

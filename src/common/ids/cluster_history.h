@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -49,6 +50,9 @@ struct ClusterHistory {
   // was restored. This tells histories apart while one of them has no id. It may be empty.
   std::map<NodeId, uint64_t> founders;
   std::vector<HistoryBranch> ancestors;  // the parent first
+  // The founders of a restored history that are known to have its id. If one of them lacks the id
+  // later, it was restored again. Each member publishes this only about itself.
+  std::set<NodeId> id_holders = {};
 
   bool operator==(const ClusterHistory&) const = default;
 };

@@ -250,7 +250,8 @@ etcdserverpb::Member ClusterApi::OwnAttributes() const {
   self.set_name(options_.name);
   self.set_feature_level(store::kFeatureLevel);
   for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
-  if (const ClusterHistory history = options_.history->Get(); !history.id.none()) {
+  if (ClusterHistory history = options_.history->Get(); !history.id.none()) {
+    if (history.origin == HistoryOrigin::kRestored) history.id_holders = {options_.id};
     self.set_history(EncodeClusterHistory(history));
   }
   return self;
@@ -260,7 +261,7 @@ void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
                               std::function<void(Status)> done) {
   etcdserverpb::Member self = OwnAttributes();
   // Otherwise this would overwrite the id before the others have seen it.
-  if (term == naming_term_) self.set_history(proposed_history_);
+  if (term == naming_term_ && self.history().empty()) self.set_history(proposed_history_);
   self.set_clock_note(store::EncodeClockNote(note));
   if (raft_loop_->feature_level() >= store::kFeatureLevelOfSharedCalendar) {
     store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
@@ -339,7 +340,11 @@ void ClusterApi::NameHistory(Term term) {
 }
 
 void ClusterApi::LearnHistory() {
-  if (!options_.history->Get().id.none()) return;
+  if (ClusterHistory known = options_.history->Get(); !known.id.none()) {
+    if (known.origin != HistoryOrigin::kRestored) return;
+    datadir::AddIdHolders(store_->Members(), &known);
+    return options_.history->Set(std::move(known));
+  }
   const auto named = datadir::PublishedHistory(options_.cluster_id, store_->Members());
   if (!named) return;
   options_.history->Set(*named);

@@ -308,3 +308,13 @@ def test_a_directory_outranks_the_flags_of_a_first_start(make_cluster, tmp_path)
     for node in cluster.nodes:
         node.start()
     assert history_of(cluster.nodes) == restored
+
+    # The same restore again, while one member of the first is forgotten.
+    newer = put(first, b"after the first restore", 1)
+    again = cluster.others(first)
+    for node in again:
+        node.stop()
+        shutil.rmtree(node.data_dir)
+        restore(node, tmp_path / "snapshot")
+    wait_for_conflict([first], [node.start() for node in again])
+    assert values(again[0].wait_ready()) == state and {kv[0] for kv in cluster.contents(first)} == set(newer)
