@@ -137,7 +137,12 @@ class Inspector {
     if (facts_.fault.ok()) facts_.fault = damage;
     // A merge would end a damaged member, whose vote may be needed until it is its turn to heal.
     const bool awaits_healing = !damage.ok() && facts_.membership.All().size() >= 3;
-    return is_suspect && !awaits_healing ? Open(/*merges=*/true).status() : Status::Ok();
+    if (!is_suspect) return Status::Ok();
+    if (!awaits_healing) return Open(/*merges=*/true).status();
+    LogWarning("the tables of the applied state are not merged until this member is healed");
+    // The log goes on growing, and the start has checked it.
+    engine->db()->EnableAutoCompaction({engine->raft_log()}).PermitUncheckedError();
+    return Status::Ok();
   }
 
   void DescribeOpenDatabase() {

@@ -115,5 +115,24 @@ TEST(MemberRulesTest, NewIdsDifferWithTimeAndAddress) {
   EXPECT_NE(id, NewMemberId(ClusterId(2), {UrlOf(1)}, 5));
 }
 
+TEST(HealMember, RunningMembersTakeTurnsButDoNotWaitForANewcomer) {
+  const auto urls = [](uint64_t id) { return std::vector{"http://n" + std::to_string(id) + ":1"}; };
+  ClusterView view;
+  view.active = view.membership.voters = {NodeId(1), NodeId(2), NodeId(3)};
+  for (const NodeId id : view.active) view.membership.info[id].peer_urls = urls(id.value());
+  view.membership = AddMember(view, NodeId(4), urls(4), /*learner=*/false, 3).value();
+  const auto heal = [&](uint64_t id) {
+    return HealMember(view,
+                      {.peer_urls = urls(id), .fresh = NodeId(10 + id), .running_as = NodeId(id)});
+  };
+  ASSERT_TRUE(heal(2).ok());
+  view.membership = heal(2).value();
+  view.active.insert(NodeId(12));
+  EXPECT_EQ(heal(3).status().code(), Code::kUnavailable);
+  view.caught_up = {NodeId(12)};
+  view.membership = PromoteMember(view, NodeId(12)).value();
+  EXPECT_TRUE(heal(3).ok());
+}
+
 }  // namespace
 }  // namespace raftkv::server

@@ -20,6 +20,12 @@ bool UrlIsTaken(const Membership& membership, NodeId self, const std::vector<std
   return false;
 }
 
+bool HasReplacedAnother(const Membership& membership, const MemberInfo& member) {
+  return std::ranges::any_of(membership.info, [&](const auto& other) {
+    return membership.removed.contains(other.first) && other.second.peer_urls == member.peer_urls;
+  });
+}
+
 // Members that are being healed count as missing voters, so that damaged members take turns.
 bool CanSpare(const ClusterView& view, NodeId id) {
   if (!view.membership.IsVoter(id) || Mutated(Mutation::kHealWithoutTurns)) return true;
@@ -28,6 +34,7 @@ bool CanSpare(const ClusterView& view, NodeId id) {
   active.erase(id);
   for (const auto& [learner, info] : view.membership.info) {
     if (!view.membership.IsLearner(learner) || !info.promote) continue;
+    if (!HasReplacedAnother(view.membership, info)) continue;
     voters.insert(learner);
     active.erase(learner);
   }
