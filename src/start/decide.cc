@@ -15,8 +15,6 @@ Decision RefuseStart(std::string why) {
   return {Action::kRefuse, std::move(why), Code::kFailedPrecondition};
 }
 
-bool ShareUrl(const Urls& a, const Urls& b) { return std::ranges::find_first_of(a, b) != a.end(); }
-
 // --- An empty directory ---------------------------------------------------------------------------
 
 // Holds what the other members in --initial-cluster say about founding a cluster.
@@ -143,9 +141,7 @@ std::optional<Decision> RefuseIfRunning(const Facts& facts) {
   }
   if (!facts.peers) return Decision{Action::kAskOwnAddress};
   for (const Peer& peer : *facts.peers) {
-    if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
-    const Standing& other = *peer.standing;
-    if (other.member.none() ? other.name != own.name : other.member != own.member) continue;
+    if (!peer.standing || !IsSameMember(own, *peer.standing)) continue;
     return RefuseStart(facts.flags.data_dir + " belongs to node '" + own.name +
                        "', which is running at " + peer.url +
                        ". Two nodes can't be one member: stop that one, or check --data-dir");

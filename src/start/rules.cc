@@ -31,6 +31,8 @@ void AddUrls(const Urls& more, const Urls& own, Urls* urls) {
   }
 }
 
+bool ShareUrl(const Urls& a, const Urls& b) { return std::ranges::find_first_of(a, b) != a.end(); }
+
 Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
   Urls urls;
   for (const NodeId id : members.All()) {
@@ -48,6 +50,11 @@ Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
 bool HoldsOtherHistory(const Standing& own, const Standing& other) {
   return AreDifferent(own.history, own.member, other.history,
                       other.knows_histories ? other.member : NodeId());
+}
+
+bool IsSameMember(const Standing& own, const Standing& other) {
+  return !HoldsOtherHistory(own, other) &&
+         (other.member.none() ? other.name == own.name : other.member == own.member);
 }
 
 Admission AdmitCaller(const Standing& own, const Standing& caller) {

@@ -20,8 +20,10 @@ const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool remo
 Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags);
 // Appends the URLs that are neither in `urls` nor in `own`.
 void AddUrls(const Urls& more, const Urls& own, Urls* urls);
+bool ShareUrl(const Urls& a, const Urls& b);
 
 bool HoldsOtherHistory(const Standing& own, const Standing& other);
+bool IsSameMember(const Standing& own, const Standing& other);
 
 // Decides whether a member takes entries, votes and snapshots from `caller`.
 enum class Admission : uint8_t { kAdmitted, kOtherHistory, kLeftOut };

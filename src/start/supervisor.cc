@@ -69,6 +69,7 @@ std::optional<std::string> Supervisor::Step() {
   NoteDamage(view);
   HealIfDue(view);
   if (auto reason = LookForRequest(view)) return reason;
+  if (auto reason = LookForOriginal(view)) return reason;
 
   // Only a member that lacks committed entries can lose any by a recovery.
   const bool is_one_stuck = lagging_at_ == view.held_by_all;
@@ -104,6 +105,27 @@ Standing Supervisor::StandingAt(const MemberView& view) const {
 }
 
 bool Supervisor::SaveNote() { return LogIfFailed(WriteMemberNote(flags_.data_dir, note_, env_)); }
+
+// A node at another address than its member's may be a copy, whose original starts later.
+std::optional<std::string> Supervisor::LookForOriginal(const MemberView& view) {
+  const auto recorded = view.membership.info.find(started_.standing.member);
+  if (view.membership.All().size() <= 1 || recorded == view.membership.info.end() ||
+      ShareUrl(recorded->second.peer_urls, flags_.peer_urls) ||
+      world_->SteadyMs() < next_original_look_ms_) {
+    return std::nullopt;
+  }
+  next_original_look_ms_ = world_->SteadyMs() + kFormerLookIntervalMs;
+  const auto peers = world_->Ask({recorded->second.peer_urls});
+  if (!peers.ok()) return std::nullopt;
+  for (const Peer& peer : *peers) {
+    // That address may also lead to this very node.
+    if (peer.standing && IsSameMember(StandingAt(view), *peer.standing) &&
+        peer.standing->peer_urls != flags_.peer_urls) {
+      return "another node runs as this member at " + peer.url;
+    }
+  }
+  return std::nullopt;
+}
 
 // --- Damage ---------------------------------------------------------------------------------------
 

@@ -82,6 +82,7 @@ class Supervisor {
   void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
   void HealIfDue(const MemberView& view);
+  std::optional<std::string> LookForOriginal(const MemberView& view);
   std::optional<std::string> LookForRequest(const MemberView& view);
   std::optional<std::string> LookAtOtherHistories(const MemberView& view);
   std::optional<std::string> LeaveIfGivenUp(const Standing& own, std::span<const Peer> peers);
@@ -106,6 +107,7 @@ class Supervisor {
   int64_t next_comparison_ms_ = 0;
   int64_t next_work_note_ms_ = 0;
   int64_t next_heal_ms_ = 0;
+  int64_t next_original_look_ms_ = 0;
   int64_t next_look_ms_ = 0;
   int64_t next_complaint_ms_ = 0;
 

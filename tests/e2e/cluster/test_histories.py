@@ -288,9 +288,10 @@ def test_a_directory_outranks_the_flags_of_a_first_start(make_cluster, tmp_path)
     parent = history_of(cluster.nodes)
     first.stop()
     shutil.copytree(first.data_dir, tmp_path / "copy")
-    assert values(first.start(initial_cluster=None, initial_cluster_token=None).wait_ready()) == state
     single = make_cluster(1).nodes[0]
-    assert single.start(data_dir=tmp_path / "copy").process.wait(60) == 1 and "is running at" in single.log_tail()
+    wait_logged(single.start(data_dir=tmp_path / "copy"), "serving client")
+    assert values(first.start(initial_cluster=None, initial_cluster_token=None).wait_ready()) == state
+    assert single.process.wait(60) == 1 and "is running at" in single.log_tail()
 
     raftkvctl([first], "snapshot", "save", tmp_path / "snapshot")
     raftkvctl([], "snapshot", "restore", tmp_path / "snapshot", "--data-dir", single.data_dir)
