@@ -28,6 +28,10 @@ std::optional<store::AppliedNote> FirstNoteOnlyIn(const Series& series, const Se
   return std::nullopt;
 }
 
+int64_t BeganMs(const Series& series) {
+  return ParseSeriesName(series.name).value_or(SeriesName()).began_ms;
+}
+
 bool HasAncestor(const Series& series, HistoryId id, ClusterId cluster) {
   return std::ranges::any_of(series.label.history.ancestors, [&](const HistoryBranch& branch) {
     return branch.id == id && branch.cluster == cluster;
@@ -78,7 +82,7 @@ bool IsAncestor(const Series& earlier, const Series& later) {
   if (!HaveSameFirstNote(earlier, later)) return false;
   if (earlier.id().none()) {
     // Older versions did not record their restores, which always changed the cluster id.
-    return earlier.cluster != later.cluster ||
+    return (earlier.cluster != later.cluster && BeganMs(earlier) <= BeganMs(later)) ||
            BranchesWithinCluster(earlier) < BranchesWithinCluster(later);
   }
   // `later` was restored to a moment at which `earlier` had no id yet.
@@ -172,9 +176,8 @@ StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster
   node.label.peer_urls.insert(peer_urls.begin(), peer_urls.end());
   std::vector<const Series*> found;
   for (const Series& series : all) {
-    const bool are_members_unknown = !series.has_label && series.label.peer_urls.empty();
-    if (HasOrHadClusterId(series, cluster_of_flags) || SharePeerUrl(series, node) ||
-        are_members_unknown) {
+    // A series under another key shows only its cluster id. Other clusters may share the place.
+    if (HasOrHadClusterId(series, cluster_of_flags) || SharePeerUrl(series, node)) {
       found.push_back(&series);
     }
   }

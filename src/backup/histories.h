@@ -40,7 +40,7 @@ std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all);
 std::string ListChoices(const std::vector<const Series*>& choices);
 
 // Describes each history in the place that may be the lost cluster of a node with these flags: it
-// has or had a full copy, and it has that cluster id, shares a peer URL, or can't be read. Creates
+// has or had a full copy, and it has that cluster id or shares a peer URL. Creates
 // the place if it is a missing directory.
 StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster_of_flags,
                                                  const std::vector<std::string>& peer_urls);

@@ -74,7 +74,7 @@ bool IsAlsoMeant(const Series& older, const Series& newer, const Target& target)
   // Nothing can be restored from such a series, and nothing is known about it.
   if (older.calendar.empty() || newer.calendar.empty()) return false;
   const bool has_outlived_child = IsAncestor(newer, older) && !IsAncestor(older, newer);
-  if (has_outlived_child) return true;
+  if (has_outlived_child) return target.revision || RanBeside(older, newer);
   if (AreOfOneLog(older, newer)) return !AreOfOneHistory(older, newer) && RanBeside(older, newer);
   if (!AreRelated(older, newer) || AreOfOneHistory(older, newer)) return true;
   if (!target.revision) return RanBeside(older, newer);

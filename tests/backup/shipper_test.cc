@@ -336,7 +336,8 @@ TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
   EXPECT_EQ(count(ClusterId(8), s.peer_url), 1u);
   EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 0u);
   s.place.Put(LabelPath(s.shipper->series()), "unreadable");
-  EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 1u);
+  EXPECT_EQ(count(kCluster, "http://b:2380"), 1u);
+  EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 0u);
 }
 
 // Leaders change, writes fail, the log is cut as far as the shipper allows, and deleting is cut off.
