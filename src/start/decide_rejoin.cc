@@ -67,6 +67,16 @@ class Rejoin {
                           best->listed_as.value()),
               Code::kOk, best->peer};
     }
+    for (const Candidate& cluster : clusters_) {
+      if (!WasRestoredOtherwise(peers_[cluster.peer], directory_.standing)) continue;
+      return {
+          Action::kRefuse,
+          fmt::format("this member holds {}, but {} holds {}; restore all members from the same "
+                      "backup, or run raftkvctl member heal {} to take the others' data",
+                      DescribeHistory(directory_.standing.history), cluster.standing->name,
+                      DescribeHistory(cluster.standing->history), flags_.name),
+          Code::kFailedPrecondition};
+    }
     if (directory_.contents == Contents::kSound && StaysInOwnHistory()) {
       return {Action::kOpen, "no operator has given up the writes of this member's " +
                                  DescribeHistory(directory_.standing.history)};

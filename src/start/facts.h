@@ -103,7 +103,7 @@ struct DirectoryFacts {
   Standing standing;
   Membership membership;
   Urls known_urls;  // of nodes that are or were other members
-  // The running member has seen that an operator wants it in another history.
+  // The running member has seen a reason to leave its history, which the start must check.
   bool may_be_given_up = false;
   std::optional<datadir::RecoverRequest> recover_request;
   bool was_forced = false;  // --force-new-cluster has been carried out

@@ -106,6 +106,19 @@ bool IsGivenUpBy(const Peer& cluster, const Standing& own) {
          member->id == IdThatGivesUp(own.history, member->id.value());
 }
 
+bool WasRestoredOtherwise(const Peer& cluster, const Standing& own) {
+  if (!cluster.standing || !cluster.has_majority()) return false;
+  const ClusterHistory& ours = own.history;
+  const ClusterHistory& theirs = cluster.standing->history;
+  const auto is_restored = [](const ClusterHistory& history) {
+    return history.origin == HistoryOrigin::kRestored && !history.ancestors.empty();
+  };
+  return ours.id.none() && is_restored(ours) && is_restored(theirs) &&
+         ours.cluster == theirs.cluster && ours.founders != theirs.founders &&
+         ours.ancestors.front().id == theirs.ancestors.front().id &&
+         ours.ancestors.front().cluster == theirs.ancestors.front().cluster;
+}
+
 Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
                          const datadir::RecoverRequest& request) {
   const Peer* best = nullptr;

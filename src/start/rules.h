@@ -45,6 +45,10 @@ NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random);
 // Returns whether `cluster` waits for this node under such an id.
 bool IsGivenUpBy(const Peer& cluster, const Standing& own);
 
+// Returns whether this member has never served, and `cluster` works with another backup of the same
+// source. That is a slip in one restore, and no reason to wait.
+bool WasRestoredOtherwise(const Peer& cluster, const Standing& own);
+
 // Checks whether this member should go on without the others. Returns kFailedPrecondition if they
 // have a majority, and kOutOfRange if one of them has more.
 Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,

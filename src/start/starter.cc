@@ -139,6 +139,9 @@ Status Starter::ClaimAndInspect() {
   Inspection inspection = Inspect(flags, engine_, stop_);
   facts_.directory = std::move(inspection.facts);
   data_ = std::move(inspection.data);
+  if (facts_.directory.contents == Contents::kEmpty && flags.state == InitialState::kExisting) {
+    LogInfo("joining a cluster: asking its members who this node is");
+  }
   if (facts_.directory.contents != Contents::kEmpty || flags.state == InitialState::kExisting ||
       flags.members.size() <= 1 || flags.forces_new_cluster) {
     return Status::Ok();

@@ -372,6 +372,10 @@ std::optional<std::string> Supervisor::LeaveIfGivenUp(const Standing& own,
       return "an operator has given up this member's data, so that it joins " +
              DescribeHistory(peer.standing->history);
     }
+    if (WasRestoredOtherwise(peer, own)) {
+      note_.may_be_given_up = true;
+      if (SaveNote()) return "the other members were restored from another backup";
+    }
     const auto recovery = FindRecoveryWithout(own, *peer.standing, was_told_left_out_);
     if (recovery && !WentOnAfter(*recovery, peer, own, peers, world_->WallMs())) {
       OnRemoved(datadir::kLeftOutNote);

@@ -149,7 +149,7 @@ def test_bad_days_with_the_defaults(release):
     release.kubelet.held.clear()
     release.wait(lambda: "serving client=" in release.pods()[0].log(), "the survivor runs")
     for pod in release.pods()[1:]:
-        release.wait(lambda pod=pod: "have a cluster already" in pod.log(), f"{pod.name} has found the survivor")
+        release.wait(lambda pod=pod: "waiting for a majority" in pod.log(), f"{pod.name} has found the survivor")
         assert "bootstrapped" not in pod.log() and not pod.ready
     release.ctl("recover", "/var/lib/raftkv/data", pod=0)
     release.wait_for_voters(3)

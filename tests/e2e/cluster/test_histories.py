@@ -9,6 +9,7 @@ import shutil
 import pytest
 from harness import auth, releases
 from harness.backups import QUICK, values, wait_backed_up
+from harness.tiers import unavailable
 from harness.tools import members, raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
 
@@ -112,7 +113,7 @@ def test_a_volume_of_a_version_without_history_ids_does_not_mix_either(make_clus
     try:
         older = releases.build(next(each for each in releases.commits() if each.startswith("ffaae1e"))) / "raftkvd"
     except releases.NoSuchCommit as error:
-        pytest.skip(str(error))
+        unavailable(str(error))
     cluster = make_cluster(3, heal="true")
     first, *rest = cluster.nodes
     old, _ = boot_without_volumes(cluster, older)
