@@ -61,6 +61,8 @@ Status PutBack(const UndoRecord& record, const std::string& path, uint64_t size)
 
 Status UndoName(const UndoRecord& record) {
   std::error_code error;
+  // The removal of the whole folder may have been synced, and then nothing in it comes back.
+  if (!fs::exists(fs::path(record.path).parent_path())) return Status::Ok();
   switch (record.kind) {
     case UndoKind::kCreate:
     case UndoKind::kMkdir:
