@@ -144,7 +144,8 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
 
     leave_little()
     node.start().wait_ready()
-    wait_until(lambda: free_bytes(node.data_dir) > 35 * _MIB, "the log is freed under the alarm", 30)
+    # A slow run has already cut the log down to its tail of 16 MiB.
+    wait_until(lambda: free_bytes(node.data_dir) > 24 * _MIB, "the log is freed under the alarm", 30)
     leave_little()
     kept = last_group(node)
     delete_and_compact(node, 1)

@@ -173,13 +173,21 @@ def test_replay_to_a_revision_is_what_was_then(make_cluster):
     assert target.contents(target.nodes[0]) == before
 
 
+def assert_branched_off(made, source):
+    """The new directory has a history of its own, so it can't mix with the source even under the same cluster id."""
+    child, parent = (record(dump("summary", directory), "summary")["history"] for directory in (made, source))
+    assert parent["id"] and child["id"] != parent["id"]
+    assert child["origin"] == "restored" and child["ancestors"][0]["id"] == parent["id"]
+    shutil.rmtree(made)
+
+
 def test_it_is_not_the_old_member(crashed, make_cluster, tmp_path):
     cluster, directory, _ = crashed
     (node,) = cluster.nodes
     for command in (["replay", directory, "--to", "last"], ["salvage", directory]):
         dump(*command, "--out", tmp_path / "same", "--name", node.name, "--initial-cluster-token",
-             "e2e", "--initial-advertise-peer-urls", node.peer_url, code=2)
-        assert not (tmp_path / "same" / "db").exists()
+             "e2e", "--initial-advertise-peer-urls", node.peer_url)
+        assert_branched_off(tmp_path / "same", directory)
     # The directory outranks the old flags.
     out = tmp_path / "made"
     dump("salvage", directory, "--out", out, "--name", node.name, "--initial-cluster-token", "new",
@@ -278,7 +286,8 @@ def test_after_a_forced_new_cluster_and_a_heal(make_cluster, tmp_path):
     for command in (["replay", "--to", "last"], ["salvage"]):
         dump(*command, survivor.data_dir, "--out", tmp_path / "same", "--name", other.name,
              "--initial-cluster", other.flags()["initial-cluster"], "--initial-cluster-token", "e2e",
-             "--initial-advertise-peer-urls", other.peer_url, code=2)
+             "--initial-advertise-peer-urls", other.peer_url)
+        assert_branched_off(tmp_path / "same", survivor.data_dir)
     # A crash just after the change leaves the former cluster's fence.
     (survivor.data_dir / "fence").write_bytes(former_fence)
     read_with_every_command(survivor.data_dir, tmp_path / "fenced")
