@@ -270,7 +270,8 @@ def test_a_member_that_lacks_a_write_is_named_though_nobody_writes(make_cluster,
     for node in target.nodes:
         restore(node, backups[0] if node is bad else backups[1], "--bump-revision", _BUMP)
         # Older versions restore without this record, which would keep the members apart.
-        subprocess.run(["ldb", f"--db={node.db_dir}", "--column_family=raft_meta", "delete", "history"], check=True)
+        subprocess.run(["ldb", f"--db={node.db_dir}", "--try_load_options=false", "--column_family=raft_meta",
+                        "delete", "history"], check=True)
     for node in target.nodes:
         node.start()
     # The bad one is ready only until the alarm, which may come before anybody has asked.
