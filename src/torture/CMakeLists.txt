@@ -17,17 +17,21 @@ raftkv_binary(raftkv-torture
   SOURCES main.cc
   DEPENDS raftkv_torture_lib)
 
-# Loaded into the nodes, so that the proxy between them knows who calls. In every build: it is never
-# instrumented itself, and gets on with a node that is.
-add_library(raftkv_torture_caller MODULE faults/shim_caller.cc)
-target_link_libraries(raftkv_torture_caller PRIVATE raftkv_options ${CMAKE_DL_LIBS})
-target_compile_options(raftkv_torture_caller PRIVATE -fno-sanitize=all)
-target_link_options(raftkv_torture_caller PRIVATE -fno-sanitize=all)
-set_target_properties(raftkv_torture_caller PROPERTIES
-  PREFIX "" OUTPUT_NAME raftkv-torture-caller
-  LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-install(TARGETS raftkv_torture_caller DESTINATION lib/raftkv COMPONENT tools)
-add_dependencies(raftkv-torture raftkv_torture_caller)
+# Loaded into the nodes, so that the proxy between them knows who calls, and to slow their disks. In
+# every build: they are never instrumented themselves, and get on with a node that is.
+foreach(shim caller slow_disk)
+  set(target raftkv_torture_${shim})
+  string(REPLACE _ - file ${target})
+  add_library(${target} MODULE faults/shim_${shim}.cc)
+  target_link_libraries(${target} PRIVATE raftkv_options ${CMAKE_DL_LIBS})
+  target_compile_options(${target} PRIVATE -fno-sanitize=all)
+  target_link_options(${target} PRIVATE -fno-sanitize=all)
+  set_target_properties(${target} PROPERTIES
+    PREFIX "" OUTPUT_NAME ${file}
+    LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+  install(TARGETS ${target} DESTINATION lib/raftkv COMPONENT tools)
+  add_dependencies(raftkv-torture ${target})
+endforeach()
 
 # Loaded into the nodes, for power cuts and clocks. Not with sanitizers, which want to be the first library of a process.
 if(NOT RAFTKV_SANITIZE)

@@ -2,7 +2,8 @@
 // DIRECTORY, until SIGTERM.
 //
 // The shim (shim.cc) sees only calls through the C library, which programs in Go don't use. So such
-// a node keeps its data here, and the shim is loaded into this program instead.
+// a node keeps its data here, and the shim is loaded into this program instead. Calls are as slow
+// as disk_delays.h says.
 //
 // Changes of names are durable at once. Many programs rely on a file system's journal for that, and
 // must not be blamed for a loss that would not happen on ext4 or XFS.
@@ -21,9 +22,19 @@
 #include <cstdlib>
 #include <string>
 
+#include "torture/faults/disk_delays.h"
+
 namespace {
 
+using raftkv::torture::DiskCall;
+using raftkv::torture::DiskDelays;
+
 std::string root;
+
+void Delay(DiskCall call, const char* path) {
+  static DiskDelays* const delays = DiskDelays::Map(std::getenv(DiskDelays::kVariable));
+  if (delays != nullptr) delays->Wait(call, path == nullptr ? "" : path);
+}
 
 std::string Real(const char* path) { return root + path; }
 int Descriptor(const fuse_file_info* file) { return static_cast<int>(file->fh); }
@@ -32,6 +43,7 @@ int Result(ssize_t result) { return result < 0 ? -errno : static_cast<int>(resul
 // Syncs the directory that holds `path`, and returns the result of the call that changed it.
 int NameChanged(const char* path, int returned) {
   const int result = Result(returned);
+  Delay(DiskCall::kName, path);
   const std::string real = Real(path);
   const int fd = open(real.substr(0, real.rfind('/')).c_str(), O_RDONLY | O_DIRECTORY);
   fsync(fd);
@@ -40,6 +52,7 @@ int NameChanged(const char* path, int returned) {
 }
 
 int Open(const char* path, mode_t mode, fuse_file_info* file) {
+  if ((file->flags & O_CREAT) == 0) Delay(DiskCall::kName, path);
   // FUSE's buffers are not aligned for O_DIRECT. For O_SYNC, the kernel calls Sync after each write.
   const int opened = open(Real(path).c_str(), file->flags & ~(O_DIRECT | O_SYNC), mode);
   const int fd = (file->flags & O_CREAT) != 0 ? NameChanged(path, opened) : Result(opened);
@@ -47,7 +60,8 @@ int Open(const char* path, mode_t mode, fuse_file_info* file) {
   return fd < 0 ? fd : 0;
 }
 
-int Sync(const char*, int, fuse_file_info* file) {
+int Sync(const char* path, int, fuse_file_info* file) {
+  Delay(DiskCall::kSync, path);
   if (std::getenv("RAFTKV_TORTURE_LIE") != nullptr) return 0;
   // The shim does not see the first call, which takes the time. So a power cut can come during it.
   if (syscall(SYS_fdatasync, Descriptor(file)) != 0) return -errno;
@@ -91,10 +105,12 @@ fuse_operations Operations() {
   on.create = Open;
   on.open = [](Path path, File file) { return Open(path, 0, file); };
   on.release = [](Path, File file) { return Result(close(Descriptor(file))); };
-  on.read = [](Path, char* bytes, size_t size, off_t at, File file) {
+  on.read = [](Path path, char* bytes, size_t size, off_t at, File file) {
+    Delay(DiskCall::kRead, path);
     return Result(pread(Descriptor(file), bytes, size, at));
   };
-  on.write = [](Path, const char* bytes, size_t size, off_t at, File file) {
+  on.write = [](Path path, const char* bytes, size_t size, off_t at, File file) {
+    Delay(DiskCall::kWrite, path);
     return Result(pwrite(Descriptor(file), bytes, size, at));
   };
   on.truncate = [](Path path, off_t size, File) {
@@ -125,7 +141,11 @@ int main(int argc, char** argv) {
       fuse_mount(disk, argv[2]) != 0) {
     return 1;
   }
-  fuse_loop(disk);  // has one thread, so SIGTERM takes effect between two calls
+  if (std::getenv("RAFTKV_TORTURE_LOG") != nullptr) {
+    fuse_loop(disk);  // has one thread, so a power cut (SIGTERM) takes effect between two calls
+  } else {
+    fuse_loop_mt(disk, 0);  // so that a slow call holds up no other
+  }
   signal(SIGTERM, SIG_IGN);
   fuse_unmount(disk);
   fuse_destroy(disk);

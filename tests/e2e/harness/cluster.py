@@ -263,6 +263,7 @@ class Cluster:
         self.nodes = [Node(self, f"n{i + 1}") for i in range(size)]
         self.network = Network() if proxied else None
         self.leader_of_term = {}
+        self.before_close = []  # functions that close() calls first
         # What the nodes' own clients need: to trust a certificate, and to be root (harness.auth).
         self.credentials = None
         self.metadata = ()
@@ -288,6 +289,8 @@ class Cluster:
         """Ends every process and removes the data. Safe to call twice.
 
         Fails if a sanitizer has reported anything."""
+        while self.before_close:
+            self.before_close.pop()()
         try:
             problems = self._stop_for_sanitizers() if SANITIZED and not self.etcd else []
         finally:

@@ -1,22 +1,47 @@
-"""Peer links a test can cut: one TCP proxy for each directed link.
+"""Peer links a test can cut, thin or lengthen: one TCP proxy for each directed link.
 
 Each node is given its own view of its peers' addresses, so the connection it opens to a peer goes
 through a proxy of that link alone. All proxies run on one asyncio loop in one thread.
 """
 
 import asyncio
+import collections
 import socket
 import threading
+import time
 
 _CHUNK_BYTES = 64 * 1024
+_TURN_S = 0.02  # for how long one connection has a thin wire to itself
+
+
+class Wire:
+    """The way from one member to another, which all connections between them share."""
+
+    def __init__(self):
+        self.bytes_per_s = None  # no limit
+        self.delay_s = 0
+        self.bytes = 0  # carried so far
+        self._busy_until = 0
+
+    def backlog_s(self):
+        return max(self._busy_until - time.monotonic(), 0) if self.bytes_per_s else 0
+
+    def take(self, size):
+        """Queues `size` bytes. Returns in how many seconds they arrive."""
+        self.bytes += size
+        sent_in_s = self.backlog_s() + (size / self.bytes_per_s if self.bytes_per_s else 0)
+        self._busy_until = time.monotonic() + sent_in_s
+        return sent_in_s + self.delay_s
 
 
 class Link:
     """One proxy. Its methods may be called from any thread; the rest runs on the loop's thread."""
 
-    def __init__(self, network, target_port):
+    def __init__(self, network, target_port, forth, back):
         self.delay_s = 0  # in each direction; set it before the nodes start
+        self.connections = 0  # opened so far
         self._network = network
+        self._forth, self._back = forth, back
         self._target_port = target_port
         # Listening at once, so that the port is ours from the start.
         self._socket = socket.create_server(("127.0.0.1", 0))
@@ -34,6 +59,7 @@ class Link:
     async def _accept(self, reader, writer):
         task = asyncio.current_task()
         self._tasks.add(task)
+        self.connections += 1
         self._writers.add(writer)
         try:
             if self._refuse:
@@ -46,7 +72,7 @@ class Link:
             self._writers.add(to_writer)
             try:
                 await asyncio.gather(
-                    self._pump(reader, to_writer), self._pump(to_reader, writer))
+                    self._pump(reader, to_writer, self._forth), self._pump(to_reader, writer, self._back))
             finally:
                 self._discard(to_writer)
         except (OSError, asyncio.CancelledError):
@@ -60,23 +86,27 @@ class Link:
         writer.transport.abort()
 
     @staticmethod
-    def _deliver(writer, data):
+    def _deliver(writer, under_way):
+        data = under_way.popleft()  # in order, also if the delay has changed
         if not writer.is_closing():
             writer.write(data)
 
-    async def _pump(self, reader, writer):
+    async def _pump(self, reader, writer, wire):
+        under_way = collections.deque()
         while True:
-            data = await reader.read(_CHUNK_BYTES)
+            data = await reader.read(int(wire.bytes_per_s * _TURN_S) if wire.bytes_per_s else _CHUNK_BYTES)
             # Bytes that were on their way when the link was cut arrive after it heals, as a
             # retransmission would.
             await self._open.wait()
             if not data:
                 # One side is gone: so is the connection. (Half-closed ones are of no use here.)
                 raise ConnectionResetError
-            if self.delay_s:
-                asyncio.get_running_loop().call_later(self.delay_s, self._deliver, writer, data)
+            under_way.append(data)
+            if delay_s := self.delay_s + wire.take(len(data)):
+                asyncio.get_running_loop().call_later(delay_s, self._deliver, writer, under_way)
+                await asyncio.sleep(wire.backlog_s() - _TURN_S)
             else:
-                writer.write(data)
+                self._deliver(writer, under_way)
             await writer.drain()
 
     async def _set(self, is_open, refuse):
@@ -111,6 +141,7 @@ class Network:
 
     def __init__(self):
         self.links = {}
+        self.wires = collections.defaultdict(Wire)
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="links", daemon=True)
         self._thread.start()
@@ -120,7 +151,7 @@ class Network:
 
     def add(self, source, target, target_port):
         """Adds the link over which `source` calls `target`; returns the port to call."""
-        link = Link(self, target_port)
+        link = Link(self, target_port, self.wires[source, target], self.wires[target, source])
         self.run(link.start())
         self.links[source, target] = link
         return link.port
@@ -132,7 +163,21 @@ class Network:
             if (source in names) != (target in names):
                 link.cut(mode)
 
+    def block_outgoing(self, name, mode="stall"):
+        """Cuts only the connections that this member opens, as a firewall may."""
+        for (source, _), link in self.links.items():
+            if source == name:
+                link.cut(mode)
+
+    def shape(self, name=None, mbit_per_s=None, round_trip_s=0):
+        """Makes the wires from and to one member, or all wires, thin or long."""
+        for ends, wire in self.wires.items():
+            if name is None or name in ends:
+                wire.bytes_per_s = mbit_per_s and mbit_per_s * 1e6 / 8
+                wire.delay_s = round_trip_s / 2
+
     def heal(self):
+        self.shape()
         for link in self.links.values():
             link.heal()
 
