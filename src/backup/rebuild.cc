@@ -11,7 +11,6 @@
 #include "store/files/engine_files.h"
 #include "store/records/command.h"
 #include "store/snapshot/snapshot_file.h"
-#include "wal/log_store.h"
 
 namespace raftkv::backup {
 namespace {
@@ -150,8 +149,7 @@ RebuiltState::RebuiltState(Place* place, const Series* series, const RebuildOpti
 }
 
 RebuiltState::~RebuiltState() {
-  state_.reset();
-  engine_.reset();
+  scratch_.Close();
   // It lies in a temporary directory, which its owner removes too.
   (void)store::RemoveTree(options_.directory, options_.engine.env);
 }
@@ -189,30 +187,26 @@ Status RebuiltState::LoadCopy(const FullCopy& copy) {
   const StatusOr<std::vector<std::string>> tables = read.ok() ? sink.Finish() : read;
   if (!tables.ok()) return AboutFile(*place_, path, tables.status());
   membership_ = sink.header().membership;
-  const store::NodeIdentity identity{.cluster = series_->cluster, .node = NodeId(1)};
-  RAFTKV_RETURN_IF_ERROR(store::Engine::Bootstrap(
-      options_.engine, identity, wal::LogStore::BootstrapRecords(membership_), *tables));
-  RAFTKV_ASSIGN_OR_RETURN(engine_, store::Engine::Open(options_.engine));
-  RAFTKV_ASSIGN_OR_RETURN(state_, store::KvStore::Open(engine_.get()));
-  return Status::Ok();
+  return scratch_.Create(options_.engine, {.cluster = series_->cluster, .node = NodeId(1)},
+                         *tables);
 }
 
 Moment RebuiltState::moment() const {
-  const store::AppliedRecord applied = state_->applied();
+  const store::AppliedRecord applied = state().applied();
   return series_->MomentOf({applied.position, applied.revision, applied.time_ms});
 }
 
 Moment RebuiltState::last_moment() const {
   Moment last = moment();
   const std::optional<Latest>& latest = series_->latest;
-  if (latest && state_->applied().position.index >= latest->last_file.last) {
+  if (latest && state().applied().position.index >= latest->last_file.last) {
     last.time_ms = std::max(last.time_ms, latest->time_ms());
   }
   return last;
 }
 
 StatusOr<Changes> RebuiltState::ReadNext() {
-  const LogPosition at = state_->applied().position;
+  const LogPosition at = state().applied().position;
   Status fault;
   const auto later = std::ranges::upper_bound(series_->changes, at.index, {}, &ChangesFile::last);
   for (const ChangesFile& file : std::span(later, series_->changes.end())) {
@@ -232,7 +226,7 @@ StatusOr<Changes> RebuiltState::ReadNext() {
 }
 
 StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target) {
-  const store::AppliedRecord applied = state_->applied();
+  const store::AppliedRecord applied = state().applied();
   const Index end = changes.entries.back().index;
   replay::Options replay{.last = std::min(end, target.index.value_or(end)),
                          .revision = target.revision.value_or(0)};
@@ -248,19 +242,19 @@ StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target)
     break;
   }
   const Status status =
-      replay::ApplyLog(EntriesAsLog(changes.entries), replay, state_.get()).status();
+      replay::ApplyLog(EntriesAsLog(changes.entries), replay, scratch_.kv()).status();
   if (!status.ok()) return InvalidArgument(status.message());
   // Keeps the database as small as the cluster's was.
   constexpr size_t kVersionsAtOnce = 10'000;
-  while (state_->CompactStep(kVersionsAtOnce)) {
+  while (scratch_.kv()->CompactStep(kVersionsAtOnce)) {
   }
   return replay.last < end;
 }
 
 Status RebuiltState::AdvanceTo(const Target& target) {
   while (true) {
-    const Index at = state_->applied().position.index;
-    if (state_->revision() == target.revision || (target.index && at >= *target.index)) {
+    const Index at = state().applied().position.index;
+    if (state().revision() == target.revision || (target.index && at >= *target.index)) {
       return Status::Ok();
     }
     if (at >= series_->end()) break;
@@ -282,11 +276,7 @@ Status RebuiltState::AdvanceTo(const Target& target) {
 }
 
 StatusOr<std::unique_ptr<store::SnapshotSource>> RebuiltState::ToSnapshot() {
-  RAFTKV_RETURN_IF_ERROR(engine_->FlushAll());
-  state_.reset();
-  engine_.reset();
-  RAFTKV_ASSIGN_OR_RETURN(auto engine, store::Engine::OpenReadOnly(options_.engine));
-  return store::SnapshotSource::Open(std::move(engine), membership_, /*id=*/1);
+  return scratch_.ToSnapshot(membership_, /*id=*/1);
 }
 
 StatusOr<std::unique_ptr<RebuiltState>> Rebuild(

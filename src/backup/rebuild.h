@@ -11,6 +11,7 @@
 #include "backup/catalog.h"
 #include "backup/place/place.h"
 #include "common/status.h"
+#include "replay/scratch_state.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "store/snapshot/snapshot_source.h"
@@ -46,7 +47,7 @@ class RebuiltState {
   Status AdvanceTo(const Target& target);
 
   const Series& series() const { return *series_; }
-  const store::KvStore& state() const { return *state_; }
+  const store::KvStore& state() const { return *scratch_.kv(); }
   // Returns the time of the state's last command, and its revision.
   Moment moment() const;
   // Returns the latest time at which the cluster is known to have been in this state.
@@ -68,8 +69,7 @@ class RebuiltState {
   const Series* const series_;
   RebuildOptions options_;
   Membership membership_;
-  std::unique_ptr<store::Engine> engine_;
-  std::unique_ptr<store::KvStore> state_;
+  replay::ScratchState scratch_;
 };
 
 // Rebuilds `target` from the series in `catalog` that holds it. `warn` is told of damaged files that

@@ -1,3 +1,3 @@
 raftkv_library(raftkv_replay
-  SOURCES replay.cc
+  SOURCES replay.cc scratch_state.cc
   DEPENDS raftkv_raft raftkv_store)

@@ -15,6 +15,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include "common/files/new_file.h"
 #include "sim/bad_days/story.h"
 
 namespace raftkv::sim {
@@ -30,15 +31,6 @@ struct Child {
   uint64_t seed = 0;
   int pipe = -1;
 };
-
-void WriteAll(int fd, const char* bytes, size_t n) {
-  while (n > 0) {
-    const ssize_t written = write(fd, bytes, n);
-    if (written <= 0) return;
-    bytes += written;
-    n -= static_cast<size_t>(written);
-  }
-}
 
 template <typename Simulation>
 RunResult RunHere(const Plan& plan, bool trace) {
@@ -72,8 +64,8 @@ RunResult RunHere(const Plan& plan, bool trace) {
   const RunResult result =
       plan.is_bad_day ? RunHere<bad_days::Story>(plan, trace) : RunHere<Cluster>(plan, trace);
   std::fflush(stdout);
-  WriteAll(fd, reinterpret_cast<const char*>(&result.summary), sizeof(result.summary));
-  WriteAll(fd, result.message.data(), result.message.size());
+  WriteAll(fd, {reinterpret_cast<const char*>(&result.summary), sizeof(result.summary)});
+  WriteAll(fd, result.message);
   // Without destructors: what a failed run holds is in no state to be put away.
   _exit(static_cast<int>(result.outcome));
 }

@@ -4,19 +4,17 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/files/new_file.h"
+
 namespace raftkv::tls {
 
 Status MemoryFile::Set(const std::string& content) {
   const int fd = memfd_create("certificates", MFD_CLOEXEC);
   if (fd < 0) return SystemError("keep certificates in memory");
-  for (size_t written = 0; written < content.size();) {
-    const ssize_t size = write(fd, content.data() + written, content.size() - written);
-    if (size < 0) {
-      const Status status = SystemError("keep certificates in memory");
-      close(fd);
-      return status;
-    }
-    written += static_cast<size_t>(size);
+  if (!WriteAll(fd, content)) {
+    const Status status = SystemError("keep certificates in memory");
+    close(fd);
+    return status;
   }
   if (fd_ < 0) {
     fd_ = fd;

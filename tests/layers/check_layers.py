@@ -34,7 +34,7 @@ atomic barrier chrono condition_variable csignal cstdio ctime execution filesyst
 iostream istream latch mutex random semaphore shared_mutex stop_token syncstream thread
 """.split())
 IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/log.h", "common/log_pause.h", "common/mailbox.h",
-                           "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
+                           "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
 HASHES = frozenset(["openssl/evp.h"])
@@ -80,6 +80,7 @@ STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|xxhash\.h"
 LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
     "common/cli": Layer(["common"], r"(CLI|absl/strings)/.*|fmt/core\.h"),
+    "common/files": Layer(["common"], r"(?!)"),
     "tls": Layer(["tls", "common"], r"(openssl|grpcpp|absl/strings)/.*"),
     "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),

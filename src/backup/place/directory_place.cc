@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "backup/place/paths.h"
+#include "common/files/new_file.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 
@@ -30,13 +31,11 @@ class OpenFile {
   explicit OpenFile(int fd) : fd_(fd) {}
   OpenFile(const OpenFile&) = delete;
   OpenFile& operator=(const OpenFile&) = delete;
-  ~OpenFile() { Reset(-1); }
+  ~OpenFile() {
+    if (fd_ >= 0) close(fd_);
+  }
 
   int fd() const { return fd_; }
-  void Reset(int fd) {
-    if (fd_ >= 0) close(fd_);
-    fd_ = fd;
-  }
 
  private:
   int fd_;
@@ -46,15 +45,6 @@ class OpenFile {
 std::string FolderAbove(const std::string& path) {
   const size_t slash = path.rfind('/');
   return slash == std::string::npos ? "" : path.substr(0, slash);
-}
-
-Status SyncFolder(const std::string& path) {
-  const OpenFile folder(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  // Some network file systems have no such sync, and say so with EINVAL.
-  if (folder.fd() < 0 || (fsync(folder.fd()) != 0 && errno != EINVAL)) {
-    return SystemError("sync " + path);
-  }
-  return Status::Ok();
 }
 
 struct FolderEntry {
@@ -157,10 +147,7 @@ class DirectoryUpload final : public Upload {
   Status Open() {
     // Somebody may remove the folder again while it is still empty.
     for (int tries = 0; tries < 100; ++tries) {
-      if (directory_->MakeFolders(folder_)) {
-        file_.Reset(open(temporary_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-        if (file_.fd() >= 0) return CheckRoom(0);
-      }
+      if (directory_->MakeFolders(folder_) && file_.Create(temporary_).ok()) return CheckRoom(0);
       if (errno != ENOENT) break;
     }
     return directory_->Failure("create " + target_);
@@ -195,55 +182,29 @@ class DirectoryUpload final : public Upload {
   Status Append(std::string_view bytes) {
     while (!bytes.empty()) {
       if (directory_->is_cancelled) return ErrStopRequested();
-      const size_t size = std::min<size_t>(bytes.size(), kDiskStepBytes - size_ % kDiskStepBytes);
-      RAFTKV_RETURN_IF_ERROR(CheckRoom(size));
-      const ssize_t written = write(file_.fd(), bytes.data(), size);
-      if (written < 0 && errno == EINTR) continue;
-      if (written <= 0) return directory_->Failure("write " + target_);
-      bytes.remove_prefix(written);
-      size_ += written;
-      if (size_ % kDiskStepBytes == 0) RAFTKV_RETURN_IF_ERROR(WriteBack());
+      const std::string_view step = bytes.substr(0, kDiskStepBytes);
+      RAFTKV_RETURN_IF_ERROR(CheckRoom(step.size()));
+      if (!file_.Write(step).ok()) return directory_->Failure("write " + target_);
+      bytes.remove_prefix(step.size());
     }
     return Status::Ok();
   }
 
-  // Sends the last step to the disk, and waits for the one before. Otherwise dirty pages would pile
-  // up, and the node's own syncs would wait behind them.
-  Status WriteBack() {
-    constexpr off_t kStep = kDiskStepBytes;
-    int result = sync_file_range(file_.fd(), size_ - kStep, kStep, SYNC_FILE_RANGE_WRITE);
-    if (result == 0 && size_ >= 2 * kStep) {
-      result = sync_file_range(
-          file_.fd(), size_ - 2 * kStep, kStep,
-          SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-      if (result == 0) posix_fadvise(file_.fd(), size_ - 2 * kStep, kStep, POSIX_FADV_DONTNEED);
-    }
-    // The system reports a failed write only once, so the last sync would not see it.
-    if (result == 0 || errno == ENOSYS || errno == EOPNOTSUPP || errno == EINVAL) {
-      return Status::Ok();
-    }
-    return directory_->Failure("write " + target_);
-  }
-
   Status Publish() {
     if (directory_->is_cancelled) return ErrStopRequested();
-    if (fsync(file_.fd()) != 0) return directory_->Failure("sync " + target_);
-    if (rename(temporary_.c_str(), target_.c_str()) != 0) {
-      return directory_->Failure("finish " + target_);
-    }
+    if (!file_.Publish(target_).ok()) return directory_->Failure("finish " + target_);
     is_gone_ = true;
     // Whoever made the folders above may not have synced them yet.
-    for (std::string folder = folder_;; folder = FolderAbove(folder)) {
+    for (std::string folder = folder_; !folder.empty();) {
+      folder = FolderAbove(folder);
       RAFTKV_RETURN_IF_ERROR(SyncFolder(directory_->Full(folder)));
-      if (folder.empty()) return Status::Ok();
     }
+    return Status::Ok();
   }
 
   void Drop() {
-    file_.Reset(-1);
-    if (std::exchange(is_gone_, true)) return;
-    unlink(temporary_.c_str());
-    directory_->RemoveEmptyFolders(folder_);
+    file_.Drop();
+    if (!std::exchange(is_gone_, true)) directory_->RemoveEmptyFolders(folder_);
   }
 
   const std::shared_ptr<Directory> directory_;
@@ -251,8 +212,7 @@ class DirectoryUpload final : public Upload {
   const std::string target_;
   const std::string temporary_name_;
   const std::string temporary_;
-  OpenFile file_{-1};
-  off_t size_ = 0;
+  NewFile file_;
   bool is_gone_ = false;  // the temporary name
   Status state_;
 };

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/files/new_file.h"
 #include "common/log.h"
 #include "common/text.h"
 
@@ -36,16 +37,6 @@ std::string TimeText(std::chrono::system_clock::time_point time) {
 std::string Dump(const nlohmann::ordered_json& line) {
   // Keys may be any bytes.
   return line.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + '\n';
-}
-
-bool WriteAll(int file, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t size = write(file, text.data(), text.size());
-    if (size < 0 && errno == EINTR) continue;
-    if (size <= 0) return false;
-    text.remove_prefix(static_cast<size_t>(size));
-  }
-  return true;
 }
 
 }  // namespace
@@ -106,8 +97,8 @@ void AuditLog::Run() {
 
 // Opens a new file if the old one was renamed or deleted, so that rotating the log needs no signal.
 void AuditLog::Reopen() {
-  struct stat named {};
-  struct stat own {};
+  struct stat named{};
+  struct stat own{};
   const bool is_there = stat(path_.c_str(), &named) == 0;
   if (file_ >= 0 && is_there && fstat(file_, &own) == 0 && own.st_ino == named.st_ino &&
       own.st_dev == named.st_dev) {

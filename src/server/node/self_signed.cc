@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "common/files/new_file.h"
 #include "common/log.h"
 #include "server/process/foreign_directory.h"
 #include "store/files/engine_files.h"
@@ -43,9 +44,8 @@ Status MakeForPort(const ServerOptions& options, const tls::TlsConfig& config, U
   const std::string folder = std::filesystem::path(config.key_file).parent_path();
   RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(folder));
   if (chmod(folder.c_str(), 0700) != 0) return SystemError("protect " + folder);
-  RAFTKV_RETURN_IF_ERROR(store::ReplaceFile(config.key_file, pair.key));
-  chmod(config.key_file.c_str(), 0600);
-  RAFTKV_RETURN_IF_ERROR(store::ReplaceFile(config.cert_file, pair.certificate));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(config.key_file, pair.key, 0600));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(config.cert_file, pair.certificate, 0644));
   LogInfo("made a self-signed certificate file={}", config.cert_file);
   return Status::Ok();
 }

@@ -6,6 +6,7 @@
 #include "common/random_id.h"
 #include "etcd/export.h"
 #include "replay/replay.h"
+#include "replay/scratch_state.h"
 #include "server/snapshot/snapshot_store.h"
 #include "store/files/database_copy.h"
 #include "store/files/engine_files.h"
@@ -57,17 +58,17 @@ Status CheckRoomToApply(store::Engine* engine, const std::string& path, uint64_t
 
 // Applies all entries of a database's log, and flushes the result.
 Status ApplyWholeLog(const store::EngineOptions& database) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::Open(database));
-  RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(engine.get()));
-  wal::LogStore log(engine.get());
+  replay::ScratchState state;
+  RAFTKV_RETURN_IF_ERROR(state.Open(database));
+  wal::LogStore log(state.engine());
   RAFTKV_ASSIGN_OR_RETURN(const wal::RecoveredLog found, log.Recover());
-  const Index first = state->applied().position.index + 1;
-  RAFTKV_RETURN_IF_ERROR(replay::ApplyLog(log, {.last = found.last}, state.get()).status());
+  const Index first = state.kv()->applied().position.index + 1;
+  RAFTKV_RETURN_IF_ERROR(replay::ApplyLog(log, {.last = found.last}, state.kv()).status());
   if (first <= found.last) {
     LogWarning("a backup includes entries that no majority has confirmed, index={}..{}",
                first.value(), found.last.value());
   }
-  return engine->FlushAll();
+  return state.engine()->FlushAll();
 }
 
 Status ReadAllData(const store::EngineOptions& checkpoint) {

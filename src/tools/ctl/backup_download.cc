@@ -1,10 +1,6 @@
 #include "tools/ctl/backup_download.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -15,7 +11,6 @@
 #include <utility>
 
 #include "rpc.grpc.pb.h"
-#include "tools/support/output_file.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::ctl {
@@ -27,63 +22,21 @@ constexpr auto kResumePatienceMin = std::chrono::seconds(5);
 constexpr auto kResumePatienceMax = std::chrono::seconds(60);
 constexpr auto kResumePause = std::chrono::milliseconds(500);
 
-// A file being written. Closed with it.
 class OutputFile final : public BackupTarget {
  public:
-  explicit OutputFile(std::string path)
-      : path_(std::move(path)),
-        fd_(open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)) {
-    if (fd_ < 0) status_ = SystemError("make " + path_);
-  }
-  ~OutputFile() override {
-    if (fd_ >= 0) close(fd_);
-  }
-  OutputFile(const OutputFile&) = delete;
-  OutputFile& operator=(const OutputFile&) = delete;
+  explicit OutputFile(NewFile* file) : file_(file) {}
 
   const Status& status() const override { return status_; }
-
   void Write(std::string_view bytes) override {
-    while (status_.ok() && !bytes.empty()) {
-      const ssize_t written = pwrite(fd_, bytes.data(), bytes.size(), size_);
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) {
-        status_ = SystemError("write " + path_);
-      } else {
-        bytes.remove_prefix(static_cast<size_t>(written));
-        size_ += written;
-      }
-    }
-    // Let the disk work during the transfer. Sync reports any error. The pieces are small, because
-    // a member on the same disk has to wait for them whenever it syncs its log.
-    constexpr off_t kPieceBytes = 256 << 10;
-    const off_t end = size_ / kPieceBytes * kPieceBytes;
-    if (end <= started_) return;
-    sync_file_range(fd_, started_, end - started_, SYNC_FILE_RANGE_WRITE);
-    // Drop the older part of the file from the page cache. The backup would otherwise
-    // displace the data of a member on this machine.
-    constexpr off_t kCachedBytes = 16 << 20;
-    if (end / kCachedBytes > started_ / kCachedBytes && end > kCachedBytes) {
-      posix_fadvise(fd_, 0, end - kCachedBytes, POSIX_FADV_DONTNEED);
-    }
-    started_ = end;
+    if (status_.ok()) status_ = file_->Write(bytes);
   }
-
   void Truncate(uint64_t size) override {
-    started_ = size_ = static_cast<off_t>(size);
-    if (status_.ok() && ftruncate(fd_, size_) != 0) status_ = SystemError("truncate " + path_);
-  }
-
-  void Sync() override {
-    if (status_.ok() && fsync(fd_) != 0) status_ = SystemError("sync " + path_);
+    if (status_.ok()) status_ = file_->Truncate(static_cast<off_t>(size));
   }
 
  private:
-  const std::string path_;
-  const int fd_;
+  NewFile* const file_;
   Status status_;
-  off_t size_ = 0;
-  off_t started_ = 0;  // the disk has been asked to write everything before this offset
 };
 
 class Downloader {
@@ -164,7 +117,6 @@ class Downloader {
     const bool is_etcd_format = is_etcd_format_ == true;
     StatusOr<store::SnapshotFileInfo> info = store::SnapshotFileInfo();
     if (!is_etcd_format) info = CheckAndWriteDigest();
-    if (call.verdict == Verdict::kDone) target_->Sync();
     return {std::move(call), target_->status(), warning_, std::move(info), is_etcd_format};
   }
 
@@ -196,10 +148,11 @@ class Downloader {
 
 }  // namespace
 
-Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
+Download DownloadBackup(Client* client, const std::string& endpoint, NewFile* file,
                         bool accepts_warning, bool wants_etcd_format, std::ostream* err) {
-  OutputFile file(path);
-  return DownloadBackupTo(client, endpoint, &file, path, accepts_warning, wants_etcd_format, err);
+  OutputFile target(file);
+  return DownloadBackupTo(client, endpoint, &target, file->path(), accepts_warning,
+                          wants_etcd_format, err);
 }
 
 Download DownloadBackupTo(Client* client, const std::string& endpoint, BackupTarget* target,

@@ -5,6 +5,7 @@
 #include <ostream>
 #include <string>
 
+#include "common/files/new_file.h"
 #include "common/status.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/client/client.h"
@@ -22,10 +23,10 @@ struct Download {
   bool is_etcd_format = false;
 };
 
-// Writes the backup of `endpoint` to `path`, and syncs it. If the member warns of its backup, the
+// Writes the backup of `endpoint` to `file`. If the member warns of its backup, the
 // transfer ends at once, unless `accepts_warning`. Says on `err` when it goes on after a break. etcd
 // always sends its own format, and older versions of raftkv theirs.
-Download DownloadBackup(Client* client, const std::string& endpoint, const std::string& path,
+Download DownloadBackup(Client* client, const std::string& endpoint, NewFile* file,
                         bool accepts_warning, bool wants_etcd_format, std::ostream* err);
 
 // Works like DownloadBackup, for any target. `name` is for error messages.

@@ -7,11 +7,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <set>
 #include <sstream>
 #include <string_view>
 
+#include "common/files/new_file.h"
 #include "common/text.h"
 #include "tls/pem.h"
 
@@ -25,37 +25,6 @@ constexpr mode_t kForAll = 0644;
 constexpr mode_t kSecret = 0600;
 
 bool IsThere(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
-
-Status WriteAndSync(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t written = write(fd, text.data(), text.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) return SystemError("write");
-    text.remove_prefix(static_cast<size_t>(written));
-  }
-  return fsync(fd) == 0 ? Status::Ok() : SystemError("sync");
-}
-
-// Replaces a file atomically and durably. Its permissions never exceed `mode`.
-Status ReplaceText(const std::string& path, const std::string& text, mode_t mode) {
-  const std::string part = path + ".part";
-  unlink(part.c_str());  // left by a command that was killed
-  const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (fd < 0) return SystemError("make " + part);
-  Status status = WriteAndSync(fd, text);
-  close(fd);
-  if (status.ok() && std::rename(part.c_str(), path.c_str()) != 0) status = SystemError("rename");
-  if (!status.ok()) {
-    unlink(part.c_str());
-    return status.WithMessage(path + ": " + status.message());
-  }
-  const int directory =
-      open(path.substr(0, path.rfind('/')).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (directory < 0) return SystemError("open the directory of " + path);
-  if (fsync(directory) != 0) status = SystemError("sync the directory of " + path);
-  close(directory);
-  return status;
-}
 
 StatusOr<tls::X509Ptr> ReadCertificate(const std::string& path) {
   RAFTKV_ASSIGN_OR_RETURN(const std::string pem, tls::ReadPemFile(path));
@@ -131,9 +100,9 @@ Status CertificateDirectory::MakeAuthority(std::chrono::days days) {
                 "another directory to begin anew"};
   }
   RAFTKV_ASSIGN_OR_RETURN(const tls::PemPair pair, tls::Authority::Make("raftkv CA", days));
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.issued"), "", kForAll));
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.key"), pair.key, kSecret));
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.crt"), pair.certificate, kForAll));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(In("ca.issued"), "", kForAll));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(In("ca.key"), pair.key, kSecret));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(In("ca.crt"), pair.certificate, kForAll));
   is_new_ = true;
   return Status::Ok();
 }
@@ -192,11 +161,11 @@ Status CertificateDirectory::Keep(const std::string& file_name, const std::strin
   }
   issued += tls::SerialNumber(parsed.front().get()) + " " +
             UtcText(tls::Expiry(parsed.front().get())) + " " + file_name + "\n";
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.issued"), issued, kForAll));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(In("ca.issued"), issued, kForAll));
   if (!new_key.empty()) {
-    RAFTKV_RETURN_IF_ERROR(ReplaceText(In(file_name + ".key"), new_key, kSecret));
+    RAFTKV_RETURN_IF_ERROR(WriteNewFile(In(file_name + ".key"), new_key, kSecret));
   }
-  return ReplaceText(In(file_name + ".crt"), certificate, kForAll);
+  return WriteNewFile(In(file_name + ".crt"), certificate, kForAll);
 }
 
 StatusOr<bool> CertificateDirectory::Provide(const tls::CertificateRequest& request) {
@@ -249,7 +218,7 @@ StatusOr<bool> CertificateDirectory::RenewAuthority(std::chrono::days days) {
   RAFTKV_ASSIGN_OR_RETURN(const tls::Authority authority, LoadAuthority());
   RAFTKV_ASSIGN_OR_RETURN(const std::string certificate,
                           authority.Renew(std::max(days, kAuthorityDays)));
-  RAFTKV_RETURN_IF_ERROR(ReplaceText(In("ca.crt"), certificate, kForAll));
+  RAFTKV_RETURN_IF_ERROR(WriteNewFile(In("ca.crt"), certificate, kForAll));
   RAFTKV_RETURN_IF_ERROR(Load());
   // The list is valid for as long as the authority.
   RAFTKV_RETURN_IF_ERROR(ExtendList({}));
@@ -273,7 +242,7 @@ Status CertificateDirectory::ExtendList(const std::vector<std::string>& serials)
   }
   const StatusOr<std::string> longer = authority.Revoke(list, serials);
   if (!longer.ok()) return tls::InFile(In("ca.crl"), longer.status());
-  return ReplaceText(In("ca.crl"), *longer, kForAll);
+  return WriteNewFile(In("ca.crl"), *longer, kForAll);
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,9 +1,7 @@
 #include "tools/ctl/snapshot_commands.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <filesystem>
 
 #include "etcd/import.h"
@@ -19,16 +17,6 @@
 
 namespace raftkv::tools::ctl {
 namespace {
-
-Status SyncDirectoryOf(const std::string& path) {
-  const std::filesystem::path parent = std::filesystem::path(path).parent_path();
-  const std::string directory = parent.empty() ? "." : parent.string();
-  const int fd = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return SystemError("open " + directory);
-  const Status status = fsync(fd) == 0 ? Status::Ok() : SystemError("sync " + directory);
-  close(fd);
-  return status;
-}
 
 SnapshotSummary Summarize(const store::SnapshotFileInfo& info) {
   SnapshotSummary summary;
@@ -172,36 +160,23 @@ int SaveToStandardOutput(Client* client, const Output& output, bool wants_etcd_f
 int RunSnapshotSave(Client* client, const Output& output, const std::string& path,
                     bool wants_etcd_format) {
   if (IsStandardOutput(path)) return SaveToStandardOutput(client, output, wants_etcd_format);
-  const StatusOr<OutputPlace> file = PlaceOutput(path);
-  if (!file.ok()) return Fail(output, "snapshot save", file.status().message());
-  const std::string& part = file->part;
-  const RemovedOnSignal removed_on_signal(part);
-  const Download download =
-      AskEndpoints(client, output, [&](const std::string& endpoint, bool accepts_warning) {
-        return DownloadBackup(client, endpoint, part, accepts_warning, wants_etcd_format,
-                              output.err);
-      });
-  const CallResult& result = download.call;
-  const auto give_up = [&](const std::string& why) {
-    unlink(part.c_str());
-    return Fail(output, "snapshot save", why);
-  };
-  if (!download.disk.ok()) return give_up(download.disk.message());
-  if (result.verdict != Verdict::kDone) return give_up("no endpoint gave a snapshot");
-  const StatusOr<SnapshotSummary> summary = CheckDownload(output, download, part);
-  if (!summary.ok() && summary.status().code() != Code::kCorruption) {
-    return give_up(result.endpoint + ": " + summary.status().message());
-  }
-  if (!summary.ok()) {
-    return give_up("what " + result.endpoint +
-                   " sent is not a whole snapshot: " + summary.status().message());
-  }
-  if (std::rename(part.c_str(), file->path.c_str()) != 0) {
-    return give_up(SystemError("rename to " + path).message());
-  }
-  if (const Status status = SyncDirectoryOf(file->path); !status.ok()) {
-    return Fail(output, "snapshot save", status.message());
-  }
+  Download download;
+  StatusOr<SnapshotSummary> summary = Status(Code::kUnavailable, "no endpoint gave a snapshot");
+  const Status saved = WriteOutputFile(path, [&](NewFile* file) -> Status {
+    download = AskEndpoints(client, output, [&](const std::string& endpoint, bool accepts_warning) {
+      return DownloadBackup(client, endpoint, file, accepts_warning, wants_etcd_format, output.err);
+    });
+    RAFTKV_RETURN_IF_ERROR(download.disk);
+    if (download.call.verdict != Verdict::kDone) return summary.status();
+    summary = CheckDownload(output, download, file->path());
+    if (summary.ok()) return Status::Ok();
+    const Status& fault = summary.status();
+    std::string about = download.call.endpoint;
+    if (fault.code() == Code::kCorruption)
+      about = "what " + about + " sent is not a whole snapshot";
+    return fault.WithMessage(about + ": " + fault.message());
+  });
+  if (!saved.ok()) return Fail(output, "snapshot save", saved.message());
   PassOnWarning(output, download);
   *output.out << output.printer->SnapshotSaved(*summary, path);
   return kExitOk;

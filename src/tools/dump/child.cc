@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/files/new_file.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "common/check.h"
+#include "common/files/new_file.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
@@ -17,15 +18,6 @@ std::string Dump(const Json& json, int indent) {
 }
 
 }  // namespace
-
-bool WriteAll(int fd, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t n = write(fd, bytes.data(), bytes.size());
-    if (n > 0) bytes.remove_prefix(static_cast<size_t>(n));
-    if (n < 0 && errno != EINTR) return false;
-  }
-  return true;
-}
 
 StatusOr<Format> ParseFormat(const std::string& name) {
   if (name == "text") return Format::kText;

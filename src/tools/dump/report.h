@@ -26,9 +26,6 @@ enum class Shape {
   kDocument,  // one object: the command's only record, with its problems as the field "problems"
 };
 
-// Writes all of `bytes`, and returns false if it could not. Safe to call in a signal handler.
-bool WriteAll(int fd, std::string_view bytes);
-
 // Parses the name of a format. Returns kInvalidArgument for an unknown name.
 StatusOr<Format> ParseFormat(const std::string& name);
 

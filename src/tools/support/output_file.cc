@@ -27,18 +27,22 @@ void RemoveAndEnd(int signal) {
 
 }  // namespace
 
-StatusOr<OutputPlace> PlaceOutput(const std::string& path) {
+Status WriteOutputFile(const std::string& path, const std::function<Status(NewFile*)>& fill) {
   std::error_code error;
-  OutputPlace out{path, ""};
+  std::string target = path;
   if (fs::is_symlink(path, error)) {
-    out.path = fs::weakly_canonical(path, error);
+    target = fs::weakly_canonical(path, error);
     if (error) return InvalidArgument(path + ": " + error.message());
   }
-  if (fs::exists(out.path, error) && !fs::is_regular_file(out.path, error)) {
+  if (fs::exists(target, error) && !fs::is_regular_file(target, error)) {
     return InvalidArgument(path + " is there, and no file: name another");
   }
-  out.part = out.path + "." + std::to_string(getpid()) + ".part";
-  return out;
+  const std::string part = target + "." + std::to_string(getpid()) + ".part";
+  const RemovedOnSignal removed_on_signal(part);
+  NewFile file;
+  RAFTKV_RETURN_IF_ERROR(file.Create(part));
+  RAFTKV_RETURN_IF_ERROR(fill(&file));
+  return file.Publish(target);
 }
 
 RemovedOnSignal::RemovedOnSignal(const std::string& path) {

@@ -4,20 +4,17 @@
 #include <signal.h>
 
 #include <array>
+#include <functional>
 #include <string>
 
+#include "common/files/new_file.h"
 #include "common/status.h"
 
 namespace raftkv::tools {
 
-struct OutputPlace {
-  std::string path;  // the final name, with a symbolic link resolved
-  std::string part;  // this process's temporary file in the same directory
-};
-
-// Returns the paths for writing `path`. Returns kInvalidArgument if it exists and is not a regular
-// file, so that a device or a directory is never replaced.
-StatusOr<OutputPlace> PlaceOutput(const std::string& path);
+// Has `fill` write a file, which then replaces `path`, or the file that this link leads to. Returns
+// kInvalidArgument if that is not a regular file, so that a device or a directory is never replaced.
+Status WriteOutputFile(const std::string& path, const std::function<Status(NewFile*)>& fill);
 
 // Removes `path` if SIGINT, SIGTERM or SIGHUP ends the process while this object lives. Only one
 // may exist at a time. Signals that are ignored, as under nohup, stay ignored.

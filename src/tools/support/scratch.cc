@@ -19,6 +19,13 @@ std::string ScratchParent(const std::string& parent) {
   return tmpdir != nullptr && *tmpdir != '\0' ? tmpdir : "/tmp";
 }
 
+StatusOr<std::unique_ptr<NewFile>> MakeScratchFile(const std::string& parent) {
+  const std::string directory = ScratchParent(parent);
+  auto file = std::make_unique<NewFile>();
+  if (file->CreateUnnamed(directory).ok()) return file;
+  return SystemError("make a file in " + directory + " (see --scratch-dir)");
+}
+
 StatusOr<std::unique_ptr<ScratchDirectory>> ScratchDirectory::Make(const std::string& parent) {
   const std::string base = ScratchParent(parent);
   std::string path = base + "/" + program_invocation_short_name + ".XXXXXX";

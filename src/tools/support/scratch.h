@@ -5,12 +5,16 @@
 #include <memory>
 #include <string>
 
+#include "common/files/new_file.h"
 #include "common/status.h"
 
 namespace raftkv::tools {
 
 // Returns `parent`. If that is empty, returns $TMPDIR, or else /tmp.
 std::string ScratchParent(const std::string& parent);
+
+// Makes a file without a name in ScratchParent(parent).
+StatusOr<std::unique_ptr<NewFile>> MakeScratchFile(const std::string& parent);
 
 // Owns a temporary directory, and removes it with all its contents when this object is destroyed.
 class ScratchDirectory {

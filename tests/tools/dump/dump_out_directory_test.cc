@@ -1,6 +1,7 @@
 // Where --out may be.
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -64,11 +65,14 @@ TEST(OutputPlaceTest, OnlyFilesAreReplaced) {
   const std::string link = temp.path() + "/link";
   std::ofstream(file) << "x";
   fs::create_symlink(file, link);
-  EXPECT_EQ(PlaceOutput(file)->path, file);
-  EXPECT_EQ(PlaceOutput(link)->path, fs::canonical(temp.path()).string() + "/file");
-  EXPECT_NE(PlaceOutput(file)->part, file);
-  EXPECT_EQ(PlaceOutput(temp.path()).status().code(), Code::kInvalidArgument);
-  EXPECT_EQ(PlaceOutput("/dev/null").status().code(), Code::kInvalidArgument);
+  const auto fill = [](NewFile* out) { return out->Write("new"); };
+  EXPECT_TRUE(WriteOutputFile(link, fill).ok());
+  EXPECT_TRUE(fs::is_symlink(link));
+  EXPECT_EQ(fs::file_size(file), 3U);
+  const std::string pipe = temp.path() + "/pipe";
+  ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
+  EXPECT_EQ(WriteOutputFile(temp.path(), fill).code(), Code::kInvalidArgument);
+  EXPECT_EQ(WriteOutputFile(pipe, fill).code(), Code::kInvalidArgument);
 }
 
 TEST(RemovedOnSignalDeathTest, TheSignalsThatEndAProcessRemoveTheFile) {

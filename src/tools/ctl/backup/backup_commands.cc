@@ -3,10 +3,8 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/strip.h>
-#include <fcntl.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -17,7 +15,6 @@
 #include "common/formats/moment.h"
 #include "datadir/open.h"
 #include "rpc.grpc.pb.h"
-#include "store/files/engine_files.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/ctl/backup/backup_target.h"
 #include "tools/ctl/backup/own_series.h"
@@ -135,28 +132,6 @@ StatusOr<backup::Target> ParseTarget(const std::string& to) {
   return backup::Target{.time_ms = *time_ms};
 }
 
-Status WriteBackupFile(store::SnapshotSource* snapshot, const OutputPlace& place) {
-  const RemovedOnSignal removed_on_signal(place.part);
-  const int fd = open(place.part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return SystemError("make " + place.part);
-  Status status = store::WriteSnapshotFile(snapshot, [&](std::string_view piece) {
-    while (!piece.empty()) {
-      const ssize_t written = write(fd, piece.data(), piece.size());
-      if (written < 0) return SystemError("write " + place.part);
-      piece.remove_prefix(static_cast<size_t>(written));
-    }
-    return Status::Ok();
-  });
-  if (status.ok() && fsync(fd) != 0) status = SystemError("sync " + place.part);
-  close(fd);
-  if (status.ok() && std::rename(place.part.c_str(), place.path.c_str()) != 0) {
-    status = SystemError("rename to " + place.path);
-  }
-  if (status.ok()) return store::SyncDirectory(std::filesystem::absolute(place.path).parent_path());
-  unlink(place.part.c_str());
-  return status;
-}
-
 Status WriteBackupToStandardOutput(store::SnapshotSource* snapshot) {
   BackupPipe pipe(STDOUT_FILENO);
   RAFTKV_RETURN_IF_ERROR(store::WriteSnapshotFile(snapshot, [&pipe](std::string_view piece) {
@@ -214,15 +189,20 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
 
 StatusOr<std::string> RestoreToFile(const Output& output, const BackupSourceFlags& source,
                                     const backup::Target& target, const std::string& path) {
-  std::function<Status(store::SnapshotSource*)> write = WriteBackupToStandardOutput;
+  backup::Moment moment;
   if (IsStandardOutput(path)) {
     RAFTKV_RETURN_IF_ERROR(CheckStandardOutputTakesBackup());
+    RAFTKV_ASSIGN_OR_RETURN(moment,
+                            WithRebuiltState(output, source, target, WriteBackupToStandardOutput));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(const OutputPlace file, PlaceOutput(path));
-    write = [file](auto* snapshot) { return WriteBackupFile(snapshot, file); };
+    RAFTKV_RETURN_IF_ERROR(WriteOutputFile(path, [&](NewFile* file) -> Status {
+      const auto write = [file](store::SnapshotSource* snapshot) {
+        return store::WriteSnapshotFile(snapshot, std::bind_front(&NewFile::Write, file));
+      };
+      RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, write));
+      return Status::Ok();
+    }));
   }
-  RAFTKV_ASSIGN_OR_RETURN(const backup::Moment moment,
-                          WithRebuiltState(output, source, target, write));
   return "wrote revision " + std::to_string(moment.revision) + ", last changed " +
          FormatMoment(moment.time_ms) + ", to " +
          (IsStandardOutput(path) ? "standard output" : path);

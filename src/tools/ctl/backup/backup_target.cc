@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <csignal>
 
+#include "common/files/new_file.h"
+
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -56,10 +58,8 @@ Status BackupPipe::Finish() {
 }
 
 void BackupPipe::Send(size_t bytes) {
-  for (size_t at = 0; status_.ok() && at < bytes;) {
-    const ssize_t written = write(fd_, held_.data() + at, bytes - at);
-    if (written < 0 && errno != EINTR) status_ = SystemError("write to standard output");
-    if (written > 0) at += static_cast<size_t>(written);
+  if (status_.ok() && !WriteAll(fd_, std::string_view(held_).substr(0, bytes))) {
+    status_ = SystemError("write to standard output");
   }
   held_.erase(0, bytes);
   sent_bytes_ += bytes;

@@ -21,8 +21,6 @@ class BackupTarget {
   // everything. The last 32 bytes, which may be the digest, are never settled.
   virtual void Settle(size_t /*unsettled*/) {}
   virtual void Truncate(uint64_t size) = 0;
-  // Is called when all has arrived.
-  virtual void Sync() {}
 };
 
 // Returns whether `path` stands for standard output.

@@ -1,5 +1,7 @@
 #include "tools/ctl/migrate/change_feed.h"
 
+#include <unistd.h>
+
 #include <iterator>
 #include <utility>
 
@@ -9,7 +11,7 @@ namespace raftkv::tools::ctl {
 
 ChangeFeed::ChangeFeed(const ClientOptions& source, int64_t revision,
                        const std::string& scratch_dir) {
-  StatusOr<std::unique_ptr<ScratchFile>> file = ScratchFile::Make(scratch_dir);
+  StatusOr<std::unique_ptr<NewFile>> file = MakeScratchFile(scratch_dir);
   status_ = file.status();
   if (!file.ok()) return;
   file_ = *std::move(file);

@@ -8,8 +8,8 @@
 #include <thread>
 #include <vector>
 
-#include "tools/ctl/migrate/scratch_file.h"
 #include "tools/ctl/migrate/side.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl {
 
@@ -32,7 +32,7 @@ class ChangeFeed {
 
   std::mutex mutex_;
   std::condition_variable_any changed_;
-  std::unique_ptr<ScratchFile> file_;  // for each response: its size, and its bytes
+  std::unique_ptr<NewFile> file_;  // for each response: its size, and its bytes
   off_t taken_ = 0;
   off_t stored_ = 0;
   Status status_;

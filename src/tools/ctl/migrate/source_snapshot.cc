@@ -3,15 +3,15 @@
 #include <utility>
 
 #include "tools/ctl/backup_download.h"
-#include "tools/ctl/migrate/scratch_file.h"
 #include "tools/support/progress.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl {
 
 StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
                                                         const std::string& scratch_dir,
                                                         std::ostream* out) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto scratch, ScratchFile::Make(scratch_dir));
+  RAFTKV_ASSIGN_OR_RETURN(const auto scratch, MakeScratchFile(scratch_dir));
   std::string errors;
   for (const std::string& endpoint : source->options().endpoints) {
     // etcd takes a snapshot of whatever the member has. After a linearizable read it is up to date.
@@ -25,7 +25,7 @@ StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
       continue;
     }
     const Download download =
-        DownloadBackup(source->client(), endpoint, scratch->path(),
+        DownloadBackup(source->client(), endpoint, scratch.get(),
                        /*accepts_warning=*/false, /*wants_etcd_format=*/true, out);
     if (!download.disk.ok()) {
       return Status(Code::kIoError, "the source's snapshot can't be kept (see --scratch-dir): " +

@@ -1,6 +1,6 @@
 #include "tools/ctl/undo/steps.h"
 
-#include "tools/ctl/migrate/scratch_file.h"
+#include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl::undo {
 namespace {
@@ -26,7 +26,7 @@ void Tally::Add(const Step& step) {
 }
 
 StatusOr<std::unique_ptr<StepFile>> StepFile::Make(const std::string& scratch_dir) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto scratch, ScratchFile::Make(scratch_dir));
+  RAFTKV_ASSIGN_OR_RETURN(const auto scratch, MakeScratchFile(scratch_dir));
   std::unique_ptr<StepFile> steps(new StepFile);
   steps->directory_ = ScratchParent(scratch_dir);
   steps->file_.open(scratch->path(), std::ios::in | std::ios::out | std::ios::binary);

@@ -1,14 +1,7 @@
 // raftkv-dump export: the keys and values, for import or for other programs.
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
 #include <vector>
 
 #include "common/formats/base64.h"
-#include "store/files/engine_files.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/commands/export_format.h"
@@ -26,7 +19,7 @@ namespace {
 // Where the export goes, with the digest of all that went.
 class Sink {
  public:
-  explicit Sink(int fd) : fd_(fd) {}
+  explicit Sink(NewFile* file) : file_(file) {}
 
   void Write(std::string_view bytes) {
     digest_.Update(bytes);
@@ -34,10 +27,10 @@ class Sink {
     if (buffer_.size() >= kBufferBytes) Flush();
   }
 
-  bool Flush() {
-    ok_ = ok_ && WriteAll(fd_, buffer_);
+  const Status& Flush() {
+    if (status_.ok()) status_ = file_->Write(buffer_);
     buffer_.clear();
-    return ok_;
+    return status_;
   }
 
   std::string Digest() const { return digest_.Digest(); }
@@ -45,10 +38,10 @@ class Sink {
  private:
   static constexpr size_t kBufferBytes = 256 << 10;
 
-  const int fd_;
+  NewFile* const file_;
   std::string buffer_;
   store::Sha256 digest_;
-  bool ok_ = true;
+  Status status_;
 };
 
 // --format etcdctl writes what `etcdctl get "" --from-key -w json` prints: one object, with keys
@@ -96,8 +89,7 @@ class ExportCommand : public DirectoryCommand {
   Status RunOn(const NodeDirectory& directory, Report* report) override;
   Status Write(store::Engine* engine, const store::AppliedRecord& applied, int64_t revision,
                Report* report);
-  Status WriteFile(store::Engine* engine, const ExportHeader& header);
-  Status WriteTo(int fd, store::Engine* engine, const ExportHeader& header);
+  Status WriteTo(NewFile* file, store::Engine* engine, const ExportHeader& header);
 
   std::string out_;
   std::string form_ = "jsonl";
@@ -139,7 +131,8 @@ Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& a
   const ExportHeader header{IdText(engine->identity().cluster.value()), revision,
                             applied.compact_revision,
                             input().is_converted() ? 0 : applied.position.index.value()};
-  RAFTKV_RETURN_IF_ERROR(WriteFile(engine, header));
+  RAFTKV_RETURN_IF_ERROR(
+      WriteOutputFile(out_, [&](NewFile* file) { return WriteTo(file, engine, header); }));
   const std::string what = std::to_string(end_.keys) + " keys as of revision " +
                            std::to_string(revision) + ", index " + std::to_string(header.index);
   report->Print(out_ + ": " + what, Json{{"type", "exported"},
@@ -152,29 +145,8 @@ Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& a
   return Status::Ok();
 }
 
-// Under its own name only once it is whole and on disk.
-Status ExportCommand::WriteFile(store::Engine* engine, const ExportHeader& header) {
-  RAFTKV_ASSIGN_OR_RETURN(const OutputPlace file, PlaceOutput(out_));
-  const std::string& part = file.part;
-  const RemovedOnSignal removed_on_signal(part);
-  const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return SystemError("make " + part);
-  Status status = WriteTo(fd, engine, header);
-  if (status.ok() && fsync(fd) != 0) status = SystemError("sync " + part);
-  close(fd);
-  if (status.ok() && std::rename(part.c_str(), file.path.c_str()) != 0) {
-    status = SystemError("rename to " + out_);
-  }
-  if (!status.ok()) {
-    unlink(part.c_str());
-    return status;
-  }
-  const size_t slash = file.path.rfind('/');
-  return store::SyncDirectory(slash == std::string::npos ? "." : file.path.substr(0, slash + 1));
-}
-
-Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader& header) {
-  Sink sink(fd);
+Status ExportCommand::WriteTo(NewFile* file, store::Engine* engine, const ExportHeader& header) {
+  Sink sink(file);
   const bool as_etcdctl = form_ == "etcdctl";
   sink.Write(as_etcdctl ? EtcdctlHeader(header) : EncodeExportHeader(header));
   Progress progress("writing", "keys");
@@ -198,11 +170,7 @@ Status ExportCommand::WriteTo(int fd, store::Engine* engine, const ExportHeader&
         damage_.push_back(damage.message());
       }));
   sink.Write(as_etcdctl ? EtcdctlEnd(end_) : EncodeExportEnd(end_, sink.Digest()));
-  if (!sink.Flush()) {
-    return Status(Code::kIoError,
-                  std::string("the keys could not be written: ") + std::strerror(errno));
-  }
-  return Status::Ok();
+  return sink.Flush();
 }
 
 }  // namespace

@@ -65,9 +65,7 @@ class RebuiltState::Builder {
         options_(options),
         path_(scratch.path() + "/db"),
         log_(directory.engine()),
-        state_(new RebuiltState()) {
-    state_->path_ = path_;
-  }
+        state_(new RebuiltState()) {}
 
   StatusOr<std::unique_ptr<RebuiltState>> Build() {
     RAFTKV_ASSIGN_OR_RETURN(recovered_, log_.Recover());
@@ -75,18 +73,18 @@ class RebuiltState::Builder {
     RAFTKV_ASSIGN_OR_RETURN(stored_, ReadAppliedOrInitial(directory_.engine()));
     RAFTKV_RETURN_IF_ERROR(SetBounds());
     RAFTKV_RETURN_IF_ERROR(OpenBase());
-    const LogPosition from = state_->kv_->applied().position;
+    const LogPosition from = state_->kv().applied().position;
     state_->base_position_ = from;
-    state_->base_revision_ = state_->kv_->revision();
+    state_->base_revision_ = state_->kv().revision();
     RAFTKV_ASSIGN_OR_RETURN(
         state_->replayed_,
-        ReplayLog(log_, state_->engine_.get(), state_->kv_.get(), last_, revision_, options_));
-    if (revision_ > state_->kv_->revision()) {
+        ReplayLog(log_, state_->engine(), state_->scratch_.kv(), last_, revision_, options_));
+    if (revision_ > state_->kv().revision()) {
       return Status(Code::kOutOfRange, "the log ends at index " + Text(recovered_.last) +
                                            ", which made revision " +
-                                           std::to_string(state_->kv_->revision()));
+                                           std::to_string(state_->kv().revision()));
     }
-    const Index reached = state_->kv_->applied().position.index;
+    const Index reached = state_->kv().applied().position.index;
     const Index known = std::max(recovered_.hard_state.commit, from.index);
     state_->beyond_commit_ = reached > known ? reached - known : 0;
     return std::move(state_);
@@ -152,7 +150,9 @@ class RebuiltState::Builder {
                                            Text(stored_.position.index));
     }
     RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(directory_.db_path(), path_));
-    return Open(directory_.scan().recovery);
+    store::EngineOptions options = ScratchEngineOptions(path_);
+    options.wal_recovery = directory_.scan().recovery;
+    return state_->scratch_.Open(options);
   }
 
   Status OpenEmpty() {
@@ -175,7 +175,7 @@ class RebuiltState::Builder {
 
   // Clusters with the same flags have the same cluster id, and often the same terms.
   Status CheckHistoryOfBackup(const store::SnapshotHeader& header) const {
-    const auto of_backup = datadir::PublishedHistory(header.cluster, state_->kv_->Members());
+    const auto of_backup = datadir::PublishedHistory(header.cluster, state_->kv().Members());
     // The backup may stand in for a damaged state, from which nothing can be read.
     const StatusOr<ClusterHistory> own = ReadHistory(directory_);
     if (!of_backup || !own.ok() || own->id.none() || own->id == of_backup->id) return Status::Ok();
@@ -215,17 +215,8 @@ class RebuiltState::Builder {
   }
 
   Status Bootstrap(const std::vector<std::string>& tables) {
-    RAFTKV_RETURN_IF_ERROR(store::Engine::Bootstrap(ScratchEngineOptions(path_),
-                                                    directory_.engine()->identity(), {}, tables));
-    return Open(store::WalRecovery::kClean);
-  }
-
-  Status Open(store::WalRecovery recovery) {
-    store::EngineOptions options = ScratchEngineOptions(path_);
-    options.wal_recovery = recovery;
-    RAFTKV_ASSIGN_OR_RETURN(state_->engine_, store::Engine::Open(options));
-    RAFTKV_ASSIGN_OR_RETURN(state_->kv_, store::KvStore::Open(state_->engine_.get()));
-    return Status::Ok();
+    return state_->scratch_.Create(ScratchEngineOptions(path_), directory_.engine()->identity(),
+                                   tables);
   }
 
   const NodeDirectory& directory_;
@@ -246,11 +237,7 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuiltState::Make(const NodeDirectory& 
 }
 
 StatusOr<std::unique_ptr<store::SnapshotSource>> RebuiltState::TakeSource() {
-  RAFTKV_RETURN_IF_ERROR(engine_->FlushAll());
-  kv_.reset();
-  engine_.reset();
-  RAFTKV_ASSIGN_OR_RETURN(auto engine, store::Engine::OpenReadOnly(ScratchEngineOptions(path_)));
-  return store::SnapshotSource::Open(std::move(engine), membership_, RandomId());
+  return scratch_.ToSnapshot(membership_, RandomId());
 }
 
 }  // namespace raftkv::tools::dump

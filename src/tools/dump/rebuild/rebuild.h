@@ -10,6 +10,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "replay/scratch_state.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "store/snapshot/snapshot_source.h"
@@ -62,8 +63,8 @@ class RebuiltState {
                                                       const ScratchDirectory& scratch,
                                                       const RebuildOptions& options);
 
-  store::Engine* engine() const { return engine_.get(); }
-  const store::KvStore& kv() const { return *kv_; }
+  store::Engine* engine() const { return scratch_.engine(); }
+  const store::KvStore& kv() const { return *scratch_.kv(); }
 
   // Returns what the state was built from: "the stored state", "an empty store" or "the backup".
   const std::string& base() const { return base_; }
@@ -81,10 +82,8 @@ class RebuiltState {
   class Builder;
   RebuiltState() = default;
 
-  std::string path_;
   Membership membership_;
-  std::unique_ptr<store::Engine> engine_;
-  std::unique_ptr<store::KvStore> kv_;
+  replay::ScratchState scratch_;
   std::string base_;
   LogPosition base_position_;
   int64_t base_revision_ = 1;

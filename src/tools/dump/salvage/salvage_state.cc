@@ -12,7 +12,6 @@
 #include "raft/acknowledged.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
-#include "store/files/engine_files.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
@@ -184,16 +183,10 @@ class SalvagedState::Builder {
   }
 
   Status MakeEngine() {
-    state_->engine_.reset();
-    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(state_->path_));
     store::NodeIdentity identity;
     if (state_->identity_) identity.cluster = state_->identity_->cluster;
     identity.node_name = "salvaged";
-    RAFTKV_RETURN_IF_ERROR(
-        store::Engine::Bootstrap(ScratchEngineOptions(state_->path_), identity, {}));
-    RAFTKV_ASSIGN_OR_RETURN(state_->engine_,
-                            store::Engine::Open(ScratchEngineOptions(state_->path_)));
-    return Status::Ok();
+    return state_->scratch_.Create(ScratchEngineOptions(state_->path_), identity);
   }
 
   // Whether the tables that are left are those of a state there was: all of them, or all up to some
@@ -234,7 +227,7 @@ class SalvagedState::Builder {
 
   // Copies all of it. kCorruption where it is not whole.
   Status CopyStored() {
-    KvWriter writer(state_->engine_.get());
+    KvWriter writer(state_->scratch_.engine());
     store::RecordTally tally;
     const Status copied = ForEachStored([&](std::string_view key, std::string_view record) {
       RAFTKV_RETURN_IF_ERROR(store::CheckRecord(key, record));
@@ -243,7 +236,7 @@ class SalvagedState::Builder {
     });
     RAFTKV_RETURN_IF_ERROR(copied);
     RAFTKV_RETURN_IF_ERROR(writer.Flush());
-    RAFTKV_ASSIGN_OR_RETURN(const auto copy, store::KvStore::Open(state_->engine_.get()));
+    RAFTKV_ASSIGN_OR_RETURN(const auto copy, store::KvStore::Open(state_->scratch_.engine()));
     return tally.Check(copy->applied());
   }
 
@@ -262,7 +255,7 @@ class SalvagedState::Builder {
   // taken if all are there. Sessions, members, alarms are not taken: a client that retries an old
   // write is then told that its session is gone. The table of kinds decides about other records.
   Status TakeParts() {
-    KvWriter writer(state_->engine_.get());
+    KvWriter writer(state_->scratch_.engine());
     store::AppliedRecord applied;
     int64_t newest = 0;
     uint64_t damaged = 0;
@@ -405,11 +398,11 @@ class SalvagedState::Builder {
 
   // Applies the proven log to a proven state.
   Status Replay() {
-    RAFTKV_ASSIGN_OR_RETURN(const auto kv, store::KvStore::Open(state_->engine_.get()));
+    RAFTKV_ASSIGN_OR_RETURN(const auto kv, store::KvStore::Open(state_->scratch_.engine()));
     if (state_->proven()) {
       RAFTKV_RETURN_IF_ERROR(log_.Prove(kv->applied().position));
-      RAFTKV_ASSIGN_OR_RETURN(state_->replayed_,
-                              ReplayLog(log_, state_->engine_.get(), kv.get(), log_.last(), 0, {}));
+      RAFTKV_ASSIGN_OR_RETURN(state_->replayed_, ReplayLog(log_, state_->scratch_.engine(),
+                                                           kv.get(), log_.last(), 0, {}));
     } else {
       RAFTKV_RETURN_IF_ERROR(log_.Prove(log_.before_first()));
     }
@@ -453,7 +446,7 @@ class SalvagedState::Builder {
 
   Status CountKeys() {
     return ForEachKey(
-        state_->engine_.get(), "", state_->applied_.revision,
+        state_->scratch_.engine(), "", state_->applied_.revision,
         [this](const KeyState&) { ++state_->keys_; }, [](const Status&) {});
   }
 
@@ -495,10 +488,7 @@ std::string SalvagedState::BaseText() const {
 }
 
 StatusOr<std::unique_ptr<store::SnapshotSource>> SalvagedState::TakeSource() {
-  RAFTKV_RETURN_IF_ERROR(engine_->FlushAll());
-  engine_.reset();
-  RAFTKV_ASSIGN_OR_RETURN(auto engine, store::Engine::OpenReadOnly(ScratchEngineOptions(path_)));
-  return store::SnapshotSource::Open(std::move(engine), Membership(), RandomId());
+  return scratch_.ToSnapshot(Membership(), RandomId());
 }
 
 }  // namespace raftkv::tools::dump

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/status.h"
+#include "replay/scratch_state.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 #include "store/records/applied_record.h"
@@ -75,7 +76,7 @@ class SalvagedState {
   Base base_ = Base::kParts;
   Extent extent_;  // the extent of the database that it was made from
   std::optional<store::NodeIdentity> identity_;
-  std::unique_ptr<store::Engine> engine_;
+  replay::ScratchState scratch_;
   store::AppliedRecord applied_;
   uint64_t replayed_ = 0;
   uint64_t keys_ = 0;

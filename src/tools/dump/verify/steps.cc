@@ -7,6 +7,7 @@
 #include <cstring>
 #include <optional>
 
+#include "common/files/new_file.h"
 #include "tools/dump/child.h"
 #include "tools/support/progress.h"
 

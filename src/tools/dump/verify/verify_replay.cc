@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "replay/scratch_state.h"
 #include "store/kv_store.h"
 #include "store/records/record_kinds.h"
 #include "tools/dump/read/log_reader.h"
@@ -16,41 +17,30 @@
 namespace raftkv::tools::dump {
 namespace {
 
-struct Rebuilt {
-  std::unique_ptr<store::Engine> engine;
-  store::AppliedRecord applied;
-};
-
 // What the log makes of an empty store.
-StatusOr<Rebuilt> Rebuild(store::Engine* engine, const ScratchDirectory& scratch, Index through) {
-  const store::EngineOptions options = ScratchEngineOptions(scratch.path() + "/rebuilt");
-  RAFTKV_RETURN_IF_ERROR(store::Engine::Bootstrap(options, engine->identity(),
-                                                  wal::LogStore::BootstrapRecords(Membership())));
-  Rebuilt rebuilt;
-  RAFTKV_ASSIGN_OR_RETURN(rebuilt.engine, store::Engine::Open(options));
-  RAFTKV_ASSIGN_OR_RETURN(const std::unique_ptr<store::KvStore> state,
-                          store::KvStore::Open(rebuilt.engine.get()));
-  const wal::LogStore log(engine);
-  RebuildOptions rebuild;
+StatusOr<replay::ScratchState> Rebuild(store::Engine* engine, const ScratchDirectory& scratch,
+                                       Index through) {
+  replay::ScratchState state;
   RAFTKV_RETURN_IF_ERROR(
-      ReplayLog(log, rebuilt.engine.get(), state.get(), through, 0, rebuild).status());
-  rebuilt.applied = state->applied();
-  return rebuilt;
+      state.Create(ScratchEngineOptions(scratch.path() + "/rebuilt"), engine->identity()));
+  RAFTKV_RETURN_IF_ERROR(
+      ReplayLog(wal::LogStore(engine), state.engine(), state.kv(), through, 0, {}).status());
+  return state;
 }
 
 class StateComparison {
  public:
-  StateComparison(store::Engine* stored, const Rebuilt& rebuilt, Findings* findings)
+  StateComparison(store::Engine* stored, const replay::ScratchState& rebuilt, Findings* findings)
       : stored_(stored), rebuilt_(rebuilt), findings_(findings) {}
 
   void Run(const store::AppliedRecord& applied) {
     CheckApplied(applied);
     const OnDifference report = [this](const StateDifference& difference) { Report(difference); };
     const StatusOr<uint64_t> versions = CompareVersions(
-        stored_, rebuilt_.engine.get(), applied.compact_revision, applied.revision, report);
+        stored_, rebuilt_.engine(), applied.compact_revision, applied.revision, report);
     Unreadable(versions.status());
     for (const char kind : store::ReplicatedKinds()) {
-      Unreadable(CompareRecords(stored_, rebuilt_.engine.get(), kind, report).status());
+      Unreadable(CompareRecords(stored_, rebuilt_.engine(), kind, report).status());
     }
     findings_->Done(
         kReplay,
@@ -63,7 +53,7 @@ class StateComparison {
  private:
   // How far old versions were removed, and where values are kept, is each node's own.
   void CheckApplied(const store::AppliedRecord& stored) {
-    store::AppliedRecord made = rebuilt_.applied;
+    store::AppliedRecord made = rebuilt_.kv()->applied();
     made.compacted_to = stored.compacted_to;
     made.layout = stored.layout;
     if (stored == made) return;
@@ -108,7 +98,7 @@ class StateComparison {
   }
 
   store::Engine* const stored_;
-  const Rebuilt& rebuilt_;
+  const replay::ScratchState& rebuilt_;
   Findings* const findings_;
 };
 
@@ -136,7 +126,7 @@ void VerifyReplay(store::Engine* engine, const ScratchDirectory& scratch, Findin
             std::to_string(meta.before_first->index.value()) +
             ": a copy of this directory or a snapshot as of then");
   }
-  const StatusOr<Rebuilt> rebuilt = Rebuild(engine, scratch, applied->position.index);
+  const auto rebuilt = Rebuild(engine, scratch, applied->position.index);
   if (!rebuilt.ok()) {
     findings->Damage(kReplay, {}, rebuilt.status().message(),
                      "the state could not be compared with what the log makes");
