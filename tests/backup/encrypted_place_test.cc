@@ -1,5 +1,6 @@
 #include "backup/place/key_file.h"
 #include "backup/place_testing.h"
+#include "common/errors/reason.h"
 #include "common/formats/base64.h"
 
 namespace raftkv::backup::place_test {
@@ -78,6 +79,34 @@ TEST_F(EncryptedPlaceTest, TellsAKeyThatDoesNotFitFromDamage) {
   }
 }
 
+TEST_F(EncryptedPlaceTest, WritesWithOneKeyAndReadsWithAll) {
+  const std::string old = dir_ + "/key";
+  const std::string next = Save("next", kHexKey + "00");
+  const auto with = [&](const std::string& key, const std::string& old_keys) {
+    return OpenPlace({.place = dir_, .key_file = key, .old_key_files = old_keys}).value();
+  };
+  ASSERT_EQ(WriteWhole(with(next, old + ",none").get(), "new", text_), Status::Ok());
+  ASSERT_EQ(WriteWhole(with("", old).get(), "clear", text_), Status::Ok());
+  const auto readable = [&](const std::string& key, const std::string& old_keys) {
+    std::vector<std::string> paths;
+    for (const char* path : {"clear", "file", "new"}) {
+      const StatusOr<std::string> read = ReadWhole(with(key, old_keys).get(), path, 1 << 20);
+      EXPECT_TRUE(read.ok() ? *read == text_ : read.status().reason() == Reason::kOtherKey);
+      if (read.ok()) paths.emplace_back(path);
+    }
+    return paths;
+  };
+  EXPECT_THAT(readable("", ""), ElementsAre("clear"));
+  EXPECT_THAT(readable("", old), ElementsAre("clear", "file"));
+  EXPECT_THAT(readable(next, ""), ElementsAre("new"));
+  EXPECT_THAT(readable(next, old), ElementsAre("file", "new"));
+  EXPECT_THAT(readable(next, "none, " + old), ElementsAre("clear", "file", "new"));
+
+  EXPECT_EQ(with("", old)->key_id(), "");
+  EXPECT_EQ(with(old, next)->key_id(), "29494f8c");  // by the description of the format
+  EXPECT_NE(with(next, old)->key_id(), place_->key_id());
+}
+
 using KeyFileTest = PlaceFixture;
 
 TEST_F(KeyFileTest, IsTheSameHoweverItWasSaved) {
@@ -86,11 +115,37 @@ TEST_F(KeyFileTest, IsTheSameHoweverItWasSaved) {
   for (const char c : kHexKey + "\r\n") utf16 += {c, '\0'};
   for (const std::string& saved : {key, kHexKey, kHexKey + "\n", "\xef\xbb\xbf" + kHexKey + "\r\n",
                                    utf16, ToBase64(key), ToBase64(key) + "\r\n"}) {
-    EXPECT_EQ(ReadKeyFile(Save("key", saved)).value(), key) << saved;
+    EXPECT_THAT(ReadKeyFile(Save("key", saved)).value(), ElementsAre(key)) << saved;
   }
   for (const std::string& raw : {key + "\n", "\xff\xfe" + key}) {
-    EXPECT_EQ(ReadKeyFile(Save("key", raw)).value(), raw);
+    EXPECT_THAT(ReadKeyFile(Save("key", raw)).value(), ElementsAre(raw));
   }
+}
+
+TEST_F(KeyFileTest, IsTheSameHoweverItWasPasted) {
+  const std::string key = ReadKeyFile(Save("key", kHexKey))->front();
+  for (const std::string& text : {kHexKey, ToBase64(key)}) {
+    for (const std::string& saved :
+         {"\"" + text + "\"\n", "# made today\n" + text + "  # don't lose"}) {
+      EXPECT_THAT(ReadKeyFile(Save("key", saved)).value(), ElementsAre(key)) << saved;
+    }
+    // Version 0.3.0 has taken these files for raw keys.
+    for (const std::string& saved :
+         {text + "\u00a0\n", "\u200b" + text, text + "\xa0", "\u2018" + text + "\u2019",
+          text + "\r\n\x1a", text + '\0', text + "\n\ufeff",
+          text.substr(0, 9) + "\u00ad\u202f" + text.substr(9)}) {
+      EXPECT_THAT(ReadKeyFile(Save("key", saved)).value(), ElementsAre(key, saved)) << saved;
+    }
+  }
+}
+
+TEST_F(KeyFileTest, OpensWhatWasWrittenWithItsRawBytes) {
+  const std::string pasted = kHexKey + "\u00a0\n";
+  const auto earlier =
+      OpenPlace({.place = dir_, .key_file = Save("raw", ToBase64(pasted))}).value();
+  ASSERT_EQ(WriteWhole(earlier.get(), "file", "kept"), Status::Ok());
+  const auto now = OpenPlace({.place = dir_, .key_file = Save("key", pasted)}).value();
+  EXPECT_EQ(Contents(now.get(), "file"), "kept");
 }
 
 TEST_F(KeyFileTest, RefusesWhatIsNoKey) {

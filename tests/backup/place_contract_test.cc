@@ -1,32 +1,22 @@
 // Checks what place.h promises, for each kind of place.
+#include <ctime>
 #include <thread>
 
-#include "backup/place/s3_place.h"
+#include "backup/place/s3_upload.h"
 #include "backup/place_testing.h"
 
 namespace raftkv::backup::place_test {
 namespace {
 
-std::vector<std::string> KindsInS3() {
-  if (Variable("RAFTKV_TEST_S3_ENDPOINT").empty()) return {};
-  return {"s3", "encrypted_s3"};
-}
-
 class PlaceContract : public PlaceFixture, public ::testing::WithParamInterface<std::string> {
  protected:
   void SetUp() override {
     options_.place = dir_ + "/place";
-    if (GetParam().starts_with("encrypted")) options_.key_file = Save("key", kHexKey);
     if (GetParam().ends_with("s3")) {
-      options_.place =
-          "s3://" + Variable("RAFTKV_TEST_S3_BUCKET") + "/" + dir_.substr(dir_.rfind('/') + 1) +
-          "/größe 1=1&50%?#" +
-          (options_.key_file.empty() ? "//"
-                                     : "+");  // with a plus sign, raftkv signs listings itself
-      options_.s3_endpoint = Variable("RAFTKV_TEST_S3_ENDPOINT");
-      options_.s3_access_key = Variable("RAFTKV_TEST_S3_ACCESS_KEY");
-      options_.s3_secret_key = Variable("RAFTKV_TEST_S3_SECRET_KEY");
+      options_ = StoreOptions(dir_.substr(dir_.rfind('/') + 1) + "/größe 1=1&50%?#" +
+                              (GetParam() == "s3" ? "//" : "+"));
     }
+    if (GetParam().starts_with("encrypted")) options_.key_file = Save("key", kHexKey);
     owner_ = OpenPlace(options_).value();
     place_ = owner_.get();
     ASSERT_EQ(place_->Prepare(), Status::Ok());
@@ -96,6 +86,23 @@ TEST_P(PlaceContract, RemovesFilesAndEmptyFolders) {
   EXPECT_THAT(ReadStatus(place_, "c/1"), Fails(Code::kNotFound, "c/1"));
   EXPECT_THAT(Names(place_, "c"), ElementsAre("2"));
   EXPECT_THAT(place_->Folders().value(), ElementsAre("c"));
+}
+
+TEST_P(PlaceContract, RemovesManyFiles) {
+  for (const char* path : {"a/b/1", "c/1", "c/2"}) Put(path);
+  EXPECT_EQ(place_->RemoveMany({}), Status::Ok());
+  EXPECT_EQ(place_->RemoveMany({"a/b/1", "none/1", "c/1"}), Status::Ok());
+  EXPECT_THAT(Names(place_, "c"), ElementsAre("2"));
+  EXPECT_THAT(place_->Folders().value(), ElementsAre("c"));
+}
+
+TEST_P(PlaceContract, SaysWhenAFileWasWritten) {
+  const int64_t before = std::time(nullptr);
+  Put("file");
+  const StoredFile file = place_->List("", "").value().at(0);
+  EXPECT_GE(file.modified_ms / 1000, before - 1);
+  EXPECT_LE(file.modified_ms / 1000, std::time(nullptr) + 1);
+  EXPECT_FALSE(file.is_archived);
 }
 
 TEST_P(PlaceContract, RemovesOnlyTheUnfinishedUploadsOfOthersBelowAFolder) {
@@ -210,11 +217,9 @@ std::string NameOfKind(const ::testing::TestParamInfo<std::string>& kind) { retu
 
 INSTANTIATE_TEST_SUITE_P(Disk, PlaceContract, ::testing::Values("directory", "encrypted_directory"),
                          NameOfKind);
-INSTANTIATE_TEST_SUITE_P(Store, PlaceContract, ::testing::ValuesIn(KindsInS3()), NameOfKind);
-INSTANTIATE_TEST_SUITE_P(Store, RealS3,
-                         ::testing::ValuesIn(KindsInS3().empty() ? std::vector<std::string>{}
-                                                                 : std::vector<std::string>{"s3"}),
-                         NameOfKind);
+INSTANTIATE_TEST_SUITE_P(Store, PlaceContract,
+                         ::testing::ValuesIn(IfThereIsAStore({"s3", "encrypted_s3"})), NameOfKind);
+INSTANTIATE_TEST_SUITE_P(Store, RealS3, ::testing::ValuesIn(IfThereIsAStore({"s3"})), NameOfKind);
 GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(RealS3);
 
 }  // namespace

@@ -30,6 +30,23 @@ MATCHER_P2(Fails, code, words, "") {
 
 inline std::string Variable(const char* name) { return FlagOrVariable("", {name}); }
 
+inline std::vector<std::string> IfThereIsAStore(const std::vector<std::string>& kinds) {
+  return Variable("RAFTKV_TEST_S3_ENDPOINT").empty() ? std::vector<std::string>() : kinds;
+}
+
+inline PlaceOptions StoreOptions(const std::string& prefix) {
+  return {.place = "s3://" + Variable("RAFTKV_TEST_S3_BUCKET") + "/" + prefix,
+          .s3_endpoint = Variable("RAFTKV_TEST_S3_ENDPOINT"),
+          .s3_access_key = Variable("RAFTKV_TEST_S3_ACCESS_KEY"),
+          .s3_secret_key = Variable("RAFTKV_TEST_S3_SECRET_KEY"),
+          .s3_address_style = Variable("RAFTKV_TEST_S3_ADDRESS_STYLE"),
+          .s3_sse = Variable("RAFTKV_TEST_S3_SSE"),
+          .s3_kms_key_id = Variable("RAFTKV_TEST_S3_KMS_KEY_ID"),
+          .s3_web_identity_token_file = Variable("RAFTKV_TEST_S3_TOKEN_FILE"),
+          .s3_role_arn = Variable("RAFTKV_TEST_S3_ROLE_ARN"),
+          .s3_sts_endpoint = Variable("RAFTKV_TEST_S3_ENDPOINT")};
+}
+
 // Its period is a prime, so bytes at a wrong offset show. test_s3.py makes the same.
 inline std::string Pattern(size_t size) {
   std::string bytes;
@@ -87,7 +104,8 @@ class PlaceFixture : public ::testing::Test {
     for (const char* name :
          {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE",
           "AWS_SHARED_CREDENTIALS_FILE", "AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL",
-          "AWS_ENDPOINT_URL_S3", "AWS_CA_BUNDLE"}) {
+          "AWS_ENDPOINT_URL_S3", "AWS_CA_BUNDLE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN",
+          "AWS_ROLE_SESSION_NAME", "AWS_ENDPOINT_URL_STS"}) {
       unsetenv(name);
     }
   }

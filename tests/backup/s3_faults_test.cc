@@ -3,6 +3,7 @@
 #include <future>
 
 #include "backup/place/s3_place.h"
+#include "backup/place/s3_upload.h"
 #include "backup/place_testing.h"
 
 namespace raftkv::backup::place_test {

@@ -277,7 +277,11 @@ class DirectoryPlace final : public Place {
     std::vector<StoredFile> files;
     for (const FolderEntry& entry : entries) {
       if (!S_ISREG(entry.facts.st_mode)) continue;
-      files.push_back({entry.name, static_cast<uint64_t>(entry.facts.st_size)});
+      const timespec& modified = entry.facts.st_mtim;
+      files.push_back(
+          {.name = entry.name,
+           .bytes = static_cast<uint64_t>(entry.facts.st_size),
+           .modified_ms = int64_t{modified.tv_sec} * 1000 + modified.tv_nsec / 1'000'000});
     }
     return files;
   }
@@ -329,6 +333,9 @@ class DirectoryPlace final : public Place {
   Status Unlink(const std::string& path) const {
     const std::string full = directory_->Full(path);
     if (unlink(full.c_str()) == 0 || errno == ENOENT || errno == ENOTDIR) return Status::Ok();
+    if (errno == EACCES || errno == EPERM) {
+      return {Code::kPermissionDenied, SystemError("remove " + full).message()};
+    }
     return directory_->Failure("remove " + full);
   }
 

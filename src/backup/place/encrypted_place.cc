@@ -1,5 +1,6 @@
 #include "backup/place/encrypted_place.h"
 
+#include <absl/strings/escaping.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
@@ -50,6 +51,15 @@ std::string CipherHeader(char version, std::string_view salt, std::string_view k
   header.append(1, version).append(salt).append(key_check);
   AppendLittleEndian32(&header, Crc32c(header));
   return header;
+}
+
+// Looks past the magic, so that damage to that does not make the file seem clear.
+bool HasHeaderChecksum(std::string_view header) {
+  const size_t magic_bytes = kEncryptedMagic.size();
+  return header.size() == kCipherHeaderBytes &&
+         CipherHeader(header[magic_bytes], header.substr(kSaltAt, kSaltBytes),
+                      header.substr(kKeyCheckAt, kKeyCheckBytes))
+             .ends_with(header.substr(magic_bytes));
 }
 
 // Seals or opens the frames of one file, in order.
@@ -155,16 +165,16 @@ class EncryptedUpload final : public Upload {
 // Turns the stored bytes of one file into those that were written.
 class FileOpener {
  public:
-  FileOpener(const std::optional<std::string>& key, const std::string& path, std::string name,
+  FileOpener(const BackupKeys& keys, const std::string& path, std::string name,
              const TakeBytes& take)
-      : key_(key), path_(path), name_(std::move(name)), take_(take) {}
+      : keys_(keys), path_(path), name_(std::move(name)), take_(take) {}
 
   Status Add(std::string_view bytes) {
     if (!has_begun_) {
       if (!FillUpTo(kCipherHeaderBytes, &bytes, &held_)) return Status::Ok();
       RAFTKV_RETURN_IF_ERROR(Begin());
     }
-    if (!key_) return bytes.empty() ? Status::Ok() : take_(bytes);
+    if (!cipher_) return bytes.empty() ? Status::Ok() : take_(bytes);
     while (FillUpTo(kFrameTextBytes + kTagBytes, &bytes, &held_)) {
       RAFTKV_RETURN_IF_ERROR(OpenFrame());
     }
@@ -173,51 +183,50 @@ class FileOpener {
 
   Status End() {
     if (!has_begun_) RAFTKV_RETURN_IF_ERROR(Begin());
-    return key_ ? OpenFrame() : Status::Ok();
+    return cipher_ ? OpenFrame() : Status::Ok();
   }
 
  private:
   Status Damaged(const std::string& why) const {
     return {Code::kCorruption, name_ + " is damaged: " + why, Reason::kBadBackupFile};
   }
-  Status Refused(const std::string& why) const {
-    return {Code::kFailedPrecondition, name_ + " " + why, Reason::kBadBackupFile};
+  Status OtherKey(const std::string& why) const {
+    return {Code::kFailedPrecondition, name_ + " " + why, Reason::kOtherKey};
   }
 
   Status Begin() {
     has_begun_ = true;
     const std::string start = std::exchange(held_, {});
-    if (key_) return CheckHeader(start);
-    if (start.starts_with(kEncryptedMagic)) {
-      return Refused("is encrypted; give its key with --backup-key-file");
+    const bool has_magic = start.starts_with(kEncryptedMagic);
+    if (has_magic && HasHeaderChecksum(start)) return FindKey(start);
+    if (!has_magic && !HasHeaderChecksum(start)) {
+      if (keys_.reads_clear) return start.empty() ? Status::Ok() : take_(start);
+      if (start.starts_with(kPlainMagic) && !kEncryptedMagic.starts_with(start)) {
+        return OtherKey(
+            "is not encrypted, but a key was given; if it was written before the "
+            "backup had a key, add --backup-old-key-file none");
+      }
     }
-    return start.empty() ? Status::Ok() : take_(start);
+    return Damaged("its header is cut or altered");
   }
 
-  Status CheckHeader(std::string_view header) {
-    const size_t magic_bytes = kEncryptedMagic.size();
-    const bool is_whole = header.size() == kCipherHeaderBytes &&
-                          CipherHeader(header[magic_bytes], header.substr(kSaltAt, kSaltBytes),
-                                       header.substr(kKeyCheckAt, kKeyCheckBytes))
-                              .ends_with(header.substr(magic_bytes));
-    const bool has_magic = kEncryptedMagic.starts_with(header.substr(0, magic_bytes));
-    if (!is_whole && !has_magic && header.starts_with(kPlainMagic)) {
-      return Refused(
-          "is not encrypted, but a key was given; leave out --backup-key-file, or keep encrypted "
-          "backups in a place of their own");
+  Status FindKey(std::string_view header) {
+    if (header[kEncryptedMagic.size()] != kCipherVersion) {
+      return {Code::kFailedPrecondition,
+              name_ + " was encrypted by a newer version of raftkv; use that version",
+              Reason::kBadBackupFile};
     }
-    if (!is_whole || !has_magic) return Damaged("its header is cut or altered");
-    if (header[magic_bytes] != kCipherVersion) {
-      return Refused("was encrypted by a newer version of raftkv; use that version");
+    if (keys_.reading.empty()) return OtherKey("is encrypted; give its key with --backup-key-file");
+    for (const std::string& key : keys_.reading) {
+      cipher_ = std::make_unique<FrameCipher>(key, header.substr(kSaltAt, kSaltBytes), path_);
+      RAFTKV_RETURN_IF_ERROR(cipher_->status());
+      if (CRYPTO_memcmp(cipher_->key_check().data(), &header[kKeyCheckAt], kKeyCheckBytes) == 0) {
+        return Status::Ok();
+      }
     }
-    cipher_.emplace(*key_, header.substr(kSaltAt, kSaltBytes), path_);
-    RAFTKV_RETURN_IF_ERROR(cipher_->status());
-    if (CRYPTO_memcmp(cipher_->key_check().data(), &header[kKeyCheckAt], kKeyCheckBytes) != 0) {
-      return Refused(
-          "was encrypted with another key; give --backup-key-file the key that it was written "
-          "with");
-    }
-    return Status::Ok();
+    return OtherKey(
+        "was encrypted with another key; give the newest key with --backup-key-file, "
+        "and earlier ones with --backup-old-key-file");
   }
 
   Status OpenFrame() {
@@ -227,28 +236,34 @@ class FileOpener {
     return status;
   }
 
-  const std::optional<std::string>& key_;
+  const BackupKeys& keys_;
   const std::string& path_;
   const std::string name_;
   const TakeBytes& take_;
   bool has_begun_ = false;
   std::string held_;
-  std::optional<FrameCipher> cipher_;
+  std::unique_ptr<FrameCipher> cipher_;  // null for a clear file
 };
 
 class EncryptedPlace final : public Place {
  public:
-  EncryptedPlace(std::unique_ptr<Place> inner, std::optional<std::string> key)
-      : inner_(std::move(inner)), key_(std::move(key)) {}
+  EncryptedPlace(std::unique_ptr<Place> inner, BackupKeys keys)
+      : inner_(std::move(inner)), keys_(std::move(keys)) {}
+
+  std::string key_id() const override {
+    if (keys_.writing.empty()) return "";
+    const FrameCipher cipher(keys_.writing, "raftkv key id", "");
+    return absl::BytesToHexString(std::string(cipher.key_check().substr(0, 4)));
+  }
 
   StatusOr<std::unique_ptr<Upload>> Begin(const std::string& path,
                                           uint64_t bytes_expected) override {
-    if (!key_) return inner_->Begin(path, bytes_expected);
+    if (keys_.writing.empty()) return inner_->Begin(path, bytes_expected);
     std::string salt(kSaltBytes, '\0');
     if (RAND_bytes(Writable(&salt), kSaltBytes) != 1) {
       return Status(Code::kInternal, "OpenSSL has no random bytes");
     }
-    auto cipher = std::make_unique<FrameCipher>(*key_, salt, path);
+    auto cipher = std::make_unique<FrameCipher>(keys_.writing, salt, path);
     RAFTKV_RETURN_IF_ERROR(cipher->status());
     const uint64_t added = kCipherHeaderBytes + (bytes_expected / kFrameTextBytes + 1) * kTagBytes;
     RAFTKV_ASSIGN_OR_RETURN(auto upload, inner_->Begin(path, bytes_expected + added));
@@ -258,7 +273,7 @@ class EncryptedPlace final : public Place {
   }
 
   Status Read(const std::string& path, const TakeBytes& take) override {
-    FileOpener opener(key_, path, path + " in " + name(), take);
+    FileOpener opener(keys_, path, path + " in " + name(), take);
     RAFTKV_RETURN_IF_ERROR(
         inner_->Read(path, [&](std::string_view bytes) { return opener.Add(bytes); }));
     return opener.End();
@@ -272,6 +287,9 @@ class EncryptedPlace final : public Place {
   }
   StatusOr<std::vector<std::string>> Folders() override { return inner_->Folders(); }
   Status Remove(const std::string& path) override { return inner_->Remove(path); }
+  Status RemoveMany(const std::vector<std::string>& paths) override {
+    return inner_->RemoveMany(paths);
+  }
   Status RemoveUnfinished(const std::string& folder) override {
     return inner_->RemoveUnfinished(folder);
   }
@@ -279,14 +297,13 @@ class EncryptedPlace final : public Place {
 
  private:
   const std::unique_ptr<Place> inner_;
-  const std::optional<std::string> key_;
+  const BackupKeys keys_;
 };
 
 }  // namespace
 
-std::unique_ptr<Place> MakeEncryptedPlace(std::unique_ptr<Place> inner,
-                                          std::optional<std::string> key) {
-  return std::make_unique<EncryptedPlace>(std::move(inner), std::move(key));
+std::unique_ptr<Place> MakeEncryptedPlace(std::unique_ptr<Place> inner, BackupKeys keys) {
+  return std::make_unique<EncryptedPlace>(std::move(inner), std::move(keys));
 }
 
 }  // namespace raftkv::backup

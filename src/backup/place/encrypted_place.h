@@ -11,16 +11,22 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "backup/place/place.h"
 
 namespace raftkv::backup {
 
-// Without a key, files stay as they are, but reading an encrypted one is refused. Read returns
-// kFailedPrecondition if the key, or its absence, does not fit the file.
-std::unique_ptr<Place> MakeEncryptedPlace(std::unique_ptr<Place> inner,
-                                          std::optional<std::string> key);
+struct BackupKeys {
+  std::string writing;  // empty: new files stay in the clear
+  std::vector<std::string> reading;
+  // Whoever can write to the place can forge a clear file, so a key does not imply this.
+  bool reads_clear = false;
+};
+
+// Read gives Reason::kOtherKey for a file that `keys` do not admit. A clear file is told from a
+// damaged one by its first bytes, which must be "RAFTKV".
+std::unique_ptr<Place> MakeEncryptedPlace(std::unique_ptr<Place> inner, BackupKeys keys);
 
 }  // namespace raftkv::backup

@@ -2,13 +2,13 @@
 
 #include <absl/strings/ascii.h>
 
-#include <optional>
 #include <utility>
 
 #include "backup/place/directory_place.h"
 #include "backup/place/encrypted_place.h"
 #include "backup/place/key_file.h"
 #include "backup/place/s3_place.h"
+#include "common/url.h"
 
 namespace raftkv::backup {
 namespace {
@@ -37,15 +37,29 @@ StatusOr<std::unique_ptr<Place>> OpenStorage(const PlaceOptions& options) {
   return MakeDirectoryPlace(place, root, options.keep_free_bytes);
 }
 
+StatusOr<BackupKeys> ReadBackupKeys(const PlaceOptions& options) {
+  BackupKeys keys{.reads_clear = options.key_file.empty()};
+  if (!options.key_file.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(keys.reading, ReadKeyFile(options.key_file));
+    keys.writing = keys.reading.front();
+  }
+  for (const std::string& file : SplitCommas(options.old_key_files)) {
+    if (file == "none") {
+      keys.reads_clear = true;
+      continue;
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> old, ReadKeyFile(file));
+    keys.reading.insert(keys.reading.end(), old.begin(), old.end());
+  }
+  return keys;
+}
+
 }  // namespace
 
 StatusOr<std::unique_ptr<Place>> OpenPlace(const PlaceOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<Place> storage, OpenStorage(options));
-  std::optional<std::string> key;
-  if (!options.key_file.empty()) {
-    RAFTKV_ASSIGN_OR_RETURN(key, ReadKeyFile(options.key_file));
-  }
-  return MakeEncryptedPlace(std::move(storage), std::move(key));
+  RAFTKV_ASSIGN_OR_RETURN(BackupKeys keys, ReadBackupKeys(options));
+  return MakeEncryptedPlace(std::move(storage), std::move(keys));
 }
 
 }  // namespace raftkv::backup

@@ -15,6 +15,9 @@ namespace raftkv::backup {
 struct StoredFile {
   std::string name;    // without its folder
   uint64_t bytes = 0;  // as stored
+  // Goes by the storage class, so it is a hint. Only Read shows whether the file can be had.
+  bool is_archived = false;
+  int64_t modified_ms = 0;  // since 1970, by the store's clock; 0: not known
 };
 
 // Writes one file, which appears only once it is whole. If this object is destroyed before Finish
@@ -24,7 +27,8 @@ class Upload {
   virtual ~Upload() = default;
 
   virtual Status Write(std::string_view bytes) = 0;
-  // Makes the file durable and visible. It replaces a file of the same path.
+  // Makes the file durable and visible. It replaces a file of the same path, or returns
+  // kAlreadyExists if the store does not let us.
   virtual Status Finish() = 0;
 };
 
@@ -41,15 +45,20 @@ class Place {
   // Returns the place as the user named it, for messages.
   virtual std::string name() const = 0;
 
+  // Returns 8 hex digits that identify the key of new files without revealing it, or "" for none.
+  virtual std::string key_id() const { return ""; }
+
   // Creates the place if it is a directory that does not exist. No other function does, so a
   // directory that goes away is noticed.
   virtual Status Prepare() = 0;
 
-  // Begins a file. `bytes_expected` is a guess, which may be too low.
+  // Begins a file. `bytes_expected` is a guess, which may be far off.
   virtual StatusOr<std::unique_ptr<Upload>> Begin(const std::string& path,
                                                   uint64_t bytes_expected) = 0;
   // Gives each byte of a file to `take` once, in order. Returns kNotFound only if the place is there
   // and the file is not, kCorruption if the file is known to be damaged, and the error of `take`.
+  // Returns kFailedPrecondition with Reason::kOtherKey or Reason::kArchivedFile for a file that may
+  // be sound, but can't be read as things are. `take` may be slow.
   virtual Status Read(const std::string& path, const TakeBytes& take) = 0;
   // Returns the files in `folder` whose names sort after `after`, by name. A folder that does not
   // exist has none.
@@ -57,8 +66,19 @@ class Place {
                                                  const std::string& after) = 0;
   // Returns the names of the folders at the top of the place, in order.
   virtual StatusOr<std::vector<std::string>> Folders() = 0;
-  // Removes a file, if it exists, and the folders that this leaves empty.
+  // Removes a file, if it exists, and the folders that this leaves empty. Returns
+  // kPermissionDenied if a lock or a policy keeps it.
   virtual Status Remove(const std::string& path) = 0;
+  // Removes files in any order. One that is refused does not keep the others from being removed.
+  virtual Status RemoveMany(const std::vector<std::string>& paths) {
+    Status refusal;
+    for (const std::string& path : paths) {
+      Status status = Remove(path);
+      if (!status.ok() && status.code() != Code::kPermissionDenied) return status;
+      if (refusal.ok()) refusal = status;
+    }
+    return refusal;
+  }
   // Removes what uploads of other processes have left anywhere below `folder`. Such an upload fails
   // if it still runs.
   virtual Status RemoveUnfinished(const std::string& folder) = 0;

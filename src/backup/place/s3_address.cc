@@ -45,33 +45,50 @@ Status ParseBucketAndPrefix(const std::string& place, S3Address* address) {
   return Status::Ok();
 }
 
-Status UseEndpoint(const std::string& endpoint, S3Address* address) {
-  const Status bad = InvalidArgument(
-      "--backup-s3-endpoint (or AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL) must look like "
-      "https://HOST or http://HOST:PORT, without a user name, a bucket or a path");
-  std::string text = endpoint;
-  while (text.ends_with('/')) text.pop_back();
-  const bool is_https = absl::StartsWithIgnoreCase(text, "https://");
-  if (!is_https && !absl::StartsWithIgnoreCase(text, "http://")) return bad;
-  const bool has_port = text.rfind(':') != text.find(':') && !text.ends_with(']');
-  if (!ParseUrl(has_port ? text : text + ":80").ok()) return bad;
-  address->server = absl::AsciiStrToLower(text);
-  address->bucket_path = "/" + address->bucket;
-  return Status::Ok();
-}
-
-void UseAws(S3Address* address) {
-  const std::string host = "s3." + address->region + ".amazonaws.com" +
-                           (address->region.starts_with("cn-") ? ".cn" : "");
-  // AWS's certificate does not cover a name with dots, and old buckets may be no host names at all.
-  const bool fits_host = std::ranges::all_of(address->bucket, [](char c) {
-    return absl::ascii_islower(c) || absl::ascii_isdigit(c) || c == '-';
+StatusOr<bool> IsBucketInHost(const std::string& typed_style, const S3Address& address) {
+  const std::string style = absl::AsciiStrToLower(typed_style);
+  // Old buckets may be no host names at all.
+  const bool fits_host = std::ranges::all_of(address.bucket, [](char c) {
+    return absl::ascii_islower(c) || absl::ascii_isdigit(c) || c == '-' || c == '.';
   });
-  address->server = "https://" + (fits_host ? address->bucket + "." : "") + host;
-  address->bucket_path = fits_host ? "" : "/" + address->bucket;
+  if (style.empty() || style == "auto") {
+    // AWS's certificate does not cover a name with dots.
+    return address.endpoint.empty() && fits_host && address.bucket.find('.') == std::string::npos;
+  }
+  if (style == "path") return false;
+  if (style != "virtual") {
+    return InvalidArgument("--backup-s3-address-style must be path, virtual or auto");
+  }
+  const size_t word_at =
+      address.server.find_first_not_of("0123456789.:/", address.server.find(':'));
+  if (!fits_host || word_at == std::string::npos || address.server[word_at] == '[') {
+    return InvalidArgument(
+        "--backup-s3-address-style virtual needs a server with a name, not an IP address, and a "
+        "bucket without capitals or '_'; use the style path");
+  }
+  return true;
 }
 
 }  // namespace
+
+StatusOr<std::string> ParseEndpoint(const std::string& endpoint, const std::string& source) {
+  std::string text = absl::AsciiStrToLower(CleanPasted(endpoint));
+  while (text.ends_with('/')) text.pop_back();
+  const bool has_scheme = text.starts_with("https://") || text.starts_with("http://");
+  const bool has_port = text.rfind(':') != text.find(':') && !text.ends_with(']');
+  if (has_scheme && ParseUrl(has_port ? text : text + ":80").ok()) return text;
+  return InvalidArgument(source +
+                         " must look like https://HOST or http://HOST:PORT, without a "
+                         "user name, a bucket or a path");
+}
+
+std::string AmazonHost(const std::string& service, const std::string& region) {
+  return service + "." + region + ".amazonaws.com" + (region.starts_with("cn-") ? ".cn" : "");
+}
+
+bool IsAmazonServer(const std::string& server) {
+  return server.ends_with(".amazonaws.com") || server.ends_with(".amazonaws.com.cn");
+}
 
 std::string S3Address::UrlOf(const std::string& key, const S3Query& query) const {
   std::string url = server + bucket_path;
@@ -89,11 +106,10 @@ std::string S3Address::UrlOf(const std::string& key, const S3Query& query) const
 StatusOr<S3Address> ParseS3Address(const PlaceOptions& options) {
   S3Address address;
   RAFTKV_RETURN_IF_ERROR(ParseBucketAndPrefix(options.place, &address));
-  address.region = FlagOrVariable(options.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+  address.region =
+      CleanPasted(FlagOrVariable(options.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"}));
   if (address.region.empty()) address.region = "us-east-1";
-  // curl takes no more than 64 bytes.
-  if (!IsPlaceName(address.region) || address.region.find('.') != std::string::npos ||
-      address.region.size() > 64) {
+  if (!IsPlaceName(address.region) || address.region.find('.') != std::string::npos) {
     return InvalidArgument(
         "--backup-s3-region (or AWS_REGION or AWS_DEFAULT_REGION) must be a name such as "
         "eu-west-1");
@@ -101,9 +117,19 @@ StatusOr<S3Address> ParseS3Address(const PlaceOptions& options) {
   const std::string endpoint =
       FlagOrVariable(options.s3_endpoint, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
   if (endpoint.empty()) {
-    UseAws(&address);
+    address.server = "https://" + AmazonHost("s3", address.region);
   } else {
-    RAFTKV_RETURN_IF_ERROR(UseEndpoint(endpoint, &address));
+    RAFTKV_ASSIGN_OR_RETURN(
+        address.endpoint,
+        ParseEndpoint(endpoint,
+                      "--backup-s3-endpoint (or AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL)"));
+    address.server = address.endpoint;
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_in_host, IsBucketInHost(options.s3_address_style, address));
+  if (is_in_host) {
+    address.server.insert(address.server.find("://") + 3, address.bucket + ".");
+  } else {
+    address.bucket_path = "/" + address.bucket;
   }
   return address;
 }

@@ -1,5 +1,7 @@
 #include "backup/place/s3_client.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -37,10 +39,14 @@ class RetryPauses {
 struct DownloadProgress {
   uint64_t given = 0;  // bytes that the caller has
   std::string etag;
+  std::string length;  // of the object, as the first answer gave it
 
   // Returns where in the object an answer's body begins.
   StatusOr<uint64_t> StartOf(const HttpAnswer& answer) {
-    if (given == 0) etag = answer.Header("etag");
+    if (given == 0) {
+      etag = answer.Header("etag");
+      if (answer.status == 200) length = answer.Header("content-length");
+    }
     if (given > 0 && (etag.empty() || answer.Header("etag") != etag)) {
       return Status(Code::kUnavailable, "it may have been replaced while it was read; try again");
     }
@@ -54,39 +60,73 @@ struct DownloadProgress {
 
 }  // namespace
 
+std::string XmlElement(const std::string& name, const std::string& text) {
+  return "<" + name + ">" +
+         absl::StrReplaceAll(text, {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}}) + "</" + name +
+         ">";
+}
+
 S3Client::S3Client(S3Address address, std::unique_ptr<S3CredentialSource> credentials,
                    std::string ca_file, S3Patience patience)
     : address_(std::move(address)),
       credentials_(std::move(credentials)),
       patience_(patience),
-      http_(address_.region, std::move(ca_file)) {}
+      http_(std::move(ca_file)) {}
 
 HttpCall S3Client::CallOf(const S3Request& request) const {
   HttpCall call{.method = request.method,
                 .url = address_.UrlOf(request.key, request.query),
+                .headers = request.headers,
                 .body = request.body,
                 .stall_time = patience_.stall_time * (request.is_slow ? 30 : 1),
                 .should_stop = [this] { return is_cancelled(); }};
   // Otherwise curl would call the body a form.
   if (request.method == "PUT" || request.method == "POST") {
     const bool is_xml = request.method == "POST" && !request.body.empty();
-    call.headers.push_back(std::string("Content-Type: application/") +
-                           (is_xml ? "xml" : "octet-stream"));
+    call.headers["content-type"] = is_xml ? "application/xml" : "application/octet-stream";
   }
+  AddChecksums(&call);
   return call;
 }
 
+StatusOr<S3Credentials> S3Client::CredentialsFor(const HttpCall& call) {
+  const auto send = [&](HttpCall fetch) {
+    fetch.stall_time = patience_.stall_time;
+    fetch.should_stop = call.should_stop;
+    return http_.Send(fetch);
+  };
+  return credentials_->Current({std::chrono::system_clock::now(), send, call.should_stop});
+}
+
 S3Verdict S3Client::Try(const HttpCall& call, const std::string& root, HttpAnswer* answer) {
-  const S3Credentials credentials = credentials_->Current();
-  *answer = http_.Send(call, credentials);
-  return JudgeS3Answer(*answer, root, address_, credentials, credentials_->origin());
+  std::optional<S3Verdict> refusal;  // of the first credentials
+  while (true) {
+    const StatusOr<S3Credentials> credentials = CredentialsFor(call);
+    if (!credentials.ok()) {
+      return {credentials.status(), credentials.status().code() == Code::kUnavailable};
+    }
+    *answer = http_.Send(Signed(call, address_.region, *credentials));
+    S3Verdict verdict =
+        JudgeS3Answer(*answer, {call.method, root, address_, *credentials, credentials_->origin()});
+    // An access key with a comment in it makes a header that the store calls malformed.
+    const bool is_refused =
+        verdict.status.code() == Code::kUnauthenticated || (refusal && answer->status == 400);
+    if (!is_refused || !credentials_->OnRefused(*credentials)) return verdict;
+    if (refusal) return *refusal;
+    refusal = std::move(verdict);
+  }
 }
 
 Status S3Client::Failed(const S3Request& request, const Status& why) const {
   const auto prefix = request.query.find("prefix");
   const std::string& key = prefix == request.query.end() ? request.key : prefix->second;
-  return {why.code(), "can't " + request.action + " s3://" + address_.bucket + "/" + key + ": " +
-                          why.message()};
+  return why.WithMessage("can't " + request.action + " s3://" + address_.bucket + "/" + key + ": " +
+                         why.message());
+}
+
+Status S3Client::Lacks(const S3Request& request, const std::string& what) const {
+  return Failed(request, {Code::kUnavailable, "the store's answer lacks " + what +
+                                                  "; check that --backup-s3-endpoint speaks S3"});
 }
 
 StatusOr<HttpAnswer> S3Client::Call(const S3Request& request) {
@@ -102,13 +142,20 @@ StatusOr<HttpAnswer> S3Client::Call(const S3Request& request) {
   }
 }
 
+StatusOr<pugi::xml_node> S3Client::CallForXml(const S3Request& request, pugi::xml_document* xml) {
+  RAFTKV_ASSIGN_OR_RETURN(const HttpAnswer answer, Call(request));
+  xml->load_buffer(answer.body.data(), answer.body.size());
+  return xml->child(request.root.c_str());
+}
+
 void S3Client::CallOnce(const S3Request& request) {
   HttpCall call = CallOf(request);
   call.should_stop = [this, begin = std::chrono::steady_clock::now()] {
     const std::chrono::milliseconds limit(is_cancelled() ? 50 : 2000);
     return std::chrono::steady_clock::now() - begin > limit;
   };
-  http_.Send(call, credentials_->Current());
+  HttpAnswer answer;
+  Try(call, request.root, &answer);
 }
 
 Status S3Client::Download(const std::string& key, const TakeBytes& take) {
@@ -119,8 +166,8 @@ Status S3Client::Download(const std::string& key, const TakeBytes& take) {
     HttpCall call = CallOf(request);
     const uint64_t given_before = progress.given;
     if (given_before > 0) {
-      call.headers.push_back("Range: bytes=" + std::to_string(given_before) + "-");
-      if (!progress.etag.empty()) call.headers.push_back("If-Match: " + progress.etag);
+      call.headers["range"] = "bytes=" + std::to_string(given_before) + "-";
+      if (!progress.etag.empty()) call.headers["if-match"] = progress.etag;
     }
     std::optional<uint64_t> position;  // of the next byte that comes
     Status stopped;
@@ -147,6 +194,9 @@ Status S3Client::Download(const std::string& key, const TakeBytes& take) {
       if (position.value_or(0) == progress.given) return Status::Ok();
       return Failed(request, {Code::kUnavailable, "it shrank while it was read; try again"});
     }
+    // curl counts the time in `take` as a stall. That only costs a request, unless nothing is left
+    // to ask for.
+    if (verdict.may_pass && std::to_string(progress.given) == progress.length) return Status::Ok();
     if (progress.given > given_before) pauses = RetryPauses(patience_);
     if (!verdict.may_pass || !pauses.Wait(stop_.get_token())) {
       return Failed(request, verdict.status);

@@ -7,11 +7,11 @@
 #include <string>
 #include <string_view>
 
+#include "backup/place/http_client.h"
 #include "backup/place/place.h"
 #include "backup/place/s3_address.h"
 #include "backup/place/s3_credentials.h"
 #include "backup/place/s3_errors.h"
-#include "backup/place/signed_http.h"
 
 namespace raftkv::backup {
 
@@ -30,7 +30,11 @@ struct S3Request {
   std::string_view body;
   std::string root;      // the XML element of a good answer, if it has one
   bool is_slow = false;  // the store may work on it for minutes
+  HttpHeaders headers;
 };
+
+// Returns `<name>text</name>`, for the body of a request.
+std::string XmlElement(const std::string& name, const std::string& text);
 
 // Thread-safe.
 class S3Client {
@@ -43,6 +47,8 @@ class S3Client {
 
   // Has the codes of S3Verdict.
   StatusOr<HttpAnswer> Call(const S3Request& request);
+  // Returns the answer's element `request.root`, which lives in `xml`.
+  StatusOr<pugi::xml_node> CallForXml(const S3Request& request, pugi::xml_document* xml);
   // Tries once and briefly, and for a moment even after Cancel. For cleaning up.
   void CallOnce(const S3Request& request);
   // If the connection breaks, it goes on where it was, in the same version of the object.
@@ -50,17 +56,20 @@ class S3Client {
 
   // Returns `why`, with the request's action and object before its message.
   Status Failed(const S3Request& request, const Status& why) const;
+  // Returns the error for an answer without `what`.
+  Status Lacks(const S3Request& request, const std::string& what) const;
 
   void Cancel() { stop_.request_stop(); }
 
  private:
   HttpCall CallOf(const S3Request& request) const;
+  StatusOr<S3Credentials> CredentialsFor(const HttpCall& call);
   S3Verdict Try(const HttpCall& call, const std::string& root, HttpAnswer* answer);
 
   const S3Address address_;
   const std::unique_ptr<S3CredentialSource> credentials_;
   const S3Patience patience_;
-  SignedHttp http_;
+  HttpClient http_;
   std::stop_source stop_;
 };
 

@@ -1,39 +1,45 @@
-// Finds the credentials for S3: in the flags, else in a credentials file, else in the environment.
-// It never looks elsewhere, such as in ~/.aws or at a metadata service.
+// Finds the credentials for S3: keys, a credentials file or a web identity, from the flags or else
+// from the environment. It never looks elsewhere, such as in ~/.aws or at a metadata service.
 #pragma once
 
+#include <chrono>
+#include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 
+#include "backup/place/http_client.h"
 #include "backup/place/place_options.h"
+#include "backup/place/s3_address.h"
+#include "backup/place/s3_signature.h"
 #include "common/status.h"
 
 namespace raftkv::backup {
 
-struct S3Credentials {
-  std::string access_key;
-  std::string secret_key;
-  std::string session_token;  // may be empty
+// Has what a source needs in order to fetch credentials for one request.
+struct CredentialContext {
+  std::chrono::system_clock::time_point now;
+  std::function<HttpAnswer(HttpCall)> send;
+  std::function<bool()> should_stop;
 };
 
+// Thread-safe.
 class S3CredentialSource {
  public:
-  static StatusOr<std::unique_ptr<S3CredentialSource>> Open(const PlaceOptions& options);
+  // Opens no connection.
+  static StatusOr<std::unique_ptr<S3CredentialSource>> Open(const PlaceOptions& options,
+                                                            const S3Address& address);
+  virtual ~S3CredentialSource() = default;
 
-  // Reads the file again, if there is one. While that is missing or half written, as it may be
-  // during a rotation, the last good credentials count. Thread-safe.
-  S3Credentials Current();
+  // Returns kUnavailable if another try may succeed.
+  virtual StatusOr<S3Credentials> Current(const CredentialContext& context) = 0;
+  // Notes that the store does not accept `refused`. Returns whether Current may now give others.
+  virtual bool OnRefused(const S3Credentials& refused) = 0;
 
   // Says where the credentials come from, for messages.
-  const std::string& origin() const { return origin_; }
-
- private:
-  std::string origin_;
-  std::string file_;
-  std::string profile_;
-  std::mutex mutex_;
-  S3Credentials last_;
+  virtual std::string origin() const = 0;
 };
+
+// Returns whether the options lead to an access key that Amazon has not issued.
+bool HasKeysOfAnotherStore(const PlaceOptions& options);
 
 }  // namespace raftkv::backup

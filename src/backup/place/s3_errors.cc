@@ -1,18 +1,20 @@
 #include "backup/place/s3_errors.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <initializer_list>
 #include <pugixml.hpp>
 
+#include "common/errors/reason.h"
 #include "common/stop.h"
 
 namespace raftkv::backup {
 namespace {
 
-// Makes a server's words fit for a message. Some servers repeat what they were sent.
+// Makes a server's words fit for a message.
 std::string Quotable(std::string text, const S3Credentials& credentials) {
   absl::StrReplaceAll({{credentials.secret_key, "..."},
                        {credentials.session_token, "..."},
@@ -23,21 +25,48 @@ std::string Quotable(std::string text, const S3Credentials& credentials) {
   return text;
 }
 
+std::string AdviceOnRights(const S3Asked& asked) {
+  const std::string advice =
+      "the credentials from " + asked.origin +
+      " may not do this; check the bucket's name, and allow them s3:ListBucket, s3:GetObject, "
+      "s3:PutObject, s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload";
+  const bool is_upload = asked.method == "PUT" || asked.root == "InitiateMultipartUploadResult";
+  return advice + (is_upload ? ". If the bucket demands encryption, give --backup-s3-sse" : "");
+}
+
+// Stores do not agree on how they refuse to change a protected object.
+bool IsProtected(const std::string& method, long status, const std::string& code) {
+  if (method == "GET" || method == "HEAD") return false;
+  return status == 409 || status == 412 || (status == 405 && method != "POST") ||
+         code == "AccessDenied" || code == "PreconditionFailed" ||
+         code.starts_with("ObjectLocked") || (code == "InvalidRequest" && method == "DELETE");
+}
+
 S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
-                       const S3Address& address, const S3Credentials& credentials,
-                       const std::string& origin) {
+                       const S3Asked& asked) {
+  const S3Address& address = asked.address;
   const std::string code = error.child_value("Code");
-  const std::string message = error.child_value("Message");
   const auto is = [&](std::initializer_list<const char*> codes) {
     return std::ranges::find(codes, code) != codes.end();
   };
   const auto verdict = [&](Code kind, const std::string& advice, bool may_pass = false) {
-    const std::string words = (code.empty() ? "" : " " + code) + (message.empty() ? "" : ": ");
-    return S3Verdict{{kind, advice + " (HTTP " + std::to_string(answer.status) +
-                                Quotable(words + message, credentials) + ")"},
+    return S3Verdict{{kind, advice + QuoteRefusal(answer.status, error, asked.credentials)},
                      may_pass};
   };
-  if (is({"NoSuchKey"})) return {{Code::kNotFound, "it does not exist"}};
+  if (is({"NoSuchKey"}) || (asked.method == "HEAD" && answer.status == 404)) {
+    return {{Code::kNotFound, "it does not exist"}};
+  }
+  if (is({"InvalidObjectState"}) && asked.method == "GET") {
+    return {{Code::kFailedPrecondition,
+             "it is archived; get it back with `aws s3api restore-object`, which can take hours, "
+             "and keep the bucket's lifecycle rules from archiving the backup",
+             Reason::kArchivedFile}};
+  }
+  if (is({"SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired"})) {
+    return verdict(
+        Code::kInvalidArgument,
+        "the store wants the bucket in the host's name; give --backup-s3-address-style virtual");
+  }
   if (is({"NoSuchUpload"})) {
     return verdict(Code::kOutOfRange, "the store no longer knows the upload; write the file again");
   }
@@ -48,36 +77,34 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
   std::string region = error.child_value("Region");
   if (region.empty()) region = answer.Header("x-amz-bucket-region");
   if (!region.empty() && region != address.region && answer.status < 500) {
-    region = Quotable(region, credentials);
+    region = Quotable(region, asked.credentials);
     return verdict(Code::kInvalidArgument, "the bucket is in the region " + region + ", not in " +
                                                address.region + "; give --backup-s3-region " +
                                                region);
   }
   if (is({"AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "InvalidRegion"}) ||
       answer.status / 100 == 3) {
-    return verdict(Code::kInvalidArgument,
-                   "the bucket is not served at " + address.server + " in the region " +
-                       address.region + "; check --backup-s3-region and --backup-s3-endpoint");
+    return verdict(
+        Code::kInvalidArgument,
+        "the bucket is not served at " + address.server + " in the region " + address.region +
+            "; check --backup-s3-region, --backup-s3-endpoint and --backup-s3-address-style");
   }
   if (is({"RequestTimeTooSkewed", "RequestExpired"})) {
     return verdict(Code::kUnauthenticated,
                    "this machine's clock is too far from the store's; set it right, as with NTP");
   }
   if (is({"InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken",
-          "TokenRefreshRequired"}) ||
+          "InvalidTokenId", "TokenRefreshRequired"}) ||
       answer.status == 401) {
-    return verdict(Code::kUnauthenticated,
-                   "the store refuses the credentials from " + origin + "; correct or renew them");
+    return verdict(Code::kUnauthenticated, "the store refuses the credentials from " +
+                                               asked.origin + "; correct or renew them");
   }
-  if (answer.status == 403) {
-    return verdict(
-        Code::kPermissionDenied,
-        "the credentials from " + origin +
-            " may not do this; check the bucket's name, and allow them s3:ListBucket, "
-            "s3:GetObject, s3:PutObject, "
-            "s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload");
+  if (answer.status == 403) return verdict(Code::kPermissionDenied, AdviceOnRights(asked));
+  if (is({"MaxVersionsExceeded"})) {
+    return verdict(Code::kPermissionDenied,
+                   "it has too many versions; let a lifecycle rule expire noncurrent ones");
   }
-  if (answer.status == 412) {
+  if (answer.status == 412 && asked.method == "GET") {
     return verdict(Code::kUnavailable, "it was replaced while it was read; try again");
   }
   if (answer.status == 507 || is({"QuotaExceeded"})) {
@@ -86,9 +113,18 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
   if ((answer.status >= 500 && answer.status != 501) || answer.status == 408 ||
       answer.status == 429 ||
       is({"InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout", "OperationAborted",
-          "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch"})) {
+          "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "ConditionalRequestConflict",
+          "ThrottlingException", "KMS.ThrottlingException"})) {
     return verdict(Code::kUnavailable,
                    "the store at " + address.server + " fails or is busy; check its health", true);
+  }
+  if (IsProtected(asked.method, answer.status, code)) {
+    return verdict(Code::kPermissionDenied, "a lock or a policy of the bucket protects it");
+  }
+  if (absl::StartsWithIgnoreCase(code, "kms")) {
+    return verdict(Code::kIoError,
+                   "the store can't use its KMS key; check --backup-s3-kms-key-id, and that the "
+                   "key is enabled");
   }
   if (!code.empty()) return verdict(Code::kIoError, "the store refuses the request");
   // With a good status, the body may have been cut on its way.
@@ -99,28 +135,41 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
 
 }  // namespace
 
-S3Verdict JudgeS3Answer(const HttpAnswer& answer, const std::string& root, const S3Address& address,
-                        const S3Credentials& credentials, const std::string& origin) {
+std::string QuoteRefusal(long status, const pugi::xml_node& error,
+                         const S3Credentials& credentials) {
+  const std::string code = error.child_value("Code");
+  const std::string message = error.child_value("Message");
+  const std::string words = (code.empty() ? "" : " " + code) + (message.empty() ? "" : ": ");
+  return " (HTTP " + std::to_string(status) + Quotable(words + message, credentials) + ")";
+}
+
+S3Verdict JudgeConnection(const HttpAnswer& answer, const std::string& server,
+                          const std::string& flag) {
   if (answer.failure == HttpAnswer::Failure::kStopped) return {ErrStopRequested()};
-  const std::string failure = Quotable(answer.failure_text, credentials);
+  const std::string failure = Quotable(answer.failure_text, {});
   if (answer.failure == HttpAnswer::Failure::kCertificate) {
-    return {{Code::kUnavailable, "the certificate of " + address.server + " is not trusted (" +
-                                     failure + "); give its authority with --backup-s3-ca-file"}};
+    return {{Code::kUnavailable, "the certificate of " + server + " is not trusted (" + failure +
+                                     "); give its authority with --backup-s3-ca-file"}};
   }
+  return {{Code::kUnavailable, "the connection to " + server + " failed (" + failure +
+                                   "); check the network and " + flag},
+          true};
+}
+
+S3Verdict JudgeS3Answer(const HttpAnswer& answer, const S3Asked& asked) {
   pugi::xml_document xml;
-  const bool is_xml = xml.load_buffer(answer.body.data(), answer.body.size());
-  const pugi::xml_node error = is_xml ? xml.child("Error") : pugi::xml_node();
+  if (!xml.load_buffer(answer.body.data(), answer.body.size())) xml.reset();
+  const pugi::xml_node error = xml.child("Error");
   // A server that refuses an upload may also close the connection; its reason says more.
-  if (answer.failure == HttpAnswer::Failure::kNetwork && !error) {
-    return {{Code::kUnavailable, "the connection to " + address.server + " failed (" + failure +
-                                     "); check the network and --backup-s3-endpoint"},
-            true};
+  const bool has_reason = answer.failure == HttpAnswer::Failure::kNetwork && !error.empty();
+  if (answer.failure != HttpAnswer::Failure::kNone && !has_reason) {
+    return JudgeConnection(answer, asked.address.server, "--backup-s3-endpoint");
   }
   // S3 sends the status 200 before it completes an upload, so an error may follow that.
-  if (answer.has_good_status() && !error && (root.empty() || (is_xml && xml.child(root.c_str())))) {
+  if (answer.has_good_status() && !error && (asked.root.empty() || xml.child(asked.root.c_str()))) {
     return {};
   }
-  return JudgeRefusal(answer, error, address, credentials, origin);
+  return JudgeRefusal(answer, error, asked);
 }
 
 }  // namespace raftkv::backup

@@ -1,22 +1,40 @@
 // Decides whether an answer of S3 is good, and otherwise says what to do about it.
 #pragma once
 
+#include <pugixml.hpp>
 #include <string>
 
+#include "backup/place/http_client.h"
 #include "backup/place/s3_address.h"
-#include "backup/place/signed_http.h"
+#include "backup/place/s3_signature.h"
 #include "common/status.h"
 
 namespace raftkv::backup {
 
 struct S3Verdict {
-  Status status;          // kNotFound only for a missing key, and kOutOfRange for an unknown upload
+  // Is kNotFound only for a missing key, kOutOfRange for an unknown upload, kPermissionDenied for
+  // what a policy, a lock or a condition forbids, and kIoError for a refusal that we don't know.
+  Status status;
   bool may_pass = false;  // another try may succeed
 };
 
-// `root` is the XML element that a good answer has, or "" if it needs none. `origin` says where
-// the credentials come from.
-S3Verdict JudgeS3Answer(const HttpAnswer& answer, const std::string& root, const S3Address& address,
-                        const S3Credentials& credentials, const std::string& origin);
+// Describes the request that was answered.
+struct S3Asked {
+  const std::string& method;
+  const std::string& root;  // the XML element that a good answer has, or "" if it needs none
+  const S3Address& address;
+  const S3Credentials& credentials;
+  std::string origin;  // of the credentials
+};
+
+S3Verdict JudgeS3Answer(const HttpAnswer& answer, const S3Asked& asked);
+
+// Judges an answer that has a failure. `flag` is the one that names `server`.
+S3Verdict JudgeConnection(const HttpAnswer& answer, const std::string& server,
+                          const std::string& flag);
+
+// Returns a server's own words in brackets, without the credentials, which some servers repeat.
+std::string QuoteRefusal(long status, const pugi::xml_node& error,
+                         const S3Credentials& credentials);
 
 }  // namespace raftkv::backup

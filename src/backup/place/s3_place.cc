@@ -1,148 +1,38 @@
 #include "backup/place/s3_place.h"
 
-#include <absl/strings/str_replace.h>
+#include <absl/time/time.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <map>
 #include <pugixml.hpp>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "backup/place/paths.h"
+#include "backup/place/s3_upload.h"
 #include "backup/place/settings.h"
 #include "common/stop.h"
 
 namespace raftkv::backup {
 namespace {
 
-// What a place shares with its uploads, which may outlive it.
-struct Bucket : S3Client {
-  using S3Client::S3Client;
-
-  RunningUploads running;  // by key, since an upload exists before its id is known here
-
-  // Returns the answer's element `request.root`, which lives in `xml`.
-  StatusOr<pugi::xml_node> CallForXml(const S3Request& request, pugi::xml_document* xml) {
-    RAFTKV_ASSIGN_OR_RETURN(const HttpAnswer answer, Call(request));
-    xml->load_buffer(answer.body.data(), answer.body.size());
-    return xml->child(request.root.c_str());
-  }
-
-  Status Lacks(const S3Request& request, const std::string& what) const {
-    return Failed(request, {Code::kUnavailable, "the store's answer lacks " + what +
-                                                    "; check that --backup-s3-endpoint speaks S3"});
-  }
-};
-
-S3Request AbortRequest(const std::string& key, const std::string& id) {
-  return {"drop an unfinished upload of", "DELETE", key, {{"uploadId", id}}};
+StoredFile ListedFile(std::string name, const pugi::xml_node& object) {
+  // GLACIER_IR is read like any other class.
+  const std::string storage_class = object.child_value("StorageClass");
+  absl::Time modified;
+  const bool has_time =
+      absl::ParseTime(absl::RFC3339_full, object.child_value("LastModified"), &modified, nullptr);
+  return {.name = std::move(name),
+          .bytes = object.child("Size").text().as_ullong(),
+          .is_archived = storage_class == "GLACIER" || storage_class == "DEEP_ARCHIVE",
+          .modified_ms = has_time ? absl::ToUnixMillis(modified) : 0};
 }
-
-// Sends a file of up to one part in a single request, and a larger one as a multipart upload.
-class S3Upload final : public Upload {
- public:
-  S3Upload(std::shared_ptr<Bucket> bucket, std::string key, uint64_t bytes_expected)
-      : bucket_(std::move(bucket)), key_(std::move(key)) {
-    bucket_->running.Add(key_);
-    part_.reserve(std::min(bytes_expected, S3PartBytes(1)));
-  }
-  ~S3Upload() override {
-    if (!id_.empty()) bucket_->CallOnce(AbortRequest(key_, id_));
-    bucket_->running.Remove(key_);
-  }
-
-  Status Write(std::string_view bytes) override {
-    if (state_.ok()) state_ = AsUploadError(Append(bytes));
-    return state_;
-  }
-
-  Status Finish() override {
-    if (state_.ok()) state_ = AsUploadError(id_.empty() ? PutWhole() : Complete());
-    return state_.ok() ? std::exchange(state_, ErrUploadFinished()) : state_;
-  }
-
- private:
-  static Status AsUploadError(const Status& status) {
-    const bool is_gone = status.code() == Code::kOutOfRange || status.code() == Code::kNotFound;
-    return is_gone ? Status(Code::kUnavailable, status.message()) : status;
-  }
-
-  Status Append(std::string_view bytes) {
-    if (bucket_->is_cancelled()) return ErrStopRequested();
-    while (!bytes.empty()) {
-      const uint64_t room = S3PartBytes(parts_ + 1) - part_.size();
-      if (room == 0) {
-        RAFTKV_RETURN_IF_ERROR(SendPart());
-        part_.reserve(S3PartBytes(parts_ + 1));
-        continue;
-      }
-      const std::string_view piece = bytes.substr(0, room);
-      part_ += piece;
-      bytes.remove_prefix(piece.size());
-    }
-    return Status::Ok();
-  }
-
-  Status PutWhole() { return bucket_->Call({"write", "PUT", key_, {}, part_}).status(); }
-
-  Status Initiate() {
-    const S3Request request{"write",           "POST", key_,
-                            {{"uploads", ""}}, {},     "InitiateMultipartUploadResult"};
-    pugi::xml_document xml;
-    RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node result, bucket_->CallForXml(request, &xml));
-    id_ = result.child_value("UploadId");
-    return id_.empty() ? bucket_->Lacks(request, "the upload's id") : Status::Ok();
-  }
-
-  Status SendPart() {
-    if (id_.empty()) RAFTKV_RETURN_IF_ERROR(Initiate());
-    const std::string number = std::to_string(++parts_);
-    const S3Request request{
-        "write", "PUT", key_, {{"partNumber", number}, {"uploadId", id_}}, part_};
-    if (parts_ > kS3PartsMax) {
-      return bucket_->Failed(request, {Code::kResourceExhausted,
-                                       "it is too large for S3; back up to a directory instead"});
-    }
-    RAFTKV_ASSIGN_OR_RETURN(const HttpAnswer answer, bucket_->Call(request));
-    const std::string etag = answer.Header("etag");
-    if (etag.empty()) return bucket_->Lacks(request, "the part's ETag");
-    parts_xml_ += "<Part><PartNumber>" + number + "</PartNumber><ETag>" +
-                  absl::StrReplaceAll(etag, {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}}) +
-                  "</ETag></Part>";
-    part_.clear();
-    return Status::Ok();
-  }
-
-  Status Complete() {
-    RAFTKV_RETURN_IF_ERROR(SendPart());
-    const std::string body =
-        R"(<CompleteMultipartUpload xmlns="http://s3.amazonaws.com/doc/2006-03-01/">)" +
-        parts_xml_ + "</CompleteMultipartUpload>";
-    const S3Request request{.action = "finish",
-                            .method = "POST",
-                            .key = key_,
-                            .query = {{"uploadId", id_}},
-                            .body = body,
-                            .root = "CompleteMultipartUploadResult",
-                            .is_slow = true};
-    RAFTKV_RETURN_IF_ERROR(bucket_->Call(request).status());
-    id_.clear();
-    return Status::Ok();
-  }
-
-  const std::shared_ptr<Bucket> bucket_;
-  const std::string key_;
-  std::string part_;  // not yet sent
-  size_t parts_ = 0;  // sent
-  std::string parts_xml_;
-  std::string id_;  // of the multipart upload, while there is one
-  Status state_;
-};
 
 class S3Place final : public Place {
  public:
-  S3Place(std::string name, std::shared_ptr<Bucket> bucket)
+  S3Place(std::string name, std::shared_ptr<S3Bucket> bucket)
       : name_(std::move(name)), bucket_(std::move(bucket)) {}
 
   std::string name() const override { return name_; }
@@ -158,8 +48,7 @@ class S3Place final : public Place {
                                           uint64_t bytes_expected) override {
     RAFTKV_RETURN_IF_ERROR(CheckPlacePath(path));
     if (bucket_->is_cancelled()) return ErrStopRequested();
-    return std::unique_ptr<Upload>(
-        std::make_unique<S3Upload>(bucket_, KeyOf(path), bytes_expected));
+    return BeginS3Upload(bucket_, KeyOf(path), bytes_expected);
   }
 
   Status Read(const std::string& path, const TakeBytes& take) override {
@@ -173,16 +62,16 @@ class S3Place final : public Place {
     const std::string prefix = PrefixOf(folder);
     S3Request request = ListRequest(prefix);
     if (!after.empty()) request.query["start-after"] = prefix + after;
-    std::map<std::string, uint64_t> sizes;
+    std::map<std::string, StoredFile> by_name;
     RAFTKV_RETURN_IF_ERROR(ForEachPage(request, kObjectMarkers, [&](const pugi::xml_node& page) {
       for (const pugi::xml_node& object : page.children("Contents")) {
         const std::string file = Below(prefix, object.child_value("Key"));
-        if (file > after && IsPlaceName(file))
-          sizes[file] = object.child("Size").text().as_ullong();
+        if (file > after && IsPlaceName(file)) by_name[file] = ListedFile(file, object);
       }
     }));
     std::vector<StoredFile> files;
-    for (const auto& [file, bytes] : sizes) files.push_back({file, bytes});
+    files.reserve(by_name.size());
+    for (auto& named : by_name) files.push_back(std::move(named.second));
     return files;
   }
 
@@ -208,6 +97,19 @@ class S3Place final : public Place {
   Status Remove(const std::string& path) override {
     RAFTKV_RETURN_IF_ERROR(CheckPlacePath(path));
     return Delete({"remove", "DELETE", KeyOf(path)});
+  }
+
+  Status RemoveMany(const std::vector<std::string>& paths) override {
+    constexpr size_t kBatchMax = 1000;
+    for (const std::string& path : paths) RAFTKV_RETURN_IF_ERROR(CheckPlacePath(path));
+    Status refusal;
+    for (size_t at = 0; at < paths.size(); at += kBatchMax) {
+      Status status =
+          RemoveBatch(std::span(paths).subspan(at, std::min(kBatchMax, paths.size() - at)));
+      if (!status.ok() && status.code() != Code::kPermissionDenied) return status;
+      if (refusal.ok()) refusal = status;
+    }
+    return refusal;
   }
 
   Status RemoveUnfinished(const std::string& folder) override {
@@ -281,6 +183,44 @@ class S3Place final : public Place {
     return bucket_->Lacks(request, "a way to its next page");
   }
 
+  Status RemoveBatch(std::span<const std::string> paths) {
+    std::string body = R"(<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">)";
+    for (const std::string& path : paths)
+      body += "<Object>" + XmlElement("Key", KeyOf(path)) + "</Object>";
+    body += "</Delete>";
+    pugi::xml_document xml;
+    const StatusOr<pugi::xml_node> result = bucket_->CallForXml({.action = "remove files from",
+                                                                 .method = "POST",
+                                                                 .query = {{"delete", ""}},
+                                                                 .body = body,
+                                                                 .root = "DeleteResult",
+                                                                 .is_slow = true},
+                                                                &xml);
+    // Some stores lack this request, or allow it only with rights to the whole bucket.
+    if (!result.ok()) {
+      // Credentials that may remove nothing should not cost a request for each file.
+      if (result.status().code() == Code::kPermissionDenied) {
+        RAFTKV_RETURN_IF_ERROR(Remove(paths.front()));
+        paths = paths.subspan(1);
+      }
+      return Place::RemoveMany({paths.begin(), paths.end()});
+    }
+    std::map<std::string, pugi::xml_node> outcomes;  // by key
+    for (const pugi::xml_node& each : result->children()) outcomes[each.child_value("Key")] = each;
+    // Each kind of error is tried by itself, which tells a refusal from a passing failure.
+    std::map<std::string, Status> refusals;  // by S3's code
+    for (const std::string& path : paths) {
+      const pugi::xml_node outcome = outcomes[KeyOf(path)];
+      const std::string code = outcome.child_value("Code");
+      if (std::string_view(outcome.name()) == "Deleted" || refusals.contains(code)) continue;
+      Status status = Remove(path);
+      if (status.ok()) continue;
+      if (status.code() != Code::kPermissionDenied) return status;
+      refusals[code] = status;
+    }
+    return refusals.empty() ? Status::Ok() : refusals.begin()->second;
+  }
+
   Status Delete(const S3Request& request) {
     const Status status = bucket_->Call(request).status();
     const bool is_gone = status.code() == Code::kNotFound || status.code() == Code::kOutOfRange;
@@ -288,7 +228,7 @@ class S3Place final : public Place {
   }
 
   const std::string name_;
-  const std::shared_ptr<Bucket> bucket_;
+  const std::shared_ptr<S3Bucket> bucket_;
 };
 
 }  // namespace
@@ -296,15 +236,16 @@ class S3Place final : public Place {
 StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
                                              const S3Patience& patience) {
   RAFTKV_ASSIGN_OR_RETURN(S3Address address, ParseS3Address(options));
-  RAFTKV_ASSIGN_OR_RETURN(auto credentials, S3CredentialSource::Open(options));
+  RAFTKV_ASSIGN_OR_RETURN(auto credentials, S3CredentialSource::Open(options, address));
   const std::string ca_file = FlagOrVariable(options.s3_ca_file, {"AWS_CA_BUNDLE"});
   if (!ca_file.empty() && access(ca_file.c_str(), R_OK) != 0) {
     return InvalidArgument(SystemError("read " + ca_file).message() +
                            "; check --backup-s3-ca-file (or AWS_CA_BUNDLE)");
   }
-  return std::unique_ptr<Place>(std::make_unique<S3Place>(
-      options.place,
-      std::make_shared<Bucket>(std::move(address), std::move(credentials), ca_file, patience)));
+  auto bucket =
+      std::make_shared<S3Bucket>(std::move(address), std::move(credentials), ca_file, patience);
+  RAFTKV_ASSIGN_OR_RETURN(bucket->encryption, S3EncryptionHeaders(options));
+  return std::unique_ptr<Place>(std::make_unique<S3Place>(options.place, std::move(bucket)));
 }
 
 }  // namespace raftkv::backup

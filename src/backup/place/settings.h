@@ -15,4 +15,11 @@ std::string FlagOrVariable(const std::string& flag, std::initializer_list<const 
 // such as "the key file".
 StatusOr<std::string> ReadSettingsFile(const std::string& path, const std::string& what);
 
+// Turns Unicode's spaces into plain ones, and drops the characters that can't be seen.
+std::string WithoutInvisibles(const std::string& text);
+
+// Returns a value without what pasting brings along: invisible characters, spaces and quotes around
+// it, and a comment behind it.
+std::string CleanPasted(const std::string& pasted);
+
 }  // namespace raftkv::backup

@@ -49,6 +49,8 @@ enum class Reason : uint8_t {
   kRightsLimit,      // a change of users or roles breaks a rule that etcd does not have
   kUnfinishedCopy,   // the cluster holds a copy that can't be continued
   kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it
+  kOtherKey,         // such a file fits none of the keys, or is in the clear though a key is set
+  kArchivedFile,     // such a file must first be fetched from the store's archive
 
   // About this node's membership.
   kRemoved,  // an operator has removed the member, or the leader has replaced it

@@ -322,7 +322,8 @@ KnownFlags FlagsOf(const CLI::App& app) {
     if (option->get_type_name().starts_with("TEXT")) kind = KnownFlag::Kind::kText;
     if (option->get_expected_min() == 0) kind = KnownFlag::Kind::kSwitch;
     for (const std::string& name : option->get_lnames()) {
-      flags[name] = {option->get_lnames().front(), kind, !option->get_configurable()};
+      flags[name] = {option->get_lnames().front(), kind, !option->get_configurable(),
+                     option->get_multi_option_policy() == CLI::MultiOptionPolicy::Join};
     }
   }
   AddEtcdFlags(&flags);

@@ -47,7 +47,9 @@ StatusOr<Settings> ReadCommandLine(const std::vector<std::string>& arguments,
       value = without_cr(value);
     }
     const Setting* const earlier = settings.Find(flag->second.name);
-    if (earlier != nullptr && earlier->value != value) {
+    if (earlier != nullptr && flag->second.is_repeatable) {
+      value.insert(0, earlier->value + ",");
+    } else if (earlier != nullptr && earlier->value != value) {
       settings.warnings.push_back("--" + name + " is given twice; the last one counts");
     }
     settings.all.push_back({flag->second.name, std::move(value)});

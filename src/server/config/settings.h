@@ -17,6 +17,7 @@ struct KnownFlag {
   std::string name;  // the first of its names, without dashes
   Kind kind = Kind::kText;
   bool is_command_line_only = false;
+  bool is_repeatable = false;  // its values on the command line add up to a list
 };
 
 // Holds all flags, by each of their names without dashes.

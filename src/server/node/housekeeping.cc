@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "backup/place/s3_location.h"
 #include "common/log.h"
 #include "common/utf8.h"
 #include "server/metrics/part_metrics.h"
@@ -123,6 +124,13 @@ void Housekeeping::OnNotes(NodeId from, const peer::v1::Notes& notes) {
 
 void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(options_.history->Get()));
+  if (const auto location = backup::S3LocationOf(options_.backup.to)) {
+    raftkvpb::BackupBucket* const s3 = report->mutable_backup_s3();
+    s3->set_bucket(location->bucket);
+    s3->set_endpoint(AsProtoText(location->endpoint));
+    s3->set_region(location->region);
+    s3->set_address_style(location->address_style);
+  }
   if (!continuous_backup_) return;
   report->set_backup_place(AsProtoText(options_.backup.to.place));
   const BackupStats stats = continuous_backup_->stats();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/histories.h"
+#include "backup/place/s3_location.h"
 #include "common/errors/wire_texts.h"
 #include "monitor.grpc.pb.h"
 #include "tools/client/range_reader.h"
@@ -56,8 +57,8 @@ StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
   return old;
 }
 
-// Returns an empty text if the member keeps no backup.
-StatusOr<std::string> AskBackupPlace(Client* client) {
+// Fills in what the user has left open. The place stays empty if the member keeps no backup.
+Status AskBackupPlace(Client* client, backup::PlaceOptions* options) {
   const raftkvpb::ReportRequest request;
   raftkvpb::ReportResponse report;
   const CallResult result =
@@ -65,7 +66,11 @@ StatusOr<std::string> AskBackupPlace(Client* client) {
   if (result.verdict != Verdict::kDone && result.code != grpc::StatusCode::UNIMPLEMENTED) {
     return Status(Code::kUnavailable, result.error);
   }
-  return report.backup_place();
+  if (options->place.empty()) options->place = report.backup_place();
+  if (!report.has_backup_s3()) return backup::AdoptS3Location(std::nullopt, options);
+  const raftkvpb::BackupBucket& s3 = report.backup_s3();
+  return backup::AdoptS3Location(
+      backup::S3Location{s3.bucket(), s3.endpoint(), s3.region(), s3.address_style()}, options);
 }
 
 // Reads from `range`, so that a user without the right to it is refused before the long rebuild.
@@ -200,8 +205,8 @@ StatusOr<OldState> FetchOldState(Client* client, const Output& output,
     return why;
   }
   BackupSourceFlags chosen = flags;
-  if (!is_named) {
-    RAFTKV_ASSIGN_OR_RETURN(chosen.place.place, AskBackupPlace(client));
+  if (!is_named || backup::S3LocationOf(flags.place)) {
+    RAFTKV_RETURN_IF_ERROR(AskBackupPlace(client, &chosen.place));
   }
   if (chosen.place.place.empty()) {
     return Status(why.code(), why.message() +

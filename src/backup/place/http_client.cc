@@ -1,11 +1,13 @@
-#include "backup/place/signed_http.h"
+#include "backup/place/http_client.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
 #include <curl/curl.h>
 
+#include <algorithm>
 #include <utility>
 
-#include "backup/place/own_signature.h"
+#include "common/check.h"
 
 namespace raftkv::backup {
 namespace {
@@ -46,23 +48,10 @@ size_t OnBodyBytes(char* data, size_t, size_t size, void* context) {
   return 0;
 }
 
-// Don't remove one of curl's own headers here, as with "Expect:". curl 7.88 would still sign it.
-curl_slist* HeaderList(const HttpCall& call, const std::string& region,
-                       const S3Credentials& credentials) {
-  const std::string body_sha256 = Sha256InHex(call.body);
-  std::vector<std::string> lines;
-  if (NeedsOwnSignature(call.url)) {
-    lines = OwnSignatureHeaders(call.method, call.url, body_sha256, region, credentials);
-  }
-  lines.insert(lines.end(), call.headers.begin(), call.headers.end());
-  // S3 requires this one. curl 7.88 does not add it, and later versions may leave the body unsigned.
-  lines.push_back("x-amz-content-sha256: " + body_sha256);
-  if (!credentials.session_token.empty()) {
-    lines.push_back("x-amz-security-token: " + credentials.session_token);
-  }
+curl_slist* HeaderList(const HttpCall& call) {
   curl_slist* list = nullptr;
-  for (const std::string& line : lines) {
-    list = curl_slist_append(list, line.c_str());
+  for (const auto& [name, value] : call.headers) {
+    list = curl_slist_append(list, absl::StrCat(name, ": ", value).c_str());
     RAFTKV_CHECK(list != nullptr, "libcurl has no memory");
   }
   return list;
@@ -73,6 +62,7 @@ void SetRequestOptions(Transfer* transfer) {
   const HttpCall& call = transfer->call;
   curl_easy_setopt(easy, CURLOPT_URL, call.url.c_str());
   curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call.method.c_str());
+  if (call.method == "HEAD") curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
   if (call.method == "PUT" || call.method == "POST") {
     curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(call.body.size()));
     // Given no pointer, curl would read standard input.
@@ -112,13 +102,17 @@ CURLcode RunTransfer(CURLM* multi, Transfer* transfer) {
 
 }  // namespace
 
+bool FitsInHeader(std::string_view value) {
+  return std::ranges::none_of(value, absl::ascii_iscntrl);
+}
+
 std::string HttpAnswer::Header(const std::string& name) const {
   const auto found = headers.find(name);
   return found == headers.end() ? "" : found->second;
 }
 
 // Serves one call at a time. Its `multi` keeps the connection.
-struct SignedHttp::Line {
+struct HttpClient::Line {
   CURLM* const multi = curl_multi_init();
   CURL* const easy = curl_easy_init();
 
@@ -128,15 +122,14 @@ struct SignedHttp::Line {
   }
 };
 
-SignedHttp::SignedHttp(std::string region, std::string ca_file)
-    : region_(std::move(region)), ca_file_(std::move(ca_file)) {
+HttpClient::HttpClient(std::string ca_file) : ca_file_(std::move(ca_file)) {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   RAFTKV_CHECK(started == CURLE_OK, "libcurl does not start");
 }
 
-SignedHttp::~SignedHttp() = default;
+HttpClient::~HttpClient() = default;
 
-std::unique_ptr<SignedHttp::Line> SignedHttp::TakeLine() {
+std::unique_ptr<HttpClient::Line> HttpClient::TakeLine() {
   const std::lock_guard lock(mutex_);
   if (idle_.empty()) return std::make_unique<Line>();
   std::unique_ptr<Line> line = std::move(idle_.back());
@@ -144,19 +137,14 @@ std::unique_ptr<SignedHttp::Line> SignedHttp::TakeLine() {
   return line;
 }
 
-HttpAnswer SignedHttp::Send(const HttpCall& call, const S3Credentials& credentials) {
+HttpAnswer HttpClient::Send(const HttpCall& call) {
   std::unique_ptr<Line> line = TakeLine();
   CURL* easy = line->easy;
   RAFTKV_CHECK(easy != nullptr && line->multi != nullptr, "libcurl has no memory");
   Transfer transfer{call, easy};
-  curl_slist* headers = HeaderList(call, region_, credentials);
+  curl_slist* headers = HeaderList(call);
   SetRequestOptions(&transfer);
   curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-  if (!NeedsOwnSignature(call.url)) {
-    curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, ("aws:amz:" + region_ + ":s3").c_str());
-    curl_easy_setopt(easy, CURLOPT_USERNAME, credentials.access_key.c_str());
-    curl_easy_setopt(easy, CURLOPT_PASSWORD, credentials.secret_key.c_str());
-  }
   if (!ca_file_.empty()) {
     curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_.c_str());
     curl_easy_setopt(easy, CURLOPT_CAPATH, static_cast<const char*>(nullptr));

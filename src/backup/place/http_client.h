@@ -1,4 +1,4 @@
-// Sends single HTTP requests through libcurl, signed with AWS's Signature Version 4.
+// Sends single HTTP requests through libcurl.
 #pragma once
 
 #include <chrono>
@@ -10,9 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "backup/place/s3_credentials.h"
-
 namespace raftkv::backup {
+
+using HttpHeaders = std::map<std::string, std::string>;  // with names in lower case
+
+// Returns whether `value` is free of line breaks and other control characters.
+bool FitsInHeader(std::string_view value);
 
 struct HttpAnswer {
   enum class Failure { kNone, kNetwork, kCertificate, kStopped };
@@ -20,7 +23,7 @@ struct HttpAnswer {
   Failure failure = Failure::kNone;
   std::string failure_text;
   long status = 0;
-  std::map<std::string, std::string> headers;  // with names in lower case
+  HttpHeaders headers;
   std::string body;
 
   bool has_good_status() const { return status >= 200 && status < 300; }
@@ -31,7 +34,7 @@ struct HttpAnswer {
 struct HttpCall {
   std::string method;
   std::string url;
-  std::vector<std::string> headers;
+  HttpHeaders headers;
   std::string_view body;
   // The call fails once it has been slower than 1 KiB/s for this long.
   std::chrono::seconds stall_time;
@@ -42,20 +45,19 @@ struct HttpCall {
 };
 
 // Keeps connections open between calls, and follows no redirects. Thread-safe.
-class SignedHttp {
+class HttpClient {
  public:
   // An empty `ca_file` stands for the system's authorities.
-  SignedHttp(std::string region, std::string ca_file);
-  ~SignedHttp();
+  explicit HttpClient(std::string ca_file);
+  ~HttpClient();
 
-  HttpAnswer Send(const HttpCall& call, const S3Credentials& credentials);
+  HttpAnswer Send(const HttpCall& call);
 
  private:
   struct Line;
 
   std::unique_ptr<Line> TakeLine();
 
-  const std::string region_;
   const std::string ca_file_;
   std::mutex mutex_;
   std::vector<std::unique_ptr<Line>> idle_;
