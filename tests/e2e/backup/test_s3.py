@@ -3,7 +3,6 @@
 import collections
 import hashlib
 import http.server
-import os
 import re
 import ssl
 import subprocess
@@ -12,21 +11,14 @@ import urllib.parse
 
 import pytest
 from harness.backups import QUICK, moment, restored, verified, wait_backed_up
-from harness.cluster import BIN_DIR
 from harness.seaweed import Seaweed
 from harness.tools import raftkvctl
+from place_cases import run_cases, run_on
 
 pytestmark = pytest.mark.ecosystem
 
 OBJECT = (bytes(range(251)) * 1200)[:300_000]
 Request = collections.namedtuple("Request", "method bucket key query headers connection")
-
-
-def run_cases(pattern, **variables):
-    kept = {name: value for name, value in os.environ.items() if not name.startswith("GTEST_")}
-    done = subprocess.run([BIN_DIR.parent / "tests/backup/backup_test", f"--gtest_filter={pattern}"], text=True,
-                          env={**kept, "no_proxy": "127.0.0.1", **variables}, capture_output=True, errors="replace")
-    assert done.returncode == 0 and re.search(r"PASSED +\] [1-9]", done.stdout), done.stdout + done.stderr
 
 
 @pytest.fixture(scope="module")
@@ -37,8 +29,7 @@ def store():
 
 @pytest.mark.parametrize("cases", ["PlaceContract.*/s3", "PlaceContract.*/encrypted_s3", "RealS3.*"])
 def test_contract(store, cases):
-    run_cases(f"Store/{cases}", RAFTKV_TEST_S3_ENDPOINT=store.endpoint, RAFTKV_TEST_S3_BUCKET=store.bucket,
-              RAFTKV_TEST_S3_ACCESS_KEY=store.access_key, RAFTKV_TEST_S3_SECRET_KEY=store.secret_key)
+    run_on(store, cases)
     keys = store.keys()
     assert keys and all(re.match(r"raftkv-place-\w+/größe 1=1&50%\?#\+?/\w", key) for key in keys)
     assert store.unfinished() == []
