@@ -45,6 +45,10 @@ enum class Mutation : uint8_t {
   kRevisionSplit,        // a read of past events may end within a revision
   kLeaseShort,           // a new leader does not give leases their TTL again
   kExpiryAnyTerm,        // a command that ends leases is proposed, and takes effect, in any term
+  kLeaseNoGrace,         // a new leader forgets that the former one may still renew leases
+  kForwardAnyTerm,       // a forwarded write is proposed in a later term than it was sent in
+  kResendEarly,          // forwarded writes are sent again as soon as there is a new leader
+  kStaleRefusal,         // the refusal of a forwarded write counts for its next attempt too
   kRightsAtArrival,      // rights are not checked again when a write is applied
   kReadErrorDropped,     // a scan takes a read error at the start of a table for the end
   kShipFromApplied,    // a new leader's backup goes on from its applied index, not the series' end
@@ -99,6 +103,10 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "revision-split",
     "lease-short",
     "expiry-any-term",
+    "lease-no-grace",
+    "forward-any-term",
+    "resend-early",
+    "stale-refusal",
     "rights-at-arrival",
     "read-error-dropped",
     "ship-from-applied",

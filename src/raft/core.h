@@ -235,9 +235,11 @@ class Core {
   // here afterwards, the snapshot was not accepted, and its data may be discarded.
   const std::optional<SnapshotMeta>& installing() const { return installing_; }
 
-  // Starts an election at once, without waiting for the timeout. Used by a one-node cluster at its
-  // start, and by tests.
-  void Campaign();
+  // Starts an election at once, without waiting for the timeout. It begins with a pre-vote,
+  // which voters ignore while they hear a leader. `leader_is_gone` is as in VoteRequest.
+  void Campaign(bool leader_is_gone = false);
+  // Makes a follower or pre-candidate a follower without a leader, which is free to vote.
+  void ForgetLeader();
 
   // Reports that the task `seq`, and all before it, are on disk.
   void OnAppended(AppendSeq seq);
@@ -320,9 +322,9 @@ class Core {
   void TickElection();
   void ResetElectionTimer();
   bool MayCampaign() const;
-  void StartPreVote();
+  void StartPreVote(bool leader_is_gone);
   void StartElection(bool leadership_transfer);
-  void RequestVotes(bool pre_vote, bool leadership_transfer);
+  void RequestVotes(const VoteRequest& request);
   void CountVote(NodeId from, bool granted);
   void BecomeLeader();
   void CheckQuorum();

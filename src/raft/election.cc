@@ -38,18 +38,22 @@ bool Core::MayCampaign() const {
   return configs.base().IsVoter(id());
 }
 
-void Core::Campaign() {
+void Core::Campaign(bool leader_is_gone) {
   if (role_ == Role::kLeader || !MayCampaign()) return;
-  StartPreVote();
+  StartPreVote(leader_is_gone);
+}
+
+void Core::ForgetLeader() {
+  if (role_ == Role::kFollower || role_ == Role::kPreCandidate) BecomeFollower(term(), NodeId());
 }
 
 // Asks whether an election could be won before disturbing anyone with a new term.
-void Core::StartPreVote() {
+void Core::StartPreVote(bool leader_is_gone) {
   LeaveRole();
   role_ = Role::kPreCandidate;
   leader_ = NodeId();
   ResetElectionTimer();
-  RequestVotes(/*pre_vote=*/true, /*leadership_transfer=*/false);
+  RequestVotes({.pre_vote = true, .last = log_.last_position(), .leader_is_gone = leader_is_gone});
   CountVote(id(), true);  // binds nothing, so it need not be stored first
 }
 
@@ -61,14 +65,13 @@ void Core::StartElection(bool leadership_transfer) {
   leader_ = NodeId();
   ResetElectionTimer();
   // Our own vote is counted in OnAppended.
-  RequestVotes(/*pre_vote=*/false, leadership_transfer);
+  RequestVotes({.leadership_transfer = leadership_transfer, .last = log_.last_position()});
 }
 
-void Core::RequestVotes(bool pre_vote, bool leadership_transfer) {
-  const VoteRequest request{pre_vote, leadership_transfer, log_.last_position()};
+void Core::RequestVotes(const VoteRequest& request) {
   for (const NodeId voter : membership().All()) {
     if (voter == id() || !membership().IsVoter(voter)) continue;
-    if (pre_vote) {
+    if (request.pre_vote) {
       SendAt(term() + 1, voter, request);
     } else {
       // Says that we voted for ourselves in this term: it must not be forgotten afterwards.

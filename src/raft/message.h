@@ -21,6 +21,9 @@ struct VoteRequest {
   // protects a live leader from elections (thesis 4.2.3).
   bool leadership_transfer = false;
   LogPosition last;
+  // Set in a pre-vote whose sender has not waited for the election timeout, because it has seen
+  // the leader's process end. The core only passes it on.
+  bool leader_is_gone = false;
 
   bool operator==(const VoteRequest&) const = default;
 };

@@ -23,6 +23,7 @@ raftkv_library(raftkv_server_decoders
 raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
+          replica/replica_forwards.cc replica/succession.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
@@ -62,7 +63,7 @@ raftkv_library(raftkv_server
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
     backup/backup_copier.cc backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
-    node/recovery_watch.cc peer/recovery_calls.cc
+    node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

@@ -241,6 +241,7 @@ void Cluster::Start(Host* host) {
 void Cluster::Crash(Host* host, CrashKind kind, uint64_t down_us) {
   Trace(host->node.name() + " crashes");
   host->node.Crash(kind);
+  if (kind == CrashKind::kProcess) network_.ResetConnections(host);
   ++host->epoch;
   host->paused_until = 0;
   host->wake_at = UINT64_MAX;

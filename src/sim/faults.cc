@@ -335,6 +335,7 @@ void Faults::Partition(Rng* rng) {
       if (cut) network_->Cut(a->node.id(), b->node.id());
     }
   }
+  if (rng->Percent(50)) network_->ResetConnections(hosts_.Find(victim));
   world_->At(rng->Between(500 * kMillisecond, 15 * kSecond), [this] { Reconnect(); });
 }
 
@@ -348,6 +349,7 @@ Host* Faults::LeaderOrAny(Rng* rng) {
 void Faults::Isolate(Host* host, uint64_t for_us) {
   dice_->Happened(Fault::kIsolate);
   network_->Split({host->node.id()});
+  if (dice_->RngOf(Fault::kIsolate).Percent(50)) network_->ResetConnections(host);
   world_->At(for_us, [this] { Reconnect(); });
 }
 

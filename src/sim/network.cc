@@ -40,12 +40,57 @@ void Network::Split(const std::set<NodeId>& side) {
   }
 }
 
+void Network::ResetConnections(Host* host) {
+  const NodeId id = host->node.id();
+  for (const auto& each : hosts_) {
+    Host* const other = each.get();
+    if (other == host) continue;
+    world_->On(other, 2 * kMillisecond + Latency(), [this, host, other, id] {
+      if (!other->node.OnStreamEnded(id)) return;
+      world_->On(other, rng_->Below(60 * kMillisecond), [this, host, other, id] {
+        if (host->node.up() && Reaches(other->node.id(), id)) return;
+        world_->Trace(other->node.name() + " finds the port of " + host->node.name() + " closed");
+        other->node.OnPeerGone(id);
+      });
+    });
+  }
+}
+
+// Keeps some forwarded writes and refusals until they can do the most harm. A random delay would
+// seldom hit that moment.
+bool Network::HoldBack(const Packet& packet) {
+  const bool is_refusal = std::holds_alternative<RefusedWrites>(packet.body);
+  if (!is_refusal && !std::holds_alternative<ForwardedWrites>(packet.body)) return false;
+  if (plan_.of(Fault::kSlowMessage) == 0) return false;
+  if (!dice_->RngOf(Fault::kSlowMessage).Percent(is_refusal ? 50 : 3)) return false;
+  held_.push_back(packet);
+  return true;
+}
+
+// When writes are forwarded in a later term, their sender gets the old refusals, and the leader gets
+// the old writes.
+void Network::ReleaseHeld(const Packet& sent) {
+  const auto* writes = std::get_if<ForwardedWrites>(&sent.body);
+  if (writes == nullptr) return;
+  std::erase_if(held_, [&](const Packet& held) {
+    const auto* refusal = std::get_if<RefusedWrites>(&held.body);
+    const Term term =
+        refusal != nullptr ? refusal->bound_to : std::get<ForwardedWrites>(held.body).bound_to;
+    if (term >= writes->bound_to || held.to != (refusal != nullptr ? sent.from : sent.to))
+      return false;
+    world_->At(Latency(), [this, held] { Deliver(held); });
+    return true;
+  });
+}
+
 void Network::Send(Packet packet) {
   ++messages_sent_;
   const std::pair<NodeId, NodeId> link{packet.from, packet.to};
   uint64_t delay = Latency();
   if (!world_->is_calm()) {
     if (!Reaches(link.first, link.second)) return;
+    ReleaseHeld(packet);
+    if (HoldBack(packet)) return;
     if (dice_->RngOf(Fault::kMessageLoss).Percent(plan_.of(Fault::kMessageLoss))) {
       dice_->Happened(Fault::kMessageLoss);
       return;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "common/rng.h"
 #include "sim/fault_dice.h"
@@ -29,6 +30,9 @@ class Network {
   // Cuts the links between these nodes and the others, and restores all other links.
   void Split(const std::set<NodeId>& side);
   void RestoreLinks() { cut_.clear(); }
+  // Resets the connections of a node. Those who then find it down or cut off take it for gone, as
+  // behind a firewall that rejects.
+  void ResetConnections(Host* host);
   // Loses half of all messages for a while.
   void BeFlaky(uint64_t for_us) { flaky_until_ = world_->now() + for_us; }
 
@@ -37,6 +41,8 @@ class Network {
 
  private:
   void Deliver(Packet packet);
+  bool HoldBack(const Packet& packet);
+  void ReleaseHeld(const Packet& sent);
 
   World* const world_;
   const Plan& plan_;
@@ -44,6 +50,7 @@ class Network {
   Rng* const rng_;
   FaultDice* const dice_;
   std::set<std::pair<NodeId, NodeId>> cut_;
+  std::vector<Packet> held_;
   uint64_t flaky_until_ = 0;
   uint64_t last_snapshot_ = 0;
   uint64_t messages_sent_ = 0;

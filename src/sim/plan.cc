@@ -157,6 +157,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   node.raft.defer_commit = rng.Percent(50);  // the product always does; the core can do both
   sometimes(Fault::kWiped, 30, 3 * kSecond, 30 * kSecond);
   if (members_change) plan.faults[static_cast<size_t>(Fault::kWiped)] = 0;
+  node.binds_writes = plan.seed % 10 != 0;
   plan.watchers = rng.Below(4);
   node.watch = ChooseWatchOptions(&rng);
   plan.lease_holders = rng.Below(4);

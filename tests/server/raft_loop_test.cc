@@ -123,8 +123,8 @@ TEST_F(RaftLoopTest, WritesAreForwardedInPieces) {
   node.Hear(NodeId(2), Term(5), raft::Heartbeat{});
   std::set<std::string> seen;
   ASSERT_TRUE(leader.WaitFor([&seen](const auto& frame) {
-    EXPECT_LE(frame.forward().payloads_size(), 2);
-    seen.insert(frame.forward().payloads().begin(), frame.forward().payloads().end());
+    EXPECT_LE(frame.forward().bound_payloads_size(), 2);
+    seen.insert(frame.forward().bound_payloads().begin(), frame.forward().bound_payloads().end());
     return seen.size() == 4;
   }));
 }
@@ -165,11 +165,12 @@ TEST_F(RaftLoopTest, AForwardedWriteThatTheLeaderRefusesHasFailed) {
   auto put = node.Put("k", "v");
   uint64_t id = 0;
   ASSERT_TRUE(leader.WaitFor([&](const auto& frame) {
-    if (frame.has_forward()) id = store::CommandRequestId(frame.forward().payloads(0));
+    if (frame.has_forward()) id = store::CommandRequestId(frame.forward().bound_payloads(0));
     return frame.has_forward();
   }));
   peer::v1::FrameBatch batch;
   auto* refused = batch.add_frames()->mutable_forward_refused();
+  batch.mutable_frames(0)->set_term(5);
   refused->add_request_ids(id);
   refused->set_reason(peer::v1::ForwardRefused::INVALID);
   node.loop().OnPeerBatch(NodeId(2), std::move(batch));

@@ -203,6 +203,7 @@ void LeaseKeeper::Load(const store::Lease& lease, Time now) {
   if (term_.none() || Look(lease.id, lease.granted) != nullptr) return;
   Ms left = (lease.remaining_s != 0 ? lease.remaining_s : lease.ttl_s) * 1000;
   if (Mutated(Mutation::kLeaseShort)) left = 0;
+  if (Mutated(Mutation::kLeaseNoGrace)) left -= options_.election_timeout.count();
   Entry* const entry = Add(lease, lived + left + options_.election_timeout.count());
   if (lease.ending) {
     AddOverdue(entry);

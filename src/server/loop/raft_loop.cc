@@ -69,6 +69,7 @@ void RaftLoop::Start(rpc::EventLoop* event_loop) {
 
 void RaftLoop::Stop() {
   if (std::exchange(stopped_, true)) return;  // everybody is answered once
+  probe_.Stop();
   mailbox_.Close();
   rpc::EventLoop* const event_loop = event_loop_.exchange(nullptr);
   if (event_loop != nullptr) event_loop->SetTurn(nullptr);
@@ -227,6 +228,12 @@ void RaftLoop::Handle(Mail&& mail) {
     replica_.Read(std::move(*read));
   } else if (auto* input = std::get_if<PeerInput>(&mail)) {
     HandlePeer(std::move(*input));
+  } else if (auto* ended = std::get_if<StreamEnded>(&mail)) {
+    if (replica_.OnStreamEnded(ended->from)) {
+      probe_.Begin(ended->from, transport_->AddressesOf(ended->from));
+    }
+  } else if (auto* gone = std::get_if<PeerGone>(&mail)) {
+    replica_.OnPeerGone(gone->peer);
   } else if (auto* appended = std::get_if<Appended>(&mail)) {
     replica_.OnAppended(appended->seq);
   } else if (auto* applied = std::get_if<Applied>(&mail)) {
@@ -249,15 +256,20 @@ void RaftLoop::Handle(Mail&& mail) {
 void RaftLoop::HandlePeer(PeerInput&& input) {
   peer_batches_.fetch_sub(1, std::memory_order_relaxed);
   for (auto& frame : *input.batch.mutable_frames()) {
+    const Term term(frame.term());
+    if (frame.takes_bound_writes()) replica_.OnLeaderTakesBoundWrites(term);
     if (frame.has_forward()) {
-      auto& payloads = *frame.mutable_forward()->mutable_payloads();
-      replica_.OnForward(input.from, {std::make_move_iterator(payloads.begin()),
-                                      std::make_move_iterator(payloads.end())});
+      peer::v1::Forward& forward = *frame.mutable_forward();
+      auto& payloads =
+          term.none() ? *forward.mutable_payloads() : *forward.mutable_bound_payloads();
+      replica_.OnForward(
+          input.from, term,
+          {std::make_move_iterator(payloads.begin()), std::make_move_iterator(payloads.end())});
       continue;
     }
     if (frame.has_forward_refused()) {
       const Refused& refused = frame.forward_refused();
-      replica_.OnForwardRefused({refused.request_ids().begin(), refused.request_ids().end()},
+      replica_.OnForwardRefused(term, {refused.request_ids().begin(), refused.request_ids().end()},
                                 FromWire(refused.reason()));
       continue;
     }
@@ -277,6 +289,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
 
 void RaftLoop::PublishStatus() {
   RaftStatus status{replica_.status()};
+  has_leader_ = replica_.has_leader();
   term_.store(status.term.value(), std::memory_order_relaxed);
   std::lock_guard lock(status_mutex_);
   if (status_.lost_acknowledged != status.lost_acknowledged) {
@@ -295,13 +308,14 @@ void RaftLoop::PublishStatus() {
 
 // --- What the replica wants done --------------------------------------------------------------
 
-bool RaftLoop::Forward(NodeId leader, std::vector<std::string> commands) {
-  return transport_->Forward(leader, std::move(commands));
+bool RaftLoop::Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) {
+  return transport_->Forward(leader, std::move(commands), bound_to);
 }
 
-void RaftLoop::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+void RaftLoop::RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                              ForwardRefusal reason) {
   peer::v1::Frame frame;
+  frame.set_term(bound_to.value());
   Refused* const refused = frame.mutable_forward_refused();
   for (const uint64_t id : request_ids) refused->add_request_ids(id);
   refused->set_reason(ToWire(reason));
@@ -335,7 +349,7 @@ void RaftLoop::Install(const raft::SnapshotMeta& snapshot) {
 }
 
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
-  has_leader_ = !change.leader.none();
+  has_leader_ = replica_.has_leader();
   if (hooks_.role_changed) hooks_.role_changed(change);
 }
 

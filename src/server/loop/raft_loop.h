@@ -20,6 +20,7 @@
 #include "common/types.h"
 #include "raft.pb.h"
 #include "rpc/event_loop.h"
+#include "server/peer/port_probe.h"
 #include "server/peer/transport.h"
 #include "server/replica/replica.h"
 #include "store/apply_loop.h"
@@ -128,6 +129,7 @@ class RaftLoop final : private ReplicaIo {
 
   // Pass input from the peer service, the log writer and the apply loop to the raft thread.
   void OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch);
+  void OnStreamEnded(NodeId from) { Post(StreamEnded{from}); }
   void OnAppended(raft::AppendSeq seq);
   void OnApplied(Index index);
 
@@ -136,7 +138,7 @@ class RaftLoop final : private ReplicaIo {
   // Returns what SetFeatureLevel has set.
   uint32_t feature_level() const override { return feature_level_; }
   Term term() const { return Term(term_.load(std::memory_order_relaxed)); }
-  // Returns whether this node knows a leader, which may be itself.
+  // Returns whether this node knows a leader, which may be itself (Replica::has_leader).
   bool has_leader() const { return has_leader_.load(std::memory_order_relaxed); }
   size_t queue_depth() const { return mailbox_.size(); }
   // Returns the size of all entries passed to the apply thread since the start.
@@ -152,6 +154,12 @@ class RaftLoop final : private ReplicaIo {
   struct PeerInput {
     NodeId from;
     peer::v1::FrameBatch batch;
+  };
+  struct StreamEnded {
+    NodeId from;
+  };
+  struct PeerGone {
+    NodeId peer;
   };
   struct ReplayWaiter {
     ReplicaRead read;
@@ -180,9 +188,9 @@ class RaftLoop final : private ReplicaIo {
     NodeId to;
     Index last;
   };
-  using Mail =
-      std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied, LeadershipTransfer,
-                   MembersRequest, Cut, SnapshotReady, SnapshotSent, ReplayWaiter>;
+  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
+                            LeadershipTransfer, MembersRequest, Cut, SnapshotReady, SnapshotSent,
+                            ReplayWaiter, StreamEnded, PeerGone>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.
@@ -203,8 +211,8 @@ class RaftLoop final : private ReplicaIo {
 
   // These functions implement ReplicaIo, and run on the raft thread.
   void Send(const std::vector<raft::Message>& messages) override { transport_->Send(messages); }
-  bool Forward(NodeId leader, std::vector<std::string> commands) override;
-  void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+  bool Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) override;
+  void RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                      ForwardRefusal reason) override;
   void SendSnapshot(NodeId to, Term term, Index first_index) override;
   void Append(raft::AppendTask task) override { log_writer_->Submit(std::move(task)); }
@@ -246,6 +254,7 @@ class RaftLoop final : private ReplicaIo {
   // Owned by the raft thread.
   Replica replica_;
   std::vector<Mail> mail_;
+  PortProbe probe_{[this](NodeId peer) { Post(PeerGone{peer}); }};
 
   mutable std::mutex status_mutex_;
   RaftStatus status_;

@@ -71,6 +71,7 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
     if (batch.has_notes()) take_notes(from, batch.notes());
     if (batch.frames_size() > 0) raft->OnPeerBatch(from, std::move(batch));
   };
+  handlers.on_stream_end = std::bind_front(&RaftLoop::OnStreamEnded, &member_->raft_loop());
   handlers.heal = std::bind_front(&FrontEnds::Heal, this);
   handlers.standing = std::bind_front(&RecoveryWatch::Answer, recovery_);
   handlers.members = std::bind_front(&FrontEnds::AnswerMembers, this);

@@ -26,6 +26,7 @@ struct BodyEncoder {
     auto* out = frame->mutable_vote_request();
     out->set_pre_vote(m.pre_vote);
     out->set_leadership_transfer(m.leadership_transfer);
+    out->set_leader_is_gone(m.leader_is_gone);
     Encode(m.last, out->mutable_last());
   }
   void operator()(const raft::VoteResponse& m) const {
@@ -35,6 +36,7 @@ struct BodyEncoder {
   }
   // Without the entries: see AppendEntries.
   void operator()(const raft::AppendRequest& m) const {
+    frame->set_takes_bound_writes(true);
     auto* out = frame->mutable_append_request();
     Encode(m.previous, out->mutable_previous());
     out->set_commit(m.commit.value());
@@ -50,6 +52,7 @@ struct BodyEncoder {
     out->set_run(m.run);
   }
   void operator()(const raft::Heartbeat& m) const {
+    frame->set_takes_bound_writes(true);
     auto* out = frame->mutable_heartbeat();
     out->set_commit(m.commit.value());
     out->set_read_round(m.read_round);
@@ -192,17 +195,22 @@ void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch) {
   out.Add(frame.SerializeAsString());
 }
 
-void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch) {
+void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Term bound_to) {
+  peer::v1::Frame head;
+  head.set_term(bound_to.value());
+  const uint32_t payload_tag = bound_to.none() ? Tag(peer::v1::Forward::kPayloadsFieldNumber)
+                                               : Tag(peer::v1::Forward::kBoundPayloadsFieldNumber);
   size_t bytes = 0;
   for (const std::string& command : commands) bytes += SizeWithLength(command.size());
   BatchWriter out(batch);
   out.AddVarint(Tag(peer::v1::FrameBatch::kFramesFieldNumber));
   constexpr uint32_t kForwardTag = Tag(peer::v1::Frame::kForwardFieldNumber);
-  out.AddVarint(VarintSize(kForwardTag) + VarintSize(bytes) + bytes);
+  out.AddVarint(head.ByteSizeLong() + VarintSize(kForwardTag) + VarintSize(bytes) + bytes);
+  out.Add(head.SerializeAsString());
   out.AddVarint(kForwardTag);
   out.AddVarint(bytes);
   for (std::string& command : commands) {
-    out.AddVarint(Tag(peer::v1::Forward::kPayloadsFieldNumber));
+    out.AddVarint(payload_tag);
     out.AddVarint(command.size());
     out.AddPayload(std::make_shared<const std::string>(std::move(command)));
   }
@@ -237,7 +245,8 @@ StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* f
   switch (frame->body_case()) {
     case Frame::kVoteRequest: {
       const auto& in = frame->vote_request();
-      message.body = raft::VoteRequest{in.pre_vote(), in.leadership_transfer(), Decode(in.last())};
+      message.body = raft::VoteRequest{in.pre_vote(), in.leadership_transfer(), Decode(in.last()),
+                                       in.leader_is_gone()};
       return message;
     }
     case Frame::kVoteResponse:

@@ -251,6 +251,7 @@ grpc::Status PeerService::Admit(const PeerCaller& caller,
 }
 
 void PeerService::Forget(const OpenStream* stream) {
+  if (handlers_.on_stream_end && !stream->from.none()) handlers_.on_stream_end(stream->from);
   std::lock_guard lock(mutex_);
   std::erase_if(streams_, [stream](const auto& open) { return open.get() == stream; });
 }

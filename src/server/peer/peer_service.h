@@ -35,6 +35,8 @@ using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 // refused.
 struct PeerHandlers {
   PeerSink on_batch;
+  // Reports that a stream has ended, after its last batch.
+  std::function<void(NodeId from)> on_stream_end;
   // Returns a member's peer URLs, or none if the member is not known. They are for checking its
   // certificate (caller_check.h).
   std::function<std::vector<std::string>(NodeId member)> peer_urls;

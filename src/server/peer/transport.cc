@@ -118,6 +118,12 @@ std::optional<Url> Transport::AddressOf(NodeId id) const {
   return std::nullopt;
 }
 
+std::vector<Url> Transport::AddressesOf(NodeId id) const {
+  std::lock_guard lock(mutex_);
+  const auto it = links_.find(id);
+  return it == links_.end() ? std::vector<Url>() : it->second.link->urls();
+}
+
 // --- Links; under mutex_ ------------------------------------------------------------------------
 
 void Transport::OpenLink(NodeId id, std::vector<Url> urls, bool member) {
@@ -212,9 +218,9 @@ void Transport::SendNotes(NodeId to, const peer::v1::Notes& notes) {
   SendEncoded(to, {batch.SerializeAsString(), {}}, /*need_stream=*/true);
 }
 
-bool Transport::Forward(NodeId leader, std::vector<std::string> payloads) {
+bool Transport::Forward(NodeId leader, std::vector<std::string> payloads, Term bound_to) {
   EncodedMessage batch;
-  EncodeForward(std::move(payloads), &batch);
+  EncodeForward(std::move(payloads), &batch, bound_to);
   return SendEncoded(leader, batch, /*need_stream=*/true);
 }
 

@@ -64,13 +64,15 @@ class Transport {
 
   // Returns the current address of `id`, or none if it is not known.
   std::optional<Url> AddressOf(NodeId id) const;
+  // Returns all addresses that the link to `id` tries.
+  std::vector<Url> AddressesOf(NodeId id) const;
 
   // Sends messages. Never blocks. Messages to unknown nodes are dropped.
   void Send(std::span<const raft::Message> messages);
 
   // Sends client writes to the leader. Returns false if nothing was sent, because no stream is open
   // or the outbox is full. Then the writes were definitely not proposed.
-  bool Forward(NodeId leader, std::vector<std::string> payloads);
+  bool Forward(NodeId leader, std::vector<std::string> payloads, Term bound_to = {});
   // Sends a frame that may be lost.
   void SendFrame(NodeId to, const peer::v1::Frame& frame);
   // Sends notes, which may be lost too.

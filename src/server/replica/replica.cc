@@ -9,16 +9,8 @@
 #include "common/mutation.h"
 #include "server/replica/batch_limits.h"
 #include "store/records/command.h"
-#include "store/validate.h"
 
 namespace raftkv::server {
-namespace {
-
-// One Propose takes at most this many commands and bytes: the core refuses a batch as a whole.
-constexpr size_t kProposeCommandsMax = 512;
-constexpr size_t kProposeBytesMax = 1u << 20;
-
-}  // namespace
 
 Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core, ReplicaIo* io)
     : options_(options),
@@ -29,6 +21,7 @@ Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core
                     Mutated(Mutation::kServeBeforeReplay)),
       rounds_(options.round_spacing_max),
       pacer_(core_->id(), options.batch_delay),
+      succession_(core_.get(), options.tick, options.election_ticks),
       member_changes_(core_.get()) {}
 
 void Replica::Start(Time now) {
@@ -44,6 +37,7 @@ void Replica::Start(Time now) {
 }
 
 void Replica::Step(raft::Message message) {
+  if (!succession_.Admit(message)) return;
   pacer_.OnReceived(message);
   core_->Step(std::move(message));
 }
@@ -58,9 +52,16 @@ void Replica::OnApplied(Index index, Time now) {
 
 void Replica::Work(Time now, uint64_t wall_ms) {
   CatchUpTicks(now);
-  DispatchWrites(now, wall_ms);
-  DispatchReads();
-  CarryOutAll(now);
+  succession_.Work(now);
+  // A new leader, and its first commit, set requests free that should not wait for the next turn.
+  for (bool again = true; again;) {
+    const auto before = std::pair(last_led_, settled_term_);
+    DispatchWrites(now, wall_ms);
+    DispatchReads();
+    CarryOutAll(now);
+    again = before != std::pair(last_led_, settled_term_);
+    if (again) Unpark();
+  }
   member_changes_.OnTurn();
   NoticeCommittedMembership();
   core_->TellCommit();
@@ -72,7 +73,8 @@ void Replica::Work(Time now, uint64_t wall_ms) {
 }
 
 Replica::Time Replica::NextDeadline() const {
-  return std::min({next_tick_, round_due_, pacer_.NextDeadline(), apply_due_});
+  return std::min(
+      {next_tick_, round_due_, pacer_.NextDeadline(), apply_due_, succession_.NextDeadline()});
 }
 
 bool Replica::AwaitsAnyCompletion() const {
@@ -133,15 +135,28 @@ void Replica::RefuseOfOtherTerms() {
   });
 }
 
+// A client that was told of a revocation must not see the former leader renew that lease.
+bool Replica::MustWaitForFormerLeader(const std::string& command, Time now) const {
+  return succession_.MayOverlapFormerLeader(now) &&
+         store::HasCommandType(command, store::CommandType::kLeaseRevoke);
+}
+
 void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
   RefuseOfOtherTerms();
   if (WaitsForRound(now) || (waiting_writes_.empty() && forwarded_here_.empty())) return;
   const bool leads = core_->role() == raft::Role::kLeader;
   const std::optional<uint64_t> time_ms = leads ? Stamp(now, wall_ms) : std::nullopt;
   const Index before = core_->last_index();
-  for (ForwardedHere& forwarded : forwarded_here_) ProposeForwarded(std::move(forwarded), time_ms);
+  for (ForwardedHere& forwarded : forwarded_here_) {
+    ProposeForwarded(std::move(forwarded), time_ms, now);
+  }
   forwarded_here_.clear();
   if (time_ms) {
+    std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
+      if (!MustWaitForFormerLeader(write.command, now)) return false;
+      parked_writes_.push_back(std::move(write));
+      return true;
+    });
     ProposeWrites(*time_ms);
     const Index last = core_->last_index();
     if (last > before) rounds_.OnRound(last - before, last, now);
@@ -213,79 +228,6 @@ void Replica::ProposeWrites(uint64_t time_ms) {
   }
 }
 
-void Replica::ForwardWrites(NodeId leader) {
-  // In pieces: all that waited for a leader may be more than a link takes at once.
-  while (!waiting_writes_.empty()) {
-    const size_t most = std::min(waiting_writes_.size(), kProposeCommandsMax);
-    std::vector<std::string> commands;
-    for (size_t bytes = 0; commands.size() < most && bytes < kProposeBytesMax;) {
-      bytes += waiting_writes_[commands.size()].command.size();
-      commands.push_back(waiting_writes_[commands.size()].command);
-    }
-    const size_t taken = commands.size();
-    if (!io_->Forward(leader, std::move(commands))) return;  // parked
-    forwards_ += taken;
-    for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front()) {
-      ReplicaWrite& write = waiting_writes_.front();
-      forwarded_[write.id] = {std::move(write.done), write.deadline, leader,
-                              std::move(write.command)};
-    }
-  }
-}
-
-// They are never parked: the follower holds the deadline, and a refusal lets it look for the leader
-// again.
-void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms) {
-  auto& [from, commands] = forwarded;
-  std::vector<Payload> payloads;
-  std::vector<uint64_t> ids;
-  std::vector<uint64_t> invalid;
-  for (std::string& command : commands) {
-    const uint64_t id = store::CommandRequestId(command);
-    // One that can't be applied would stop every replica; none may enter the log.
-    const Status valid = store::FeatureLevelOf(command) > io_->feature_level()
-                             ? ErrMembersTooOld()
-                             : store::ValidateCommand(command);
-    if (!valid.ok()) {
-      LogError("refused a forwarded write from={:x} reason=\"{}\"", from.value(), valid.message());
-      invalid.push_back(id);
-      continue;
-    }
-    ids.push_back(id);
-    store::StampCommandTime(&command, time_ms.value_or(0));
-    payloads.push_back(std::make_shared<const std::string>(std::move(command)));
-  }
-  if (!invalid.empty()) io_->RefuseForward(from, invalid, ForwardRefusal::kInvalid);
-  if (payloads.empty()) return;
-  const StatusOr<LogPosition> first =
-      time_ms ? core_->Propose(payloads) : StatusOr<LogPosition>(ErrNotLeader());
-  if (!first.ok()) {
-    const bool overloaded = first.status().code() == Code::kResourceExhausted;
-    io_->RefuseForward(from, ids,
-                       overloaded ? ForwardRefusal::kOverloaded : ForwardRefusal::kNotLeader);
-    return;
-  }
-  pacer_.OnForwarded(from, first->index + (payloads.size() - 1));
-  proposals_ += payloads.size();
-}
-
-void Replica::OnForwardRefused(const std::vector<uint64_t>& request_ids, ForwardRefusal reason) {
-  for (const uint64_t id : request_ids) {
-    const auto it = forwarded_.find(id);
-    if (it == forwarded_.end()) continue;
-    Forwarded forwarded = std::move(it->second);
-    forwarded_.erase(it);
-    if (reason == ForwardRefusal::kOverloaded) {
-      FailWrite(forwarded.done, ErrTooManyRequests());
-    } else if (reason == ForwardRefusal::kInvalid) {
-      FailWrite(forwarded.done, ErrMembersTooOld());
-    } else {
-      parked_writes_.push_back(
-          {id, std::move(forwarded.command), std::move(forwarded.done), forwarded.deadline});
-    }
-  }
-}
-
 void Replica::ExpireRequests(Time now) {
   // Deadlines grow along the deque: the timeout is one for all.
   for (Proposed& proposed : proposed_) {
@@ -293,16 +235,7 @@ void Replica::ExpireRequests(Time now) {
     FailWrite(proposed.done, OutcomeUnknown(ErrTimeout()));
   }
   while (!proposed_.empty() && !proposed_.front().done) proposed_.pop_front();
-  for (auto it = forwarded_.begin(); it != forwarded_.end();) {
-    if (it->second.deadline > now) {
-      ++it;
-      continue;
-    }
-    FailWrite(it->second.done,
-              OutcomeUnknown(it->second.leader == core_->leader() ? ErrTimeout()
-                                                                  : ErrTimeoutLeaderFail()));
-    it = forwarded_.erase(it);
-  }
+  ExpireForwards(now);
   std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
     if (write.deadline > now) return false;
     FailWrite(write.done, ErrNoLeader());
@@ -346,6 +279,7 @@ void Replica::CarryOut(raft::Output output, Time now) {
         output.contradiction->what);
   }
   if (output.role) CarryOutRole(*output.role);
+  if (output.role && Mutated(Mutation::kResendEarly)) SettleForwardsBefore(core_->term(), now);
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
   for (raft::Message& message : output.send) pacer_.Add(std::move(message), now);
   SendIfDue(now);
@@ -393,6 +327,7 @@ void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
       if (!node.empty()) batch.waiters.emplace_back(i, std::move(node.mapped().done));
     }
   }
+  SettleForwardsBefore(batch.entries.back().term, now);
   ApplyIfDue(now);
 }
 
@@ -416,7 +351,8 @@ ReplicaStatus Replica::status() const {
   ReplicaStatus status;
   status.role = core_->role();
   status.term = core_->term();
-  status.leader = core_->leader();
+  status.leader =
+      has_leader() && last_led_.term == status.term ? last_led_.leader : core_->leader();
   status.commit = core_->commit();
   status.applied = core_->applied();
   status.first = core_->first_index();

@@ -5,6 +5,7 @@
 // on the raft thread (server/loop/raft_loop.h), and the simulator runs the same code.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -23,6 +24,7 @@
 #include "server/replica/replica_io.h"
 #include "server/replica/round_pacer.h"
 #include "server/replica/send_pacer.h"
+#include "server/replica/succession.h"
 #include "store/apply_loop.h"
 #include "store/tables/cluster_clock.h"
 
@@ -115,11 +117,17 @@ class Replica {
 
   // --- The other members. ---
   void Step(raft::Message message);
-  // Takes writes that the node `from` forwarded for its clients.
-  void OnForward(NodeId from, std::vector<std::string> commands) {
-    forwarded_here_.push_back({from, std::move(commands)});
+  // These two are as in Succession.
+  bool OnStreamEnded(NodeId peer) { return succession_.OnStreamEnded(peer); }
+  void OnPeerGone(NodeId peer) { succession_.OnPeerGone(peer); }
+  // Reports that the leader of `term` takes writes that are bound to a term. Older versions don't.
+  void OnLeaderTakesBoundWrites(Term term) { binding_term_ = std::max(binding_term_, term); }
+  // Takes writes that the node `from` forwarded for its clients (see ReplicaIo::Forward).
+  void OnForward(NodeId from, Term bound_to, std::vector<std::string> commands) {
+    forwarded_here_.push_back({from, bound_to, std::move(commands)});
   }
-  void OnForwardRefused(const std::vector<uint64_t>& request_ids, ForwardRefusal reason);
+  void OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,
+                        ForwardRefusal reason);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. Returns
   // whether the core accepts the snapshot. If not, the data may be deleted.
   bool OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot);
@@ -150,10 +158,18 @@ class Replica {
   // No client may be served until then.
   bool has_replayed() const { return has_replayed_; }
 
+  // Returns whether a leader is known, or was a moment ago. Clients that require one should not get
+  // errors from an election that succeeds at once.
+  bool has_leader() const;
+
   const raft::Core& core() const { return *core_; }
   ReplicaStatus status() const;
 
  private:
+  // One Propose takes at most this many commands and bytes: the core refuses a batch as a whole.
+  static constexpr size_t kProposeCommandsMax = 512;
+  static constexpr size_t kProposeBytesMax = 1u << 20;
+
   // Holds a client write that this node has proposed. Such writes are kept in log order.
   struct Proposed {
     LogPosition position;
@@ -165,13 +181,15 @@ class Replica {
   struct Forwarded {
     store::ApplyCallback done;
     Time deadline;
-    NodeId leader;
-    std::string command;  // kept until the outcome is known, to retry after a refusal
+    Term sent_in;
+    Term bound_to;        // the same, or none if the leader runs an older version
+    std::string command;  // kept until the outcome is known, to send it again
   };
 
   // Holds writes that a follower has forwarded to this node, until they are proposed.
   struct ForwardedHere {
     NodeId from;
+    Term bound_to;
     std::vector<std::string> commands;
   };
 
@@ -196,12 +214,18 @@ class Replica {
   void DispatchWrites(Time now, uint64_t wall_ms);
   void RefuseOfOtherTerms();
   bool WaitsForRound(Time now);
-  void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms);
+  bool MustWaitForFormerLeader(const std::string& command, Time now) const;
   void ProposeWrites(uint64_t time_ms);
-  void ForwardWrites(NodeId leader);
   void ExpireRequests(Time now);
   void FailDropped(const std::vector<LogPosition>& dropped);
   void FailWrite(store::ApplyCallback& done, Status status);
+
+  // In replica_forwards.cc.
+  void ForwardWrites(NodeId leader);
+  void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now);
+  void SettleForwardsBefore(Term term, Time now);
+  void SendAgain(uint64_t id, Forwarded forwarded);
+  void ExpireForwards(Time now);
 
   // In replica_reads.cc.
   void DispatchReads();
@@ -234,6 +258,8 @@ class Replica {
   store::ApplyBatch to_apply_;
   Time apply_due_ = Time::max();
   NodeId leader_;
+  raft::RoleChange last_led_;  // the last change that named a leader
+  Succession succession_;
   store::ClusterClock cluster_clock_;
   // Writes that were not proposed yet. The next call of Work tries the waiting ones. The parked
   // ones wait for the next tick or a new leader.
@@ -242,6 +268,8 @@ class Replica {
   std::vector<ForwardedHere> forwarded_here_;
   std::deque<Proposed> proposed_;
   std::map<uint64_t, Forwarded> forwarded_;
+  Term binding_term_;  // see OnLeaderTakesBoundWrites
+  Term settled_term_;  // of the last entry that was handed out to be applied
   std::vector<ReplicaRead> waiting_reads_;
   std::vector<ReplicaRead> parked_reads_;
   std::map<raft::ReadToken, std::vector<ReplicaRead>> reads_;

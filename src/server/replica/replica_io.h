@@ -28,8 +28,9 @@ class ReplicaIo {
   // --- The other members. Messages may be lost. ---
   virtual void Send(const std::vector<raft::Message>& messages) = 0;
   // Sends clients' writes to the leader. Returns false if nothing was sent, and nothing will be.
-  virtual bool Forward(NodeId leader, std::vector<std::string> commands) = 0;
-  virtual void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+  // They must arrive at most once. Unless `bound_to` is none, they may be proposed only in that term.
+  virtual bool Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) = 0;
+  virtual void RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                              ForwardRefusal reason) = 0;
   // Sends a snapshot to the follower `to`, which needs everything before `first_index`.
   // Replica::OnSnapshotSent must report the result.

@@ -19,6 +19,10 @@ void Replica::CarryOutRole(const raft::RoleChange& change) {
           change.leader.value());
   if (change.leader != leader_ && !change.leader.none()) ++leader_changes_;
   leader_ = change.leader;
+  if (!leader_.none()) {
+    last_led_ = change;
+    ticks_without_leader_ = 0;
+  }
   rounds_ = RoundPacer(options_.round_spacing_max);
   pacer_.OnRoleChange();
   std::erase_if(transfers_, [&](const LeadershipTransfer& transfer) {
@@ -29,6 +33,14 @@ void Replica::CarryOutRole(const raft::RoleChange& change) {
   });
   Unpark();
   io_->OnRoleChange(change);
+}
+
+bool Replica::has_leader() const {
+  constexpr uint64_t kElectionTicksBridged = 3;
+  if (!core_->leader().none()) return true;
+  const bool has_lost_majority = last_led_.leader == core_->id() && last_led_.term == core_->term();
+  return !last_led_.leader.none() && !has_lost_majority &&
+         ticks_without_leader_ < kElectionTicksBridged;
 }
 
 void Replica::TransferLeadership(LeadershipTransfer transfer) {

@@ -264,11 +264,14 @@ void SimNode::Receive(Packet packet) {
   const SimEnv::Scope scope(&env_);
   server::Replica& replica = *process_->replica;
   if (auto* message = std::get_if<raft::Message>(&packet.body)) {
+    if (options_.binds_writes && std::holds_alternative<raft::AppendRequest>(message->body)) {
+      replica.OnLeaderTakesBoundWrites(message->term);
+    }
     replica.Step(std::move(*message));
   } else if (auto* writes = std::get_if<ForwardedWrites>(&packet.body)) {
-    replica.OnForward(packet.from, std::move(writes->commands));
+    replica.OnForward(packet.from, writes->bound_to, std::move(writes->commands));
   } else if (auto* refused = std::get_if<RefusedWrites>(&packet.body)) {
-    replica.OnForwardRefused(refused->request_ids, refused->reason);
+    replica.OnForwardRefused(refused->bound_to, refused->request_ids, refused->reason);
   } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
     process_->leases->OnFrame(packet.from, std::move(*leases));
     return;
@@ -284,15 +287,15 @@ void SimNode::Send(const std::vector<raft::Message>& messages) {
 }
 
 // Now and then the stream to the leader is down, and the sender knows.
-bool SimNode::Forward(NodeId leader, std::vector<std::string> commands) {
+bool SimNode::Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) {
   if (!options_.is_timed && rng_.Percent(10)) return false;
-  process_->outbox.push_back({id_, leader, ForwardedWrites{std::move(commands)}});
+  process_->outbox.push_back({id_, leader, ForwardedWrites{bound_to, std::move(commands)}});
   return true;
 }
 
-void SimNode::RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+void SimNode::RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                             server::ForwardRefusal reason) {
-  process_->outbox.push_back({id_, to, RefusedWrites{request_ids, reason}});
+  process_->outbox.push_back({id_, to, RefusedWrites{bound_to, request_ids, reason}});
 }
 
 void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {

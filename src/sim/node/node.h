@@ -45,6 +45,7 @@ struct NodeOptions {
   uint32_t page_bytes = 4096;
   uint64_t wal_fill_bytes = 0;  // zeros written ahead in the WAL
   bool lazy_output = false;     // gives the core several inputs before carrying out its output
+  bool binds_writes = true;     // false: forwards writes as to a leader of an older version
   // For sim/timed: leaves nothing to chance, and carries out the core's output only in Wake.
   bool is_timed = false;
 };
@@ -75,9 +76,11 @@ struct SurvivorState {
 
 // These structs hold the messages between nodes.
 struct ForwardedWrites {
+  Term bound_to;
   std::vector<std::string> commands;
 };
 struct RefusedWrites {
+  Term bound_to;
   std::vector<uint64_t> request_ids;
   server::ForwardRefusal reason = server::ForwardRefusal::kNotLeader;
 };
@@ -183,6 +186,9 @@ class SimNode : private server::ReplicaIo {
   // Returns when Wake must be called at the latest, in microseconds on the node's steady clock.
   uint64_t wake_at() const;
   void Receive(Packet packet);
+  // These two are as in server::Succession.
+  bool OnStreamEnded(NodeId peer) { return process_->replica->OnStreamEnded(peer); }
+  void OnPeerGone(NodeId peer) { process_->replica->OnPeerGone(peer); }
   // Sends a client's write, an encoded command. It always gets an answer.
   void Write(uint64_t request, std::string command);
   void ReadKey(uint64_t request, std::string key);
@@ -280,8 +286,8 @@ class SimNode : private server::ReplicaIo {
 
   // ReplicaIo
   void Send(const std::vector<raft::Message>& messages) override;
-  bool Forward(NodeId leader, std::vector<std::string> commands) override;
-  void RefuseForward(NodeId to, const std::vector<uint64_t>& request_ids,
+  bool Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) override;
+  void RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                      server::ForwardRefusal reason) override;
   void SendSnapshot(NodeId to, Term, Index) override { process_->snapshots_wanted.push_back(to); }
   void Append(raft::AppendTask task) override { process_->log_queue.push_back(std::move(task)); }

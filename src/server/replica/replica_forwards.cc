@@ -1,0 +1,139 @@
+// Writes that a follower forwards to the leader. Each attempt is bound to one term, so that its fate
+// is known once a later term has committed (docs/internals/durability.md).
+#include <algorithm>
+#include <utility>
+
+#include "common/etcd_errors.h"
+#include "common/log.h"
+#include "common/mutation.h"
+#include "server/replica/replica.h"
+#include "store/records/command.h"
+#include "store/validate.h"
+
+namespace raftkv::server {
+
+void Replica::ForwardWrites(NodeId leader) {
+  const Term bound_to = binding_term_ == core_->term() ? binding_term_ : Term();
+  // In pieces: all that waited for a leader may be more than a link takes at once.
+  while (!waiting_writes_.empty()) {
+    const size_t most = std::min(waiting_writes_.size(), kProposeCommandsMax);
+    std::vector<std::string> commands;
+    for (size_t bytes = 0; commands.size() < most && bytes < kProposeBytesMax;) {
+      bytes += waiting_writes_[commands.size()].command.size();
+      commands.push_back(waiting_writes_[commands.size()].command);
+    }
+    const size_t taken = commands.size();
+    if (!io_->Forward(leader, bound_to, std::move(commands))) return;  // parked
+    forwards_ += taken;
+    for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front()) {
+      ReplicaWrite& write = waiting_writes_.front();
+      forwarded_[write.id] = {std::move(write.done), write.deadline, core_->term(), bound_to,
+                              std::move(write.command)};
+    }
+  }
+}
+
+// They are never parked: the follower holds the deadline, and a refusal lets it look for the leader
+// again.
+void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now) {
+  auto& [from, bound_to, commands] = forwarded;
+  const bool is_in_term =
+      bound_to.none() || bound_to == core_->term() || Mutated(Mutation::kForwardAnyTerm);
+  std::vector<Payload> payloads;
+  std::vector<uint64_t> ids;
+  std::vector<uint64_t> invalid;
+  std::vector<uint64_t> not_now;
+  for (std::string& command : commands) {
+    const uint64_t id = store::CommandRequestId(command);
+    if (!time_ms || !is_in_term || MustWaitForFormerLeader(command, now)) {
+      not_now.push_back(id);
+      continue;
+    }
+    // One that can't be applied would stop every replica; none may enter the log.
+    const Status valid = store::FeatureLevelOf(command) > io_->feature_level()
+                             ? ErrMembersTooOld()
+                             : store::ValidateCommand(command);
+    if (!valid.ok()) {
+      LogError("refused a forwarded write from={:x} reason=\"{}\"", from.value(), valid.message());
+      invalid.push_back(id);
+      continue;
+    }
+    ids.push_back(id);
+    store::StampCommandTime(&command, *time_ms);
+    payloads.push_back(std::make_shared<const std::string>(std::move(command)));
+  }
+  if (!invalid.empty()) io_->RefuseForward(from, bound_to, invalid, ForwardRefusal::kInvalid);
+  if (!not_now.empty()) io_->RefuseForward(from, bound_to, not_now, ForwardRefusal::kNotLeader);
+  if (payloads.empty()) return;
+  const StatusOr<LogPosition> first = core_->Propose(payloads);
+  if (!first.ok()) {
+    const bool overloaded = first.status().code() == Code::kResourceExhausted;
+    io_->RefuseForward(from, bound_to, ids,
+                       overloaded ? ForwardRefusal::kOverloaded : ForwardRefusal::kNotLeader);
+    return;
+  }
+  pacer_.OnForwarded(from, first->index + (payloads.size() - 1));
+  proposals_ += payloads.size();
+}
+
+void Replica::OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,
+                               ForwardRefusal reason) {
+  for (const uint64_t id : request_ids) {
+    const auto it = forwarded_.find(id);
+    if (it == forwarded_.end()) continue;
+    // The refusal of an earlier attempt says nothing about the one that is under way.
+    if (it->second.bound_to != bound_to && !Mutated(Mutation::kStaleRefusal)) continue;
+    Forwarded forwarded = std::move(it->second);
+    forwarded_.erase(it);
+    if (reason == ForwardRefusal::kOverloaded) {
+      FailWrite(forwarded.done, ErrTooManyRequests());
+    } else if (reason == ForwardRefusal::kInvalid) {
+      FailWrite(forwarded.done, ErrMembersTooOld());
+    } else {
+      SendAgain(id, std::move(forwarded));
+    }
+  }
+}
+
+// Terms never decrease along the log. So what was bound to an earlier term, and has not come before
+// a committed entry of `term`, will never be committed.
+void Replica::SettleForwardsBefore(Term term, Time now) {
+  if (term <= settled_term_) return;
+  settled_term_ = term;
+  for (auto it = forwarded_.begin(); it != forwarded_.end();) {
+    Forwarded& forwarded = it->second;
+    if (forwarded.sent_in >= term) {
+      ++it;
+    } else if (forwarded.bound_to.none()) {
+      // An older version would still propose it if it led again. Only its refusal can settle this.
+      forwarded.deadline =
+          std::min(forwarded.deadline, now + options_.tick * options_.election_ticks);
+      ++it;
+    } else {
+      SendAgain(it->first, std::move(forwarded));
+      it = forwarded_.erase(it);
+    }
+  }
+}
+
+// The same leader would only refuse it again at once.
+void Replica::SendAgain(uint64_t id, Forwarded forwarded) {
+  auto& queue = forwarded.sent_in == core_->term() ? parked_writes_ : waiting_writes_;
+  queue.push_back(
+      {id, std::move(forwarded.command), std::move(forwarded.done), forwarded.deadline});
+}
+
+void Replica::ExpireForwards(Time now) {
+  for (auto it = forwarded_.begin(); it != forwarded_.end();) {
+    if (it->second.deadline > now) {
+      ++it;
+      continue;
+    }
+    const bool has_same_leader = it->second.sent_in == core_->term() && !core_->leader().none();
+    FailWrite(it->second.done,
+              OutcomeUnknown(has_same_leader ? ErrTimeout() : ErrTimeoutLeaderFail()));
+    it = forwarded_.erase(it);
+  }
+}
+
+}  // namespace raftkv::server
