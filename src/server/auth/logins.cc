@@ -1,8 +1,6 @@
 #include "server/auth/logins.h"
 
 #include <openssl/rand.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include <utility>
 
@@ -14,7 +12,8 @@ namespace raftkv::server {
 namespace {
 
 // One comparison takes a core for 65 ms. With a second thread, a slow one (a high cost) does not
-// hold up all others.
+// hold up all others. This number is also what protects Raft from a flood of logins. A lower priority
+// would give their time to other programs as well.
 constexpr size_t kWorkers = 2;
 // About a minute of work: clients that wait longer have given up.
 constexpr size_t kPasswordsWaitingMax = 2000;
@@ -26,12 +25,6 @@ std::string RandomKey() {
   std::string key(32, '\0');
   RAND_bytes(reinterpret_cast<unsigned char*>(key.data()), static_cast<int>(key.size()));
   return key;
-}
-
-// Lowers the priority of this thread, so that logins don't delay heartbeats and requests.
-void LowerPriority() {
-  thread_local bool done = false;
-  if (!std::exchange(done, true)) setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), 10);
 }
 
 }  // namespace
@@ -96,7 +89,6 @@ void Logins::Post(std::function<StatusOr<T>()> work, Done<T> done) {
     return;
   }
   workers_.Post([this, work = std::move(work), done = std::move(done)] {
-    LowerPriority();
     StatusOr<T> result = stopped_ ? StatusOr<T>(ErrStopped()) : work();
     --waiting_;
     done(std::move(result));

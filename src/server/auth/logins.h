@@ -65,7 +65,7 @@ class Logins {
  private:
   using Verdict = std::function<void(Status)>;
 
-  // Runs `work` on a thread of low priority; refuses with ErrTooManyRequests or ErrStopped.
+  // Runs `work` on one of the workers; refuses with ErrTooManyRequests or ErrStopped.
   template <typename T>
   void Post(std::function<StatusOr<T>()> work, Done<T> done);
   const std::string& DummyHash();

@@ -48,7 +48,7 @@ class Auth:
 
 
 def token_of(client, name="u", password=PASSWORD):
-    # A node checks passwords at a low priority, which takes seconds while other tests keep the machine busy.
+    # Checking a password can take seconds while other tests keep the machine busy.
     token = client.invoke("Auth/Authenticate", 6 * client.timeout_s, name=name, password=password).token
     secrets.add(token)
     return token
