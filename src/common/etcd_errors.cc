@@ -111,7 +111,7 @@ bool IsRefusedByRights(const Status& status) {
          status.reason() == Reason::kUserEmpty || status.reason() == Reason::kAuthOldRevision;
 }
 
-Status ErrNoLeader() { return {Code::kUnavailable, "etcdserver: no leader"}; }
+Status ErrNoLeader() { return WireError(Code::kUnavailable, Reason::kNoLeader); }
 Status ErrNotLeader() { return WireError(Code::kFailedPrecondition, Reason::kNotLeader); }
 Status ErrTimeout() { return {Code::kUnavailable, "etcdserver: request timed out"}; }
 

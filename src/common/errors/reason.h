@@ -18,6 +18,7 @@ enum class Reason : uint8_t {
   kLeaseNotFound,
   kLeaseExists,
   kRequestTooLarge,
+  kNoLeader,
   kNotLeader,
   kStopped,
   kLearnerNotReady,

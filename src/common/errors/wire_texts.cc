@@ -18,6 +18,7 @@ constexpr WireText kWireTexts[] = {
     {Reason::kLeaseNotFound, "etcdserver: requested lease not found"},
     {Reason::kLeaseExists, "etcdserver: lease already exists"},
     {Reason::kRequestTooLarge, "etcdserver: request is too large"},
+    {Reason::kNoLeader, "etcdserver: no leader"},
     {Reason::kNotLeader, "etcdserver: not leader"},
     {Reason::kStopped, "etcdserver: server stopped"},
     {Reason::kLearnerNotReady,

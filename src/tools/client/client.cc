@@ -10,7 +10,9 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include "common/errors/wire_texts.h"
 #include "common/url.h"
+#include "rpc.grpc.pb.h"
 #include "tls/credentials.h"
 #include "tools/client/advice.h"
 #include "tools/client/connection_problem.h"
@@ -191,6 +193,8 @@ CallResult Client::Retry(CallKind kind, const std::vector<std::string>& endpoint
         result.error.clear();
       } else if (!unreachable.empty()) {
         result.error += Explain(unreachable);
+      } else {
+        ExplainTimeout(endpoints, &result);
       }
       return result;
     }
@@ -220,6 +224,7 @@ CallResult Client::Stream(const std::string& endpoint, const Rpc& rpc) {
     result.verdict = Verdict::kDone;
   } else {
     result.error = Describe(status);
+    ExplainTimeout({endpoint}, &result);
   }
   return result;
 }
@@ -271,6 +276,32 @@ std::string Client::Explain(const std::string& endpoint) const {
   const std::string problem =
       FindConnectionProblem(endpoint, *options_.certificates, options_.dial_timeout);
   return problem.empty() ? "" : ": " + problem;
+}
+
+// Nobody can log in without a majority. But anybody may make this call, and a member without a
+// leader refuses it at once.
+void Client::ExplainTimeout(const std::vector<std::string>& endpoints, CallResult* result) const {
+  if (!options_.explain_problems || (result->code != grpc::StatusCode::DEADLINE_EXCEEDED &&
+                                     result->code != grpc::StatusCode::UNAVAILABLE)) {
+    return;
+  }
+  std::string leaderless;
+  for (const std::string& endpoint : endpoints) {
+    const auto channel = channels_.find(endpoint);
+    if (channel == channels_.end()) continue;
+    grpc::ClientContext context;
+    context.set_deadline(clock_->Now() + std::min(options_.command_timeout, milliseconds(1000)));
+    context.AddMetadata("hasleader", "true");
+    etcdserverpb::MemberListResponse members;
+    const grpc::Status status =
+        etcdserverpb::Cluster::NewStub(channel->second)->MemberList(&context, {}, &members);
+    if (status.ok()) return;
+    if (ReasonOfText(status.error_message()) == Reason::kNoLeader) leaderless = endpoint;
+  }
+  if (leaderless.empty()) return;
+  result->lacks_majority = true;
+  result->error +=
+      ": the majority is missing, so " + leaderless + " has no leader. " + kAdviceWithoutMajority;
 }
 
 std::shared_ptr<grpc::Channel> Client::Dial(const std::string& endpoint,

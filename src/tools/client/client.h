@@ -37,8 +37,8 @@ struct ClientOptions {
   std::shared_ptr<const tls::CertificateFiles> certificates;
   // The user who makes the calls. If null, the client does not log in. Clients may share it.
   std::shared_ptr<Login> login;
-  // If no connection can be made, find out why and add it to the error. That may take a few
-  // seconds.
+  // If no connection can be made or no answer comes, find out why and add it to the error. That may
+  // take a few seconds.
   bool explain_problems = false;
   std::chrono::milliseconds dial_timeout{2000};
   std::chrono::milliseconds command_timeout{5000};  // for the whole call, with its retries
@@ -53,6 +53,10 @@ StatusOr<std::vector<std::string>> ParseEndpoints(const std::string& list,
 // Returns 128 random bits as 32 hex digits.
 std::string NewClientId();
 
+inline constexpr char kAdviceWithoutMajority[] =
+    "Start the members that are down, or repair the network between them. If a majority is lost "
+    "for good, run 'raftkvctl recover DATA-DIR' on a survivor.";
+
 struct CallResult {
   Verdict verdict = Verdict::kFailed;  // never kRetry
   std::string error;                   // a message for people, unless kDone
@@ -60,6 +64,7 @@ struct CallResult {
   // The status code of the last server that answered; UNAVAILABLE if none did, UNAUTHENTICATED if
   // no password was given.
   grpc::StatusCode code = grpc::StatusCode::UNAVAILABLE;
+  bool lacks_majority = false;  // it failed, and no member that answers knows a leader
 };
 
 // Makes calls to a cluster's endpoints. Calls block. Not thread-safe.
@@ -124,6 +129,8 @@ class Client {
   std::shared_ptr<grpc::Channel> NewChannel(const std::string& endpoint);
   // Returns the reason why there was no connection to an endpoint, to be added to the error.
   std::string Explain(const std::string& endpoint) const;
+  // Adds to the error of a call that got no answer in time, if a missing majority is the reason.
+  void ExplainTimeout(const std::vector<std::string>& endpoints, CallResult* result) const;
 
   const ClientOptions options_;
   Clock* const clock_;

@@ -348,7 +348,15 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
 
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
-  const int code = Report(FetchOverview(client, &overview), "doctor", output);
+  const CallResult fetched = FetchOverview(client, &overview);
+  if (fetched.lacks_majority) {
+    return PrintFindings({{Finding::Level::kProblem, "quorum",
+                           "there is no leader: the majority is missing. Logins need one, so "
+                           "nothing else was checked",
+                           kAdviceWithoutMajority}},
+                         output, as_json);
+  }
+  const int code = Report(fetched, "doctor", output);
   return code == kExitOk ? PrintFindings(Diagnose(overview), output, as_json) : code;
 }
 
