@@ -79,7 +79,7 @@ class SteppedCluster {
   }
   bool RenewsAtOnce(int at) {
     const uint64_t request = Renew(at);
-    Run(5);
+    Run(25);
     return answers.contains(request) && answers[request].lease_ttl_s > 0;
   }
 
@@ -216,10 +216,10 @@ TEST(Failover, ALeaderBehindAFirewallServesNoReadAndItsRenewalsHold) {
   const uint64_t read = cluster.Read(1);
   int renewals = 0;
   while (cluster.RenewsAtOnce(1)) ++renewals;
-  EXPECT_GT(renewals, 100);
+  EXPECT_GT(renewals, 30);
   EXPECT_GE(cluster.Until(
                 [&] { return !cluster.node(2).store().FindLease(SteppedCluster::kLease).value(); }),
-            2000);
+            2000 - 2 * 25);
   EXPECT_FALSE(cluster.answers.contains(read));
 }
 

@@ -181,6 +181,14 @@ class Network:
         for link in self.links.values():
             link.heal()
 
+    def reset_connections(self):
+        """Breaks all connections at once, and accepts new ones as before."""
+        async def reset():
+            for link in self.links.values():
+                await link._set(False, True)
+                await link._set(True, False)
+        self.run(reset())
+
     def close(self):
         for link in self.links.values():
             self.run(link.stop())
