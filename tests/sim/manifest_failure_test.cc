@@ -131,6 +131,29 @@ TEST_P(SimManifestFailureTest, AFailedCheckpointIsRemoved) {
   });
 }
 
+TEST(SimManifestTest, APowerCutJustAfterCurrentIsReplacedLeavesItsManifest) {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
+    SeedRocksDb(1);
+    SimDisk disk(seed, 4096);
+    SimClock clock;
+    SimEnv env(&disk, &clock, 1, 0);
+    const SimEnv::Scope scope(&env);
+    std::unique_ptr<rocksdb::DB> db = Open(&env, /*manifest_bytes_max=*/1);
+    ASSERT_TRUE(db->Put({}, "key", "value").ok());
+    disk.SyncEverything();
+    bool is_replaced = false;
+    disk.SetFaultHook([&](DiskOp op, const std::string& path) {
+      if (is_replaced) return DiskResult::kIoError;
+      is_replaced = op == DiskOp::kRename && path.ends_with("CURRENT");
+      return DiskResult::kOk;
+    });
+    EXPECT_FALSE(db->Flush({}).ok());
+    db.reset();
+    disk.Restart(CrashKind::kHarsh);
+    ASSERT_NE(Open(&env, 1), nullptr) << "seed " << seed;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Sizes, SimManifestFailureTest, testing::Values(1, 1 << 20));
 
 }  // namespace

@@ -216,7 +216,9 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
   // On a network file system, a rename that failed may still have taken effect.
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                       IODebugContext* debug) override {
-    IOStatus status = FileSystemWrapper::RenameFile(from, to, options, debug);
+    // Otherwise a power cut could keep the new CURRENT, and lose the name of its MANIFEST.
+    IOStatus status = IsCurrent(to) ? SyncDirectoryOf(to, options, debug) : IOStatus::OK();
+    if (status.ok()) status = FileSystemWrapper::RenameFile(from, to, options, debug);
     if (!status.ok() && IsCurrent(to)) databases_.OnFailure(to);
     return status;
   }
@@ -228,6 +230,13 @@ class ManifestFileSystem : public rocksdb::FileSystemWrapper {
   }
 
  private:
+  IOStatus SyncDirectoryOf(const std::filesystem::path& file, const IOOptions& options,
+                           IODebugContext* debug) {
+    std::unique_ptr<rocksdb::FSDirectory> directory;
+    const IOStatus opened = target()->NewDirectory(file.parent_path(), options, &directory, debug);
+    return opened.ok() ? directory->Fsync(options, debug) : opened;
+  }
+
   const std::unique_ptr<rocksdb::Env> base_env_ = rocksdb::NewCompositeEnv(target_);
   OpenDatabases databases_;
 };
