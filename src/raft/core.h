@@ -251,6 +251,13 @@ class Core {
   // For a leader with Options::defer_commit.
   void TellCommit();
 
+  // Lets each follower that lags be sent about `bytes` of committed entries until the next call, and
+  // twice what is proposed meanwhile, so that it gains at any load. Until the first call, there is no
+  // such limit.
+  void AllowCatchUp(uint64_t bytes);
+  // Returns whether a follower waits for that call.
+  bool holds_back_catch_up() const { return holds_back_catch_up_; }
+
   // Returns whether OnAppended could decide an election or a commit now.
   bool WaitsForOwnDisk() const;
 
@@ -344,6 +351,7 @@ class Core {
   void TellCommitTo(NodeId to, Progress& progress);
   void Replicate(NodeId to, Progress& progress);
   bool SendAppend(NodeId to, Progress& progress, bool with_entries);
+  uint64_t AppendBytesMax(const Progress& progress) const;
   void AppendAsLeader(EntryKind kind, Payload payload);
   void AdvanceCommit();
   std::optional<std::span<Entry>> SkipCommitted(AppendRequest& request) const;
@@ -407,6 +415,8 @@ class Core {
   uint32_t heartbeat_elapsed_ = 0;
   Index term_start_;        // the no-op entry that began the term
   bool replicate_ = false;  // there may be something to send to followers
+  uint64_t catch_up_bytes_max_ = UINT64_MAX / 2;
+  bool holds_back_catch_up_ = false;
   NodeId transfer_target_;
   uint32_t transfer_elapsed_ = 0;
   Index stalled_at_;              // where the leader's disk is stuck, behind the others'

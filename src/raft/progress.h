@@ -110,6 +110,8 @@ class Progress {
   bool recently_active = false;
   // The highest read round that the follower has confirmed.
   uint64_t read_round = 0;
+  // The bytes of committed entries that it was sent since Core::AllowCatchUp.
+  uint64_t catch_up_bytes = 0;
 
   size_t inflight_messages() const { return inflight_.size(); }
   uint64_t inflight_bytes() const { return inflight_bytes_; }

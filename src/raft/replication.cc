@@ -13,6 +13,8 @@ namespace {
 // so that a follower far behind gets more and more at a time, and yet does not hold up the others
 // while a whole window is read.
 constexpr int kDiskReadsMax = 2;
+// Less than this is not worth a message to a follower that lags.
+constexpr uint64_t kCatchUpBytesMin = 32 << 10;
 
 }  // namespace
 
@@ -69,7 +71,9 @@ void Core::BroadcastHeartbeat() {
 }
 
 void Core::AppendAsLeader(EntryKind kind, Payload payload) {
-  log_.Append({log_.last() + 1, term(), kind, std::move(payload)});
+  Entry entry{log_.last() + 1, term(), kind, std::move(payload)};
+  catch_up_bytes_max_ += 2 * EntryBytes(entry);
+  log_.Append(std::move(entry));
   replicate_ = true;
 }
 
@@ -84,12 +88,30 @@ void Core::Replicate(NodeId to, Progress& progress) {
   while (progress.CanSend(limits)) {
     const bool has_entries = progress.next() <= log_.last();
     if (!has_entries && progress.state() != Progress::State::kProbe) break;
+    if (has_entries &&
+        AppendBytesMax(progress) < std::min(options_.append_bytes_max, kCatchUpBytesMin)) {
+      holds_back_catch_up_ = true;
+      break;
+    }
     if (has_entries && !log_.InMemory(progress.next()) && ++disk_reads > kDiskReadsMax) break;
     if (!SendAppend(to, progress, has_entries)) return;
   }
   if (progress.owes_append() || (!options_.defer_commit && progress.OwesCommit(log_.commit()))) {
     SendAppend(to, progress, /*with_entries=*/false);
   }
+}
+
+uint64_t Core::AppendBytesMax(const Progress& progress) const {
+  if (progress.next() > log_.commit()) return options_.append_bytes_max;
+  const uint64_t left =
+      catch_up_bytes_max_ - std::min(catch_up_bytes_max_, progress.catch_up_bytes);
+  return std::min(options_.append_bytes_max, left);
+}
+
+void Core::AllowCatchUp(uint64_t bytes) {
+  catch_up_bytes_max_ = bytes;
+  for (auto& [peer, progress] : peers_) progress.catch_up_bytes = 0;
+  if (std::exchange(holds_back_catch_up_, false) && role_ == Role::kLeader) replicate_ = true;
 }
 
 void Core::TellCommit() {
@@ -122,10 +144,11 @@ bool Core::SendAppend(NodeId to, Progress& progress, bool with_entries) {
       {previous, *previous_term}, log_.commit(), {}, progress.counted(), progress.run()};
   uint64_t bytes = 0;
   if (with_entries) {
-    log_.Read(progress.next(), log_.last(), options_.append_bytes_max, options_.append_entries_max,
+    log_.Read(progress.next(), log_.last(), AppendBytesMax(progress), options_.append_entries_max,
               &request.entries);
     for (const Entry& entry : request.entries) bytes += EntryBytes(entry);
   }
+  if (previous < log_.commit()) progress.catch_up_bytes += bytes;
   progress.OnSent(previous + request.entries.size(), bytes, log_.commit());
   Send(to, std::move(request));
   return true;

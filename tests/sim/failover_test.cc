@@ -58,9 +58,10 @@ class SteppedCluster {
                    store::EncodeCommand(type, last_request_, {}, body.SerializeAsString()));
     return last_request_;
   }
-  uint64_t Put(int at) {
+  uint64_t Put(int at, size_t bytes = 0) {
     etcdserverpb::PutRequest put;
     put.set_key("k");
+    put.mutable_value()->resize(bytes);
     return Write(at, store::CommandType::kPut, put);
   }
   uint64_t Read(int at) {
@@ -270,6 +271,24 @@ TEST(Failover, AWriteThatAnOlderVersionMayStillProposeIsNotSentAgain) {
   EXPECT_EQ(cluster.DeliverHeld<ForwardedWrites>(), 1);
   cluster.Run(200);
   EXPECT_EQ(cluster.node(1).store().revision(), 2);
+}
+
+TEST(Failover, AMemberThatLagsGetsTheLogInPiecesAndGainsUnderAnyLoad) {
+  SteppedCluster cluster(3);
+  const auto held = [&](int id) { return cluster.node(id).core().last_index(); };
+  cluster.cut_off = {3};
+  for (int i = 0; i < 60; ++i) cluster.Await(cluster.Put(1, 64 << 10));
+  cluster.cut_off.clear();
+  Index before = held(3);
+  cluster.Until([&] {
+    EXPECT_LE(held(3) - std::exchange(before, held(3)), 5u);
+    return held(1) - held(3) < 40;
+  });
+  for (int ms = 0; ms < 30; ++ms) {
+    for (int i = 0; i < 3; ++i) cluster.Put(1, 64 << 10);
+    cluster.Run(1);
+  }
+  EXPECT_LE(held(1) - held(3), 6u);
 }
 
 }  // namespace

@@ -53,6 +53,7 @@ void Replica::OnApplied(Index index, Time now) {
 void Replica::Work(Time now, uint64_t wall_ms) {
   CatchUpTicks(now);
   succession_.Work(now);
+  PaceCatchUp(now);
   // A new leader, and its first commit, set requests free that should not wait for the next turn.
   for (bool again = true; again;) {
     const auto before = std::pair(last_led_, settled_term_);
@@ -73,8 +74,9 @@ void Replica::Work(Time now, uint64_t wall_ms) {
 }
 
 Replica::Time Replica::NextDeadline() const {
-  return std::min(
-      {next_tick_, round_due_, pacer_.NextDeadline(), apply_due_, succession_.NextDeadline()});
+  return std::min({next_tick_, round_due_, pacer_.NextDeadline(), apply_due_,
+                   succession_.NextDeadline(),
+                   core_->holds_back_catch_up() ? next_catch_up_ : Time::max()});
 }
 
 bool Replica::AwaitsAnyCompletion() const {
@@ -100,6 +102,16 @@ void Replica::CatchUpTicks(Time now) {
   ExpireRequests(now);
   member_changes_.OnTick(now);
   NoticeRemoval();
+}
+
+// A follower that has just got a snapshot lacks many megabytes of the log. Reading and sending them
+// at once would keep this thread from its clients.
+void Replica::PaceCatchUp(Time now) {
+  constexpr uint64_t kPieceBytes = 256 << 10;
+  constexpr auto kPause = std::chrono::milliseconds(2);
+  if (now < next_catch_up_) return;
+  next_catch_up_ = now + kPause;
+  core_->AllowCatchUp(kPieceBytes);
 }
 
 // --- Writes -----------------------------------------------------------------------------------

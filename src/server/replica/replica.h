@@ -209,6 +209,7 @@ class Replica {
   void ApplyNow();
   bool AwaitsAnyCompletion() const;
   void CatchUpTicks(Time now);
+  void PaceCatchUp(Time now);
   void Unpark();
   std::optional<uint64_t> Stamp(Time now, uint64_t wall_ms);
   void DispatchWrites(Time now, uint64_t wall_ms);
@@ -251,6 +252,7 @@ class Replica {
   std::vector<ReplicaRead> replay_waiters_;
 
   Time next_tick_;
+  Time next_catch_up_{};
   RoundPacer rounds_;
   Time round_due_ = Time::max();  // while writes wait for the next round
   SendPacer pacer_;
