@@ -16,6 +16,7 @@ find_package(ZLIB REQUIRED)
 find_package(CURL 7.88 REQUIRED)
 find_package(pugixml CONFIG REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 
 # The programs under load allocate with jemalloc: glibc's allocator gives memory back and asks for
 # it again all the time where threads free what others allocated (docs/internals/architecture.md). Sanitizers

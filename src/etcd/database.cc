@@ -49,6 +49,7 @@ StatusOr<FileKind> KindOfFile(const std::string& path) {
   std::string start;
   RAFTKV_RETURN_IF_ERROR(file->Read(0, std::min<uint64_t>(file->size(), 512), &start));
   if (start.starts_with(store::kSnapshotFileMagic)) return FileKind::kRaftkvBackup;
+  if (start.starts_with(store::kCompressedSnapshotMagic)) return FileKind::kRaftkvBackup;
   if (BoltReader::HasMagic(*file)) return FileKind::kEtcdDatabase;
   return InvalidArgument(file->name() +
                          " is no snapshot of raftkv or etcd: " + GuessForeignFile(start));

@@ -29,5 +29,6 @@ raftkv_library(raftkv_store
     copy_applier.cc records/copy_mark.cc mvcc/value_mover.cc mvcc/whole_records.cc snapshot/record_tally.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc snapshot/stream_digest.cc
+    snapshot/zstd_stream.cc
     records/calendar.cc records/times.cc tables/revision_times.cc
-  DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto)
+  DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto PkgConfig::ZSTD)

@@ -75,7 +75,7 @@ SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "s
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|unistd\.h)")
-STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|xxhash\.h"
+STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|(xxhash|zstd)\.h"
 
 LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),

@@ -125,6 +125,19 @@ size_t SnapshotFileReader::BytesWanted() const {
 }
 
 Status SnapshotFileReader::Add(std::string_view bytes) {
+  if (offset_ == 0 && !zstd_) {
+    const std::string_view rest_of_magic = bytes.substr(0, kMagic.size() - partial_.size());
+    bytes.remove_prefix(rest_of_magic.size());
+    RAFTKV_RETURN_IF_ERROR(AddUnpacked(rest_of_magic));
+  }
+  if (!zstd_) return AddUnpacked(bytes);
+  Status added;
+  const Status unpacked =
+      zstd_->Add(bytes, [&](std::string_view piece) { return added = AddUnpacked(piece); });
+  return added.ok() && !unpacked.ok() ? Damaged(offset_, unpacked.message()) : added;
+}
+
+Status SnapshotFileReader::AddUnpacked(std::string_view bytes) {
   while (!bytes.empty()) {
     const size_t wanted = BytesWanted();
     const std::string_view piece = bytes.substr(0, wanted - partial_.size());
@@ -139,6 +152,10 @@ Status SnapshotFileReader::Add(std::string_view bytes) {
 
 Status SnapshotFileReader::Take(std::string_view part) {
   if (offset_ == 0) {
+    if (part == kCompressedSnapshotMagic && !zstd_) {
+      zstd_.emplace();
+      return Status::Ok();
+    }
     if (part != kMagic) return Damaged(0, kForeignFile);
     Hash(part);
   } else if (length_.empty()) {
@@ -194,6 +211,7 @@ StatusOr<SnapshotFileInfo> SnapshotFileReader::Finish() const {
     return Damaged(size, "its contents do not have the digest at its end");
   }
   if (offset_ + end.size() > size) return Damaged(size, "there is something behind its digest");
+  if (zstd_ && !zstd_->is_at_end()) return Damaged(size, "it ends too early");
   return info;
 }
 

@@ -18,13 +18,13 @@
 #include "common/status.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
+#include "store/snapshot/zstd_stream.h"
 
 namespace raftkv::store {
 
 inline constexpr std::string_view kSnapshotFileMagic = "RAFTKVSN";
-
-// Takes the next piece of a file. An error ends the writing.
-using WritePiece = std::function<Status(std::string_view)>;
+// A file may also be these bytes, and then all of the above in one zstd frame.
+inline constexpr std::string_view kCompressedSnapshotMagic = "RAFTKVSZ";
 
 // Writes a file in pieces, and can go on where a transfer broke. Not thread-safe.
 class SnapshotFileWriter {
@@ -84,6 +84,7 @@ class SnapshotFileReader {
   const SnapshotCheck& check() const { return sink_ != nullptr ? sink_->check() : own_check_; }
 
  private:
+  Status AddUnpacked(std::string_view bytes);
   size_t BytesWanted() const;
   Status Take(std::string_view part);
   Status TakeChunk(std::string_view chunk);
@@ -94,6 +95,7 @@ class SnapshotFileReader {
   const std::string name_;
   SnapshotSink* const sink_;
   SnapshotCheck own_check_{std::nullopt};  // a sink has its own
+  std::optional<ZstdReader> zstd_;
   // These cover the beginning of the file and its whole chunks.
   uint64_t offset_ = 0;
   Sha256 digest_;
