@@ -131,6 +131,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps failing to write to its backup. Run raftkvctl doctor."
 
+      - alert: RaftkvBackupInDoubt
+        expr: >-
+          raftkv_backup_problems > 0
+          or raftkv_backup_restorable_timestamp_seconds - (raftkv_backup_read_back_timestamp_seconds > 0)
+          > raftkv_backup_read_back_limit_seconds
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds the backup damaged or gone, or can't write or read it. Run raftkvctl doctor."
+
       - alert: RaftkvFormerMembersRun
         expr: raftkv_former_members_running > 0
         labels: {severity: critical}

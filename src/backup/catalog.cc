@@ -5,7 +5,6 @@
 
 #include "common/errors/reason.h"
 #include "common/formats/moment.h"
-#include "store/records/command.h"
 #include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::backup {
@@ -19,7 +18,7 @@ StatusOr<std::vector<File>> ListParsed(Place* place, const std::string& folder,
   for (const StoredFile& each : stored) {
     std::optional<File> file = File::Parse(each.name);
     if (!file) continue;
-    file->bytes = each.bytes;
+    file->stored = {each.bytes, each.modified_ms, each.is_archived};
     files.push_back(*file);
   }
   return files;
@@ -54,35 +53,75 @@ std::set<std::string> PeerUrlsInCopy(Place* place, const std::string& path) {
   return has_header() ? PeerUrlsOf(reader.check().header().membership) : std::set<std::string>();
 }
 
-Status FindLabel(Place* place, Series* series) {
-  StatusOr<Label> label = ReadLabel(place, series->name);
-  series->has_label = label.ok();
-  if (label.ok()) {
-    series->label = *std::move(label);
-    return Status::Ok();
+bool IsLocked(const Status& status) {
+  return status.reason() == Reason::kOtherKey || status.reason() == Reason::kArchivedFile;
+}
+
+std::vector<MarkName> ParseMarkNames(const std::vector<StoredFile>& files) {
+  std::vector<MarkName> names;
+  for (const StoredFile& file : files) {
+    if (const auto name = MarkName::Parse(file.name)) names.push_back(*name);
   }
-  if (!IsFaultOfFile(label.status())) return label.status();
-  if (label.status().code() != Code::kNotFound) series->label_fault = label.status();
-  series->label.history.cluster = series->cluster;
-  if (!series->copies.empty()) {
-    series->label.peer_urls = PeerUrlsInCopy(place, series->copies.back().Path(series->name));
+  return names;
+}
+
+template <typename Content>
+StatusOr<Content> ReadDecoded(Place* place, const std::string& path,
+                              StatusOr<Content> (*decode)(std::string_view)) {
+  const StatusOr<std::string> bytes = ReadWhole(place, path, kMarkBytesMax);
+  StatusOr<Content> content = bytes.ok() ? decode(*bytes) : bytes.status();
+  if (!content.ok()) return AboutFile(*place, path, content.status());
+  return content;
+}
+
+// An older mark gives only the label, because it would hide the loss of newer files.
+Status TakeNewestMark(Place* place, Series* series) {
+  // Leaves room for files that other programs put into every folder.
+  constexpr size_t kListed = 32;
+  RAFTKV_ASSIGN_OR_RETURN(const auto files, place->ListFirst(MarksFolder(series->name), kListed));
+  const std::vector<MarkName> names = ParseMarkNames(files);
+  series->mark_name = names.empty() ? MarkName() : names.front();
+  series->latest_fault = AboutFile(*place, MarksFolder(series->name), {Code::kNotFound, ""});
+  for (size_t i = 0; i < std::min(names.size(), kMarksKept) && !series->is_locked(); ++i) {
+    StatusOr<Mark> mark = ReadDecoded(place, names[i].Path(series->name), DecodeMark);
+    if (!mark.ok() && !IsFaultOfFile(mark.status())) return mark.status();
+    if (i == 0) series->latest_fault = mark.status();
+    if (!mark.ok()) continue;
+    series->label = std::move(mark->label);
+    series->has_label = true;
+    series->calendar = mark->latest.calendar;
+    if (i == 0) series->latest = std::move(mark->latest);
+    break;
   }
   return Status::Ok();
 }
 
-// Returns the moment of the entry `index`, which ends a file, or `otherwise` if that is unreadable.
-StatusOr<Moment> MomentAtEndOfFile(Place* place, const Series& series, Index index,
-                                   const Moment& otherwise, Survey* survey) {
-  const auto file = std::ranges::find(series.changes, index, &ChangesFile::last);
-  if (file == series.changes.end() || series.calendar.empty()) return otherwise;
-  const StatusOr<Changes> changes = ReadChanges(place, series.name, *file);
-  if (!changes.ok()) {
-    if (!IsFaultOfFile(changes.status())) return changes.status();
-    survey->faults.push_back(changes.status().message());
-    return otherwise;
+// During an upgrade, leaders of both formats take turns in one series.
+Status TakeLatestOfFormat1(Place* place, Series* series) {
+  StatusOr<Latest> old = ReadDecoded(place, LatestPath(series->name), DecodeLatest);
+  if (!old.ok() && !IsFaultOfFile(old.status())) return old.status();
+  if (!old.ok()) {
+    const bool tells_more = series->mark_name.number == 0 && old.status().code() != Code::kNotFound;
+    if (tells_more) series->latest_fault = old.status();
+    return Status::Ok();
   }
-  const uint64_t clock_ms = store::DecodeCommand(changes->entries.back().bytes())->time_ms;
-  return Moment{std::max(otherwise.time_ms, series.calendar.TimeOfEntry(index, clock_ms))};
+  const Index marked = series->latest ? series->latest->last_file.last : Index();
+  const bool is_newer =
+      old->last_file.last > series->mark_name.index ||
+      (old->last_file.last >= marked && old->time_ms() > series->mark_name.time_ms);
+  if (is_newer) {
+    series->latest = *std::move(old);
+    series->latest_fault = Status::Ok();
+  }
+  return Status::Ok();
+}
+
+StatusOr<Series> ReadSeriesOnce(Place* place, const std::string& name) {
+  RAFTKV_ASSIGN_OR_RETURN(Series series, ReadOutline(place, name));
+  if (!series.latest) return series;
+  RAFTKV_ASSIGN_OR_RETURN(series.changes, ListChanges(place, name));
+  RAFTKV_RETURN_IF_ERROR(FindCalendar(place, &series));
+  return series;
 }
 
 }  // namespace
@@ -95,7 +134,9 @@ bool IsFaultOfFile(const Status& status) {
 Status AboutFile(const Place& place, const std::string& path, const Status& status) {
   const std::string file = place.name() + (place.name().ends_with('/') ? "" : "/") + path;
   if (status.code() == Code::kNotFound) return {status.code(), file + " is missing"};
-  if (!IsFaultOfFile(status) || status.reason() == Reason::kBadBackupFile) return status;
+  if (!IsFaultOfFile(status) || status.reason() == Reason::kBadBackupFile || IsLocked(status)) {
+    return status;
+  }
   return {status.code(), file + " can't be used: " + status.message(), Reason::kBadBackupFile};
 }
 
@@ -117,23 +158,43 @@ StatusOr<Changes> ReadChanges(Place* place, const std::string& series, const Cha
   return changes;
 }
 
-StatusOr<Latest> ReadLatest(Place* place, const std::string& series) {
-  const StatusOr<std::string> bytes = ReadWhole(place, LatestPath(series), kLatestBytesMax);
-  StatusOr<Latest> latest = bytes.ok() ? DecodeLatest(*bytes) : bytes.status();
-  if (!latest.ok()) return AboutFile(*place, LatestPath(series), latest.status());
-  return latest;
+StatusOr<std::vector<MarkName>> ListMarks(Place* place, const std::string& series) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto files, place->List(MarksFolder(series), ""));
+  return ParseMarkNames(files);
 }
 
-StatusOr<Label> ReadLabel(Place* place, const std::string& series) {
-  const StatusOr<std::string> bytes = ReadWhole(place, LabelPath(series), kLabelBytesMax);
-  StatusOr<Label> label = bytes.ok() ? DecodeLabel(*bytes) : bytes.status();
-  if (!label.ok()) return AboutFile(*place, LabelPath(series), label.status());
-  return label;
+std::vector<ChangesFile> Outermost(const std::vector<ChangesFile>& files) {
+  std::vector<ChangesFile> kept;
+  for (const ChangesFile& file : files) {
+    if (!kept.empty() && kept.back().last == file.last) continue;
+    while (!kept.empty() && kept.back().first >= file.first) kept.pop_back();
+    kept.push_back(file);
+  }
+  return kept;
+}
+
+std::vector<ChangesFile> ChainAfter(const std::vector<ChangesFile>& files, Index index) {
+  std::vector<ChangesFile> chain;
+  for (const ChangesFile& file : Outermost(files)) {
+    if (!file.Has(index + 1)) continue;
+    chain.push_back(file);
+    index = file.last;
+  }
+  return chain;
 }
 
 std::string Describe(const Moment& moment) {
+  if (moment.time_ms == 0) return "revision " + std::to_string(moment.revision);
   const std::string time = FormatMoment(moment.time_ms);
   return moment.revision == 0 ? time : time + " (revision " + std::to_string(moment.revision) + ")";
+}
+
+bool Series::is_locked() const { return IsLocked(latest_fault); }
+
+int64_t Series::LastTimeMs() const {
+  if (latest) return latest->time_ms();
+  return std::max({mark_name.time_ms, ParseSeriesName(name).value_or(SeriesName()).began_ms,
+                   copies.empty() ? 0 : MomentOf(copies.back()).time_ms});
 }
 
 Index Series::end() const {
@@ -164,47 +225,80 @@ ChangesFile Series::MissingAfter(Index index) const {
 }
 
 Moment Series::MomentOf(const FullCopy& copy) const {
-  return {calendar.empty() ? static_cast<int64_t>(copy.clock_ms)
-                           : calendar.TimeOfEntry(copy.position.index, copy.clock_ms),
+  return {calendar.empty() ? 0 : calendar.TimeOfEntry(copy.position.index, copy.clock_ms),
           copy.revision};
 }
 
 uint64_t Series::bytes() const {
   uint64_t sum = 0;
-  for (const FullCopy& copy : copies) sum += copy.bytes;
-  for (const ChangesFile& file : changes) sum += file.bytes;
+  for (const FullCopy& copy : copies) sum += copy.stored.bytes;
+  for (const ChangesFile& file : changes) sum += file.stored.bytes;
   return sum;
 }
 
-StatusOr<Series> ReadOutline(Place* place, const std::string& name) {
+Status ErrMissingAfter(const Place& place, const Series& series, Index index) {
+  return AboutFile(place, series.MissingAfter(index).Path(series.name), {Code::kNotFound, ""});
+}
+
+StatusOr<Series> ReadMarks(Place* place, const std::string& name) {
   Series series;
   series.name = name;
   series.cluster = ParseSeriesName(name).value_or(SeriesName()).cluster;
-  // `latest` is written after the copy that it names, and a copy after the changes before it. So
-  // they are read in this order.
-  StatusOr<Latest> latest = ReadLatest(place, name);
-  if (latest.ok()) {
-    series.latest = *std::move(latest);
-  } else if (IsFaultOfFile(latest.status())) {
-    series.latest_fault = latest.status();
-  } else {
-    return latest.status();
+  series.label.history.cluster = series.cluster;
+  // A mark that was listed may have been deleted since, because there are newer ones.
+  for (int tries = 0; tries < 5; ++tries) {
+    RAFTKV_RETURN_IF_ERROR(TakeNewestMark(place, &series));
+    if (series.mark_name.number == 0 || series.latest_fault.code() != Code::kNotFound) break;
   }
+  // A history gets its id only when no member writes format 1 any more.
+  if (series.id().none()) RAFTKV_RETURN_IF_ERROR(TakeLatestOfFormat1(place, &series));
+  return series;
+}
+
+StatusOr<Series> ReadOutline(Place* place, const std::string& name) {
+  // A mark is written after the copy that it names, and a copy after the changes before it. So they
+  // are read in this order.
+  RAFTKV_ASSIGN_OR_RETURN(Series series, ReadMarks(place, name));
   RAFTKV_ASSIGN_OR_RETURN(series.copies, ListCopies(place, name));
   if (!series.latest) {
     RAFTKV_ASSIGN_OR_RETURN(series.changes, ListChanges(place, name));
   }
+  if (series.is_locked()) return series;
   RAFTKV_RETURN_IF_ERROR(FindCalendar(place, &series));
-  RAFTKV_RETURN_IF_ERROR(FindLabel(place, &series));
+  if (!series.has_label && !series.copies.empty()) {
+    series.label.peer_urls = PeerUrlsInCopy(place, series.copies.back().Path(name));
+  }
   return series;
 }
 
+// The cluster may delete files between two listings, so a gap counts only if it is seen twice.
 StatusOr<Series> ReadSeries(Place* place, const std::string& name) {
-  RAFTKV_ASSIGN_OR_RETURN(Series series, ReadOutline(place, name));
-  if (!series.latest) return series;
-  RAFTKV_ASSIGN_OR_RETURN(series.changes, ListChanges(place, name));
-  RAFTKV_RETURN_IF_ERROR(FindCalendar(place, &series));
-  return series;
+  std::optional<Index> gap_before;
+  for (int tries = 1;; ++tries) {
+    RAFTKV_ASSIGN_OR_RETURN(Series series, ReadSeriesOnce(place, name));
+    const Index reach =
+        series.copies.empty() ? Index() : series.Reach(series.copies.front().position.index);
+    if (!series.HasOrHadCopy() || reach >= series.end() || gap_before == reach || tries == 10) {
+      return series;
+    }
+    gap_before = reach;
+  }
+}
+
+StatusOr<std::vector<Series>> ReadOtherOutlines(Place* place, const std::string& own,
+                                                const std::vector<Series>& known) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
+  std::vector<Series> others;
+  for (const std::string& folder : folders) {
+    if (folder == own || !ParseSeriesName(folder)) continue;
+    const auto old = std::ranges::find(known, folder, &Series::name);
+    if (old != known.end() && old->HasOrHadCopy()) {
+      others.push_back(*old);
+    } else {
+      RAFTKV_ASSIGN_OR_RETURN(others.emplace_back(), ReadOutline(place, folder));
+    }
+  }
+  return others;
 }
 
 StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefix) {
@@ -225,10 +319,7 @@ StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefi
                       (prefix.empty() ? "" : " in a series that begins with " + prefix) +
                       "; name the place that raftkvd has as --backup-to");
   }
-  std::ranges::stable_sort(catalog, {}, [](const Series& series) {
-    if (series.latest) return series.latest->time_ms();
-    return series.MomentOf(series.copies.back()).time_ms;
-  });
+  std::ranges::stable_sort(catalog, {}, &Series::LastTimeMs);
   return catalog;
 }
 
@@ -244,36 +335,7 @@ std::vector<std::string> FaultsOfOutline(const Place& place, const Series& serie
     faults.push_back(
         AboutFile(place, CopiesFolder(series.name) + "/" + named, {Code::kNotFound, ""}).message());
   }
-  if (!series.label_fault.ok()) faults.push_back(series.label_fault.message());
   return faults;
-}
-
-StatusOr<Survey> SurveySeries(Place* place, const Series& series) {
-  Survey survey;
-  survey.faults = FaultsOfOutline(*place, series);
-  for (size_t next = 0; next < series.copies.size();) {
-    const FullCopy& first = series.copies[next];
-    Index reach = first.position.index;
-    // A copy may lie a few entries after the last command, which is where files end.
-    for (; next < series.copies.size() && series.copies[next].position.index <= reach; ++next) {
-      reach = series.Reach(reach);
-    }
-    Span span{series.MomentOf(first), series.MomentOf(series.copies[next - 1])};
-    if (series.latest && reach >= series.end() && series.latest->last_file.last == series.end() &&
-        series.latest->revision >= span.to.revision) {
-      span.to = {series.latest->time_ms(), series.latest->revision};
-    } else {
-      RAFTKV_ASSIGN_OR_RETURN(span.to, MomentAtEndOfFile(place, series, reach, span.to, &survey));
-    }
-    if (reach < series.end()) {
-      const std::string path = series.MissingAfter(reach).Path(series.name);
-      survey.faults.push_back(AboutFile(*place, path, {Code::kNotFound, ""}).message());
-    } else {
-      next = series.copies.size();
-    }
-    survey.spans.push_back(span);
-  }
-  return survey;
 }
 
 }  // namespace raftkv::backup

@@ -1,5 +1,4 @@
-// Finds out what a place holds, and which moments can be restored from it. It goes by the names of
-// files; only verify.h reads them all.
+// Finds out what a place holds, from the names of its files and the newest marks.
 #pragma once
 
 #include <cstdint>
@@ -20,17 +19,22 @@ bool IsFaultOfFile(const Status& status);
 StatusOr<std::vector<FullCopy>> ListCopies(Place* place, const std::string& series);
 StatusOr<std::vector<ChangesFile>> ListChanges(Place* place, const std::string& series,
                                                Index last_from = {});
+// Returns the newest first.
+StatusOr<std::vector<MarkName>> ListMarks(Place* place, const std::string& series);
 
-// These read and check one file. Errors name it.
+// Both take files in the order of a listing. The first returns those that lie within no other. The
+// second returns files that lead on from the state at `index`, as far as there is no gap.
+std::vector<ChangesFile> Outermost(const std::vector<ChangesFile>& files);
+std::vector<ChangesFile> ChainAfter(const std::vector<ChangesFile>& files, Index index);
+
+// Reads and checks one file. Errors name it.
 StatusOr<Changes> ReadChanges(Place* place, const std::string& series, const ChangesFile& file);
-StatusOr<Latest> ReadLatest(Place* place, const std::string& series);
-StatusOr<Label> ReadLabel(Place* place, const std::string& series);
 // Returns `status` with a message that names the file, if the file is at fault.
 Status AboutFile(const Place& place, const std::string& path, const Status& status);
 
 // Describes a state that can be restored.
 struct Moment {
-  int64_t time_ms = 0;
+  int64_t time_ms = 0;   // 0: not known
   int64_t revision = 0;  // 0: not known
 };
 std::string Describe(const Moment& moment);
@@ -40,16 +44,20 @@ struct Series {
   ClusterId cluster;
   std::vector<FullCopy> copies;
   std::vector<ChangesFile> changes;
+  MarkName mark_name;  // of the newest, even if that can't be read
   std::optional<Latest> latest;
   Status latest_fault;       // why there is no `latest`
   store::Calendar calendar;  // the newest that was found; empty if no file could be read
-  // Without its file, the label has only the cluster id, and the peer URLs of the newest full copy.
+  // Without a mark, the label has only the cluster id, and the peer URLs of the newest full copy.
   Label label;
   bool has_label = false;
-  Status label_fault;  // a missing file is no fault
 
   HistoryId id() const { return label.history.id; }
   bool HasOrHadCopy() const { return !copies.empty() || (latest && !latest->newest_copy.empty()); }
+  // Returns whether it can't be read although nothing is lost: it has another key, or was archived.
+  bool is_locked() const;
+  // Returns the latest time of day at which it is known to have been written.
+  int64_t LastTimeMs() const;
   // Returns the last entry that the series should have.
   Index end() const;
   // Returns the last entry that its files of changes lead to from the state at `index`.
@@ -61,28 +69,22 @@ struct Series {
   uint64_t bytes() const;
 };
 
-// Lists the files of a series, and reads `latest`. A writer may be at work meanwhile.
+Status ErrMissingAfter(const Place& place, const Series& series, Index index);
+
+// Reads only what the newest mark says.
+StatusOr<Series> ReadMarks(Place* place, const std::string& name);
+// Also lists the files of the series. A writer may be at work meanwhile.
 StatusOr<Series> ReadSeries(Place* place, const std::string& name);
 // Works like ReadSeries, but lists the many files of changes only if `latest` can't be used.
 StatusOr<Series> ReadOutline(Place* place, const std::string& name);
+// Returns the outlines of all series but `own`. Those in `known` that had a copy are not read again.
+StatusOr<std::vector<Series>> ReadOtherOutlines(Place* place, const std::string& own,
+                                                const std::vector<Series>& known = {});
 // Returns the series whose names begin with `prefix` and that have or had a full copy, oldest first.
 // Returns kNotFound if there is none.
 StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefix = "");
 
-// Holds a stretch of a series in which every moment can be restored.
-struct Span {
-  Moment from;
-  Moment to;
-};
-
-struct Survey {
-  std::vector<Span> spans;
-  std::vector<std::string> faults;  // each names a file
-};
-
-// Says what can be restored if the files that are there are intact.
-StatusOr<Survey> SurveySeries(Place* place, const Series& series);
-// Returns what is wrong with `latest`, with the copy that it names, or with the label.
+// Returns what is wrong with the newest mark, or with the copy that it names.
 std::vector<std::string> FaultsOfOutline(const Place& place, const Series& series);
 
 }  // namespace raftkv::backup

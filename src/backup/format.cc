@@ -7,18 +7,21 @@
 #include <memory>
 #include <utility>
 
+#include "common/check.h"
 #include "common/coding.h"
 #include "common/membership_codec.h"
 #include "store/records/command.h"
 #include "store/snapshot/sha256.h"
+#include "store/snapshot/zstd_stream.h"
 
 namespace raftkv::backup {
 namespace {
 
 constexpr std::string_view kChangesMagic = "RAFTKVCH";
 constexpr std::string_view kLatestMagic = "RAFTKVLT";
-constexpr std::string_view kLabelMagic = "RAFTKVHI";
-constexpr char kVersion = 1;
+constexpr std::string_view kMarkMagic = "RAFTKVMK";
+constexpr char kPlainVersion = 1;
+constexpr char kCompressedVersion = 2;
 constexpr char kSeriesTimeFormat[] = "%E4Y%m%dT%H%M%SZ";
 
 // Takes a number and the character after it off the front of a name.
@@ -30,25 +33,43 @@ uint64_t TakeNumber(std::string_view* name, int base = 10) {
   return number;
 }
 
-std::string BeginFile(std::string_view magic) { return std::string(magic) + kVersion; }
+std::string SealFile(std::string_view magic, std::string_view body, bool is_compressed) {
+  std::string file = std::string(magic) + (is_compressed ? kCompressedVersion : kPlainVersion);
+  file.reserve(file.size() + body.size() + body.size() / 128 + 128);
+  const auto append = [&file](std::string_view piece) {
+    file += piece;
+    return Status::Ok();
+  };
+  const Status written = is_compressed ? store::ZstdWriter(append).Finish(body) : append(body);
+  RAFTKV_CHECK(written.ok(), "there is no memory for zstd");
+  file += store::Sha256().Digest(file);
+  return file;
+}
 
-void SealFile(std::string* file) { *file += store::Sha256().Digest(*file); }
+Status Malformed() { return {Code::kCorruption, "it is malformed"}; }
 
-// Checks a file, and returns what lies between its version and its digest.
-StatusOr<std::string_view> OpenFile(std::string_view magic, std::string_view file) {
+// Checks a file, and returns its body.
+StatusOr<std::string> UnsealFile(std::string_view magic, std::string_view file, size_t bytes_max) {
   const size_t head = magic.size() + 1;
   const size_t end = file.size() - store::kSha256Bytes;
   if (file.size() < head + store::kSha256Bytes || !file.starts_with(magic) ||
       store::Sha256().Digest(file.substr(0, end)) != file.substr(end)) {
     return Status(Code::kCorruption, "it is cut off or altered: its checksum is wrong");
   }
-  if (file[magic.size()] != kVersion) {
+  const std::string_view stored = file.substr(head, end - head);
+  if (file[magic.size()] == kPlainVersion) return std::string(stored);
+  if (file[magic.size()] != kCompressedVersion) {
     return Status(Code::kFailedPrecondition, "a newer version of raftkv wrote it; use that one");
   }
-  return file.substr(head, end - head);
+  std::string body;
+  store::ZstdReader zstd;
+  RAFTKV_RETURN_IF_ERROR(zstd.Add(stored, [&](std::string_view piece) {
+    body += piece;
+    return body.size() <= bytes_max ? Status::Ok() : Malformed();
+  }));
+  if (!zstd.is_at_end()) return Malformed();
+  return body;
 }
-
-Status Malformed() { return {Code::kCorruption, "it is malformed"}; }
 
 bool ConsumeCalendar(std::string_view* in, store::Calendar* calendar) {
   std::string_view bytes;
@@ -72,6 +93,38 @@ bool ConsumeTexts(std::string_view* in, std::set<std::string>* texts) {
     texts->emplace(text);
   }
   return true;
+}
+
+bool ConsumeSigned(std::string_view* in, int64_t* number) {
+  uint64_t bits = 0;
+  const bool is_valid = ConsumeVarint(in, &bits);
+  *number = static_cast<int64_t>(bits);
+  return is_valid;
+}
+
+// These two handle the fields that format 1 has too.
+std::string BodyOfLatest(const Latest& latest) {
+  std::string body;
+  AppendLengthPrefixed(&body, latest.calendar.Encode());
+  AppendVarint(&body, latest.last_file.first.value());
+  AppendVarint(&body, latest.last_file.last.value());
+  AppendLengthPrefixed(&body, latest.newest_copy);
+  AppendVarint(&body, static_cast<uint64_t>(latest.revision));
+  AppendVarint(&body, latest.clock_ms);
+  return body;
+}
+
+bool ConsumeLatest(std::string_view* in, Latest* latest) {
+  uint64_t first = 0;
+  uint64_t last = 0;
+  std::string_view copy;
+  const bool is_valid = ConsumeCalendar(in, &latest->calendar) && ConsumeVarint(in, &first) &&
+                        ConsumeVarint(in, &last) && ConsumeLengthPrefixed(in, &copy) &&
+                        ConsumeSigned(in, &latest->revision) &&
+                        ConsumeVarint(in, &latest->clock_ms);
+  latest->last_file = {Index(first), Index(last)};
+  latest->newest_copy = copy;
+  return is_valid;
 }
 
 // Applying an entry that can't be decoded would end the process.
@@ -135,24 +188,43 @@ std::optional<ChangesFile> ChangesFile::Parse(std::string_view name) {
   return is_valid ? std::optional(file) : std::nullopt;
 }
 
-std::string EncodeChanges(const Changes& changes) {
-  uint64_t bytes = 0;
-  for (const Entry& entry : changes.entries) bytes += EntryBytes(entry);
-  std::string file = BeginFile(kChangesMagic);
-  AppendLengthPrefixed(&file, changes.calendar.Encode());
-  file.reserve(file.size() + bytes + 64);
-  AppendVarint(&file, changes.entries.front().index.value());
+std::string MarkName::Name() const {
+  return fmt::format("{:016x}-{:016x}-{:016x}", ~index.value(), ~number,
+                     ~static_cast<uint64_t>(time_ms));
+}
+
+std::optional<MarkName> MarkName::Parse(std::string_view name) {
+  std::string_view rest = name;
+  MarkName mark;
+  mark.index = Index(~TakeNumber(&rest, 16));
+  mark.number = ~TakeNumber(&rest, 16);
+  mark.time_ms = static_cast<int64_t>(~TakeNumber(&rest, 16));
+  return mark.Name() == name ? std::optional(mark) : std::nullopt;
+}
+
+uint64_t Changes::bytes() const {
+  uint64_t sum = 0;
+  for (const Entry& entry : entries) sum += EntryBytes(entry);
+  return sum;
+}
+
+std::string EncodeChanges(const Changes& changes, bool is_compressed) {
+  std::string body;
+  AppendLengthPrefixed(&body, changes.calendar.Encode());
+  body.reserve(body.size() + changes.bytes() + 16);
+  AppendVarint(&body, changes.entries.front().index.value());
   for (const Entry& entry : changes.entries) {
-    AppendVarint(&file, entry.term.value());
-    file.push_back(static_cast<char>(entry.kind));
-    AppendLengthPrefixed(&file, entry.bytes());
+    AppendVarint(&body, entry.term.value());
+    body.push_back(static_cast<char>(entry.kind));
+    AppendLengthPrefixed(&body, entry.bytes());
   }
-  SealFile(&file);
-  return file;
+  return SealFile(kChangesMagic, body, is_compressed);
 }
 
 StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes) {
-  RAFTKV_ASSIGN_OR_RETURN(std::string_view in, OpenFile(kChangesMagic, bytes));
+  RAFTKV_ASSIGN_OR_RETURN(const std::string body,
+                          UnsealFile(kChangesMagic, bytes, kChangesFileBytesMax));
+  std::string_view in = body;
   Changes changes;
   uint64_t index = 0;
   if (!ConsumeCalendar(&in, &changes.calendar) || !ConsumeVarint(&in, &index)) return Malformed();
@@ -178,32 +250,14 @@ StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes)
 }
 
 std::string EncodeLatest(const Latest& latest) {
-  std::string file = BeginFile(kLatestMagic);
-  AppendLengthPrefixed(&file, latest.calendar.Encode());
-  AppendVarint(&file, latest.last_file.first.value());
-  AppendVarint(&file, latest.last_file.last.value());
-  AppendLengthPrefixed(&file, latest.newest_copy);
-  AppendVarint(&file, static_cast<uint64_t>(latest.revision));
-  AppendVarint(&file, latest.clock_ms);
-  SealFile(&file);
-  return file;
+  return SealFile(kLatestMagic, BodyOfLatest(latest), /*is_compressed=*/false);
 }
 
 StatusOr<Latest> DecodeLatest(std::string_view bytes) {
-  RAFTKV_ASSIGN_OR_RETURN(std::string_view in, OpenFile(kLatestMagic, bytes));
+  RAFTKV_ASSIGN_OR_RETURN(const std::string body, UnsealFile(kLatestMagic, bytes, kMarkBytesMax));
+  std::string_view in = body;
   Latest latest;
-  uint64_t first = 0;
-  uint64_t last = 0;
-  std::string_view copy;
-  uint64_t revision = 0;
-  if (!ConsumeCalendar(&in, &latest.calendar) || !ConsumeVarint(&in, &first) ||
-      !ConsumeVarint(&in, &last) || !ConsumeLengthPrefixed(&in, &copy) ||
-      !ConsumeVarint(&in, &revision) || !ConsumeVarint(&in, &latest.clock_ms) || !in.empty()) {
-    return Malformed();
-  }
-  latest.last_file = {Index(first), Index(last)};
-  latest.newest_copy = copy;
-  latest.revision = static_cast<int64_t>(revision);
+  if (!ConsumeLatest(&in, &latest) || !in.empty()) return Malformed();
   return latest;
 }
 
@@ -214,26 +268,36 @@ std::set<std::string> PeerUrlsOf(const Membership& membership) {
   return urls;
 }
 
-std::string EncodeLabel(const Label& label) {
-  std::string file = BeginFile(kLabelMagic);
-  AppendLengthPrefixed(&file, EncodeClusterHistory(label.history));
-  AppendTexts(&file, label.peer_urls);
-  AppendTexts(&file, label.diverged_from);
-  SealFile(&file);
-  return file;
+std::string EncodeMark(const Mark& mark) {
+  std::string body = BodyOfLatest(mark.latest);
+  AppendVarint(&body, mark.latest.copy_bytes);
+  AppendVarint(&body, static_cast<uint64_t>(mark.latest.read_back_ms));
+  AppendVarint(&body, mark.latest.quiet_ms);
+  AppendLengthPrefixed(&body, EncodeClusterHistory(mark.label.history));
+  AppendTexts(&body, mark.label.peer_urls);
+  AppendTexts(&body, mark.label.diverged_from);
+  AppendLengthPrefixed(&body, mark.label.key_id.value_or(""));
+  AppendVarint(&body, static_cast<uint64_t>(mark.label.lost_ms));
+  return SealFile(kMarkMagic, body, /*is_compressed=*/false);
 }
 
-StatusOr<Label> DecodeLabel(std::string_view bytes) {
-  RAFTKV_ASSIGN_OR_RETURN(std::string_view in, OpenFile(kLabelMagic, bytes));
-  Label label;
+StatusOr<Mark> DecodeMark(std::string_view bytes) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::string body, UnsealFile(kMarkMagic, bytes, kMarkBytesMax));
+  std::string_view in = body;
+  Mark mark;
   std::string_view history;
-  if (!ConsumeLengthPrefixed(&in, &history) || !ConsumeTexts(&in, &label.peer_urls) ||
-      !ConsumeTexts(&in, &label.diverged_from)) {
+  std::string_view key_id;
+  if (!ConsumeLatest(&in, &mark.latest) || !ConsumeVarint(&in, &mark.latest.copy_bytes) ||
+      !ConsumeSigned(&in, &mark.latest.read_back_ms) ||
+      !ConsumeVarint(&in, &mark.latest.quiet_ms) || !ConsumeLengthPrefixed(&in, &history) ||
+      !ConsumeTexts(&in, &mark.label.peer_urls) || !ConsumeTexts(&in, &mark.label.diverged_from) ||
+      !ConsumeLengthPrefixed(&in, &key_id) || !ConsumeSigned(&in, &mark.label.lost_ms)) {
     return Malformed();
   }
-  RAFTKV_ASSIGN_OR_RETURN(label.history, DecodeClusterHistory(history));
+  RAFTKV_ASSIGN_OR_RETURN(mark.label.history, DecodeClusterHistory(history));
+  mark.label.key_id = key_id;
   // Later versions may append fields.
-  return label;
+  return mark;
 }
 
 }  // namespace raftkv::backup

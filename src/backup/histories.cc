@@ -51,13 +51,8 @@ ptrdiff_t BranchesWithinCluster(const Series& series) {
 }
 
 StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
-  std::vector<Series> all;
-  for (const std::string& folder : folders) {
-    if (!ParseSeriesName(folder)) continue;
-    RAFTKV_ASSIGN_OR_RETURN(Series series, ReadOutline(place, folder));
-    if (series.HasOrHadCopy()) all.push_back(std::move(series));
-  }
+  RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
+  std::erase_if(all, [](const Series& series) { return !series.HasOrHadCopy(); });
   return all;
 }
 
@@ -106,6 +101,23 @@ bool LeadsTo(const Series& earlier, const Series& later) {
   // An old copy of a directory notes its start at an entry that the original had long passed.
   const std::optional<store::AppliedNote> next = FirstNoteOnlyIn(later, earlier);
   return !next || next->note.after_index >= earlier.end();
+}
+
+bool MayLeadTo(const Series& locked, const Series& later) {
+  return locked.end() <= later.end() && !later.label.diverged_from.contains(locked.name);
+}
+
+bool MayBeNewer(const Series& unreadable, const Series& other) {
+  // A restore may have changed the id. But a series that ran beside `other` is a stranger's.
+  if (!HasOrHadClusterId(other, unreadable.cluster)) {
+    constexpr int64_t kRoundingMs = 1000;
+    return BeganMs(unreadable) + kRoundingMs > other.LastTimeMs();
+  }
+  if (unreadable.LastTimeMs() >= other.LastTimeMs()) return true;
+  // The names of format 1 don't tell when a series ended.
+  return unreadable.mark_name.number == 0 && other.mark_name.number == 0 &&
+         (BeganMs(unreadable) >= BeganMs(other) ||
+          (unreadable.cluster == other.cluster && unreadable.end() > other.end()));
 }
 
 bool AreOfOneLog(const Series& a, const Series& b) {
@@ -186,12 +198,10 @@ StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster
   return lines;
 }
 
-StatusOr<std::vector<ForeignSeries>> FindForeignSeries(Place* place, const std::string& own_name) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOutlines(place));
-  RAFTKV_ASSIGN_OR_RETURN(const Series own, ReadOutline(place, own_name));
-  RAFTKV_RETURN_IF_ERROR(own.latest_fault);
+std::vector<ForeignSeries> FindForeignSeries(const Series& own, const std::vector<Series>& others) {
   std::vector<ForeignSeries> found;
-  for (const Series& other : all) {
+  for (const Series& other : others) {
+    if (!other.HasOrHadCopy()) continue;
     const bool has_our_address = SharePeerUrl(other, own);
     if (other.cluster != own.cluster && !has_our_address) continue;
     if (AreOfOneLog(other, own) || IsAncestor(other, own)) continue;
@@ -199,7 +209,8 @@ StatusOr<std::vector<ForeignSeries>> FindForeignSeries(Place* place, const std::
     const bool is_unchosen = own.label.history.ancestors.empty() || AreOfOneHistory(own, other) ||
                              IsAncestor(own, other);
     found.push_back({other.name, DescribeSeries(other), FlagToChoose(other, {&own}),
-                     has_our_address && HasOrHadClusterId(other, own.cluster) && is_unchosen});
+                     has_our_address && HasOrHadClusterId(other, own.cluster) && is_unchosen,
+                     other.is_locked() && MayLeadTo(other, own)});
   }
   return found;
 }

@@ -25,6 +25,10 @@ bool IsAncestor(const Series& earlier, const Series& later);
 bool AreRelated(const Series& a, const Series& b);
 // Returns whether the log of `later` went through all of `earlier`. They must be related.
 bool LeadsTo(const Series& earlier, const Series& later);
+// Works like LeadsTo for a series of the same history that is locked. It can only exclude.
+bool MayLeadTo(const Series& locked, const Series& later);
+// Returns whether a series that can't be read may hold later writes of the cluster of `other`.
+bool MayBeNewer(const Series& unreadable, const Series& other);
 // Returns whether both are stretches of one log, so that a revision means the same in them.
 bool AreOfOneLog(const Series& a, const Series& b);
 // Returns the time since which the cluster of `own` has had nothing in common with `other`.
@@ -52,10 +56,11 @@ struct ForeignSeries {
   std::string flag;  // that chooses it
   // It may hold the data that this cluster is meant to have.
   bool may_be_lost_data = false;
+  bool may_be_own_past = false;  // it is locked, and nothing speaks against that
 };
 
-// Finds the series that have the cluster id or a peer URL of the series `own_name`, but are neither of
-// its log nor of an ancestor.
-StatusOr<std::vector<ForeignSeries>> FindForeignSeries(Place* place, const std::string& own_name);
+// Finds the series that have the cluster id or a peer URL of `own`, but are neither of its log nor
+// of an ancestor.
+std::vector<ForeignSeries> FindForeignSeries(const Series& own, const std::vector<Series>& others);
 
 }  // namespace raftkv::backup

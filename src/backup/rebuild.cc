@@ -5,7 +5,9 @@
 #include <span>
 #include <utility>
 
+#include "backup/full_copy.h"
 #include "backup/histories.h"
+#include "backup/survey.h"
 #include "common/formats/moment.h"
 #include "replay/replay.h"
 #include "store/files/engine_files.h"
@@ -36,6 +38,7 @@ bool IsAtOrBefore(const Moment& moment, const Target& target) {
 }
 
 bool MayHold(const Series& series, const Target& target) {
+  if (target.time_ms && series.calendar.empty()) return false;
   if (series.copies.empty() || !IsAtOrBefore(series.MomentOf(series.copies.front()), target)) {
     return false;
   }
@@ -70,8 +73,6 @@ bool RanBeside(const Series& older, const Series& newer) {
 
 // Returns whether it would be a guess to prefer `newer`, although both may hold the target.
 bool IsAlsoMeant(const Series& older, const Series& newer, const Target& target) {
-  // Nothing can be restored from such a series, and nothing is known about it.
-  if (older.calendar.empty() || newer.calendar.empty()) return false;
   const bool has_outlived_child = IsAncestor(newer, older) && !IsAncestor(older, newer);
   if (has_outlived_child) return target.revision || RanBeside(older, newer);
   if (AreOfOneLog(older, newer)) return !AreOfOneHistory(older, newer) && RanBeside(older, newer);
@@ -90,7 +91,19 @@ StatusOr<std::vector<const Series*>> ChooseSeries(Place* place, const std::vecto
     if (is_latest || MayHold(series, target)) chosen.push_back(&series);
   }
   if (chosen.empty()) return ErrNotHeld(place, catalog, target);
+  const auto unreadable = std::ranges::stable_partition(
+      chosen, [](const Series* series) { return !series->calendar.empty(); });
   const Series& newest = *chosen.front();
+  for (const Series* series : unreadable) {
+    if (series == &newest || !MayBeNewer(*series, newest)) continue;
+    // A series begins with the state in which the one before it ended.
+    if (target.revision && *target.revision == series->copies.front().revision) continue;
+    return Status(Code::kFailedPrecondition,
+                  "the newer series " + series->name +
+                      " can't be read: " + series->latest_fault.message() +
+                      ". To do without what only it holds, add --series " + newest.name);
+  }
+  chosen.erase(std::max(unreadable.begin(), chosen.begin() + 1), chosen.end());
   std::vector<const Series*> others;
   for (const Series* older : std::span(chosen).subspan(1)) {
     if (IsAlsoMeant(*older, newest, target)) others.push_back(older);
@@ -133,6 +146,12 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuildFrom(
   if (status.ok() && !target.time_ms && !target.revision && !series.latest) {
     status = {Code::kCorruption, FaultsOfOutline(*place, series).front()};
   }
+  // The changes may end before a newer copy that is damaged.
+  if (status.ok() && !target.time_ms && !target.revision && !target.index &&
+      state->state().revision() < series.latest->revision) {
+    status = {Code::kCorruption,
+              "the files of " + series.name + " don't lead to its last revision"};
+  }
   if (status.ok()) return state;
   if (!IsFaultOfFile(status) && status.code() != Code::kOutOfRange) return status;
   const Moment last = state->last_moment();
@@ -144,7 +163,7 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuildFrom(
 }  // namespace
 
 RebuiltState::RebuiltState(Place* place, const Series* series, const RebuildOptions& options)
-    : place_(place), series_(series), options_(options) {
+    : place_(place), series_(*series), options_(options) {
   options_.engine.path = options.directory + "/db";
 }
 
@@ -169,60 +188,37 @@ Status RebuiltState::LoadCopy(const FullCopy& copy) {
     const rocksdb::Status made = env->CreateDir(directory);
     if (!made.ok()) return {Code::kIoError, "can't make " + directory + ": " + made.ToString()};
   }
-  const std::string path = copy.Path(series_->name);
+  const std::string path = copy.Path(series_.name);
   store::SnapshotSink sink(tables_directory, std::nullopt, nullptr, options_.engine.env);
-  store::SnapshotFileReader reader("it", &sink);
-  Status read = place_->Read(path, [&](std::string_view bytes) {
-    if (options_.on_read) options_.on_read(bytes.size());
-    return reader.Add(bytes);
-  });
-  if (read.ok()) read = reader.Finish().status();
-  if (read.code() == Code::kInvalidArgument) read = {Code::kCorruption, read.message()};
-  if (read.ok() && (sink.header().cluster != series_->cluster ||
-                    sink.header().applied.position != copy.position ||
-                    sink.header().applied.revision != copy.revision ||
-                    sink.header().applied.time_ms != copy.clock_ms)) {
-    read = {Code::kCorruption, "it holds another state than its name says"};
-  }
-  const StatusOr<std::vector<std::string>> tables = read.ok() ? sink.Finish() : read;
+  RAFTKV_RETURN_IF_ERROR(ReadFullCopy(place_, series_.name, copy, &sink, [this](uint64_t bytes) {
+    if (options_.on_read) options_.on_read(bytes);
+    return Status::Ok();
+  }));
+  const StatusOr<std::vector<std::string>> tables = sink.Finish();
   if (!tables.ok()) return AboutFile(*place_, path, tables.status());
   membership_ = sink.header().membership;
-  return scratch_.Create(options_.engine, {.cluster = series_->cluster, .node = NodeId(1)},
-                         *tables);
+  return scratch_.Create(options_.engine, {.cluster = series_.cluster, .node = NodeId(1)}, *tables);
 }
 
 Moment RebuiltState::moment() const {
   const store::AppliedRecord applied = state().applied();
-  return series_->MomentOf({applied.position, applied.revision, applied.time_ms});
+  const store::Calendar calendar = series_.calendar.empty() ? state().calendar() : series_.calendar;
+  return {calendar.empty() ? 0 : calendar.TimeOfEntry(applied.position.index, applied.time_ms),
+          applied.revision};
 }
 
 Moment RebuiltState::last_moment() const {
   Moment last = moment();
-  const std::optional<Latest>& latest = series_->latest;
+  const std::optional<Latest>& latest = series_.latest;
   if (latest && state().applied().position.index >= latest->last_file.last) {
     last.time_ms = std::max(last.time_ms, latest->time_ms());
   }
   return last;
 }
 
-StatusOr<Changes> RebuiltState::ReadNext() {
-  const LogPosition at = state().applied().position;
-  Status fault;
-  const auto later = std::ranges::upper_bound(series_->changes, at.index, {}, &ChangesFile::last);
-  for (const ChangesFile& file : std::span(later, series_->changes.end())) {
-    if (file.first > at.index + 1) continue;
-    StatusOr<Changes> changes = ReadChanges(place_, series_->name, file);
-    if (options_.on_read) options_.on_read(file.bytes);
-    if (changes.ok() && changes->entries[at.index + 1 - file.first].term < at.term) {
-      changes = AboutFile(*place_, file.Path(series_->name),
-                          {Code::kCorruption, "it does not continue the files before it"});
-    }
-    if (changes.ok() || !IsFaultOfFile(changes.status())) return changes;
-    if (fault.ok()) fault = changes.status();
-  }
-  if (!fault.ok()) return fault;
-  return AboutFile(*place_, series_->MissingAfter(at.index).Path(series_->name),
-                   {Code::kNotFound, ""});
+Status RebuiltState::ListAgain() {
+  RAFTKV_ASSIGN_OR_RETURN(series_, ReadSeries(place_, series_.name));
+  return Status::Ok();
 }
 
 StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target) {
@@ -230,8 +226,7 @@ StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target)
   const Index end = changes.entries.back().index;
   replay::Options replay{.last = std::min(end, target.index.value_or(end)),
                          .revision = target.revision.value_or(0)};
-  const store::Calendar& calendar =
-      series_->calendar.empty() ? changes.calendar : series_->calendar;
+  const store::Calendar& calendar = series_.calendar.empty() ? changes.calendar : series_.calendar;
   uint64_t clock_ms = applied.time_ms;
   for (const Entry& entry : changes.entries) {
     if (!target.time_ms) break;
@@ -257,9 +252,11 @@ Status RebuiltState::AdvanceTo(const Target& target) {
     if (state().revision() == target.revision || (target.index && at >= *target.index)) {
       return Status::Ok();
     }
-    if (at >= series_->end()) break;
-    const std::optional<Latest>& latest = series_->latest;
-    const StatusOr<Changes> changes = ReadNext();
+    if (at >= series_.end()) break;
+    const std::optional<Latest>& latest = series_.latest;
+    const uint64_t bytes_before = changes_.bytes_read();
+    const StatusOr<Changes> changes = changes_.ReadAfter(state().applied().position);
+    if (options_.on_read) options_.on_read(changes_.bytes_read() - bytes_before);
     if (!changes.ok()) {
       // A bad file that is newer than `latest` is not needed for a time that `latest` covers.
       const bool is_complete = latest && target.time_ms && at >= latest->last_file.last &&
@@ -286,9 +283,7 @@ StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
                           ChooseSeries(place, catalog, target));
   Status first_fault;
   for (const Series* series : chosen) {
-    const Series& first = *chosen.front();
-    if (first.calendar.empty() ? series->cluster != first.cluster : !AreOfOneLog(*series, first))
-      continue;
+    if (!AreOfOneLog(*series, *chosen.front())) continue;
     StatusOr<std::unique_ptr<RebuiltState>> state =
         RebuildFrom(place, *series, target, options, warn);
     if (state.ok()) return state;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "backup/catalog.h"
+#include "backup/changes_reader.h"
 #include "backup/place/place.h"
 #include "common/status.h"
 #include "replay/scratch_state.h"
@@ -36,7 +37,7 @@ struct RebuildOptions {
 // Holds a state in a database of its own. Not thread-safe.
 class RebuiltState {
  public:
-  // Loads `copy`. `place` and `series` must outlive the result. For errors, see IsFaultOfFile.
+  // Loads `copy`. `place` must outlive the result. For errors, see IsFaultOfFile.
   static StatusOr<std::unique_ptr<RebuiltState>> Load(Place* place, const Series* series,
                                                       const FullCopy& copy,
                                                       const RebuildOptions& options);
@@ -45,8 +46,10 @@ class RebuiltState {
   // Applies changes up to `target`. After a fault of a file, the state is whole as of moment().
   // Returns kOutOfRange if the series ends before the target.
   Status AdvanceTo(const Target& target);
+  // Learns of the files that were written since the series was listed.
+  Status ListAgain();
 
-  const Series& series() const { return *series_; }
+  const Series& series() const { return series_; }
   const store::KvStore& state() const { return *scratch_.kv(); }
   // Returns the time of the state's last command, and its revision.
   Moment moment() const;
@@ -60,13 +63,12 @@ class RebuiltState {
   RebuiltState(Place* place, const Series* series, const RebuildOptions& options);
 
   Status LoadCopy(const FullCopy& copy);
-  // Reads a file that has the next entry.
-  StatusOr<Changes> ReadNext();
   // Returns whether the target was reached.
   StatusOr<bool> Apply(const Changes& changes, const Target& target);
 
   Place* const place_;
-  const Series* const series_;
+  Series series_;
+  ChangesReader changes_{place_, &series_};
   RebuildOptions options_;
   Membership membership_;
   replay::ScratchState scratch_;
@@ -74,7 +76,8 @@ class RebuiltState {
 
 // Rebuilds `target` from the series in `catalog` that holds it. `warn` is told of damaged files that
 // it could do without. An error says what can be restored instead. If several histories could be
-// meant, it is kInvalidArgument and lists them.
+// meant, it is kInvalidArgument and lists them. It never takes an older series because a newer one
+// can't be read.
 StatusOr<std::unique_ptr<RebuiltState>> Rebuild(
     Place* place, const std::vector<Series>& catalog, const Target& target,
     const RebuildOptions& options, const std::function<void(const std::string&)>& warn);

@@ -1,6 +1,7 @@
 #include "backup/retention.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "backup/histories.h"
 #include "common/log.h"
@@ -9,60 +10,84 @@
 namespace raftkv::backup {
 namespace {
 
+bool IsWholeAtEnd(const Series& series) {
+  return series.latest && !series.copies.empty() &&
+         series.Reach(series.copies.back().position.index) >= series.end();
+}
+
 // The same id is not enough: `own` may come from an old copy of a directory, and lack writes that
 // only `other` has.
-bool IsProvedOurs(const Series& other, const Series& own) {
+bool IsProvedOurs(const Series& other, const Series& own, const Retention& retention) {
   if (Mutated(Mutation::kForeignSeriesExpires)) return true;
-  if (own.id().none() || other.id() != own.id()) return false;
-  const bool is_empty = !other.latest && other.copies.empty() && other.changes.empty();
-  return is_empty || LeadsTo(other, own);
+  if (other.is_locked()) return retention.seen.contains(other.name) && MayLeadTo(other, own);
+  const bool is_own =
+      other.id().none() ? retention.seen.contains(other.name) : other.id() == own.id();
+  return is_own && LeadsTo(other, own);
 }
 
 // It must be old by the cluster's clock and by the time of day.
-bool HasExpired(const Series& other, const SeriesName& name, const Latest& now,
-                uint64_t retention_ms) {
-  if (now.calendar.first_clock_ms() + retention_ms > now.clock_ms) return false;
-  const int64_t oldest_ms = now.time_ms() - static_cast<int64_t>(retention_ms);
-  if (other.latest) {
-    return other.latest->clock_ms + retention_ms < now.clock_ms &&
-           other.latest->time_ms() < oldest_ms;
+bool HasExpired(const Series& other, const Series& own, uint64_t retention_ms) {
+  const Latest& now = *own.latest;
+  if (now.calendar.first_clock_ms() + retention_ms > now.clock_ms ||
+      other.LastTimeMs() >= now.time_ms() - static_cast<int64_t>(retention_ms)) {
+    return false;
   }
-  // Without `latest` its age is not known. It goes only if nothing can be restored from it.
-  return other.copies.empty() && name.began_ms < oldest_ms;
+  if (other.latest) return other.latest->clock_ms + retention_ms < now.clock_ms;
+  // Its clock can't be read, so the own series must cover all of the retention.
+  const FullCopy& oldest = own.copies.front();
+  return other.copies.empty() || (other.is_locked() && other.end() <= oldest.position.index &&
+                                  oldest.clock_ms + retention_ms < now.clock_ms);
 }
 
-// `latest` goes before the changes, because it would report the copies as missing. It goes after the
-// copies, so that the next try still knows their age. The label goes last, as it is the proof.
-Status DeleteSeries(Place* place, const std::string& series) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place, series));
-  for (const FullCopy& copy : copies) RAFTKV_RETURN_IF_ERROR(place->Remove(copy.Path(series)));
-  RAFTKV_RETURN_IF_ERROR(place->Remove(LatestPath(series)));
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> changes, ListChanges(place, series));
-  for (const ChangesFile& file : changes) RAFTKV_RETURN_IF_ERROR(place->Remove(file.Path(series)));
-  RAFTKV_RETURN_IF_ERROR(place->Remove(LabelPath(series)));
-  LogInfo("deleted a backup that is older than the retention series={}", series);
-  return place->RemoveUnfinished(series);
+// Removes files in as few requests as it can, but finishes each folder before it begins the next.
+Status RemoveAll(Place* place, const std::vector<std::string>& paths) {
+  const auto folder_of = [](std::string_view path) { return path.substr(0, path.rfind('/')); };
+  for (auto begin = paths.begin(); begin != paths.end();) {
+    const auto end = std::find_if(
+        begin, paths.end(), [&](const auto& path) { return folder_of(path) != folder_of(*begin); });
+    RAFTKV_RETURN_IF_ERROR(place->RemoveMany(std::vector<std::string>(begin, end)));
+    begin = end;
+  }
+  return Status::Ok();
+}
+
+// The newest mark goes last, because the next try needs it as the proof.
+Status DeleteSeries(Place* place, const Series& series) {
+  const std::string& name = series.name;
+  if (series.latest && !series.latest->newest_copy.empty()) {
+    // Tell readers that no copy is to be expected. A place that is full must be emptied all the same.
+    Mark farewell{series.mark_name, *series.latest, series.label};
+    ++farewell.name.number;
+    farewell.latest.newest_copy.clear();
+    (void)WriteWhole(place, farewell.name.Path(name), EncodeMark(farewell));
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> changes, ListChanges(place, name));
+  RAFTKV_ASSIGN_OR_RETURN(const auto trials, place->List(TrialsFolder(name), ""));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<MarkName> marks, ListMarks(place, name));
+  std::vector<std::string> paths{LatestPath(name)};
+  for (const FullCopy& copy : series.copies) paths.push_back(copy.Path(name));
+  for (const ChangesFile& file : changes) paths.push_back(file.Path(name));
+  for (const StoredFile& file : trials) paths.push_back(TrialsFolder(name) + "/" + file.name);
+  for (const MarkName& mark : std::views::reverse(marks)) paths.push_back(mark.Path(name));
+  RAFTKV_RETURN_IF_ERROR(RemoveAll(place, paths));
+  LogInfo("deleted a backup that is older than the retention series={}", name);
+  return place->RemoveUnfinished(name);
 }
 
 }  // namespace
 
-bool IsWholeAtEnd(const Series& series) {
-  return !series.copies.empty() &&
-         series.Reach(series.copies.back().position.index) >= series.end();
-}
-
-std::vector<std::string> ExpiredFiles(const Series& series, uint64_t retention_ms) {
-  if (!series.latest || !IsWholeAtEnd(series)) return {};
-  // The oldest moment that is kept needs the last copy before it.
-  size_t base = 0;
-  while (base + 1 < series.copies.size() &&
-         series.copies[base + 1].clock_ms + retention_ms <= series.latest->clock_ms) {
-    ++base;
+std::vector<std::string> ExpiredFiles(const Series& series, const Retention& retention) {
+  if (!IsWholeAtEnd(series)) return {};
+  // The oldest moment that is kept needs the last good copy before it.
+  size_t base = series.copies.size() - 1;
+  while (base > 0 && (series.copies[base].clock_ms + retention.ms > series.latest->clock_ms ||
+                      !retention.is_intact(series.copies[base]))) {
+    --base;
   }
   std::vector<std::string> paths;
   paths.reserve(base);
   for (size_t i = 0; i < base; ++i) paths.push_back(series.copies[i].Path(series.name));
-  // The next leader knows the series by the file that `latest` names, or by a later one.
+  // The next leader knows the series by the file that the newest mark names, or by a later one.
   const Index kept_from =
       std::min(series.copies[base].position.index + 1, series.latest->last_file.last);
   for (const ChangesFile& file : series.changes) {
@@ -71,19 +96,21 @@ std::vector<std::string> ExpiredFiles(const Series& series, uint64_t retention_m
   return paths;
 }
 
-Status DeleteExpired(Place* place, const Series& series, uint64_t retention_ms) {
-  if (!series.latest || !IsWholeAtEnd(series)) return Status::Ok();
-  for (const std::string& path : ExpiredFiles(series, retention_ms)) {
-    RAFTKV_RETURN_IF_ERROR(place->Remove(path));
-  }
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
-  for (const std::string& folder : folders) {
-    const std::optional<SeriesName> name = ParseSeriesName(folder);
-    if (!name || name->cluster != series.cluster || folder == series.name) continue;
-    RAFTKV_ASSIGN_OR_RETURN(const Series other, ReadOutline(place, folder));
-    if (IsProvedOurs(other, series) && HasExpired(other, *name, *series.latest, retention_ms)) {
-      RAFTKV_RETURN_IF_ERROR(DeleteSeries(place, folder));
-    }
+Status DeleteExpired(Place* place, const Series& series, const std::vector<Series>& others,
+                     const Retention& retention) {
+  if (!IsWholeAtEnd(series)) return Status::Ok();
+  const Status deleted = RemoveAll(place, ExpiredFiles(series, retention));
+  // The changes before the first copy are of no use, but may be too young for the bucket to give up.
+  const bool is_young = series.copies.front().clock_ms + retention.ms > series.latest->clock_ms;
+  if (!is_young || deleted.code() != Code::kPermissionDenied) RAFTKV_RETURN_IF_ERROR(deleted);
+  const auto may_go = [&](const Series& other) {
+    return other.cluster == series.cluster && IsProvedOurs(other, series, retention) &&
+           HasExpired(other, series, retention.ms);
+  };
+  for (const Series& other : others) {
+    if (!may_go(other)) continue;
+    RAFTKV_ASSIGN_OR_RETURN(const Series fresh, ReadOutline(place, other.name));
+    if (may_go(fresh)) RAFTKV_RETURN_IF_ERROR(DeleteSeries(place, fresh));
   }
   return Status::Ok();
 }

@@ -1,11 +1,9 @@
 #include "backup/shipper.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 #include "backup/catalog.h"
-#include "common/log.h"
 #include "common/mutation.h"
 
 namespace raftkv::backup {
@@ -14,12 +12,6 @@ namespace {
 bool IsCommand(const Entry& entry) { return entry.kind == EntryKind::kCommand; }
 
 Status ErrLogIsCut() { return {Code::kOutOfRange, "the log no longer has these entries"}; }
-
-// A recovered node's log continues its parent's series, but the parent may still run.
-bool EndsBeforeRecovery(const ChangesFile& last, const ClusterHistory& history) {
-  return history.origin == HistoryOrigin::kRecovered && !history.ancestors.empty() &&
-         last.last <= history.ancestors.front().position.index;
-}
 
 }  // namespace
 
@@ -33,229 +25,191 @@ StatusOr<std::vector<Entry>> Shipper::ReadLog(Index from, Index to, uint64_t byt
   return entries;
 }
 
-// Index and term are not enough to tell logs apart: a cluster that is made anew with the same flags
-// has the same id, and counts from the start again. But each command has a random request id.
-StatusOr<Shipper::Match> Shipper::MatchFile(const std::string& series, const ChangesFile& file,
-                                            Index applied) {
-  const Index index = std::min(file.last, applied);
-  if (index < file.first || index < source_->log_first()) return Match::kUnknown;
-  const StatusOr<Changes> changes = ReadChanges(place_, series, file);
-  if (!changes.ok() && !IsFaultOfFile(changes.status())) return changes.status();
-  const StatusOr<std::vector<Entry>> own = ReadLog(index, index, 0);
-  if (!own.ok() && own.status().code() != Code::kOutOfRange) return own.status();
-  if (!changes.ok() || !own.ok()) return Match::kUnknown;
-  const Entry& stored = changes->entries[index - file.first];
-  const bool is_same = stored.term == own->front().term && stored.bytes() == own->front().bytes();
-  return is_same ? Match::kSame : Match::kDifferent;
-}
-
-StatusOr<Shipper::Match> Shipper::MatchSeries(const std::string& series, Index applied,
-                                              ChangesFile* last) {
-  const StatusOr<Latest> latest = ReadLatest(place_, series);
-  if (!latest.ok() && !IsFaultOfFile(latest.status())) return latest.status();
-  const Index marked = latest.ok() ? latest->last_file.last : Index();
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> files,
-                          ListChanges(place_, series, marked));
-  if (files.empty()) return marked > applied ? Match::kDifferent : Match::kUnknown;
-  *last = files.back();
-  if (last->last > applied) return Match::kDifferent;
-  RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchFile(series, *last, applied));
-  if (match != Match::kSame) return match;
-  RAFTKV_ASSIGN_OR_RETURN(const bool fits, ContinuesCopies(series, last->last, applied));
-  return fits ? Match::kSame : Match::kUnknown;
-}
-
-// The newest copy may include entries after the last command. A restore skips as many of this log.
-StatusOr<bool> Shipper::ContinuesCopies(const std::string& series, Index end, Index applied) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place_, series));
-  if (copies.empty() || copies.back().position.index <= end) return true;
-  const LogPosition position = copies.back().position;
-  if (position.index > applied) return false;
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Entry> between,
-                          ReadLog(end + 1, position.index, kChangesFileBytes));
-  return between.back().position() == position && std::ranges::none_of(between, IsCommand);
-}
-
-void Shipper::Forget() {
-  series_.clear();
-  diverged_from_.clear();
-  labelled_.reset();
-  stored_end_ = Index();
-  copies_.clear();
-  bytes_since_copy_ = 0;
-}
-
-Status Shipper::FindSeries(const store::AppliedRecord& applied) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place_->Folders());
-  const ClusterHistory history = source_->history();
-  const Index index = applied.position.index;
-  bool has_others = false;
-  for (const std::string& folder : std::views::reverse(folders)) {
-    const std::optional<SeriesName> name = ParseSeriesName(folder);
-    if (!name || name->cluster != options_.cluster) continue;
-    has_others = true;
-    const StatusOr<Label> stored = ReadLabel(place_, folder);
-    if (!stored.ok() && !IsFaultOfFile(stored.status())) return stored.status();
-    const Label label = stored.ok() ? *stored : Label();
-    const HistoryId id = label.history.id;
-    if (!id.none() && !history.id.none() && id != history.id) continue;
-    ChangesFile last;
-    RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchSeries(folder, index, &last));
-    if (match == Match::kDifferent) diverged_from_.insert(folder);
-    if (match != Match::kSame || (id.none() && EndsBeforeRecovery(last, history))) continue;
-    // A deposed leader may have taken its successor's entries for those of another log.
-    for (const std::string& other : label.diverged_from) {
-      ChangesFile unused;
-      RAFTKV_ASSIGN_OR_RETURN(const Match again, MatchSeries(other, index, &unused));
-      if (again != Match::kSame) diverged_from_.insert(other);
-    }
-    series_ = folder;
-    last_file_ = last;
-    next_ = Mutated(Mutation::kShipFromApplied) ? index + 1 : last.last + 1;
-    LogInfo("the backup goes on series={} index={}", series_, next_.value());
-    return Status::Ok();
-  }
-  RAFTKV_RETURN_IF_ERROR(BeginSeries(applied));
-  if (has_others) {
-    LogWarning("this log continues no series in {}, so the backup begins anew series={}",
-               place_->name(), series_);
-  } else {
-    LogInfo("the backup begins series={}", series_);
-  }
-  return Status::Ok();
-}
-
-// Begins with the last command, if the log has one, so that the next leader can know the series.
-Status Shipper::BeginSeries(const store::AppliedRecord& applied) {
-  next_ = applied.position.index + 1;
-  for (Index index = applied.position.index; !index.none(); index = index - 1) {
-    const StatusOr<std::vector<Entry>> entry = ReadLog(index, index, 0);
-    if (entry.status().code() == Code::kOutOfRange) break;
-    RAFTKV_RETURN_IF_ERROR(entry.status());
-    if (!IsCommand(entry->front())) continue;
-    next_ = index;
-    break;
-  }
-  const int64_t time_ms = source_->calendar().TimeOfEntry(applied.position.index, applied.time_ms);
-  series_ = NameSeries({options_.cluster, time_ms}, static_cast<uint32_t>(source_->Random()));
-  last_file_ = {};
-  return Status::Ok();
-}
-
-StatusOr<bool> Shipper::ShipFile(Index applied) {
-  if (Mutated(Mutation::kShipUncommitted) && ReadLog(applied + 1, applied + 1, 0).ok()) ++applied;
-  Changes changes;
-  // Entries after the last command wait for the next one. They change no data.
-  for (Index from = next_; from <= applied && std::ranges::none_of(changes.entries, IsCommand);
-       from = changes.entries.back().index + 1) {
+StatusOr<std::vector<Entry>> Shipper::ReadBatch(Index from, Index applied) const {
+  std::vector<Entry> batch;
+  for (; from <= applied && std::ranges::none_of(batch, IsCommand); from = batch.back().index + 1) {
     RAFTKV_ASSIGN_OR_RETURN(std::vector<Entry> more, ReadLog(from, applied, options_.file_bytes));
-    std::ranges::move(more, std::back_inserter(changes.entries));
+    std::ranges::move(more, std::back_inserter(batch));
   }
-  while (!changes.entries.empty() && !IsCommand(changes.entries.back())) changes.entries.pop_back();
-  if (changes.entries.empty()) return false;
-  changes.calendar = source_->calendar();
-  const ChangesFile file{next_, changes.entries.back().index};
-  const std::string bytes = EncodeChanges(changes);
-  if (Mutated(Mutation::kFailedPutCounts)) next_ = file.last + 1;
-  RAFTKV_RETURN_IF_ERROR(WriteWhole(place_, file.Path(series_), bytes));
-  last_file_ = file;
-  next_ = file.last + 1;
-  bytes_since_copy_ += bytes.size();
-  bytes_written_ += bytes.size();
-  return true;
+  while (!batch.empty() && !IsCommand(batch.back())) batch.pop_back();
+  return batch;
 }
 
-StatusOr<bool> Shipper::HasOtherWriter(Index applied) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> files,
-                          ListChanges(place_, series_, next_));
-  if (files.empty()) return false;
-  stored_end_ = files.back().last;
-  RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchFile(series_, files.front(), applied));
-  return match == Match::kDifferent;
+// Histories came with the version that compresses, and one gets its id when all members have that.
+bool Shipper::MayCompress() const {
+  const ClusterHistory history = source_->history();
+  return !history.id.none() || history.origin == HistoryOrigin::kRestored ||
+         source_->membership().info.size() == 1;
 }
 
-Status Shipper::LeaveSeries(const store::AppliedRecord& applied) {
-  LogWarning("a copy of this node writes to the same backup, so this one leaves series={}",
-             series_);
-  std::set<std::string> diverged_from = diverged_from_;
-  diverged_from.insert(series_);
-  Forget();
-  diverged_from_ = std::move(diverged_from);
-  return BeginSeries(applied);
+Status Shipper::ShipFiles(Index applied) {
+  if (Mutated(Mutation::kShipUncommitted) && ReadLog(applied + 1, applied + 1, 0).ok()) ++applied;
+  while (true) {
+    Changes changes;
+    RAFTKV_ASSIGN_OR_RETURN(changes.entries, ReadBatch(at_.next, applied));
+    if (changes.entries.empty()) return Status::Ok();
+    changes.calendar = source_->calendar();
+    const ChangesFile file{at_.next, changes.entries.back().index};
+    const std::string bytes = EncodeChanges(changes, MayCompress());
+    if (Mutated(Mutation::kFailedPutCounts)) at_.next = file.last + 1;
+    Status written = WriteWhole(place_, file.Path(series()), bytes);
+    if (written.code() == Code::kAlreadyExists) {
+      // Another member may have shipped it, or an earlier try whose answer was lost.
+      RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchFile(series(), file, applied));
+      if (match == Match::kSame) written = Status::Ok();
+      if (match != Match::kSame) Abandon();
+    }
+    RAFTKV_RETURN_IF_ERROR(written);
+    at_.mark.latest.last_file = file;
+    at_.next = file.last + 1;
+    at_.stored_since_copy += bytes.size();
+    at_.saved_since_copy += std::max<uint64_t>(changes.bytes(), bytes.size()) - bytes.size();
+    bytes_written_ += bytes.size();
+  }
 }
 
-Status Shipper::UpdateLabel() {
-  const Label label{source_->history(), PeerUrlsOf(source_->membership()), diverged_from_};
-  if (labelled_ == label) return Status::Ok();
-  const StatusOr<Label> stored = ReadLabel(place_, series_);
-  if (!stored.ok() && !IsFaultOfFile(stored.status())) return stored.status();
-  // An id is never replaced: this member may not have learned it yet. Nor is a newer version's file.
-  const bool is_kept = stored.ok() ? *stored == label || (!stored->history.id.none() &&
-                                                          stored->history.id != label.history.id)
-                                   : stored.status().code() == Code::kFailedPrecondition;
-  if (!is_kept) RAFTKV_RETURN_IF_ERROR(WriteWhole(place_, LabelPath(series_), EncodeLabel(label)));
-  labelled_ = label;
-  return Status::Ok();
+Status Shipper::CheckEnd(const store::AppliedRecord& applied) {
+  const Index end = last_file().last;
+  RAFTKV_ASSIGN_OR_RETURN(std::vector<ChangesFile> files, ListChanges(place_, series(), end));
+  if (files.empty() && !end.none() && at_.missed != end) {
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_there, IsStillThere(series()));
+    is_suspicious_ = true;
+    if (!is_there) return FindSeries(applied);
+    at_.missed = end;
+  }
+  std::erase_if(files, [this](const ChangesFile& file) { return file.last < at_.next; });
+  if (files.empty()) return Status::Ok();
+  // Somebody else has written: another member, or a copy of this node with other entries.
+  at_.stored_end = files.back().last;
+  RAFTKV_ASSIGN_OR_RETURN(const Match match,
+                          MatchFile(series(), files.front(), applied.position.index));
+  return match == Match::kDifferent ? LeaveSeries(applied) : Status::Ok();
 }
 
 Status Shipper::Ship(const store::AppliedRecord& applied) {
-  if (series_.empty() || next_ < source_->log_first()) {
-    Forget();
+  const Index index = applied.position.index;
+  if (series().empty() || at_.next < source_->log_first()) {
     RAFTKV_RETURN_IF_ERROR(FindSeries(applied));
-  } else {
-    RAFTKV_ASSIGN_OR_RETURN(const bool is_shared, HasOtherWriter(applied.position.index));
-    if (is_shared) RAFTKV_RETURN_IF_ERROR(LeaveSeries(applied));
+  } else if (options_.quiet_ms == 0 || index != at_.marked) {
+    RAFTKV_RETURN_IF_ERROR(CheckEnd(applied));
   }
-  RAFTKV_RETURN_IF_ERROR(UpdateLabel());
-  while (true) {
-    RAFTKV_ASSIGN_OR_RETURN(const bool has_written, ShipFile(applied.position.index));
-    if (!has_written) return Status::Ok();
-  }
+  if (last_file().last > index) return {Code::kCancelled, "the backup is newer than this state"};
+  return ShipFiles(index);
 }
 
-StatusOr<Latest> Shipper::ShipAndMark(const store::AppliedRecord& applied, uint64_t clock_ms) {
-  // If a member had shipped that entry, the read barrier would have waited for it.
-  if (stored_end_ > applied.position.index) RAFTKV_RETURN_IF_ERROR(LeaveSeries(applied));
-  RAFTKV_RETURN_IF_ERROR(Ship(applied));
-  // Asks each time, so that a place that somebody has emptied gets a new copy.
-  RAFTKV_ASSIGN_OR_RETURN(std::vector<FullCopy> copies, ListCopies(place_, series_));
+Status Shipper::TakeCopies(std::vector<FullCopy> copies) {
+  Latest& latest = at_.mark.latest;
   const std::string newest = copies.empty() ? "" : copies.back().Name();
-  if (newest != (copies_.empty() ? "" : copies_.back().Name())) {
-    labelled_.reset();
-    RAFTKV_RETURN_IF_ERROR(UpdateLabel());
+  const uint64_t bytes = copies.empty() ? 0 : copies.back().stored.bytes;
+  const bool is_known = !at_.copies.empty() && at_.copies.back().Name() == newest;
+  if (!copies.empty() && !is_known) {
+    // Other members may have shipped some of it.
+    RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> files,
+                            ListChanges(place_, series(), copies.back().position.index + 1));
+    at_.stored_since_copy = at_.saved_since_copy = 0;
+    for (const ChangesFile& file : Outermost(files)) at_.stored_since_copy += file.stored.bytes;
   }
-  Latest latest{last_file_, newest, applied.revision, clock_ms, source_->calendar()};
-  RAFTKV_RETURN_IF_ERROR(WriteWhole(place_, LatestPath(series_), EncodeLatest(latest)));
-  if (!copies.empty() && (copies_.empty() || copies_.back().Name() != newest)) {
-    RAFTKV_RETURN_IF_ERROR(CountBytesSince(copies.back()));
+  if (copies.empty()) {
+    // The mark goes on naming the lost copy, or readers would take an older series for the newest.
+    if (!at_.copies.empty()) is_suspicious_ = true;
+  } else if (newest != latest.newest_copy || latest.copy_bytes == 0) {
+    if (newest < latest.newest_copy) is_suspicious_ = true;
+    latest.newest_copy = newest;
+    latest.copy_bytes = bytes;
+  } else if (is_known ? copies.back().stored != at_.copies.back().stored
+                      : bytes != latest.copy_bytes) {
+    is_suspicious_ = true;
   }
-  copies_ = std::move(copies);
-  return latest;
-}
-
-Status Shipper::CountBytesSince(const FullCopy& copy) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> files,
-                          ListChanges(place_, series_, copy.position.index + 1));
-  bytes_since_copy_ = 0;
-  for (const ChangesFile& file : files) bytes_since_copy_ += file.bytes;
+  at_.copies = std::move(copies);
   return Status::Ok();
 }
 
-bool Shipper::IsCopyDue(uint64_t clock_ms) const {
-  if (copies_.empty()) return true;
-  const FullCopy& newest = copies_.back();
-  return newest.position.index < last_file_.last &&
-         (clock_ms >= newest.clock_ms + options_.full_every_ms ||
-          bytes_since_copy_ >= std::max(options_.changes_bytes_min, 4 * newest.bytes));
+void Shipper::OnCopyWritten() {
+  at_.mark.latest.copy_bytes = 0;
+  at_.next_mark_ms = at_.next_listing_ms = 0;
 }
 
-Status WriteFullCopy(Place* place, const std::string& series, const store::SnapshotHeader& header,
-                     const std::function<Status(const store::WritePiece&)>& produce) {
-  const FullCopy copy{header.applied.position, header.applied.revision, header.applied.time_ms};
-  RAFTKV_ASSIGN_OR_RETURN(const std::unique_ptr<Upload> upload,
-                          place->Begin(copy.Path(series), header.bytes_expected));
-  RAFTKV_RETURN_IF_ERROR(produce([&](std::string_view piece) { return upload->Write(piece); }));
-  return upload->Finish();
+Status Shipper::WriteMark(const store::AppliedRecord& applied, uint64_t clock_ms,
+                          uint64_t quiet_ms) {
+  auto& [name, latest, label] = at_.mark;
+  latest.revision = applied.revision;
+  latest.clock_ms = clock_ms;
+  latest.calendar = source_->calendar();
+  latest.quiet_ms = quiet_ms;
+  // An id is never replaced: this member may not have learned it yet.
+  const ClusterHistory history = source_->history();
+  if (label.history.id.none() || label.history.id == history.id) label.history = history;
+  label.peer_urls = PeerUrlsOf(source_->membership());
+  label.key_id = place_->key_id();
+  if (label.lost_ms == kLostJustNow) label.lost_ms = latest.time_ms();
+  name = {std::max(name.index, applied.position.index), name.number + 1, latest.time_ms()};
+  // For the tools of version 0.3.0, during an upgrade. Nothing of this version needs it.
+  if (!MayCompress()) (void)WriteWhole(place_, LatestPath(series()), EncodeLatest(latest));
+  return WriteWhole(place_, name.Path(series()), EncodeMark(at_.mark));
+}
+
+StatusOr<Latest> Shipper::ShipAndMark(const store::AppliedRecord& applied, uint64_t clock_ms,
+                                      Marking marking) {
+  const Index index = applied.position.index;
+  // If a member had shipped that entry, the read barrier would have waited for it.
+  if (at_.stored_end > index) RAFTKV_RETURN_IF_ERROR(LeaveSeries(applied));
+  if (index == at_.marked && clock_ms < at_.next_mark_ms && marking == Marking::kIfDue) {
+    return at_.mark.latest;
+  }
+  at_.next_mark_ms = 0;
+  RAFTKV_RETURN_IF_ERROR(Ship(applied));
+  if (options_.quiet_ms == 0 || clock_ms >= at_.next_listing_ms) {
+    RAFTKV_ASSIGN_OR_RETURN(std::vector<FullCopy> copies, ListCopies(place_, series()));
+    if (copies.empty() && !at_.copies.empty()) {
+      is_suspicious_ = true;
+      RAFTKV_RETURN_IF_ERROR(FindSeries(applied));
+      RAFTKV_RETURN_IF_ERROR(Ship(applied));
+      RAFTKV_ASSIGN_OR_RETURN(copies, ListCopies(place_, series()));
+    }
+    RAFTKV_RETURN_IF_ERROR(TakeCopies(std::move(copies)));
+    at_.next_listing_ms = clock_ms + options_.quiet_ms;
+  }
+  RAFTKV_RETURN_IF_ERROR(
+      WriteMark(applied, clock_ms, marking == Marking::kLast ? 0 : options_.quiet_ms));
+  // One more mark follows the last change, because people often ask for a time just after a write.
+  if (index == at_.marked && options_.quiet_ms > 0) at_.next_mark_ms = clock_ms + options_.quiet_ms;
+  at_.marked = index;
+  return at_.mark.latest;
+}
+
+Status Shipper::ShipRest(const std::string& series, Index shipped,
+                         const store::AppliedRecord& applied) {
+  const Index index = applied.position.index;
+  const StatusOr<std::vector<Entry>> rest = ReadBatch(shipped + 1, index);
+  if (rest.ok() && rest->empty()) return Status::Ok();
+  if (series != at_.series) {
+    RAFTKV_ASSIGN_OR_RETURN(Mark mark, MarkOf(series));
+    RAFTKV_ASSIGN_OR_RETURN(const bool has_end, FindEnd(series, &mark));
+    if (has_end && std::max(mark.latest.last_file.last, mark.name.index) >= index) {
+      return Status::Ok();
+    }
+    Match match = Match::kUnknown;
+    if (has_end && HasOwnKey(mark)) {
+      RAFTKV_ASSIGN_OR_RETURN(match, MatchEnd(series, mark.latest.last_file, index));
+    }
+    if (match != Match::kSame) {
+      return {Code::kFailedPrecondition, "this member's log and key don't continue " + series};
+    }
+    ContinueSeries(series, std::move(mark));
+  }
+  RAFTKV_RETURN_IF_ERROR(ShipFiles(index));
+  // Whatever was acknowledged before the last command got its stamp lies before it in the log.
+  return WriteMark(applied, applied.time_ms, options_.quiet_ms);
+}
+
+bool Shipper::IsCopyDue(uint64_t clock_ms) const {
+  if (at_.copies.empty()) return true;
+  const FullCopy& newest = at_.copies.back();
+  const bool has_grown =
+      at_.stored_since_copy + at_.saved_since_copy >= options_.changes_bytes_min &&
+      at_.stored_since_copy >= 4 * newest.stored.bytes;
+  return newest.position.index < last_file().last &&
+         (has_grown || clock_ms >= newest.clock_ms + options_.full_every_ms);
 }
 
 }  // namespace raftkv::backup

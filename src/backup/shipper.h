@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/format.h"
@@ -15,7 +16,6 @@
 #include "common/status.h"
 #include "raft/log_reader.h"
 #include "store/records/applied_record.h"
-#include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::backup {
 
@@ -32,18 +32,25 @@ class ShipperSource {
   virtual ClusterHistory history() const = 0;
   virtual Membership membership() const = 0;
   virtual uint64_t Random() = 0;
+  // Returns the applied index after a new read barrier, or none if time stands still during a call.
+  virtual StatusOr<Index> CatchUp() { return Index(); }
+  // Returns the series of this history that this member has ever seen in the place.
+  virtual std::set<std::string> seen_series() const { return {}; }
 };
 
 struct ShipperOptions {
   ClusterId cluster;
   uint64_t full_every_ms = 0;
   uint64_t file_bytes = kChangesFileBytes;
-  // A copy is also due once the changes since the last one are this large, and four times as large
-  // as that copy. This bounds how long a restore takes.
+  // A copy is also due once the changes since the last one are this large before compression, and
+  // take four times the space of that copy. This bounds how long a restore takes.
   uint64_t changes_bytes_min = 256 << 20;
+  // While nothing changes, rounds use the place only this often. 0: every round uses it.
+  uint64_t quiet_ms = 0;
+  bool has_old_keys = false;  // so a file that can be read may not have the present key
 };
 
-// All functions may wait for the place. Not thread-safe.
+// All functions that return a Status may wait for the place. Not thread-safe.
 class Shipper {
  public:
   // The pointers must outlive this object.
@@ -51,63 +58,105 @@ class Shipper {
       : options_(options), place_(place), source_(source) {}
 
   // Makes the next call look at the place again. Call it whenever this member begins to lead.
-  void Forget();
+  void Forget() { at_ = {}; }
+  // Makes the next call leave the present series for good.
+  void Abandon();
 
   // Writes the log up to the state `applied`. If the place holds no series of this history that this
-  // log continues, begins a new one. To find the right series, `applied` must include all that any
-  // member has shipped, which a read barrier ensures.
+  // log continues, begins a new one. `applied` must have been read after a read barrier. Returns
+  // kCancelled if the series has gone past it since.
   Status Ship(const store::AppliedRecord& applied);
+  enum class Marking { kIfDue, kNow, kLast };
   // Ships, and then records that the series is complete as of `clock_ms`, by the cluster's clock.
-  // Read that clock before a read barrier, and `applied` after it.
-  StatusOr<Latest> ShipAndMark(const store::AppliedRecord& applied, uint64_t clock_ms);
+  // Read that clock before a read barrier, and `applied` after it. Returns the newest mark.
+  StatusOr<Latest> ShipAndMark(const store::AppliedRecord& applied, uint64_t clock_ms,
+                               Marking marking = Marking::kIfDue);
+  // For a member that stops, in any role: adds what it has applied to `series`, which is known to
+  // reach `shipped`. Needs no read barrier, and therefore never begins a series.
+  Status ShipRest(const std::string& series, Index shipped, const store::AppliedRecord& applied);
 
   // The rest holds after ShipAndMark has succeeded.
-  const std::string& series() const { return series_; }
+  const std::string& series() const { return at_.series; }
   // Returns the last entry in the series. The log must keep it, and all after it.
-  Index end() const { return last_file_.last.none() ? next_ - 1 : last_file_.last; }
-  const std::vector<FullCopy>& copies() const { return copies_; }
+  Index end() const { return last_file().last.none() ? at_.next - 1 : last_file().last; }
+  const std::vector<FullCopy>& copies() const { return at_.copies; }
   // A copy must not be written before Ship has succeeded with its state.
   bool IsCopyDue(uint64_t clock_ms) const;
+  void OnCopyWritten();
+  // Returns false while a member may lead whose version can't read compressed files.
+  bool MayCompress() const;
+  // Returns whether a listing since the last call has lacked a file, or shown it with another size.
+  bool TakeSuspicion() { return std::exchange(is_suspicious_, false); }
   uint64_t bytes_written() const { return bytes_written_; }
+  // Returns the series that this log would have continued, but for their key.
+  const std::set<std::string>& predecessors() const { return predecessors_; }
+
+  // The next mark records these two, so that the next leader knows them.
+  void SetReadBack(int64_t time_ms) { at_.mark.latest.read_back_ms = time_ms; }
+  void AcceptLoss() { at_.mark.label.lost_ms = 0; }
+  int64_t lost_ms() const { return at_.mark.label.lost_ms; }
 
  private:
   // Says how stored entries compare with this member's log.
   enum class Match { kSame, kDifferent, kUnknown };
 
+  // Stands for the time of a loss until a round tells the time.
+  static constexpr int64_t kLostJustNow = -1;
+
+  // Holds all that is known of the series that is being written.
+  struct Position {
+    std::string series;  // empty: not known
+    Mark mark;           // for the next round; its name is that of the last one
+    Index next;
+    Index stored_end;  // the last entry that was seen in the series, whoever wrote it
+    Index missed;      // the end of the last file that was found missing
+    std::vector<FullCopy> copies;
+    uint64_t stored_since_copy = 0;
+    uint64_t saved_since_copy = 0;  // by compression, as far as this member knows
+    Index marked;                   // the applied index of the last round, if that has succeeded
+    uint64_t next_mark_ms = 0;
+    uint64_t next_listing_ms = 0;
+  };
+
+  const ChangesFile& last_file() const { return at_.mark.latest.last_file; }
+
+  // These are in shipper_series.cc.
   Status FindSeries(const store::AppliedRecord& applied);
-  // Compares the end of a series with the log, and sets `last` to its last file.
-  StatusOr<Match> MatchSeries(const std::string& series, Index applied, ChangesFile* last);
+  // Returns an empty mark if the series has none that can be read.
+  StatusOr<Mark> MarkOf(const std::string& series);
+  // Returns whether more is left of the series than the one file that was on its way when the rest
+  // disappeared.
+  StatusOr<bool> IsStillThere(const std::string& series);
+  bool HasOwnKey(const Mark& mark) const;
+  // Sets the mark's last file to the last one in the place. Returns false if there is none.
+  StatusOr<bool> FindEnd(const std::string& series, Mark* mark);
+  // Calls FindEnd, and compares that end with the log.
+  StatusOr<Match> MatchSeries(const std::string& series, Index applied, Mark* mark);
+  StatusOr<Match> MatchEnd(const std::string& series, const ChangesFile& last, Index applied);
   StatusOr<Match> MatchFile(const std::string& series, const ChangesFile& file, Index applied);
-  // Returns whether a copy of this node has added other entries to the series.
-  StatusOr<bool> HasOtherWriter(Index applied);
+  void ContinueSeries(const std::string& series, Mark mark);
+  Status BeginSeries(const store::AppliedRecord& applied, Label label);
   Status LeaveSeries(const store::AppliedRecord& applied);
-  Status UpdateLabel();
-  StatusOr<bool> ContinuesCopies(const std::string& series, Index end, Index applied);
-  Status BeginSeries(const store::AppliedRecord& applied);
+
   // Reads entries that are applied. Returns kOutOfRange if the log no longer has them.
   StatusOr<std::vector<Entry>> ReadLog(Index from, Index to, uint64_t bytes_max) const;
-  // Writes one file. Returns false if no command is left up to `applied`.
-  StatusOr<bool> ShipFile(Index applied);
-  // Counts what the place holds after `copy`, whichever member has shipped it.
-  Status CountBytesSince(const FullCopy& copy);
+  // Returns the entries for one file. Those after the last command change no data, and are left out.
+  StatusOr<std::vector<Entry>> ReadBatch(Index from, Index applied) const;
+  // Looks whether the series still ends where this member left it.
+  Status CheckEnd(const store::AppliedRecord& applied);
+  Status ShipFiles(Index applied);
+  Status TakeCopies(std::vector<FullCopy> copies);
+  Status WriteMark(const store::AppliedRecord& applied, uint64_t clock_ms, uint64_t quiet_ms);
 
   const ShipperOptions options_;
   Place* const place_;
   ShipperSource* const source_;
 
-  std::string series_;  // empty: not known
-  std::set<std::string> diverged_from_;
-  std::optional<Label> labelled_;  // what UpdateLabel last wanted to store; none: it must look
-  Index stored_end_;               // the last entry that was seen in the series, whoever wrote it
-  Index next_;
-  ChangesFile last_file_;
-  std::vector<FullCopy> copies_;
-  uint64_t bytes_since_copy_ = 0;
+  Position at_;
+  std::set<std::string> abandoned_;
+  std::set<std::string> predecessors_;
+  bool is_suspicious_ = false;
   uint64_t bytes_written_ = 0;
 };
-
-// Writes a full copy of the state `header`, whose bytes `produce` gives. Thread-safe.
-Status WriteFullCopy(Place* place, const std::string& series, const store::SnapshotHeader& header,
-                     const std::function<Status(const store::WritePiece&)>& produce);
 
 }  // namespace raftkv::backup

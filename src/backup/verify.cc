@@ -23,6 +23,7 @@ class Verification {
   }
 
   StatusOr<Verified> Run() && {
+    if (series_.is_locked()) return std::move(result_);
     for (const FullCopy& copy : series_.copies) {
       RAFTKV_RETURN_IF_ERROR(AdvanceTo({.index = copy.position.index}));
       RAFTKV_RETURN_IF_ERROR(TakeCopy(copy));
@@ -31,7 +32,9 @@ class Verification {
     if (latest && is_going_ && at() <= latest->last_file.last) {
       RAFTKV_RETURN_IF_ERROR(AdvanceTo({.index = latest->last_file.last}));
       if (is_going_ && result_.state->state().revision() != latest->revision) {
-        AddFault(LatestPath(series_.name), "its revision is not the one that the changes lead to");
+        const bool has_mark = series_.mark_name.number > 0;
+        AddFault(has_mark ? series_.mark_name.Path(series_.name) : LatestPath(series_.name),
+                 "its revision is not the one that the changes lead to");
       }
     }
     RAFTKV_RETURN_IF_ERROR(AdvanceTo({}));
@@ -45,9 +48,19 @@ class Verification {
     result_.survey.faults.push_back(AboutFile(*place_, path, {Code::kCorruption, what}).message());
   }
 
-  // Notes a fault of a file, and returns any other error.
-  Status NoteFault(const Status& status) {
+  // Notes a fault of a file that the state at `index` needs to go on, and returns any other error.
+  Status NoteFault(const Status& status, Index index) {
     if (!IsFaultOfFile(status)) return status;
+    if (status.code() == Code::kNotFound) {
+      // The retention deletes a copy before the changes after it.
+      RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place_, series_.name));
+      if (!copies.empty() && copies.front().position.index > index) {
+        result_.survey.spans.clear();
+        result_.state.reset();
+        is_going_ = false;
+        return Status::Ok();
+      }
+    }
     std::vector<std::string>& faults = result_.survey.faults;
     if (std::ranges::count(faults, status.message()) == 0) faults.push_back(status.message());
     return Status::Ok();
@@ -58,7 +71,7 @@ class Verification {
     const Status status = result_.state->AdvanceTo(target);
     result_.survey.spans.back().to = result_.state->last_moment();
     is_going_ = status.ok();
-    return NoteFault(status);
+    return NoteFault(status, at());
   }
 
   Status TakeCopy(const FullCopy& copy) {
@@ -66,7 +79,7 @@ class Verification {
     options.directory += "." + std::to_string(copy.position.index.value());
     StatusOr<std::unique_ptr<RebuiltState>> loaded =
         RebuiltState::Load(place_, &series_, copy, options);
-    if (!loaded.ok()) return NoteFault(loaded.status());
+    if (!loaded.ok()) return NoteFault(loaded.status(), copy.position.index);
     if (is_going_) {
       RAFTKV_ASSIGN_OR_RETURN(is_going_, HoldSameData(result_.state->state(), (*loaded)->state()));
       ++result_.copies_compared;
@@ -91,7 +104,16 @@ class Verification {
 }  // namespace
 
 StatusOr<Verified> VerifySeries(Place* place, const Series& series, const RebuildOptions& options) {
-  return Verification(place, series, options).Run();
+  Series listed = series;
+  for (int tries = 0; tries < 10; ++tries) {
+    RAFTKV_ASSIGN_OR_RETURN(Verified verified, Verification(place, listed, options).Run());
+    if (verified.survey.faults.empty() && verified.state != nullptr) return verified;
+    RAFTKV_ASSIGN_OR_RETURN(listed, ReadSeries(place, series.name));
+    verified.has_expired = !listed.HasOrHadCopy();
+    if (!verified.survey.faults.empty()) return verified;
+  }
+  return Status(Code::kUnavailable,
+                "its files expire faster than they can be read; use a longer --backup-retention");
 }
 
 }  // namespace raftkv::backup

@@ -17,6 +17,8 @@ inline constexpr char kGivenIdMarker[] = "given-id";
 inline constexpr char kDamagedMarker[] = "damaged";
 // Says that the last run had --heal and went well, so that the next need not read all data first.
 inline constexpr char kSoundMarker[] = "sound";
+// Lists the series of the continuous backup that this member has seen (server/backup/seen_series.h).
+inline constexpr char kBackedUpMarker[] = "backed-up";
 // Says that --force-new-cluster was carried out, and has been given at every start since.
 inline constexpr char kForcedMarker[] = "forced";
 // `raftkvctl recover` asks a node through the first of these files, and gets its answer in the

@@ -62,7 +62,8 @@ raftkv_library(raftkv_server
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
-    backup/backup_copier.cc backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
+    backup/backup_troubles.cc backup/continuous_backup_jobs.cc backup/seen_series.cc
+    backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc

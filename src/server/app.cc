@@ -232,6 +232,7 @@ Status App::Stop() {
     member_->StopReceivingSnapshots();
     front_ends_->StopServingClients(deadline);
     housekeeping_->StopSavingTokenUses();
+    housekeeping_->FinishBackup();
 
     member_->Stop();
     front_ends_->StopServingMembers();

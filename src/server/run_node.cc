@@ -27,6 +27,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     (void)app->Stop();
     return asked ? 0 : 1;
   }
+  if (!options.backup.to.place.empty()) signals->AllowForBackup();
   // Scripts restart the next member on this signal, so this one must be able to stand in for it.
   if (app->WaitUntilWorking()) NotifySystemd("READY=1");
   feeder = {};

@@ -12,9 +12,9 @@ namespace {
 
 // What a member leaves behind beside its database.
 constexpr const char* kFilesOfMember[] = {
-    wal::kFenceFile,       wal::kFirstStartFile,        "token-uses",
-    kMemberNoteFile,       datadir::kRemovedMarker,     datadir::kDamagedMarker,
-    datadir::kSoundMarker, datadir::kRecoverRequestFile};
+    wal::kFenceFile,       wal::kFirstStartFile,         "token-uses",
+    kMemberNoteFile,       datadir::kRemovedMarker,      datadir::kDamagedMarker,
+    datadir::kSoundMarker, datadir::kRecoverRequestFile, datadir::kBackedUpMarker};
 
 std::string UnfinishedAside(const std::string& data_dir) {
   return data_dir + "/" + datadir::kSetAsidePrefix + "unfinished";

@@ -4,141 +4,12 @@
 #include <gtest/gtest.h>
 
 #include <map>
-#include <memory>
-#include <set>
-#include <string>
-#include <vector>
 
-#include "backup/catalog.h"
-#include "backup/histories.h"
-#include "backup/retention.h"
+#include "backup/shipping.h"
 #include "common/rng.h"
-#include "rpc.pb.h"
-#include "sim/recovery/memory_place.h"
-#include "store/records/command.h"
 
 namespace raftkv::backup {
 namespace {
-
-constexpr ClusterId kCluster(7);
-constexpr int64_t kWallMs = 1'800'000'000'000;
-constexpr uint64_t kRetentionMs = 1000;
-
-// Stands for a member, all of whose log is applied, and for its place.
-struct Shipping final : ShipperSource, raft::LogReader {
-  Shipping() { notes.Add({.offset_ms = kWallMs}, /*clock_ms=*/0, /*revision=*/1); }
-
-  const raft::LogReader& log() const override { return *this; }
-  Index log_first() const override { return first; }
-  store::Calendar calendar() const override { return notes; }
-  ClusterHistory history() const override { return own_history; }
-  Membership membership() const override {
-    Membership members;
-    members.info[NodeId(1)].peer_urls = {peer_url};
-    return members;
-  }
-  uint64_t Random() override { return ++unique; }
-  Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override {
-    for (uint64_t bytes = 0; from <= to && bytes <= bytes_max; ++from) {
-      out->push_back(entries.at(from.value() - 1));
-      bytes += EntryBytes(out->back());
-    }
-    return Status::Ok();
-  }
-
-  void Append(EntryKind kind, std::string payload) {
-    applied.position = {Index(entries.size() + 1), Term(1)};
-    entries.push_back({applied.position.index, Term(1), kind,
-                       std::make_shared<const std::string>(std::move(payload))});
-  }
-  void Put(size_t value_bytes = 1) {
-    etcdserverpb::PutRequest put;
-    put.set_key("k");
-    put.set_value(std::string(value_bytes, 'v'));
-    std::string command =
-        store::EncodeCommand(store::CommandType::kPut, ++unique, {}, put.SerializeAsString());
-    store::StampCommandTime(&command, applied.time_ms = clock_ms);
-    Append(EntryKind::kCommand, std::move(command));
-    ++applied.revision;
-  }
-
-  void ChangeLeader() { shipper = std::make_unique<Shipper>(options, &place, this); }
-  Status Round() { return shipper->ShipAndMark(applied, clock_ms).status(); }
-  void Copy() {
-    ASSERT_EQ(Round(), Status::Ok());
-    place.Put(FullCopy{applied.position, applied.revision, applied.time_ms}.Path(shipper->series()),
-              "copy");
-    ASSERT_EQ(Round(), Status::Ok());
-  }
-  Series Own() { return ReadSeries(&place, shipper->series()).value(); }
-  Status Tidy() { return DeleteExpired(&place, Own(), kRetentionMs); }
-  size_t CountSeries() { return place.Folders()->size(); }
-
-  // Returns whether some copy, and the files after it, give the log up to `index`.
-  bool CanRestore(const Series& series, Index index) {
-    Index at;
-    for (const FullCopy& copy : series.copies) {
-      if (copy.position.index <= index) at = copy.position.index;
-    }
-    if (at.none()) return false;
-    for (const ChangesFile& file : series.changes) {
-      if (at >= index || file.last <= at || file.first > at + 1) continue;
-      const Changes changes = ReadChanges(&place, series.name, file).value();
-      for (const Entry& entry : changes.entries) {
-        EXPECT_EQ(entry.bytes(), entries.at(entry.index.value() - 1).bytes());
-      }
-      at = file.last;
-    }
-    return at >= index;
-  }
-
-  // Starts the node again, which notes the time that it was down.
-  void Restart() {
-    notes.Add({notes.offset_ms() + 100, applied.revision, Index(entries.size())}, clock_ms,
-              applied.revision);
-    ChangeLeader();
-  }
-  // Starts the node on an empty directory.
-  void FoundAgain(HistoryId id) {
-    entries.clear();
-    own_history = {id, kCluster};
-    notes = {};
-    notes.Add({.offset_ms = kWallMs}, ++clock_ms, /*revision=*/1);
-    ChangeLeader();
-  }
-  void CutLogBeyondBackup() {
-    for (int i = 0; i < 10; ++i) Put();
-    first = applied.position.index;
-  }
-  void OutliveRetention() {
-    clock_ms += 2 * kRetentionMs;
-    for (int i = 0; i < 10; ++i) Put();
-    Copy();
-    ASSERT_EQ(Tidy(), Status::Ok());
-  }
-  std::vector<ForeignSeries> Foreign() {
-    return FindForeignSeries(&place, shipper->series()).value();
-  }
-
-  store::Calendar notes;
-  ClusterHistory own_history{HistoryId(1), kCluster};
-  std::string peer_url = "http://a:2380";
-  std::vector<Entry> entries;
-  Index first{1};
-  store::AppliedRecord applied;
-  uint64_t clock_ms = 1;
-  uint64_t unique = 0;
-  bool fails_writes = false;
-  bool stores_failed_writes = false;
-  sim::MemoryPlace place{{[] { return Status::Ok(); },
-                          [this](const std::string& path, const std::string& bytes) {
-                            if (!fails_writes || stores_failed_writes) place.Put(path, bytes);
-                            return fails_writes ? Status(Code::kUnavailable, "down") : Status::Ok();
-                          }}};
-  ShipperOptions options{kCluster, /*full_every_ms=*/500, /*file_bytes=*/200,
-                         /*changes_bytes_min=*/5000};
-  std::unique_ptr<Shipper> shipper = std::make_unique<Shipper>(options, &place, this);
-};
 
 TEST(Shipper, ANewLeaderCountsTheBytesThatOthersShipped) {
   Shipping s;
@@ -187,6 +58,60 @@ TEST(Shipper, ACutLogOrAnotherLogBeginsANewSeries) {
   s.ChangeLeader();
   s.Copy();
   EXPECT_EQ(s.CountSeries(), 3u);
+}
+
+TEST(Shipper, AnIdleLeaderMakesTwoRequestsInEachQuietPeriodAndShipsAWriteAtOnce) {
+  Shipping s;
+  s.options.quiet_ms = 60;
+  s.ChangeLeader();
+  s.Put();
+  s.Copy();
+  const auto requests_in = [&s](int rounds) {
+    for (s.requests = 0; rounds > 0; --rounds) {
+      s.clock_ms += 3;
+      EXPECT_EQ(s.Round(), Status::Ok());
+    }
+    return s.requests;
+  };
+  requests_in(20);
+  EXPECT_EQ(requests_in(200), 20);
+  s.Put();
+  EXPECT_EQ(requests_in(1), 3);
+  EXPECT_EQ(s.Own().latest->revision, s.applied.revision);
+}
+
+TEST(Shipper, WhatAStoppingMemberShipsBreaksNoSeries) {
+  for (const bool is_leader_new : {false, true}) {
+    Shipping s;
+    s.Put();
+    s.Copy();
+    const store::AppliedRecord at_barrier = s.applied;
+    s.Put();
+    ASSERT_EQ(
+        Shipper(s.options, &s.place, &s).ShipRest(s.shipper->series(), s.shipper->end(), s.applied),
+        Status::Ok());
+    if (is_leader_new) s.ChangeLeader();
+    EXPECT_EQ(s.shipper->ShipAndMark(at_barrier, s.clock_ms).ok(), !is_leader_new);
+    EXPECT_EQ(s.Own().latest->revision, s.applied.revision);
+    s.Put();
+    ASSERT_EQ(s.Round(), Status::Ok());
+    EXPECT_EQ(s.CountSeries(), 1u);
+    EXPECT_TRUE(s.CanRestore(s.Own(), s.applied.position.index));
+  }
+}
+
+TEST(Retention, ADamagedCopyDoesNotReplaceTheOneBeforeIt) {
+  Shipping s;
+  for (const uint64_t pause_ms : {uint64_t{0}, uint64_t{1}, 2 * kRetentionMs}) {
+    s.clock_ms += pause_ms;
+    s.Put();
+    s.Copy();
+  }
+  const Series own = s.Own();
+  const std::string first = own.copies[0].Path(own.name);
+  EXPECT_EQ(ExpiredFiles(own, {kRetentionMs}).front(), first);
+  const auto is_intact = [&](const FullCopy& copy) { return copy.Name() != own.copies[1].Name(); };
+  EXPECT_NE(ExpiredFiles(own, {kRetentionMs, is_intact}).front(), first);
 }
 
 TEST(Retention, AnOlderSeriesGoesOnlyWhenItHasExpiredAndTheNewOneIsWhole) {
@@ -244,7 +169,8 @@ TEST(Histories, ASeriesOfAnOlderVersionExpiresOnlyIfTheLogHasContinuedIt) {
     Shipping s;
     s.Put();
     s.Copy();
-    ASSERT_EQ(s.place.Remove(LabelPath(s.shipper->series())), Status::Ok());
+    s.place.Put(LatestPath(s.shipper->series()), EncodeLatest(*s.Own().latest));
+    s.RemoveMarks();
     s.Restart();
     if (is_continued) {
       // The third leader has yet to learn the id.
@@ -335,7 +261,7 @@ TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
   EXPECT_EQ(count(kCluster, "http://b:2380"), 1u);
   EXPECT_EQ(count(ClusterId(8), s.peer_url), 1u);
   EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 0u);
-  s.place.Put(LabelPath(s.shipper->series()), "unreadable");
+  s.RemoveMarks();
   EXPECT_EQ(count(kCluster, "http://b:2380"), 1u);
   EXPECT_EQ(count(ClusterId(8), "http://b:2380"), 0u);
 }
@@ -366,7 +292,7 @@ TEST(Retention, EveryMomentThatIsKeptCanBeRestoredAndLittleElseStays) {
       if (rng.Percent(25)) s.Copy();
       s.first = s.shipper->end();
       if (rng.Percent(50)) {
-        std::vector<std::string> expired = ExpiredFiles(s.Own(), kRetentionMs);
+        std::vector<std::string> expired = ExpiredFiles(s.Own(), {kRetentionMs});
         expired.resize(rng.Below(expired.size() + 1));
         for (const std::string& path : expired) ASSERT_EQ(s.place.Remove(path), Status::Ok());
       } else {

@@ -21,6 +21,9 @@ void TryBackupName(std::string_view name) {
   if (const auto copy = backup::FullCopy::Parse(name)) {
     Require(copy->Name() == name, "a copy has two names");
   }
+  if (const auto mark = backup::MarkName::Parse(name)) {
+    Require(mark->Name() == name, "a mark has two names");
+  }
   if (const auto file = backup::ChangesFile::Parse(name)) {
     Require(file->Name() == name && file->first <= file->last, "a bad name of changes passed");
   }
@@ -30,9 +33,10 @@ void TryChanges(const backup::ChangesFile& file, const std::string& bytes) {
   const StatusOr<backup::Changes> changes = backup::DecodeChanges(file, bytes);
   if (!changes.ok()) return;
   Require(changes->entries.size() == file.last - file.first + 1, "entries are missing");
-  const std::string encoded = backup::EncodeChanges(*changes);
+  const std::string encoded = backup::EncodeChanges(*changes, /*is_compressed=*/true);
   const StatusOr<backup::Changes> again = backup::DecodeChanges(file, encoded);
-  Require(again.ok() && backup::EncodeChanges(*again) == encoded, "changes can't be read back");
+  Require(again.ok() && backup::EncodeChanges(*again, true) == encoded,
+          "changes can't be read back");
 }
 
 void TryLatest(const std::string& bytes) {
@@ -44,11 +48,11 @@ void TryLatest(const std::string& bytes) {
   Require(again.ok() && backup::EncodeLatest(*again) == encoded, "latest can't be read back");
 }
 
-void TryLabel(const std::string& bytes) {
-  const StatusOr<backup::Label> label = backup::DecodeLabel(bytes);
-  if (!label.ok()) return;
-  const StatusOr<backup::Label> again = backup::DecodeLabel(backup::EncodeLabel(*label));
-  Require(again.ok() && *again == *label, "a label can't be read back");
+void TryMark(const std::string& bytes) {
+  const StatusOr<backup::Mark> mark = backup::DecodeMark(bytes);
+  if (!mark.ok()) return;
+  const StatusOr<backup::Mark> again = backup::DecodeMark(backup::EncodeMark(*mark));
+  Require(again.ok() && again->label == mark->label, "a mark can't be read back");
 }
 
 // The record has a checksum of its own, which mutations of a label would hardly get past.
@@ -85,7 +89,7 @@ FUZZ_TARGET(backup_files) {
   if (choice % 4 == 0) TryBackupName(input);
   if (choice % 4 == 1) TryChanges(file, bytes);
   if (choice % 4 == 2) TryLatest(bytes);
-  if (choice % 4 == 2) TryLabel(bytes);
+  if (choice % 4 == 2) TryMark(bytes);
   if (choice % 4 == 3) TryEncrypted(bytes);
 }
 

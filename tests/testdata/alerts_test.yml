@@ -33,6 +33,8 @@ tests:
       - {series: 'raftkv_backup_age_seconds{job="raftkv-sick"}', values: '0+60x30'}
       - {series: 'raftkv_backup_lag_limit_seconds{job="raftkv-well"}', values: '10x30'}
       - {series: 'raftkv_backup_lag_limit_seconds{job="raftkv-sick"}', values: '10x30'}
+      - {series: 'raftkv_backup_problems{job="raftkv-well"}', values: '0x30'}
+      - {series: 'raftkv_backup_problems{job="raftkv-sick"}', values: '1x30'}
       - {series: 'raftkv_backup_failures_total{job="raftkv-well"}', values: '4x30'}
       - {series: 'raftkv_backup_failures_total{job="raftkv-sick"}', values: '0+9x30'}
       - {series: 'raftkv_former_members_running{job="raftkv-well"}', values: '0x30'}
@@ -63,7 +65,7 @@ tests:
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 30m
-        exp_samples: [{labels: '{job="raftkv-sick"}', value: 19}]
+        exp_samples: [{labels: '{job="raftkv-sick"}', value: 20}]
   - interval: 1m
     input_series:
       - {series: 'raftkv_db_size_bytes{job="raftkv-well"}', values: '1000000000x50 400000000x20'}

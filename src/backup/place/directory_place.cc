@@ -47,6 +47,13 @@ std::string FolderAbove(const std::string& path) {
   return slash == std::string::npos ? "" : path.substr(0, slash);
 }
 
+// Linux tells this since 5.8.
+bool IsMountPoint(const std::string& path) {
+  struct statx facts = {};
+  return statx(AT_FDCWD, path.c_str(), 0, 0, &facts) == 0 &&
+         (facts.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
 struct FolderEntry {
   std::string name;
   struct stat facts;
@@ -59,6 +66,7 @@ struct Directory {
   FreeBytesOf free_bytes;
   std::atomic<bool> is_cancelled = false;
   RunningUploads running;
+  std::atomic<size_t> mount_point_size = 0;  // so much of `root` was a mount point
 
   std::string Full(const std::string& path) const {
     return path.empty() ? root : root + "/" + path;
@@ -72,6 +80,11 @@ struct Directory {
       return {Code::kUnavailable,
               "the backup directory " + root +
                   " does not exist; check its name, and that its disk is mounted"};
+    }
+    const std::string mount_point = root.substr(0, mount_point_size);
+    if (!mount_point.empty() && !IsMountPoint(mount_point)) {
+      return {Code::kUnavailable, "the backup's disk is no longer mounted at " + mount_point +
+                                      "; mount it, or restart this member to do without it"};
     }
     if (S_ISDIR(facts.st_mode)) return Status::Ok();
     return InvalidArgument(root + " is not a directory; name a directory for the backup");
@@ -226,11 +239,12 @@ class DirectoryPlace final : public Place {
 
   Status Prepare() override {
     const Status found = directory_->CheckRoot();
-    if (found.code() != Code::kUnavailable) return found;
+    if (!found.ok() && found.code() != Code::kUnavailable) return found;
     const std::string& root = directory_->root;
     for (size_t end = 0; end != std::string::npos;) {
       end = root.find('/', end + 1);
       const std::string path = root.substr(0, end);
+      if (IsMountPoint(path)) directory_->mount_point_size = path.size();
       if (access(path.c_str(), F_OK) == 0) continue;
       if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
         return SystemError("create the backup directory " + root);

@@ -280,6 +280,13 @@ class EncryptedPlace final : public Place {
   }
 
   std::string name() const override { return inner_->name(); }
+  bool has_old_keys() const override {
+    return keys_.reading.size() + (keys_.reads_clear ? 1 : 0) > 1;
+  }
+  bool is_bucket() const override { return inner_->is_bucket(); }
+  StatusOr<std::vector<StoredFile>> ListFirst(const std::string& folder, size_t count) override {
+    return inner_->ListFirst(folder, count);
+  }
   Status Prepare() override { return inner_->Prepare(); }
   StatusOr<std::vector<StoredFile>> List(const std::string& folder,
                                          const std::string& after) override {

@@ -47,9 +47,13 @@ class Place {
 
   // Returns 8 hex digits that identify the key of new files without revealing it, or "" for none.
   virtual std::string key_id() const { return ""; }
+  // Returns whether it also reads files that have another key, or none.
+  virtual bool has_old_keys() const { return false; }
+  // Returns whether each request takes long and costs money.
+  virtual bool is_bucket() const { return false; }
 
   // Creates the place if it is a directory that does not exist. No other function does, so a
-  // directory that goes away is noticed.
+  // directory that goes away is noticed. From then on, so is a disk that is unmounted below it.
   virtual Status Prepare() = 0;
 
   // Begins a file. `bytes_expected` is a guess, which may be far off.
@@ -64,6 +68,12 @@ class Place {
   // exist has none.
   virtual StatusOr<std::vector<StoredFile>> List(const std::string& folder,
                                                  const std::string& after) = 0;
+  // Returns the first `count` files of that list.
+  virtual StatusOr<std::vector<StoredFile>> ListFirst(const std::string& folder, size_t count) {
+    RAFTKV_ASSIGN_OR_RETURN(std::vector<StoredFile> files, List(folder, ""));
+    if (files.size() > count) files.resize(count);
+    return files;
+  }
   // Returns the names of the folders at the top of the place, in order.
   virtual StatusOr<std::vector<std::string>> Folders() = 0;
   // Removes a file, if it exists, and the folders that this leaves empty. Returns

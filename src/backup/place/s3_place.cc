@@ -58,22 +58,12 @@ class S3Place final : public Place {
 
   StatusOr<std::vector<StoredFile>> List(const std::string& folder,
                                          const std::string& after) override {
-    RAFTKV_RETURN_IF_ERROR(CheckPlaceFolder(folder));
-    const std::string prefix = PrefixOf(folder);
-    S3Request request = ListRequest(prefix);
-    if (!after.empty()) request.query["start-after"] = prefix + after;
-    std::map<std::string, StoredFile> by_name;
-    RAFTKV_RETURN_IF_ERROR(ForEachPage(request, kObjectMarkers, [&](const pugi::xml_node& page) {
-      for (const pugi::xml_node& object : page.children("Contents")) {
-        const std::string file = Below(prefix, object.child_value("Key"));
-        if (file > after && IsPlaceName(file)) by_name[file] = ListedFile(file, object);
-      }
-    }));
-    std::vector<StoredFile> files;
-    files.reserve(by_name.size());
-    for (auto& named : by_name) files.push_back(std::move(named.second));
-    return files;
+    return ListFiles(folder, after, SIZE_MAX);
   }
+  StatusOr<std::vector<StoredFile>> ListFirst(const std::string& folder, size_t count) override {
+    return ListFiles(folder, "", count);
+  }
+  bool is_bucket() const override { return true; }
 
   StatusOr<std::vector<std::string>> Folders() override {
     const std::string prefix = PrefixOf("");
@@ -157,6 +147,29 @@ class S3Place final : public Place {
             .root = "ListBucketResult"};
   }
 
+  StatusOr<std::vector<StoredFile>> ListFiles(const std::string& folder, const std::string& after,
+                                              size_t count) {
+    RAFTKV_RETURN_IF_ERROR(CheckPlaceFolder(folder));
+    const std::string prefix = PrefixOf(folder);
+    S3Request request = ListRequest(prefix);
+    if (!after.empty()) request.query["start-after"] = prefix + after;
+    if (count != SIZE_MAX) request.query["max-keys"] = std::to_string(count);
+    std::map<std::string, StoredFile> by_name;
+    const auto take = [&](const pugi::xml_node& page) {
+      for (const pugi::xml_node& object : page.children("Contents")) {
+        const std::string file = Below(prefix, object.child_value("Key"));
+        if (file > after && IsPlaceName(file)) by_name[file] = ListedFile(file, object);
+      }
+    };
+    RAFTKV_RETURN_IF_ERROR(
+        ForEachPage(request, kObjectMarkers, take, [&] { return by_name.size() >= count; }));
+    std::vector<StoredFile> files;
+    files.reserve(by_name.size());
+    for (auto& named : by_name) files.push_back(std::move(named.second));
+    if (files.size() > count) files.resize(count);
+    return files;
+  }
+
   // Stores that have real directories, such as SeaweedFS, list a folder even when it is empty.
   StatusOr<bool> HasObjects(const std::string& folder) {
     S3Request request = ListRequest(PrefixOf(folder));
@@ -168,12 +181,14 @@ class S3Place final : public Place {
   }
 
   Status ForEachPage(S3Request request, const Markers& markers,
-                     const std::function<void(const pugi::xml_node&)>& take) {
+                     const std::function<void(const pugi::xml_node&)>& take,
+                     const std::function<bool()>& has_enough = nullptr) {
     std::set<S3Query> asked;
     while (asked.insert(request.query).second) {
       pugi::xml_document xml;
       RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page, bucket_->CallForXml(request, &xml));
       take(page);
+      if (has_enough && has_enough()) return Status::Ok();
       if (!page.child("IsTruncated").text().as_bool()) return Status::Ok();
       for (const auto& [element, parameter] : markers) {
         const std::string marker = page.child_value(element.c_str());

@@ -199,6 +199,8 @@ template <>
 struct Right<raftkvpb::TimesRequest> : AnyUser {};
 template <>
 struct Right<raftkvpb::HealRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::BackUpRequest> : RootOnly {};
 
 // --- How recent the rights must be ------------------------------------------------------------
 

@@ -11,6 +11,7 @@
 #include "common/identity.h"
 #include "common/log.h"
 #include "common/random_id.h"
+#include "common/utf8.h"
 #include "datadir/history_record.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
@@ -190,6 +191,33 @@ void ClusterApi::Heal(raftkvpb::HealRequest request, const RequestContext& conte
                                                  : ReplaceInPlace(view, old, id);
       },
       NamingTheNewMember(id, std::move(done)));
+}
+
+void ClusterApi::BackUp(raftkvpb::BackUpRequest request, const RequestContext& context,
+                        Done<raftkvpb::BackUpResponse> done) {
+  admin_->Post([this, request, context, done = std::move(done)] {
+    const RaftStatus raft = raft_loop_->status();
+    raftkvpb::BackUpResponse response;
+    Status status;
+    if (raft.role != raft::Role::kLeader) {
+      status =
+          context.forwarded || raft.leader.none()
+              ? ErrNoLeader()
+              : AskMember(dialer_, LeaderClientUrl(), "/raftkvpb.Recovery/BackUp",
+                          gate_->TokenFor(context), request, &response, std::chrono::seconds(1));
+    } else if (!ask_for_copy_) {
+      response.set_error(
+          "the leader keeps no continuous backup; start all members with --backup-to, or use "
+          "'raftkvctl snapshot save'");
+    } else {
+      const StatusOr<int64_t> revision = ask_for_copy_(request.id());
+      response.set_place(AsProtoText(options_.backup.to.place));
+      response.set_revision(revision.ok() ? *revision : 0);
+      response.set_error(AsProtoText(revision.status().message()));
+    }
+    path_->FillHeader(response.mutable_header());
+    done(std::move(status), std::move(response));
+  });
 }
 
 void ClusterApi::MemberRemove(etcdserverpb::MemberRemoveRequest request,

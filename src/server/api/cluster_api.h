@@ -72,6 +72,14 @@ class ClusterApi {
   // while this member leads in `term` and has applied the entries of all earlier terms, on the
   // thread that calls PublishClock.
   void NameHistory(Term term);
+  // Gives the request to the leader's continuous backup.
+  void BackUp(raftkvpb::BackUpRequest request, const RequestContext& context,
+              Done<raftkvpb::BackUpResponse> done);
+  // Call it before clients are served, if there is a backup. See ContinuousBackup::AskForCopy.
+  void SetAskForCopy(std::function<StatusOr<int64_t>(uint64_t)> ask) {
+    ask_for_copy_ = std::move(ask);
+  }
+
   // Adopts the id that a leader has given to the history. Call it after members have published.
   void LearnHistory();
 
@@ -104,6 +112,7 @@ class ClusterApi {
   std::string proposed_history_;
   Term naming_term_;
   std::atomic<bool> naming_{false};
+  std::function<StatusOr<int64_t>(uint64_t)> ask_for_copy_;
 };
 
 }  // namespace raftkv::server

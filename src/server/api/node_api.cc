@@ -238,6 +238,7 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Revisions/At", kRead, &revisions_, &RevisionApi::At),
       Unary("/raftkvpb.Revisions/Times", kRead, &revisions_, &RevisionApi::Times),
       Unary("/raftkvpb.Recovery/Heal", kChange, &cluster_, &ClusterApi::Heal),
+      Unary("/raftkvpb.Recovery/BackUp", kChange, &cluster_, &ClusterApi::BackUp),
   };
 }
 

@@ -7,10 +7,17 @@
 
 namespace raftkv::server {
 
-void BackupProgress::SetShipped(Index end) {
+void BackupProgress::SetShipped(const std::string& series, Index end, bool has_copy) {
   std::lock_guard lock(mutex_);
   if (end != end_) has_let_go_ = false;
+  series_ = series;
   end_ = end;
+  has_copy_ = has_copy;
+}
+
+void BackupProgress::SetReadBack(int64_t time_ms) {
+  std::lock_guard lock(mutex_);
+  stats_.read_back_ms = time_ms;
 }
 
 void BackupProgress::SetRestorable(int64_t time_ms, Clock::time_point at) {
@@ -37,15 +44,36 @@ void BackupProgress::SetForeign(std::vector<backup::ForeignSeries> foreign) {
   stats_.foreign = std::move(foreign);
 }
 
-void BackupProgress::SetError(Work work, const std::string& error) {
+void BackupProgress::Note(BackupWork work, const Status& outcome, Clock::time_point now) {
+  if (outcome.code() == Code::kCancelled) return;
   std::lock_guard lock(mutex_);
-  errors_[work] = error;
-  if (!error.empty()) ++stats_.failures;
+  if (outcome.ok()) {
+    if (failures_.erase(work) > 0 && failures_.empty()) LogInfo("the backup works again");
+    return;
+  }
+  Failure& failure = failures_[work];
+  // These two are states that last for days, rather than tries that fail.
+  const bool is_state = work == BackupWork::kLoss || work == BackupWork::kOlderDamage;
+  if (std::exchange(failure.cause, outcome.message()) == outcome.message() && is_state) return;
+  ++stats_.failures;
+  if (now < failure.next_log) return;
+  failure.next_log = now + std::chrono::minutes(1);
+  LogError("{}{}", work <= BackupWork::kCopies ? "can't back up: " : "",
+           DescribeTrouble(work, failure.cause).fact);
+}
+
+void BackupProgress::OnNewRole() {
+  std::lock_guard lock(mutex_);
+  failures_.clear();
+  stats_.foreign.clear();
 }
 
 peer::v1::BackupNote BackupProgress::ToNote(Clock::time_point now) const {
   std::lock_guard lock(mutex_);
   peer::v1::BackupNote note;
+  note.set_series(series_);
+  note.set_has_full_copy(has_copy_);
+  note.set_read_back_ms(stats_.read_back_ms);
   note.set_index(end_.value());
   note.set_restorable_ms(stats_.restorable_ms);
   note.set_age_ms((now - restorable_at_) / std::chrono::milliseconds(1));
@@ -54,7 +82,8 @@ peer::v1::BackupNote BackupProgress::ToNote(Clock::time_point now) const {
 
 void BackupProgress::TakeNote(const peer::v1::BackupNote& note, Clock::time_point now) {
   if (note.index() == 0) return;  // that leader knows nothing yet
-  SetShipped(Index(note.index()));
+  SetShipped(note.series(), Index(note.index()), note.has_full_copy());
+  SetReadBack(note.read_back_ms());
   SetRestorable(note.restorable_ms(), now - std::chrono::milliseconds(note.age_ms()));
 }
 
@@ -79,8 +108,13 @@ Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes
 BackupStats BackupProgress::stats(Clock::time_point now) const {
   std::lock_guard lock(mutex_);
   BackupStats stats = stats_;
-  for (const auto& [work, error] : errors_) {
-    if (stats.error.empty()) stats.error = error;
+  for (const auto& [work, failure] : failures_) {
+    BackupTrouble trouble = DescribeTrouble(work, failure.cause);
+    if (work > BackupWork::kDamage) {
+      stats.troubles.push_back(std::move(trouble));
+    } else {
+      stats.error += (stats.error.empty() ? "" : "; ") + trouble.fact;
+    }
   }
   stats.age_seconds = std::chrono::duration<double>(now - restorable_at_).count();
   return stats;

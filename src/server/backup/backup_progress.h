@@ -15,6 +15,7 @@
 #include "backup/histories.h"
 #include "common/types.h"
 #include "raft.pb.h"
+#include "server/backup/backup_troubles.h"
 #include "server/upkeep/upkeep_plan.h"
 
 namespace raftkv::server {
@@ -24,6 +25,8 @@ struct BackupStats {
       0;                   // the newest moment that can be restored, since 1970; 0: none is known
   double age_seconds = 0;  // of that moment; without one, the time since the start
   std::string error;       // why the last try of this member has failed, while it leads
+  std::vector<BackupTrouble> troubles;  // beside that
+  int64_t read_back_ms = 0;             // see backup::ReadBackResult
   uint64_t failures = 0;
   uint64_t copies = 0;
   uint64_t bytes = 0;
@@ -45,14 +48,18 @@ class BackupProgress {
   BackupProgress(const Start& start, uint64_t held_bytes_max)
       : start_(start), held_bytes_max_(held_bytes_max), restorable_at_(start.time) {}
 
-  void SetShipped(Index end);
-  // `time_ms` is 0 if nothing can be restored. `at` is that moment by this member's clock.
+  void SetShipped(const std::string& series, Index end, bool has_copy);
+  void SetReadBack(int64_t time_ms);
+  // `time_ms` is 0 if nothing can be restored. At `at`, by this member's clock, no write had
+  // followed that moment.
   void SetRestorable(int64_t time_ms, Clock::time_point at);
   void AddWritten(uint64_t bytes, uint64_t copies);
   void SetForeign(std::vector<backup::ForeignSeries> foreign);
-  // Each kind of work fails by itself. An empty text ends the error.
-  enum class Work { kChanges, kCopies, kLooking };
-  void SetError(Work work, const std::string& error);
+  // Takes the outcome of all work, so that each failure reaches the log, the metrics and the report.
+  // Success ends the trouble, and kCancelled changes nothing.
+  void Note(BackupWork work, const Status& outcome, Clock::time_point now);
+  // Forgets what this member has found as a leader, or as a follower.
+  void OnNewRole();
 
   peer::v1::BackupNote ToNote(Clock::time_point now) const;
   void TakeNote(const peer::v1::BackupNote& note, Clock::time_point now);
@@ -68,10 +75,16 @@ class BackupProgress {
   const uint64_t held_bytes_max_;
 
   mutable std::mutex mutex_;
+  std::string series_;
+  bool has_copy_ = false;
   Index end_;  // none: not known
   Clock::time_point restorable_at_;
   BackupStats stats_;
-  std::map<Work, std::string> errors_;
+  struct Failure {
+    std::string cause;
+    Clock::time_point next_log;
+  };
+  std::map<BackupWork, Failure> failures_;
   ReplayMeter applied_bytes_;
   bool has_let_go_ = false;  // of `end_`
 };

@@ -6,9 +6,11 @@
 #include <future>
 #include <utility>
 
+#include "common/formats/moment.h"
 #include "common/log.h"
 #include "common/random_id.h"
 #include "common/stop.h"
+#include "server/process/stop_signals.h"
 
 namespace raftkv::server {
 namespace {
@@ -18,100 +20,193 @@ constexpr auto kBackupStepEvery = std::chrono::milliseconds(100);
 // before RocksDB writes it to tables.
 constexpr auto kEarlyShippingPause = std::chrono::milliseconds(500);
 constexpr uint64_t kEarlyShippingBytes = 1 << 20;
-
-// Reports a temporary state of the cluster, which does not count as a failure of the backup.
-Status ErrNotNow() { return {Code::kCancelled, "this member can't vouch for its state now"}; }
+constexpr uint64_t kReadBackBytesPerSecond = 4 << 20;
 
 }  // namespace
 
 ContinuousBackup::ContinuousBackup(const ServerOptions& options, const Parts& parts)
     : options_(options),
       parts_(parts),
+      place_(parts.place),
+      pace_(options.backup.lag_ms, options.backup.retention_ms, options.backup.check_every_ms,
+            place_.is_bucket()),
       progress_({Clock::now(), parts.state->applied().position.index, parts.log_bytes},
                 options.backup.log_bytes_max),
-      copier_({options.snapshot_rate_bytes, options.backup.retention_ms, options.backup.lag_ms,
-               [this] { return MayCopy(); }, [this] { AskForRound(); }},
-              parts.place, &progress_),
-      shipper_({options.cluster_id, options.backup.full_every_ms}, parts.place, this) {}
+      seen_(options.data_dir, place_.name()),
+      shipper_({.cluster = options.cluster_id,
+                .full_every_ms = options.backup.full_every_ms,
+                .quiet_ms = pace_.quiet_ms,
+                .has_old_keys = place_.has_old_keys()},
+               &place_, this),
+      planner_(pace_),
+      caretaker_({options.backup.retention_ms, options.backup.check_every_ms, pace_.grace_ms},
+                 &place_, [this](uint64_t bytes) { return PaceReading(bytes); }),
+      slow_reading_(kReadBackBytesPerSecond),
+      quick_reading_(options.snapshot_rate_bytes) {}
 
 uint64_t ContinuousBackup::Random() { return RandomId(); }
 
 void ContinuousBackup::Start() {
-  thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
+  thread_ = std::thread([this] { Run(); });
 }
 
-void ContinuousBackup::Finish(std::chrono::milliseconds patience) {
+bool ContinuousBackup::LeadsAlone() const {
+  const RaftStatus raft = parts_.raft_loop->status();
+  return raft.role == raft::Role::kLeader && raft.membership->voters.size() == 1;
+}
+
+void ContinuousBackup::BeginStop() {
   stopping_ = true;
-  if (!thread_.joinable() || parts_.raft_loop->status().role != raft::Role::kLeader) return;
-  const uint64_t round = AskForRound();
-  std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, patience, [&] { return rounds_answered_ >= round; });
+  if (term_.load().none() || LeadsAlone()) return;
+  // All members may be stopping, and only a leader can say that nothing has happened since the last
+  // write.
+  const auto done = std::make_shared<std::promise<void>>();
+  const std::future<void> marked = done->get_future();
+  Post([this, done] {
+    if (is_under_way_) (void)Round(Marking::kNow);
+    done->set_value();
+  });
+  marked.wait_for(std::chrono::milliseconds(300));
+}
+
+void ContinuousBackup::Finish() {
+  constexpr auto kSilenceMax = std::chrono::seconds(3);
+  if (!thread_.joinable()) return;
+  const auto done = std::make_shared<std::promise<Status>>();
+  std::future<Status> shipped = done->get_future();
+  Post([this, done] { done->set_value(ShipLastWrites()); });
+  const Clock::time_point deadline = Clock::now() + kBackupStopBound;
+  Clock::time_point heard = Clock::now();
+  Status status(Code::kDeadlineExceeded, place_.name() + " has not answered in time");
+  for (uint64_t successes = 0; Clock::now() < std::min(deadline, heard + kSilenceMax);) {
+    if (shipped.wait_for(kBackupStepEvery) == std::future_status::ready) {
+      status = shipped.get();
+      break;
+    }
+    if (const uint64_t now = place_.successes(); std::exchange(successes, now) != now) {
+      heard = Clock::now();
+    }
+  }
+  if (!status.ok()) {
+    const int64_t restorable_ms = stats().restorable_ms;
+    LogError(
+        "the writes {}up to revision {} may be missing from the backup until a member leads and "
+        "ships them: {}",
+        restorable_ms == 0 ? "" : "after " + FormatMoment(restorable_ms) + " ",
+        parts_.state->revision(), status.message());
+  }
+  Stop();
 }
 
 void ContinuousBackup::Stop() {
   stopping_ = true;
-  thread_.request_stop();
-  parts_.place->Cancel();
+  stop_.request_stop();
+  place_.Cancel();
   if (thread_.joinable()) thread_.join();
-  copier_.Stop();
+  copy_thread_.Stop();
+  pass_thread_.Stop();
 }
 
-uint64_t ContinuousBackup::AskForRound() {
-  std::lock_guard lock(mutex_);
-  changed_.notify_all();
-  return ++rounds_asked_;
+// A member has applied every write that it has acknowledged. So if each ships what it has applied,
+// nothing is missing, in whichever order they stop.
+Status ContinuousBackup::ShipLastWrites() {
+  has_finished_ = true;
+  FollowRole();
+  if (!LeadsAlone()) {
+    const peer::v1::BackupNote known = progress_.ToNote(Clock::now());
+    // A leader of version 0.3.0 does not name its series.
+    if (calendar().empty() || (known.series().empty() && known.index() > 0)) return Status::Ok();
+    if (!known.has_full_copy()) return {Code::kUnavailable, "no full copy is known to be there"};
+    return shipper_.ShipRest(known.series(), Index(known.index()), parts_.state->applied());
+  }
+  RAFTKV_RETURN_IF_ERROR(Round(Marking::kLast));
+  while (planner_.is_copying() && !stop_.stop_requested()) WaitAndRunTasks();
+  if (shipper_.copies().empty()) RAFTKV_RETURN_IF_ERROR(Round(Marking::kLast));
+  if (shipper_.copies().empty()) return {Code::kUnavailable, "it has no full copy"};
+  return Status::Ok();
 }
 
-void ContinuousBackup::Run(const std::stop_token& stop) {
-  pthread_setname_np(pthread_self(), "backup");
+void ContinuousBackup::Post(std::function<void()> task) {
+  const std::lock_guard lock(mutex_);
+  tasks_.push_back(std::move(task));
+  posted_.notify_all();
+}
+
+void ContinuousBackup::Post(Term term, std::function<void()> task) {
+  Post([this, term, task = std::move(task)] {
+    if (term == term_.load()) task();
+  });
+}
+
+// Takes one task at a time, because a task may call this too.
+void ContinuousBackup::WaitAndRunTasks() {
   std::unique_lock lock(mutex_);
-  while (!stop.stop_requested()) {
-    const uint64_t asked = rounds_asked_;
-    const bool is_asked = asked > rounds_answered_;
+  posted_.wait_for(lock, stop_.get_token(), kBackupStepEvery, [this] { return !tasks_.empty(); });
+  while (!tasks_.empty()) {
+    const std::function<void()> task = std::move(tasks_.front());
+    tasks_.erase(tasks_.begin());
     lock.unlock();
-    Step(is_asked, stop);
+    task();
     lock.lock();
-    rounds_answered_ = asked;
-    changed_.notify_all();
-    changed_.wait_for(lock, stop, kBackupStepEvery, [&] { return rounds_asked_ > asked; });
   }
 }
 
-void ContinuousBackup::Step(bool is_asked, const std::stop_token& stop) {
+void ContinuousBackup::Run() {
+  pthread_setname_np(pthread_self(), "backup");
+  while (!stop_.stop_requested() && !has_finished_) {
+    Step();
+    WaitAndRunTasks();
+  }
+}
+
+void ContinuousBackup::FollowRole() {
+  const RaftStatus raft = parts_.raft_loop->status();
+  const Term term = raft.role == raft::Role::kLeader ? raft.term : Term();
+  if (term_.exchange(term) == term) return;
+  // A leader that stops ships its last writes from where it was, which saves time.
+  if (!stopping_ || !term.none()) shipper_.Forget();
+  planner_ = backup::Planner(pace_);
+  requests_.Clear();
+  progress_.OnNewRole();
+  is_under_way_ = false;
+  next_round_ = next_trial_ = next_retrial_ = {};
+}
+
+void ContinuousBackup::Step() {
   const Clock::time_point now = Clock::now();
   // Every member does this at its start, so that none makes the directory again after it has gone.
   if (!is_prepared_ && now >= next_round_) {
-    const Status prepared = parts_.place->Prepare();
+    const Status prepared = place_.Prepare();
     is_prepared_ = prepared.ok();
-    NoteOutcome(prepared, now);
-    if (!is_prepared_) next_round_ = now + std::chrono::seconds(1);
+    progress_.Note(BackupWork::kChanges, prepared, now);
+    if (!is_prepared_) {
+      next_round_ = now + std::chrono::seconds(1);
+      requests_.Settle(requests_.open_ticket(), prepared);
+    }
   }
   if (!is_prepared_) return;
-  const RaftStatus raft = parts_.raft_loop->status();
-  const Term term = raft.role == raft::Role::kLeader ? raft.term : Term();
-  if (term != term_) {
-    term_ = term;
-    shipper_.Forget();
-    copier_.ForgetForeign();
-    is_under_way_ = false;
-    next_round_ = now;
-    progress_.SetError(BackupProgress::Work::kChanges, "");
-    progress_.SetError(BackupProgress::Work::kCopies, "");
+  FollowRole();
+  if (stopping_) return;
+  if (term_.load().none()) return TryWritingIfDue(now);
+  if (const uint64_t ticket = requests_.open_ticket(); ticket > taken_ticket_) {
+    planner_.AskForCopy(taken_ticket_ = ticket);
+    is_mark_wanted_ = true;
   }
-  if (term.none()) return;
   const uint64_t bytes_applied = parts_.raft_loop->bytes_applied();
   Status status;
-  if (is_asked || now >= next_round_) {
-    status = Round(raft, stop);
-    if (status.code() == Code::kCancelled) return;
-    // Otherwise a shorter retention could not make room in a full place.
-    if (status.code() == Code::kResourceExhausted && !shipper_.series().empty() &&
-        copier_.is_idle()) {
-      copier_.TidyIfDue(shipper_.series(), now);
+  if (is_mark_wanted_ || now >= next_round_) {
+    const bool is_wanted = std::exchange(is_mark_wanted_, false);
+    status = Round(is_wanted ? Marking::kNow : Marking::kIfDue);
+    if (status.code() == Code::kCancelled) {
+      is_mark_wanted_ = is_wanted;
+      return;
     }
-    // A third of the time each for waiting, for an election, and for writing.
-    const auto pause = std::chrono::milliseconds(options_.backup.lag_ms / 3);
-    next_round_ = now + (status.ok() ? pause : std::min(pause, std::chrono::milliseconds(1000)));
+    if (!status.ok()) requests_.Settle(taken_ticket_, status);
+    // Otherwise a shorter retention could not make room in a full place.
+    if (status.code() == Code::kResourceExhausted && !shipper_.series().empty()) PassIfDue();
+    const uint64_t pause_ms =
+        status.ok() ? pace_.round_ms : std::min<uint64_t>(pace_.round_ms, 1000);
+    next_round_ = now + std::chrono::milliseconds(pause_ms);
   } else if (is_under_way_ && now >= next_early_ &&
              bytes_applied - bytes_applied_at_shipping_ >= kEarlyShippingBytes) {
     status = shipper_.Ship(parts_.state->applied());
@@ -122,88 +217,95 @@ void ContinuousBackup::Step(bool is_asked, const std::stop_token& stop) {
   is_under_way_ = status.ok();
   next_early_ = now + kEarlyShippingPause;
   bytes_applied_at_shipping_ = bytes_applied;
-  NoteOutcome(status, now);
+  progress_.Note(BackupWork::kChanges, status, now);
 }
 
-Status ContinuousBackup::AwaitBarrier(const std::stop_token& stop) {
+void ContinuousBackup::TryWritingIfDue(Clock::time_point now) {
+  const peer::v1::BackupNote known = progress_.ToNote(now);
+  const std::string& series = known.series();
+  if (!known.has_full_copy() || now < next_retrial_ || (series == tried_in_ && now < next_trial_)) {
+    return;
+  }
+  Status status;
+  if (series != tried_in_ || !place_.is_bucket()) {
+    // A leader must also list and read. A member with a directory of its own finds nothing there.
+    const StatusOr<backup::Series> stored = backup::ReadMarks(&place_, series);
+    status = stored.status();
+    if (stored.ok() && stored->mark_name.number > 0) {
+      seen_.Add(history().id, series);
+    } else if (stored.ok() && seen_series().contains(series)) {
+      status = {Code::kNotFound,
+                place_.name() + " no longer shows the backup here; check that its disk is mounted"};
+    }
+  }
+  if (status.ok()) status = backup::TryWriting(&place_, series, Random());
+  progress_.Note(BackupWork::kTrial, status, now);
+  tried_in_ = status.ok() ? series : "";
+  next_trial_ = now + std::chrono::milliseconds(pace_.trial_ms);
+  if (!status.ok()) next_retrial_ = now + std::chrono::milliseconds(pace_.retry_ms);
+}
+
+StatusOr<Index> ContinuousBackup::CatchUp() {
   const auto passed = std::make_shared<std::promise<bool>>();
   std::future<bool> result = passed->get_future();
   parts_.raft_loop->ReadBarrier([passed](const Status& status) { passed->set_value(status.ok()); },
                                 {}, /*internal=*/true);
   while (result.wait_for(kBackupStepEvery) != std::future_status::ready) {
-    if (stop.stop_requested()) return ErrStopRequested();
+    // The others may have stopped, and the last writes must not wait for them.
+    if (stop_.stop_requested() || (stopping_ && !LeadsAlone())) return ErrNotNow();
   }
-  return result.get() ? Status::Ok() : ErrNotNow();
+  if (!result.get()) return ErrNotNow();
+  return parts_.state->applied().position.index;
 }
 
-Status ContinuousBackup::Round(const RaftStatus& raft, const std::stop_token& stop) {
-  if (!raft.clock.known() || calendar().empty()) return ErrNotNow();
+Status ContinuousBackup::Round(Marking marking) {
+  if (!parts_.raft_loop->status().clock.known() || calendar().empty()) return ErrNotNow();
   const Clock::time_point at = Clock::now();
-  RAFTKV_RETURN_IF_ERROR(AwaitBarrier(stop));
+  RAFTKV_RETURN_IF_ERROR(CatchUp().status());
   // The cluster's clock may have jumped while the entries of earlier terms were applied.
   const uint64_t clock_ms = parts_.raft_loop->status().clock.Read(at);
   const store::AppliedRecord applied = parts_.state->applied();
   if (applied.awaits_raise) return ErrNotNow();
-  RAFTKV_ASSIGN_OR_RETURN(const backup::Latest latest, shipper_.ShipAndMark(applied, clock_ms));
+  RAFTKV_ASSIGN_OR_RETURN(const backup::Latest latest,
+                          shipper_.ShipAndMark(applied, clock_ms, marking));
+  if (shipper_.TakeSuspicion()) planner_.OnSuspicion();
   NoteShipped();
-  copier_.LookForForeignIfDue(shipper_.series(), at);
-  const bool is_whole = !shipper_.copies().empty() &&
-                        shipper_.copies().back().position.index != copier_.broken_after();
-  if (is_whole) {
-    progress_.SetRestorable(latest.time_ms(), at);
-  } else if (had_copy_in_ == shipper_.series()) {
-    progress_.SetRestorable(0, at);
-  }
-  if (is_whole) had_copy_in_ = shipper_.series();
-  if (stopping_ || !copier_.is_idle()) return Status::Ok();
-  // Deleting comes first where it is due, because it may be what makes room for a copy.
-  if (is_whole) copier_.TidyIfDue(shipper_.series(), at);
-  if (copier_.is_idle() && (!is_whole || shipper_.IsCopyDue(clock_ms)) && copier_.MayTryCopy(at)) {
-    const Status begun = BeginCopy();
-    if (!begun.ok() && begun.code() != Code::kCancelled) copier_.NoteFailedCopy(begun);
-  }
+  NoteRestorable(latest, at);
+  if (!shipper_.copies().empty() || planner_.has_failed_copy()) PassIfDue();
+  CopyIfDue(clock_ms);
   return Status::Ok();
 }
 
 void ContinuousBackup::NoteShipped() {
-  progress_.SetShipped(shipper_.end());
+  progress_.SetShipped(shipper_.series(), shipper_.end(), !shipper_.copies().empty());
   const uint64_t written = shipper_.bytes_written();
   progress_.AddWritten(written - std::exchange(bytes_counted_, written), /*copies=*/0);
 }
 
-Status ContinuousBackup::BeginCopy() {
-  RAFTKV_RETURN_IF_ERROR(MayCopy());
-  RAFTKV_ASSIGN_OR_RETURN(
-      std::shared_ptr<Backup> state,
-      Backup::Take(parts_.engine, options_.data_dir, BackupScope::kApplied, BackupFormat::kRaftkv));
-  const std::string series = shipper_.series();
-  RAFTKV_RETURN_IF_ERROR(shipper_.Ship(state->header().applied));
-  NoteShipped();
-  if (shipper_.series() == series) copier_.Copy(series, std::move(state));
-  return Status::Ok();
-}
-
-Status ContinuousBackup::MayCopy() const {
-  if (stopping_ || parts_.raft_loop->status().role != raft::Role::kLeader) return ErrNotNow();
-  if (parts_.state->raised_alarms().corrupt) {
-    return {Code::kCorruption, "the alarm CORRUPT is raised, so this member's data may be wrong"};
+void ContinuousBackup::NoteRestorable(const backup::Latest& latest, Clock::time_point at) {
+  const std::string& series = shipper_.series();
+  // By then, what was lost would have expired anyway.
+  if (std::cmp_greater(latest.time_ms() - shipper_.lost_ms(), options_.backup.retention_ms)) {
+    shipper_.AcceptLoss();
   }
-  // A copy keeps the files that it reads from being deleted.
-  if (parts_.space->level() == DiskSpace::kFull) {
-    return {Code::kResourceExhausted, "the disk of " + options_.data_dir + " is nearly full"};
+  const int64_t lost_ms = shipper_.lost_ms();
+  progress_.Note(BackupWork::kLoss,
+                 lost_ms == 0 ? Status::Ok()
+                              : Status(Code::kNotFound, place_.name() + " has lacked it since " +
+                                                            FormatMoment(lost_ms)),
+                 at);
+  progress_.SetReadBack(latest.read_back_ms);
+  if (shipper_.copies().empty()) {
+    const bool had_copy = !latest.newest_copy.empty();
+    if (had_copy) {
+      progress_.Note(BackupWork::kDamage, {Code::kNotFound, "its full copies are missing"}, at);
+    }
+    if (had_copy || lost_ms != 0) progress_.SetRestorable(0, at);
+    return;
   }
-  return Status::Ok();
-}
-
-void ContinuousBackup::NoteOutcome(const Status& status, Clock::time_point now) {
-  if (status.code() == Code::kCancelled) return;
-  progress_.SetError(BackupProgress::Work::kChanges, status.message());
-  if (status.ok() && !logged_error_.empty()) LogInfo("the backup works again");
-  if (!status.ok() && (logged_error_.empty() || now >= next_log_)) {
-    LogError("can't back up: {}", status.message());
-    next_log_ = now + std::chrono::minutes(1);
-  }
-  logged_error_ = status.message();
+  for (const std::string& earlier : shipper_.predecessors()) seen_.Add(history().id, earlier);
+  seen_.Add(history().id, series);
+  if (planner_.is_trusted()) progress_.SetRestorable(latest.time_ms(), at);
 }
 
 void ContinuousBackup::TellMembers(Clock::time_point now) {
@@ -211,12 +313,10 @@ void ContinuousBackup::TellMembers(Clock::time_point now) {
   if (raft.role != raft::Role::kLeader) return;
   peer::v1::Notes notes;
   *notes.mutable_backup() = progress_.ToNote(now);
-  if (now < next_tell_ && notes.backup().index() == told_index_ &&
-      notes.backup().restorable_ms() == told_restorable_ms_) {
-    return;
-  }
-  told_index_ = notes.backup().index();
-  told_restorable_ms_ = notes.backup().restorable_ms();
+  peer::v1::BackupNote news = notes.backup();
+  news.clear_age_ms();
+  if (now < next_tell_ && news.SerializeAsString() == told_) return;
+  told_ = news.SerializeAsString();
   next_tell_ = now + std::chrono::seconds(1);
   for (const raft::PeerStatus& peer : raft.peers) parts_.transport->SendNotes(peer.id, notes);
 }

@@ -1,5 +1,6 @@
-// Runs --backup-to: while this member leads, it ships its log in rounds (backup/shipper.h), and has
-// full copies made. Nothing else ever waits for it.
+// Runs --backup-to. While this member leads, it ships its log in rounds (backup/shipper.h), and does
+// the slow work that backup/planner.h asks for on other threads, so that changes never wait for that.
+// Otherwise it checks now and then that it could take over. Nothing else ever waits for it.
 #pragma once
 
 #include <atomic>
@@ -9,20 +10,27 @@
 #include <memory>
 #include <mutex>
 #include <thread>
+#include <vector>
 
-#include "backup/place/place.h"
+#include "backup/caretaker.h"
+#include "backup/planner.h"
 #include "backup/shipper.h"
-#include "server/backup/backup_copier.h"
+#include "common/worker_pool.h"
 #include "server/backup/backup_progress.h"
+#include "server/backup/copy_requests.h"
+#include "server/backup/seen_series.h"
+#include "server/backup/watched_place.h"
 #include "server/config/options.h"
 #include "server/loop/raft_loop.h"
 #include "server/peer/transport.h"
+#include "server/snapshot/backup.h"
+#include "server/snapshot/token_bucket.h"
 #include "server/upkeep/space_watch.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
 
-// Thread-safe, except for Start and Stop. Only these and Finish block.
+// Thread-safe, except for the functions that start and stop it. Only these block.
 class ContinuousBackup final : private backup::ShipperSource {
  public:
   using Clock = std::chrono::steady_clock;
@@ -42,66 +50,127 @@ class ContinuousBackup final : private backup::ShipperSource {
   ~ContinuousBackup() override { Stop(); }
 
   void Start();
-  // Backs up the last writes before the node stops, if that takes no longer than `patience`.
-  void Finish(std::chrono::milliseconds patience);
-  void Stop();
+  // Ends the slow work. Call it before this member hands its leadership on.
+  void BeginStop();
+  // Backs up the last writes, or logs that they are missing, and stops. Call it when no client is
+  // served any more, but Raft still runs. It waits at most kBackupStopBound.
+  void Finish();
 
   // Tells the other members of the progress. Call it several times a second, on one thread.
   void TellMembers(Clock::time_point now);
   void OnNote(const peer::v1::BackupNote& note) { progress_.TakeNote(note, Clock::now()); }
   // Returns the first entry that the log must keep for the backup, or none. Call it regularly.
   Index FirstNeeded();
+  // On the leader: asks for a full copy, as CopyRequests::Ask does.
+  StatusOr<int64_t> AskForCopy(uint64_t id) { return requests_.Ask(id); }
 
   BackupStats stats() const { return progress_.stats(Clock::now()); }
 
  private:
+  using Marking = backup::Shipper::Marking;
+
+  // Holds what a pass needs to know of the backup's thread.
+  struct Pass {
+    Term term;
+    std::string series;
+    std::set<std::string> seen;
+    int64_t now_ms = 0;
+    int64_t copied_revision = 0;
+    bool has_new_copy = false;
+    bool may_merge = false;
+  };
+
   const raft::LogReader& log() const override { return *parts_.log; }
   Index log_first() const override { return parts_.raft_loop->status().first; }
   store::Calendar calendar() const override { return parts_.state->calendar(); }
   ClusterHistory history() const override { return options_.history->Get(); }
   Membership membership() const override { return *parts_.raft_loop->status().membership; }
   uint64_t Random() override;
+  StatusOr<Index> CatchUp() override;
+  std::set<std::string> seen_series() const override { return seen_.Of(history().id); }
 
-  void Run(const std::stop_token& stop);
-  // Returns the number of the round that was asked for.
-  uint64_t AskForRound();
-  void Step(bool is_asked, const std::stop_token& stop);
-  Status Round(const RaftStatus& raft, const std::stop_token& stop);
-  Status AwaitBarrier(const std::stop_token& stop);
+  static uint64_t SteadyMs() {
+    return Clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+  }
+  // Reports a temporary state of the cluster, which does not count as a failure of the backup.
+  static Status ErrNotNow() {
+    return {Code::kCancelled, "this member can't vouch for its state now"};
+  }
+
+  void Stop();
+  // Has the backup's thread run `task`. The second drops it unless this member still leads in `term`.
+  void Post(std::function<void()> task);
+  void Post(Term term, std::function<void()> task);
+  bool LeadsAlone() const;
+
+  // These run on the backup's thread.
+  void Run();
+  void WaitAndRunTasks();
+  void FollowRole();
+  void Step();
+  void TryWritingIfDue(Clock::time_point now);
+  Status Round(Marking marking);
   void NoteShipped();
+  void NoteRestorable(const backup::Latest& latest, Clock::time_point at);
+  Status ShipLastWrites();
+
+  // These are in continuous_backup_jobs.cc. Each Run function has a thread of its own.
+  void CopyIfDue(uint64_t clock_ms);
   Status BeginCopy();
-  Status MayCopy() const;
-  void NoteOutcome(const Status& status, Clock::time_point now);
+  Status MayCopy(Term term, bool is_needed) const;
+  Status RunCopy(const std::string& series, Backup* state, bool is_compressed,
+                 const std::function<Status()>& may_go_on);
+  void EndCopy(const std::string& series, const Status& status);
+  void PassIfDue();
+  void RunPass(const Pass& pass);
+  Status PaceReading(uint64_t bytes);
+  void TakeVerdict(const Pass& pass, const StatusOr<backup::ReadBackResult>& result);
 
   const ServerOptions& options_;
   const Parts parts_;
+  WatchedPlace place_;
+  const backup::Pace pace_;
   BackupProgress progress_;
-  BackupCopier copier_;
+  CopyRequests requests_;
+  std::atomic<Term> term_{};  // in which this member leads
   std::atomic<bool> stopping_{false};
+  enum class PassSpeed { kSlow, kQuick, kGiveUp };
+  std::atomic<PassSpeed> pass_speed_{PassSpeed::kSlow};
+  std::stop_source stop_;
 
-  // Used by the thread alone.
+  // Used by the backup's thread alone.
+  SeenSeries seen_;
   backup::Shipper shipper_;
+  backup::Planner planner_;
   bool is_prepared_ = false;
-  Term term_;                  // in which this member leads
   bool is_under_way_ = false;  // the last round of this term has succeeded
-  std::string had_copy_in_;    // the last series that was seen to be restorable
+  bool is_mark_wanted_ = false;
+  bool has_finished_ = false;
+  std::string tried_in_;  // the last series that this member, as a follower, could write to
+  uint64_t taken_ticket_ = 0;
   Clock::time_point next_round_;
   Clock::time_point next_early_;
+  Clock::time_point next_trial_;
+  Clock::time_point next_retrial_;
   uint64_t bytes_applied_at_shipping_ = 0;
   uint64_t bytes_counted_ = 0;
-  std::string logged_error_;
-  Clock::time_point next_log_;
+
+  // Used by RunPass alone.
+  backup::Caretaker caretaker_;
+  Term pass_term_;
+  TokenBucket slow_reading_;
+  TokenBucket quick_reading_;
 
   // Used by TellMembers alone.
-  uint64_t told_index_ = 0;
-  int64_t told_restorable_ms_ = 0;
+  std::string told_;
   Clock::time_point next_tell_;
 
   std::mutex mutex_;
-  std::condition_variable_any changed_;
-  uint64_t rounds_asked_ = 0;
-  uint64_t rounds_answered_ = 0;
-  std::jthread thread_;
+  std::condition_variable_any posted_;
+  std::vector<std::function<void()>> tasks_;
+  WorkerPool copy_thread_{1, "backup-copy"};
+  WorkerPool pass_thread_{1, "backup-check"};
+  std::thread thread_;
 };
 
 }  // namespace raftkv::server

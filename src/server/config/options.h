@@ -45,6 +45,7 @@ struct BackupOptions {
   backup::PlaceOptions to;  // its place is empty if there is no such backup
   uint64_t lag_ms = 10'000;
   uint64_t full_every_ms = 24ull * 3600 * 1000;
+  uint64_t check_every_ms = 24ull * 3600 * 1000;
   uint64_t retention_ms = 7 * 24ull * 3600 * 1000;
   uint64_t log_bytes_max = 256ull << 20;  // that a member keeps while the backup is behind
 };

@@ -36,6 +36,8 @@ void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
   AddSpan(app, "--backup-lag", &flags.lag_ms, "10s", "How far the backup may be behind");
   AddSpan(app, "--backup-full-every", &flags.full_every_ms, "24h",
           "How often the backup gets a full copy, at least, if anything has changed");
+  AddSpan(app, "--backup-check-every", &flags.check_every_ms, "24h",
+          "How often the leader reads back all that a restore of the newest moment needs");
   AddSpan(app, "--backup-retention", &flags.retention_ms, "7d",
           "How far back every moment can be restored; older files are deleted");
   app->add_option("--backup-log-bytes", flags.log_bytes_max,

@@ -295,8 +295,8 @@ void AddMetrics(Metrics* metrics, const Upkeep* upkeep) {
   });
 }
 
-void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_ms) {
-  metrics->Add([backup, lag_ms](Metrics* out) {
+void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, const BackupOptions& options) {
+  metrics->Add([backup, lag_ms = options.lag_ms, check_ms = options.check_every_ms](Metrics* out) {
     const BackupStats stats = backup->stats();
     out->SetGauge("raftkv_backup_age_seconds",
                   "Age of the newest moment that can be restored; without one, of this process",
@@ -306,6 +306,16 @@ void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_m
                   static_cast<double>(stats.restorable_ms) / 1000);
     out->SetGauge("raftkv_backup_lag_limit_seconds", "How far the backup may be behind",
                   static_cast<double>(lag_ms) / 1000);
+    out->SetGauge("raftkv_backup_read_back_timestamp_seconds",
+                  "When all that the newest moment needs was last read back; 0 if it was not",
+                  static_cast<double>(stats.read_back_ms) / 1000);
+    out->SetGauge("raftkv_backup_read_back_limit_seconds", "After how long that is overdue",
+                  2 * static_cast<double>(check_ms) / 1000 + 3600);
+    const auto problems = std::ranges::count(stats.troubles, true, &BackupTrouble::is_problem);
+    out->SetGauge("raftkv_backup_problems", "Problems with the backup that this member has now",
+                  static_cast<double>(problems + (stats.error.empty() ? 0 : 1)));
+    out->SetGauge("raftkv_backup_warnings", "Its lesser troubles with the backup",
+                  static_cast<double>(std::ssize(stats.troubles) - problems));
     out->SetGauge("raftkv_backup_foreign_series",
                   "On the leader: series with this cluster's id or addresses, but another history",
                   static_cast<double>(stats.foreign.size()));

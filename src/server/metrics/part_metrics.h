@@ -40,7 +40,7 @@ void AddMetrics(Metrics* metrics, store::Engine* engine);
 void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space);
 void AddMetrics(Metrics* metrics, const Upkeep* upkeep);
 void AddMetrics(Metrics* metrics, const ReplicaCheck* check);
-void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, uint64_t lag_ms);
+void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, const BackupOptions& options);
 void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const Logins* logins);

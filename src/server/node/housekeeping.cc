@@ -28,9 +28,6 @@ constexpr uint64_t kIdleLogTailBytes = 16 << 20;
 constexpr uint64_t kLogFlushEntries = 30'000;
 constexpr uint64_t kLogFlushBytes = 64 << 20;
 
-// A path may be any bytes, but a client can't read a message with a string that is not UTF-8.
-std::string AsProtoText(const std::string& text) { return IsUtf8(text) ? text : "(not UTF-8)"; }
-
 UpkeepOptions OptionsForUpkeep(const ServerOptions& options) {
   UpkeepOptions upkeep;
   upkeep.flush = {options.replay_entries_max, options.replay_bytes_max,
@@ -81,7 +78,9 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
         options, ContinuousBackup::Parts{backup_place, member->engine(), member->state(),
                                          recovered.log_store.get(), recovered.log.bytes,
                                          &member->raft_loop(), &member->transport(), &space_});
-    AddMetrics(metrics, &*continuous_backup_, options.backup.lag_ms);
+    AddMetrics(metrics, &*continuous_backup_, options.backup);
+    api->cluster().SetAskForCopy(
+        [this](uint64_t id) { return continuous_backup_->AskForCopy(id); });
   }
   AddPeriodicJobs();
   AddMetrics(metrics, &upkeep_);
@@ -97,14 +96,16 @@ void Housekeeping::Start() {
 }
 
 void Housekeeping::BeginStop() {
-  constexpr auto kBackupPatience = std::chrono::milliseconds(300);
-  if (!stopping_.exchange(true) && continuous_backup_) continuous_backup_->Finish(kBackupPatience);
+  if (!stopping_.exchange(true) && continuous_backup_) continuous_backup_->BeginStop();
+}
+
+void Housekeeping::FinishBackup() {
+  if (continuous_backup_) continuous_backup_->Finish();
 }
 
 void Housekeeping::Stop() {
   BeginStop();
   periodic_.Stop();
-  if (continuous_backup_) continuous_backup_->Stop();
   tier_merger_.Stop();
   defragmenter_.Stop();
   upkeep_.Stop();
@@ -135,6 +136,12 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_backup_place(AsProtoText(options_.backup.to.place));
   const BackupStats stats = continuous_backup_->stats();
   report->set_backup_error(AsProtoText(stats.error));
+  for (const BackupTrouble& trouble : stats.troubles) {
+    raftkvpb::BackupTrouble* const added = report->add_backup_troubles();
+    added->set_fact(AsProtoText(trouble.fact));
+    added->set_advice(trouble.advice);
+    added->set_is_problem(trouble.is_problem);
+  }
   for (const backup::ForeignSeries& series : stats.foreign) {
     raftkvpb::ForeignSeries* const added = report->add_foreign_series();
     added->set_name(series.name);

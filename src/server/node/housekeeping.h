@@ -39,11 +39,13 @@ class Housekeeping {
   void Start();
   // Starts no more long work, and interrupts comparisons. Waits briefly for the continuous backup.
   void BeginStop();
-  // Stops all work, except recording when login tokens were last used. May wait for a flush.
-  // Idempotent.
+  // Stops all work, except the backup and recording when login tokens were last used. May wait for a
+  // flush. Idempotent.
   void Stop();
   // Saves that record a last time. Call it when no client is served any more. Idempotent.
   void StopSavingTokenUses() { token_use_sync_.Stop(); }
+  // Likewise ships the last writes to the continuous backup, which may take seconds.
+  void FinishBackup();
 
   // Runs on the apply thread after each batch.
   void OnApplied();

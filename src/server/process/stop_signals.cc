@@ -24,6 +24,7 @@ constexpr auto kOwnStopBound = std::chrono::minutes(5);
 
 // Not a member: the threads may outlive every object.
 std::atomic<bool> can_log{true};
+std::atomic<std::chrono::milliseconds> signal_bound{kStopBound};
 
 [[noreturn]] void EndInTime(std::stop_source source, std::chrono::milliseconds bound,
                             int exit_code) {
@@ -59,11 +60,13 @@ StopSignals::StopSignals() {
     pthread_setname_np(pthread_self(), "signals");
     while (!AwaitSignal(descriptor, /*timeout_ms=*/-1)) {
     }
-    EndInTime(source, kStopBound, /*exit_code=*/0);
+    EndInTime(source, signal_bound, /*exit_code=*/0);
   }).detach();
 }
 
 bool StopSignals::was_signalled() const { return AwaitSignal(descriptor_, /*timeout_ms=*/0); }
+
+void StopSignals::AllowForBackup() { signal_bound = kStopBound + kBackupStopBound; }
 
 void StopSignals::StopItself() {
   std::thread(EndInTime, source_, kOwnStopBound, /*exit_code=*/1).detach();

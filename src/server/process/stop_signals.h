@@ -9,6 +9,8 @@ namespace raftkv::server {
 // The longest time from a signal until the process has ended, whatever it was doing.
 // Supervisors usually kill a process after 10 s or more; people are less patient.
 inline constexpr auto kStopBound = std::chrono::milliseconds(1800);
+// A node with a continuous backup may take this much longer, to ship its last writes.
+inline constexpr auto kBackupStopBound = std::chrono::milliseconds(7000);
 
 // Handles SIGTERM and SIGINT on a thread of its own, for the whole life of the process. The first
 // signal requests a stop. If the process still runs after kStopBound, it is ended at once. This
@@ -26,6 +28,9 @@ class StopSignals {
   std::stop_token token() const { return source_.get_token(); }
 
   bool was_signalled() const;
+
+  // Adds kBackupStopBound to the time limit.
+  void AllowForBackup();
 
   // Requests a stop after which the process is to start again. kStopBound does not apply, unless a
   // signal comes too. Thread-safe; does not block.

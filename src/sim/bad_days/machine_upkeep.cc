@@ -83,7 +83,8 @@ Status Machine::BackUp(uint64_t clock_ms) {
   day_->place.Put(copy.Path(shipper.series()), "");
   RAFTKV_ASSIGN_OR_RETURN(const backup::Series series,
                           backup::ReadSeries(&day_->place, shipper.series()));
-  RAFTKV_RETURN_IF_ERROR(backup::DeleteExpired(&day_->place, series, kRetentionMs));
+  RAFTKV_ASSIGN_OR_RETURN(const auto others, backup::ReadOtherOutlines(&day_->place, series.name));
+  RAFTKV_RETURN_IF_ERROR(backup::DeleteExpired(&day_->place, series, others, {kRetentionMs}));
   day_->judge.CheckBackup(name_, &day_->place);
   return Status::Ok();
 }

@@ -16,7 +16,8 @@ raftkv_library(raftkv_ctl
           monitor/disk_doctor.cc monitor/disk_trial.cc
           backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
           member_set.cc
-          backup/backup_target.cc member_choice.cc backup/own_series.cc
+          backup/backup_target.cc member_choice.cc backup/own_series.cc backup/cluster_comparison.cc
+          monitor/backup_findings.cc
   DEPENDS raftkv_tools_support raftkv_backup raftkv_places raftkv_datadir
           raftkv_etcd raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})

@@ -288,6 +288,7 @@ const Expectation kExpectations[] = {
      "raftkv: a copied lease needs an id and a valid TTL"},
     {"raftkvpb.Revisions/At", "", kNobody, kNoTimes, kNoTimes},
     {"raftkvpb.Revisions/Times", "", kNobody, "", ""},
+    {"raftkvpb.Recovery/BackUp", "id: 9", kNobody, kDenied, ""},
     {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
 
     {"Auth/AuthStatus", "", "", "", ""},

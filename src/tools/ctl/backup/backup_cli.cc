@@ -16,6 +16,10 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
       AddCommand(app, "backup", "The continuous backup that raftkvd --backup-to keeps",
                  "raftkvctl backup list /mnt/backup");
   group->require_subcommand(1);
+  commands->Add(group, "now", "Have the cluster write a full copy, and wait until it was read back",
+                "raftkvctl backup now", [as_json](const Context& c) {
+                  return RunBackupNow(c.client, c.output, as_json());
+                });
   CLI::App* list = commands->Add(
       group, "list", "Say which moments can be restored, and which files are missing",
       "raftkvctl backup list s3://backups/raftkv",

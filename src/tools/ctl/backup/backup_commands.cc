@@ -8,15 +8,18 @@
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <thread>
 #include <vector>
 
 #include "backup/histories.h"
 #include "backup/verify.h"
 #include "common/formats/moment.h"
+#include "common/random_id.h"
 #include "datadir/open.h"
-#include "rpc.grpc.pb.h"
+#include "recovery.grpc.pb.h"
 #include "store/snapshot/snapshot_file.h"
 #include "tools/ctl/backup/backup_target.h"
+#include "tools/ctl/backup/cluster_comparison.h"
 #include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
 #include "tools/support/history_json.h"
@@ -80,8 +83,9 @@ class SeriesPrinter {
       const nlohmann::ordered_json whole = {{"series", all_}};
       out_ << whole.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
     } else if (newest_) {
-      out_ << "The last moment that can be restored is " << Describe(*newest_) << ", "
-           << FormatSpan(std::max<int64_t>(NowMs() - newest_->time_ms, 0)) << " ago.\n";
+      const std::string ago = FormatSpan(std::max<int64_t>(NowMs() - newest_->time_ms, 0));
+      out_ << "The last moment that can be restored is " << Describe(*newest_)
+           << (newest_->time_ms == 0 ? "" : ", " + ago + " ago") << ".\n";
     } else {
       out_ << "Nothing can be restored.\n";
     }
@@ -96,27 +100,22 @@ class SeriesPrinter {
   bool has_faults_ = false;
 };
 
-// Returns a line for the report. A difference is kCorruption.
-StatusOr<std::string> CompareWithCluster(Client* client, const StatusOr<OwnSeries>& asked,
-                                         const backup::RebuiltState& restored) {
-  if (!asked.ok()) return "NOT compared with the running cluster: " + asked.status().message();
-  if (!asked->IsOwn(restored.series())) {
-    return std::string("NOT compared with the running cluster, which is another one");
-  }
-  const Progress progress("comparing with the cluster");
-  etcdserverpb::HashKVRequest request;
-  request.set_revision(restored.state().revision());
-  etcdserverpb::HashKVResponse response;
-  const CallResult result = client->Read(Bind<etcdserverpb::Maintenance>(
-      &etcdserverpb::Maintenance::Stub::HashKV, request, &response));
-  if (result.verdict != Verdict::kDone) {
-    return "NOT compared with the running cluster: " + result.error;
-  }
-  RAFTKV_ASSIGN_OR_RETURN(const store::KvStore::Hash own,
-                          restored.state().HashAt(0, [] { return false; }));
-  const std::string keys = "its keys at revision " + std::to_string(own.revision);
-  if (own.hash == response.hash()) return keys + " equal those of the running cluster";
-  return Status(Code::kCorruption, keys + " differ from those of " + result.endpoint);
+// Whoever names a cluster wants it compared, so it is a fault if that can't be done.
+void AddComparison(Client* client, const StatusOr<OwnSeries>& own, BackupSource* source,
+                   backup::Verified* verified, std::vector<std::string>* checks) {
+  const StatusOr<std::string> compared = [&]() -> StatusOr<std::string> {
+    RAFTKV_RETURN_IF_ERROR(own.status());
+    if (verified->state == nullptr) return Status(Code::kNotFound, "nothing was restored");
+    if (!own->IsOwn(verified->state->series())) {
+      return Status(Code::kFailedPrecondition, "this is the backup of another cluster");
+    }
+    return CompareWithCluster(client, source, verified->state.get());
+  }();
+  if (compared.ok()) return checks->push_back(*compared);
+  const bool has_differed = compared.status().code() == Code::kCorruption;
+  verified->survey.faults.push_back(
+      (has_differed ? "" : "NOT compared with the running cluster: ") +
+      compared.status().message());
 }
 
 StatusOr<backup::Target> ParseTarget(const std::string& to) {
@@ -246,19 +245,44 @@ int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlag
     StatusOr<backup::Verified> verified =
         options.ok() ? backup::VerifySeries(source.place(), series, *options) : options.status();
     if (!verified.ok()) return FailBy(output, "backup verify", verified.status());
+    if (verified->has_expired && series.name != to_compare) continue;
     std::vector<std::string> checks;
     if (verified->state != nullptr) {
       checks.push_back("restored it; later full copies compared with the result: " +
                        std::to_string(verified->copies_compared));
     }
-    if (verified->state != nullptr && client != nullptr && series.name == to_compare) {
-      const StatusOr<std::string> compared = CompareWithCluster(client, own, *verified->state);
-      if (compared.ok()) checks.push_back(*compared);
-      if (!compared.ok()) verified->survey.faults.push_back(compared.status().message());
+    if (client != nullptr && series.name == to_compare) {
+      AddComparison(client, own, &source, &*verified, &checks);
     }
     printer.Add(series, verified->survey, checks);
   }
   return printer.Finish(source.Choices());
+}
+
+int RunBackupNow(Client* client, const Output& output, bool as_json) {
+  const Progress progress("the leader writes a full copy, and reads it back");
+  raftkvpb::BackUpRequest request;
+  request.set_id(RandomId());
+  raftkvpb::BackUpResponse response;
+  for (int pause_ms = 0; response.revision() == 0; pause_ms = std::min(pause_ms + 50, 2000)) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(pause_ms));
+    const CallResult result = client->Read(
+        Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::BackUp, request, &response));
+    if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
+      response.set_error("the server is etcd or an older raftkvd; use 'raftkvctl snapshot save'");
+    } else if (result.verdict != Verdict::kDone) {
+      return Report(result, "backup now", output);
+    }
+    if (!response.error().empty()) return Fail(output, "backup now", response.error(), kExitFailed);
+  }
+  if (as_json) {
+    *output.out << nlohmann::json{{"place", response.place()}, {"revision", response.revision()}}
+                << "\n";
+  } else {
+    *output.out << "A full copy of revision " << response.revision() << " is in "
+                << response.place() << ", and was read back.\n";
+  }
+  return kExitOk;
 }
 
 int RunBackupRestore(const Output& output, const BackupSourceFlags& source,

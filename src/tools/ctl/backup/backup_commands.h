@@ -15,6 +15,9 @@ int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_
 int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
                     bool as_json);
 
+// Has the cluster write a full copy, and waits until that was read back.
+int RunBackupNow(Client* client, const Output& output, bool as_json);
+
 struct BackupRestoreFlags : NewClusterFlags {
   std::string to;        // a revision or a time; empty: the newest moment
   std::string data_dir;  // empty: <name>.raftkv

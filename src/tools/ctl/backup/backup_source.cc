@@ -3,10 +3,13 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <chrono>
+#include <thread>
 
 #include "backup/histories.h"
 #include "backup/place/open_place.h"
 #include "backup/place/place_flags.h"
+#include "common/formats/moment.h"
 
 namespace raftkv::tools::ctl {
 
@@ -43,7 +46,11 @@ Status BackupSource::ChooseHistory(const std::string& typed) {
     chosen = series;
   }
   if (chosen.id().none()) return refuse("none");
-  KeepOnly([&chosen](const auto& series) { return backup::AreOfOneHistory(series, chosen); });
+  // A series that can't be read may be of that history too.
+  KeepOnly([&chosen](const auto& series) {
+    return backup::AreOfOneHistory(series, chosen) ||
+           (series.is_locked() && series.cluster == chosen.cluster);
+  });
   return Status::Ok();
 }
 
@@ -70,8 +77,28 @@ StatusOr<backup::RebuildOptions> BackupSource::NewStateOptions() {
   return options;
 }
 
+// Only the next mark can tell whether anything has happened since the last one.
+Status BackupSource::WaitForMarkAfter(int64_t time_ms) {
+  backup::Series& series = catalog_.back();
+  if (!series.latest || series.latest->time_ms() >= time_ms || time_ms > NowMs())
+    return Status::Ok();
+  const auto quiet_ms = static_cast<int64_t>(series.latest->quiet_ms);
+  const int64_t overdue_ms = series.latest->time_ms() + quiet_ms * 3 / 2;
+  if (NowMs() >= overdue_ms) return Status::Ok();
+  *output_.err << "raftkvctl: waiting up to " << FormatSpan(overdue_ms - NowMs())
+               << " for the cluster to confirm its backup up to that time\n";
+  for (int64_t marked_ms = 0; marked_ms < time_ms && NowMs() < overdue_ms;) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(quiet_ms / 50));
+    RAFTKV_ASSIGN_OR_RETURN(const backup::Series marks, backup::ReadMarks(place(), series.name));
+    marked_ms = marks.LastTimeMs();
+  }
+  RAFTKV_ASSIGN_OR_RETURN(series, backup::ReadSeries(place(), series.name));
+  return Status::Ok();
+}
+
 StatusOr<std::unique_ptr<backup::RebuiltState>> BackupSource::Rebuild(
     const backup::Target& target, const std::string& revision_flag) {
+  if (target.time_ms) RAFTKV_RETURN_IF_ERROR(WaitForMarkAfter(*target.time_ms));
   RAFTKV_ASSIGN_OR_RETURN(backup::RebuildOptions options, NewStateOptions());
   options.revision_flag = revision_flag;
   return backup::Rebuild(place(), catalog_, target, options, [this](const std::string& warning) {

@@ -55,6 +55,7 @@ class BackupSource {
       : output_(output), scratch_parent_(std::move(scratch_parent)) {}
 
   Status ChooseHistory(const std::string& typed);
+  Status WaitForMarkAfter(int64_t time_ms);
 
   const Output& output_;
   const std::string scratch_parent_;

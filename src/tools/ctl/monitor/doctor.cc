@@ -11,6 +11,7 @@
 #include "common/ids/cluster_history.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/monitor/backup_findings.h"
 #include "tools/ctl/monitor/history_findings.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/support/text.h"
@@ -19,8 +20,6 @@ namespace raftkv::tools::ctl {
 namespace {
 
 using raftkvpb::MemberOverview;
-
-constexpr char kRestorable[] = "raftkv_backup_restorable_timestamp_seconds";
 
 // Runs the checks on one overview.
 class Examination {
@@ -35,7 +34,7 @@ class Examination {
     Check("data", "no read has met damaged data", &Examination::Damage);
     std::ranges::move(CheckHistories(overview_), std::back_inserter(findings_));
     Check("old members", "no member of a former cluster is seen running", &Examination::Former);
-    Check("backup", "", &Examination::Backup);
+    std::ranges::move(CheckBackup(overview_), std::back_inserter(findings_));
     Check("history", "history is compacted, or short", &Examination::History);
     Check("versions", "the members run the same version", &Examination::Versions);
     Check("replication", "the members are up to date", &Examination::Replication);
@@ -130,74 +129,6 @@ class Examination {
                         NameOf(member), running),
             "They can form a second cluster and take writes. Keep clients away from one side. "
             "The check 'identity' names both, and says how to keep either.");
-  }
-
-  void Backup() {
-    const MemberOverview* freshest = nullptr;
-    std::string without;
-    std::string error;
-    for (const MemberOverview& member : overview_.members()) {
-      if (!member.has_report()) continue;
-      if (member.report().backup_place().empty()) {
-        without += (without.empty() ? "" : ", ") + NameOf(member);
-        continue;
-      }
-      if (error.empty()) error = member.report().backup_error();
-      if (freshest == nullptr || MetricOf(member, kRestorable) > MetricOf(*freshest, kRestorable)) {
-        freshest = &member;
-      }
-    }
-    if (freshest == nullptr) {
-      // Many take backups by other means, so scripts that look for warnings must not get a new one.
-      findings_.push_back({Finding::Level::kOk, check_,
-                           "there is no continuous backup; --backup-to makes one", ""});
-      return;
-    }
-    for (const MemberOverview& member : overview_.members()) ForeignSeries(member.report());
-    BackupAge(*freshest, error.empty() ? "" : ": " + error);
-    if (without.empty()) return;
-    Warning("there is no --backup-to on " + without,
-            "Only the leader backs up. Give all members the same flags.");
-  }
-
-  void ForeignSeries(const raftkvpb::ReportResponse& report) {
-    const StatusOr<ClusterHistory> own = DecodeClusterHistory(report.history());
-    for (const raftkvpb::ForeignSeries& series : report.foreign_series()) {
-      findings_.push_back(
-          {series.may_be_lost_data() ? Finding::Level::kProblem : Finding::Level::kWarning, check_,
-           fmt::format("this cluster has {} (revision {}), but {} also holds other data with its "
-                       "cluster id or addresses: {}",
-                       DescribeHistory(own.ok() ? *own : ClusterHistory()),
-                       report.status().header().revision(), report.backup_place(),
-                       series.description()),
-           fmt::format("Nothing deletes it. To go back to that data, stop this cluster and run "
-                       "'raftkvctl backup restore {0} {1} --data-dir NEW' with each member's "
-                       "flags. To keep this cluster's data, move the folder {2} out of {0}. If "
-                       "both clusters are in use, give each its own --backup-to.",
-                       report.backup_place(), series.flag(), series.name())});
-    }
-  }
-
-  void BackupAge(const MemberOverview& member, const std::string& error) {
-    const std::string& place = member.report().backup_place();
-    const double age = MetricOf(member, "raftkv_backup_age_seconds");
-    if (MetricOf(member, kRestorable) == 0) {
-      const std::string fact = "nothing is known to be restorable from " + place + error;
-      if (error.empty()) Warning(fact, "The first full copy is not finished yet.");
-      if (!error.empty()) Problem(fact, "Mend that, and the backup begins by itself.");
-      return;
-    }
-    const std::string fact = "the newest moment that can be restored from " + place + " is " +
-                             FormatSpan(static_cast<int64_t>(age * 1000)) + " old" + error;
-    if (age > MetricOf(member, "raftkv_backup_lag_limit_seconds")) {
-      Problem(fact,
-              "Later writes are in no backup. Check that there is a leader, and that it can write "
-              "to this place; the backup then goes on by itself.");
-    } else if (!error.empty()) {
-      Warning(fact, "It is tried again. The leader's log tells more.");
-    } else {
-      findings_.push_back({Finding::Level::kOk, check_, fact, ""});
-    }
   }
 
   void History(const MemberOverview& member) {

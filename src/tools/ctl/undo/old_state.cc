@@ -6,6 +6,7 @@
 
 #include "backup/histories.h"
 #include "backup/place/s3_location.h"
+#include "backup/survey.h"
 #include "common/errors/wire_texts.h"
 #include "monitor.grpc.pb.h"
 #include "tools/client/range_reader.h"

@@ -1,0 +1,183 @@
+// The part of Shipper that chooses the series to write.
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "backup/catalog.h"
+#include "backup/shipper.h"
+#include "common/log.h"
+#include "common/mutation.h"
+
+namespace raftkv::backup {
+namespace {
+
+// A recovered node's log continues its parent's series, but the parent may still run.
+bool EndsBeforeRecovery(const ChangesFile& last, const ClusterHistory& history) {
+  return history.origin == HistoryOrigin::kRecovered && !history.ancestors.empty() &&
+         last.last <= history.ancestors.front().position.index;
+}
+
+}  // namespace
+
+// Index and term are not enough to tell logs apart: a cluster that is made anew with the same flags
+// has the same id, and counts from the start again. But each command has a random request id.
+StatusOr<Shipper::Match> Shipper::MatchFile(const std::string& series, const ChangesFile& file,
+                                            Index applied) {
+  const Index index = std::min(file.last, applied);
+  if (index < file.first || index < source_->log_first()) return Match::kUnknown;
+  const StatusOr<Changes> changes = ReadChanges(place_, series, file);
+  if (!changes.ok() && !IsFaultOfFile(changes.status())) return changes.status();
+  const StatusOr<std::vector<Entry>> own = ReadLog(index, index, 0);
+  if (!own.ok() && own.status().code() != Code::kOutOfRange) return own.status();
+  if (!changes.ok() || !own.ok()) return Match::kUnknown;
+  const Entry& stored = changes->entries[index - file.first];
+  const bool is_same = stored.term == own->front().term && stored.bytes() == own->front().bytes();
+  return is_same ? Match::kSame : Match::kDifferent;
+}
+
+StatusOr<Shipper::Match> Shipper::MatchEnd(const std::string& series, const ChangesFile& last,
+                                           Index applied) {
+  RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchFile(series, last, applied));
+  if (match != Match::kSame) return match;
+  // The newest copy may include entries after the last command. A restore skips as many of this log.
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place_, series));
+  if (copies.empty() || copies.back().position.index <= last.last) return Match::kSame;
+  const LogPosition position = copies.back().position;
+  if (position.index > applied) return Match::kUnknown;
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Entry> between,
+                          ReadLog(last.last + 1, position.index, kChangesFileBytes));
+  const bool fits = between.back().position() == position &&
+                    std::ranges::count(between, EntryKind::kCommand, &Entry::kind) == 0;
+  return fits ? Match::kSame : Match::kUnknown;
+}
+
+StatusOr<bool> Shipper::FindEnd(const std::string& series, Mark* mark) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<ChangesFile> files,
+                          ListChanges(place_, series, mark->latest.last_file.last));
+  if (!files.empty()) mark->latest.last_file = files.back();
+  return !files.empty();
+}
+
+StatusOr<Shipper::Match> Shipper::MatchSeries(const std::string& series, Index applied,
+                                              Mark* mark) {
+  RAFTKV_ASSIGN_OR_RETURN(const bool has_end, FindEnd(series, mark));
+  const ChangesFile& last = mark->latest.last_file;
+  if (last.last > applied) {
+    // A member that stops may have shipped entries that were committed after the last barrier.
+    RAFTKV_ASSIGN_OR_RETURN(applied, source_->CatchUp());
+    if (last.last > applied) return Match::kDifferent;
+  }
+  if (!has_end) return Match::kUnknown;
+  return MatchEnd(series, last, applied);
+}
+
+StatusOr<Mark> Shipper::MarkOf(const std::string& series) {
+  RAFTKV_ASSIGN_OR_RETURN(const Series stored, ReadMarks(place_, series));
+  return Mark{stored.mark_name, stored.latest.value_or(Latest()), stored.label};
+}
+
+StatusOr<bool> Shipper::IsStillThere(const std::string& series) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place_, series));
+  if (!copies.empty()) return true;
+  RAFTKV_ASSIGN_OR_RETURN(const auto marks, place_->ListFirst(MarksFolder(series), kMarksKept));
+  return marks.size() > 1;
+}
+
+// A series has one key, so that an old key is needed only for the moments before it was replaced.
+bool Shipper::HasOwnKey(const Mark& mark) const {
+  return mark.label.key_id ? mark.label.key_id == place_->key_id() : !options_.has_old_keys;
+}
+
+Status Shipper::FindSeries(const store::AppliedRecord& applied) {
+  Forget();
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place_->Folders());
+  const ClusterHistory history = source_->history();
+  const std::set<std::string> seen = source_->seen_series();
+  const Index index = applied.position.index;
+  Label label;
+  bool has_others = false;
+  bool is_lost = !seen.empty();
+  for (const std::string& folder : std::views::reverse(folders)) {
+    const std::optional<SeriesName> name = ParseSeriesName(folder);
+    if (!name || name->cluster != options_.cluster) continue;
+    has_others = true;
+    RAFTKV_ASSIGN_OR_RETURN(Mark mark, MarkOf(folder));
+    const HistoryId id = mark.label.history.id;
+    if (!id.none() && !history.id.none() && id != history.id) continue;
+    if (is_lost && (!id.none() || seen.contains(folder))) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool is_there, IsStillThere(folder));
+      if (!is_there && seen.contains(folder)) continue;
+      is_lost = !is_there;
+      label.lost_ms = mark.label.lost_ms;
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchSeries(folder, index, &mark));
+    if (match == Match::kDifferent) label.diverged_from.insert(folder);
+    if (match != Match::kSame || abandoned_.contains(folder) ||
+        (id.none() && EndsBeforeRecovery(mark.latest.last_file, history))) {
+      continue;
+    }
+    if (!HasOwnKey(mark)) {
+      predecessors_.insert(folder);
+      continue;
+    }
+    // A deposed leader may have taken its successor's entries for those of another log.
+    for (const std::string& other : mark.label.diverged_from) {
+      RAFTKV_ASSIGN_OR_RETURN(Mark of_other, MarkOf(other));
+      RAFTKV_ASSIGN_OR_RETURN(const Match again, MatchSeries(other, index, &of_other));
+      if (again != Match::kSame) label.diverged_from.insert(other);
+    }
+    mark.label.diverged_from = std::move(label.diverged_from);
+    ContinueSeries(folder, std::move(mark));
+    if (Mutated(Mutation::kShipFromApplied)) at_.next = index + 1;
+    LogInfo("the backup goes on series={} index={}", series(), at_.next.value());
+    return Status::Ok();
+  }
+  RAFTKV_RETURN_IF_ERROR(BeginSeries(applied, std::move(label)));
+  if (is_lost) at_.mark.label.lost_ms = kLostJustNow;
+  if (has_others) {
+    LogWarning("this log and key continue no series in {}, so the backup begins anew series={}",
+               place_->name(), series());
+  } else {
+    LogInfo("the backup begins series={}", series());
+  }
+  return Status::Ok();
+}
+
+void Shipper::ContinueSeries(const std::string& series, Mark mark) {
+  Forget();
+  at_.series = series;
+  at_.mark = std::move(mark);
+  at_.next = last_file().last + 1;
+}
+
+// Begins with the last command, if the log has one, so that the next leader can know the series.
+Status Shipper::BeginSeries(const store::AppliedRecord& applied, Label label) {
+  Forget();
+  at_.next = applied.position.index + 1;
+  for (Index index = applied.position.index; !index.none(); index = index - 1) {
+    const StatusOr<std::vector<Entry>> entry = ReadLog(index, index, 0);
+    if (entry.status().code() == Code::kOutOfRange) break;
+    RAFTKV_RETURN_IF_ERROR(entry.status());
+    if (entry->front().kind != EntryKind::kCommand) continue;
+    at_.next = index;
+    break;
+  }
+  const int64_t time_ms = source_->calendar().TimeOfEntry(applied.position.index, applied.time_ms);
+  at_.series = NameSeries({options_.cluster, time_ms}, static_cast<uint32_t>(source_->Random()));
+  at_.mark.label = std::move(label);
+  return Status::Ok();
+}
+
+Status Shipper::LeaveSeries(const store::AppliedRecord& applied) {
+  LogWarning("a copy of this node writes to the same backup, so this one leaves series={}",
+             series());
+  at_.mark.label.diverged_from.insert(series());
+  return BeginSeries(applied, at_.mark.label);
+}
+
+void Shipper::Abandon() {
+  abandoned_.insert(series());
+  Forget();
+}
+
+}  // namespace raftkv::backup

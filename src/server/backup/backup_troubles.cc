@@ -1,0 +1,45 @@
+#include "server/backup/backup_troubles.h"
+
+namespace raftkv::server {
+
+BackupTrouble DescribeTrouble(BackupWork work, const std::string& cause) {
+  switch (work) {
+    case BackupWork::kChanges:
+      return {cause, "", true};
+    case BackupWork::kCopies:
+      return {"no full copy: " + cause, "", true};
+    case BackupWork::kDamage:
+      return {"the backup is damaged, so a new full copy is made: " + cause, "", true};
+    case BackupWork::kLoss:
+      return {"the earlier backup has disappeared: " + cause,
+              "A new one was begun there. If its disk is not mounted, mount it. If the files were "
+              "removed on purpose, run 'raftkvctl backup now' to accept that.",
+              true};
+    case BackupWork::kTrial:
+      return {"this member could not back up if it became the leader: " + cause,
+              "Give it the same access to the place as the leader has.", true};
+    case BackupWork::kReading:
+      return {"the backup can't be read back: " + cause,
+              "Until it can, nobody knows whether it can be restored, and nothing expires. Check "
+              "the right to read there.",
+              true};
+    case BackupWork::kReadingOlder:
+      return {"an older part of the backup can't be read back: " + cause, "It is tried again."};
+    case BackupWork::kOlderDamage:
+      return {"some earlier moments may not be restorable: " + cause,
+              "The newest moments don't need that file. 'raftkvctl backup verify' says which do. "
+              "This warning ends when they expire."};
+    case BackupWork::kDeleting:
+      return {"expired files of the backup can't be deleted: " + cause,
+              "The place keeps growing. Allow deleting, or make --backup-retention longer than the "
+              "time for which the place protects its files."};
+    case BackupWork::kMerging:
+      return {"small files of the backup can't be merged: " + cause,
+              "A restore takes longer until they are. It is tried again."};
+    case BackupWork::kLooking:
+      return {"can't tell whose the other series are: " + cause, "It is tried again."};
+  }
+  return {cause, ""};
+}
+
+}  // namespace raftkv::server
