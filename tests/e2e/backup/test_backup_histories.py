@@ -5,6 +5,7 @@ import shutil
 import subprocess
 
 import pytest
+from backup.backup_files import replace_marks_by_latest
 from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
 from harness.cluster import BIN_DIR
 from harness.tools import raftkvctl, run_raftkvctl
@@ -103,7 +104,7 @@ def test_the_real_backup_outlives_a_node_that_lacks_its_data(make_cluster, tmp_p
     if accident == "old copy":
         shutil.copytree(tmp_path / "copy", node.data_dir)
     if "older version" in accident:
-        (place / real["name"] / "history").unlink()
+        replace_marks_by_latest(place / real["name"])
     outlive_retention(node.start(**SHORT).wait_ready(), place, real["name"])
 
     choice = f"--history {real['history']['id']}" if accident == "empty volume" else f"--series {real['name']}"

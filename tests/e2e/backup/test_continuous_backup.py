@@ -1,21 +1,15 @@
 """--backup-to, and raftkvctl backup list, verify and restore."""
 
-import json
 import shutil
 import socket
 import time
 
 import pytest
-from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
+from harness.backups import QUICK, backup_findings, moment, restored, series_in, values, verified, wait_backed_up
 from harness.clock import set_clock
 from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
-
-
-def backup_finding(node):
-    findings = json.loads(run_raftkvctl([node], "doctor", "-w", "json").stdout)
-    return next(each for each in findings if each["check"] == "backup")
 
 
 def test_another_member_goes_on_without_a_gap(make_cluster, tmp_path):
@@ -59,7 +53,7 @@ def test_a_bad_file_is_named_with_the_last_good_moment(make_cluster, tmp_path, h
     content = bad.read_bytes()
     bad.unlink()
     if harm in ("cut", "altered"):
-        bad.write_bytes(content[:-1] if harm == "cut" else content.replace(b"k", b"j"))
+        bad.write_bytes(content[:-1] if harm == "cut" else content[:20] + bytes([content[20] ^ 1]) + content[21:])
     done = run_raftkvctl([], "backup", "restore", place, "--data-dir", tmp_path / "new", "--initial-cluster-token", "x")
     assert done.returncode == 1 and bad.name in done.stderr.decode() and not (tmp_path / "new").exists()
     assert f"--to {good_revision}" in done.stderr.decode()
@@ -93,11 +87,11 @@ def test_a_place_that_goes_away_holds_up_nothing_and_is_reported(make_cluster, t
     node = make_cluster(1, backup_to=place, snapshot_catchup_entries=0, replay_entries_max=5, backup_log_bytes="200KiB",
                         backup_lag="1500ms").start().nodes[0]
     wait_backed_up(node)
-    assert "can be restored from" in backup_finding(node)["fact"]
+    assert "can be restored from" in backup_findings(node)[0]["fact"]
     place.rename(tmp_path / "away")
     for i in range(20):
         node.client.put(b"short/%d" % i, b"v")
-    wait_until(lambda: backup_finding(node)["level"] == "problem", "doctor reports the backup")
+    wait_until(lambda: backup_findings(node)[0]["level"] == "problem", "doctor reports the backup")
     assert node.metric("raftkv_backup_age_seconds") > 1.5 and node.metric("raftkv_backup_failures_total") > 0
     (tmp_path / "away").rename(place)
     wait_backed_up(node)
@@ -131,7 +125,7 @@ def test_a_place_that_never_answers_holds_up_neither_writes_nor_the_log_nor_a_st
         node.start().wait_ready()
         wait_until(lambda: node.client.put(b"k", bytes(50_000)) and node.metric("raftkv_raft_first_index") > 10
                    and node.metric("raftkv_backup_age_seconds") > 0.6, "the log is cut, and the age grows", poll_s=0.05)
-        assert backup_finding(node)["level"] != "ok"
+        assert backup_findings(node)[0]["level"] != "ok"
         code, seconds = node.stop()
         assert code == 0
         assert_below(seconds, 5, "seconds to stop")  # a request gives up after 10 s

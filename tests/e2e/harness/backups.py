@@ -47,3 +47,25 @@ def restored(place, *flags):
         raftkvctl([], "backup", "restore", place, "--name", node.name, "--data-dir", node.data_dir,
                   "--initial-cluster-token", "restored", "--initial-advertise-peer-urls", node.peer_url, *flags)
         return values(node.start().wait_ready())
+
+
+def backup_findings(node):
+    """Returns what doctor says about the backup, the worst first."""
+    findings = json.loads(run_raftkvctl([node], "doctor", "-w", "json").stdout)
+    return [each for each in findings if each["check"] == "backup"]
+
+
+def wait_for_finding(node, level, words):
+    """Waits until doctor's worst finding about the backup has this level and these words."""
+    def found():
+        worst = backup_findings(node)[0]
+        return worst["level"] == level and words in worst["fact"] and worst
+    return wait_until(found, f"doctor says {level}: {words}", 30, poll_s=0.3)
+
+
+def use_bucket(cluster, store):
+    """Makes a cluster that has not started back up to `store`, and returns the place."""
+    for node in cluster.nodes:
+        node.own_environment.update(store.environment)
+        node.own_flags["backup-to"] = store.place("p")
+    return store.place("p")

@@ -23,7 +23,9 @@ def raftkvctl(nodes, *args, stdin=None, code=0, timeout_s=60):
 
 def run_raftkvctl(nodes, *args, stdin=None, timeout_s=60):
     endpoints = ",".join(node.address for node in nodes) or "127.0.0.1:1"
-    return subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints={endpoints}", *map(str, args)],
+    # `backup verify` asks a cluster only if it is given one. Others must not fall back to the default port.
+    flags = [] if not nodes and args[:2] == ("backup", "verify") else [f"--endpoints={endpoints}"]
+    return subprocess.run([BIN_DIR / "raftkvctl", *flags, *map(str, args)],
                           input=stdin, capture_output=True, timeout=timeout_s, check=False)
 
 
