@@ -1,6 +1,7 @@
 #include "tools/ctl/backup/backup_cli.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 
 #include "tools/ctl/member_choice.h"
 
@@ -30,8 +31,12 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
       "the running cluster",
       "raftkvctl backup verify /mnt/backup --endpoints 127.0.0.1:2379",
       [this, as_json, app](const Context& c) {
-        const bool has_cluster = app->get_option("--endpoints")->count() > 0;
-        return RunBackupVerify(has_cluster ? c.client : nullptr, c.output, source_, as_json());
+        const CLI::Option* const endpoints = app->get_option("--endpoints");
+        const bool has_cluster = endpoints->count() > 0;
+        // RAFTKVCTL_ENDPOINTS may be set for a whole machine, also for verifying any other backup.
+        const bool is_typed = std::ranges::count(app->parse_order(), endpoints) > 0;
+        return RunBackupVerify(has_cluster ? c.client : nullptr, is_typed, c.output, source_,
+                               as_json());
       });
   CLI::App* restore = commands->Add(
       group, "restore",

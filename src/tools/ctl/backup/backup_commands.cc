@@ -100,9 +100,9 @@ class SeriesPrinter {
   bool has_faults_ = false;
 };
 
-// Whoever names a cluster wants it compared, so it is a fault if that can't be done.
-void AddComparison(Client* client, const StatusOr<OwnSeries>& own, BackupSource* source,
-                   backup::Verified* verified, std::vector<std::string>* checks) {
+void AddComparison(Client* client, bool must_compare, const StatusOr<OwnSeries>& own,
+                   BackupSource* source, backup::Verified* verified,
+                   std::vector<std::string>* checks) {
   const StatusOr<std::string> compared = [&]() -> StatusOr<std::string> {
     RAFTKV_RETURN_IF_ERROR(own.status());
     if (verified->state == nullptr) return Status(Code::kNotFound, "nothing was restored");
@@ -113,9 +113,10 @@ void AddComparison(Client* client, const StatusOr<OwnSeries>& own, BackupSource*
   }();
   if (compared.ok()) return checks->push_back(*compared);
   const bool has_differed = compared.status().code() == Code::kCorruption;
-  verified->survey.faults.push_back(
-      (has_differed ? "" : "NOT compared with the running cluster: ") +
-      compared.status().message());
+  std::vector<std::string>& lines =
+      has_differed || must_compare ? verified->survey.faults : *checks;
+  lines.push_back((has_differed ? "" : "NOT compared with the running cluster: ") +
+                  compared.status().message());
 }
 
 StatusOr<backup::Target> ParseTarget(const std::string& to) {
@@ -221,8 +222,8 @@ int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_
   return printer.Finish((*source)->Choices());
 }
 
-int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
-                    bool as_json) {
+int RunBackupVerify(Client* client, bool must_compare, const Output& output,
+                    const BackupSourceFlags& flags, bool as_json) {
   const auto opened = BackupSource::Open(flags, output);
   if (!opened.ok()) return FailBy(output, "backup verify", opened.status());
   BackupSource& source = **opened;
@@ -252,7 +253,7 @@ int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlag
                        std::to_string(verified->copies_compared));
     }
     if (client != nullptr && series.name == to_compare) {
-      AddComparison(client, own, &source, &*verified, &checks);
+      AddComparison(client, must_compare, own, &source, &*verified, &checks);
     }
     printer.Add(series, verified->survey, checks);
   }

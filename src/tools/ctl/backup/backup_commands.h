@@ -11,9 +11,10 @@ namespace raftkv::tools::ctl {
 
 int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_json);
 
-// If `client` is not null, also compares the newest state with that of the running cluster.
-int RunBackupVerify(Client* client, const Output& output, const BackupSourceFlags& flags,
-                    bool as_json);
+// If `client` is not null, also compares the newest state with that of the running cluster. With
+// `must_compare`, it is a fault if that can't be done.
+int RunBackupVerify(Client* client, bool must_compare, const Output& output,
+                    const BackupSourceFlags& flags, bool as_json);
 
 // Has the cluster write a full copy, and waits until that was read back.
 int RunBackupNow(Client* client, const Output& output, bool as_json);
