@@ -74,11 +74,14 @@ Cluster::Cluster(const Options& options, NodeLibraries libraries)
     : options_(options), libraries_(std::move(libraries)) {}
 
 Cluster::~Cluster() {
+  // A process can't die while it waits for FUSE.
+  for (int i = 0; i < size(); ++i) SlowDisk(i, std::nullopt, {});
   for (auto& node : nodes_) {
     node->process.Kill();
     node->disk.Unmount();
     if (node->small_disk) umount2(node->directory.c_str(), MNT_DETACH);
     if (node->clock_offset != nullptr) munmap(node->clock_offset, sizeof *node->clock_offset);
+    if (node->delays != nullptr) munmap(node->delays, sizeof *node->delays);
   }
 }
 
@@ -109,6 +112,9 @@ Status Cluster::PrepareDirectory(int i) {
     node->small_disk = mount("tmpfs", node->directory.c_str(), "tmpfs", 0,
                              is_raftkv() ? kSmallDiskOptions : kForeignSmallDiskOptions) == 0;
   }
+  std::ofstream(DelaysPath(i)) << std::string(sizeof(DiskDelays), '\0');
+  node->delays = DiskDelays::Map(DelaysPath(i).c_str());
+  if (node->delays == nullptr) return SystemError("make " + DelaysPath(i));
   if (libraries_.shim.empty()) return Status::Ok();
   std::error_code error;
   fs::create_directories(node->directory + "/undo", error);
@@ -207,6 +213,7 @@ std::vector<std::string> Cluster::UndoEnvironment(int i) const {
   std::vector<std::string> environment = {"RAFTKV_TORTURE_DATA=" + directory + "/data",
                                           "RAFTKV_TORTURE_LOG=" + UndoPath(i),
                                           "RAFTKV_TORTURE_UNDO=" + directory + "/undo"};
+  environment.push_back(std::string(DiskDelays::kVariable) + "=" + DelaysPath(i));
   if (options_.lying_disk) environment.push_back("RAFTKV_TORTURE_LIE=1");
   return environment;
 }
@@ -214,21 +221,23 @@ std::vector<std::string> Cluster::UndoEnvironment(int i) const {
 std::vector<std::string> Cluster::Environment(int i) const {
   const Node& node = *nodes_[i];
   std::vector<std::string> environment;
-  std::string preload;
+  if (is_raftkv()) environment = UndoEnvironment(i);
+  std::string preload = libraries_.slow_disk;
   if (!libraries_.shim.empty()) {
-    preload = libraries_.shim;
-    if (is_raftkv()) environment = UndoEnvironment(i);
+    preload += (preload.empty() ? "" : ":") + libraries_.shim;
     environment.push_back("RAFTKV_TORTURE_CLOCK=" + node.directory + ".clock");
   }
   if (!libraries_.caller.empty() && is_raftkv()) {
     preload += (preload.empty() ? "" : ":") + libraries_.caller;
     environment.push_back("RAFTKV_TORTURE_ADDRESS=" + Network::AddressOf(i));
+  }
+  if (!preload.empty()) {
     // A node that was built with AddressSanitizer refuses to start behind another library.
     const char* const asan = std::getenv("ASAN_OPTIONS");
     environment.push_back("ASAN_OPTIONS=verify_asan_link_order=0:" +
                           std::string(asan == nullptr ? "" : asan));
+    environment.push_back("LD_PRELOAD=" + preload);
   }
-  if (!preload.empty()) environment.push_back("LD_PRELOAD=" + preload);
   return environment;
 }
 
@@ -328,6 +337,19 @@ void Cluster::EmptyDisk(int i) {
   node.full = false;
 }
 
+void Cluster::SlowDisk(int i, std::optional<DiskCall> kind, std::chrono::microseconds delay) {
+  DiskDelays* const delays = nodes_[i]->delays;
+  for (size_t call = 0; delays != nullptr && call < delays->microseconds.size(); ++call) {
+    if (!kind || call == static_cast<size_t>(*kind)) delays->microseconds[call] = delay.count();
+  }
+}
+
+int64_t Cluster::DelayedCalls() const {
+  int64_t calls = 0;
+  for (const auto& node : nodes_) calls += node->delays->delayed_calls;
+  return calls;
+}
+
 bool Cluster::FullDiskEnded(int i, int status) const {
   const Node& node = *nodes_[i];
   if (!node.full && std::chrono::steady_clock::now() > node.full_until) return false;
@@ -366,6 +388,7 @@ Status Cluster::Heal() {
 Status Cluster::Mend() {
   network_.Heal();
   for (int i = 0; i < size(); ++i) {
+    SlowDisk(i, std::nullopt, {});
     if (nodes_[i]->small_disk) EmptyDisk(i);
     if (nodes_[i]->paused) Resume(i);
     if (!nodes_[i]->process.started()) RAFTKV_RETURN_IF_ERROR(Start(i));

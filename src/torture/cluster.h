@@ -11,6 +11,7 @@
 
 #include "common/rng.h"
 #include "common/status.h"
+#include "torture/faults/disk_delays.h"
 #include "torture/faults/network.h"
 #include "torture/faults/undo_log.h"
 #include "torture/foreign/mounted_disk.h"
@@ -31,6 +32,7 @@ struct Node {
   MountedDisk disk;  // for power cuts of other systems
   Process process;
   std::atomic<int64_t>* clock_offset = nullptr;  // shared with the shim; null: no shim
+  DiskDelays* delays = nullptr;                  // shared with whatever slows its disk
   bool small_disk = false;                       // its directory is a tmpfs, which can be filled
   bool full = false;                             // its small disk is full now
   // After the disk was emptied, a write that failed earlier may still end the node until this time.
@@ -45,6 +47,7 @@ struct NodeLibraries {
   std::string shim;    // notes what is not synced, and moves the clock
   std::string caller;  // tells the proxy which node calls; without it there is no proxy
   std::string disk;    // the FUSE program that holds the data of another system (disk_main.cc)
+  std::string slow_disk = {};  // delays raftkvd's calls to its disk
 };
 
 // This class is not thread-safe. Make every call from the thread that created the cluster, because
@@ -84,8 +87,12 @@ class Cluster {
   void SetClock(int i, std::chrono::nanoseconds offset);
   Status FillDisk(int i);
   void EmptyDisk(int i);
+  // Adds `delay` to the node's disk calls of one kind, or of all kinds.
+  void SlowDisk(int i, std::optional<DiskCall> kind, std::chrono::microseconds delay);
+  // Returns how many disk calls of all nodes have been delayed.
+  int64_t DelayedCalls() const;
 
-  // Ends a fault: opens all links, frees disk space, resumes paused nodes and starts dead ones.
+  // Ends a fault: opens all links, makes disks fast and frees space, resumes paused nodes and starts dead ones.
   // Clocks stay wrong, as they would if nobody came to set them.
   Status Mend();
   // Does the same as Mend, and also sets all clocks right.
@@ -117,6 +124,7 @@ class Cluster {
   Status MakeNode(int i, const std::string& directory);
   Status PrepareDirectory(int i);
   Status MakeClock(Node* node);
+  std::string DelaysPath(int i) const { return nodes_[i]->directory + ".delays"; }
   std::string LogPath(int i) const { return nodes_[i]->directory + ".log"; }
   size_t LogBytes(int i) const;
   std::string UndoPath(int i) const { return nodes_[i]->directory + ".undo"; }
@@ -125,7 +133,7 @@ class Cluster {
   std::string InitialCluster() const;
   std::vector<std::string> RaftkvCommand(int i) const;
   StatusOr<std::vector<std::string>> ForeignCommand(int i) const;
-  // Returns the variables that make the shim note what is not synced.
+  // Returns the variables with which the shims note what is not synced, and slow the disk.
   std::vector<std::string> UndoEnvironment(int i) const;
   std::vector<std::string> Environment(int i) const;
   // Returns the URL of a port that uses TLS if the nodes do.

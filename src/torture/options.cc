@@ -23,7 +23,14 @@ constexpr int kExitBadOptions = 2;
 const std::map<Fault, std::string> kFaultNames = {
     {Fault::kKill, "kill"},   {Fault::kPause, "pause"}, {Fault::kCut, "cut"},
     {Fault::kDelay, "delay"}, {Fault::kPower, "power"}, {Fault::kClock, "clock"},
-    {Fault::kDisk, "disk"},   {Fault::kWipe, "wipe"}};
+    {Fault::kDisk, "disk"},   {Fault::kWipe, "wipe"},   {Fault::kSlow, "slow"},
+    {Fault::kHang, "hang"},   {Fault::kThin, "thin"}};
+
+// A run is not proven unless each of its faults has occurred, and a short one has no time for all.
+bool IsPartOfAll(Fault fault, double seconds) {
+  constexpr double kLongRunSeconds = 120;
+  return fault <= Fault::kWipe || seconds >= kLongRunSeconds;
+}
 
 // An error for people; empty when all is well.
 std::string ReadFaults(const std::string& list, Options* options) {
@@ -34,7 +41,7 @@ std::string ReadFaults(const std::string& list, Options* options) {
     start = end + 1;
     bool known = word == "all";
     for (const auto& [fault, name] : kFaultNames) {
-      if (word != "all" && word != name) continue;
+      if (word == "all" ? !IsPartOfAll(fault, options->seconds) : word != name) continue;
       options->faults.insert(fault);
       if (word == name) options->named.insert(fault);
       known = true;
@@ -145,7 +152,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                "Don't judge the progress notifications of watches, which etcd 3.4.23 gets wrong");
   app.add_option("--faults", faults,
                  "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
-                 "clock, disk, wipe")
+                 "clock, disk, wipe, slow, hang, thin. Below 120 seconds, all lacks the last three")
       ->capture_default_str();
   app.add_option("--dir", o.directory,
                  "Where to keep data and logs; default: a temporary directory, which a pass leaves "

@@ -18,6 +18,9 @@ enum class Fault {
   kClock,  // a node's wall clock jumps
   kDisk,   // a node's disk is full
   kWipe,   // a node's data directory is gone: it must refuse to start, and is added anew
+  kSlow,   // calls to a disk are slow: of one kind or all, on one node, a majority or all
+  kHang,   // the same calls don't return
+  kThin,   // a node's links carry few bytes a second
 };
 
 std::string FaultName(Fault fault);

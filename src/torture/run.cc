@@ -49,6 +49,7 @@ constexpr auto kSayEvery = std::chrono::seconds(5);
 constexpr char kShimName[] = "raftkv-torture-shim.so";
 constexpr char kDiskName[] = "raftkv-torture-disk";
 constexpr char kCallerName[] = "raftkv-torture-caller.so";
+constexpr char kSlowDiskName[] = "raftkv-torture-slow-disk.so";
 
 std::atomic<bool> interrupted{false};
 
@@ -254,25 +255,32 @@ class TortureRun {
       return {Code::kNotFound, "there is no program " + options().raftkvd + " (--raftkvd)"};
     }
     if (options().nodes == 1) {
-      for (const Fault fault : {Fault::kCut, Fault::kDelay}) {
+      for (const Fault fault : {Fault::kCut, Fault::kDelay, Fault::kThin}) {
         RAFTKV_RETURN_IF_ERROR(LeaveOut(fault, "one node has no links"));
       }
       RAFTKV_RETURN_IF_ERROR(LeaveOut(Fault::kWipe, "one node has nobody to join"));
     }
     NodeLibraries libraries;
     RAFTKV_ASSIGN_OR_RETURN(libraries.shim, Library(kShimName, {Fault::kPower, Fault::kClock}));
-    RAFTKV_ASSIGN_OR_RETURN(libraries.caller, Library(kCallerName, {Fault::kCut, Fault::kDelay}));
+    RAFTKV_ASSIGN_OR_RETURN(libraries.caller,
+                            Library(kCallerName, {Fault::kCut, Fault::kDelay, Fault::kThin}));
     libraries.shim = Preloadable(libraries.shim);
     libraries.caller = Preloadable(libraries.caller);
-    if (!options().is_raftkv()) {
-      RAFTKV_ASSIGN_OR_RETURN(libraries.disk, Library(kDiskName, {Fault::kPower}));
+    const std::vector<Fault> need_fuse = {Fault::kPower, Fault::kSlow, Fault::kHang};
+    if (options().is_raftkv()) {
+      RAFTKV_ASSIGN_OR_RETURN(libraries.slow_disk,
+                              Library(kSlowDiskName, {Fault::kSlow, Fault::kHang}));
+      libraries.slow_disk = Preloadable(libraries.slow_disk);
+    } else {
+      RAFTKV_ASSIGN_OR_RETURN(libraries.disk, Library(kDiskName, need_fuse));
     }
     RAFTKV_RETURN_IF_ERROR(PrepareBackup());
     Options of_nodes = options();
     if (backup_) of_nodes.node_flags = backup_->NodeFlags();
     RAFTKV_ASSIGN_OR_RETURN(cluster_, Cluster::Make(of_nodes, options().directory, libraries));
     if (const Status mounted = cluster_->TryDisk(); !mounted.ok()) {
-      RAFTKV_RETURN_IF_ERROR(LeaveOut(Fault::kPower, mounted.message()));
+      for (const Fault fault : need_fuse)
+        RAFTKV_RETURN_IF_ERROR(LeaveOut(fault, mounted.message()));
     }
     if (options().secure) {
       RAFTKV_ASSIGN_OR_RETURN(security_, Security::Make(options().directory + "/certificates"));
@@ -482,7 +490,7 @@ class TortureRun {
     if (!temporary_.empty() && code == 0) {
       // The reports are what one wants to look at; the data has done its duty.
       for (int i = 1; i <= options().nodes; ++i) {
-        for (const char* ending : {"", ".undo", ".clock"}) {
+        for (const char* ending : {"", ".undo", ".clock", ".delays"}) {
           fs::remove_all(temporary_ + "/n" + std::to_string(i) + ending, error);
         }
       }

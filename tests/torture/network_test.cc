@@ -140,6 +140,22 @@ TEST_F(NetworkTest, ASilentLinkKeepsItsBytesUntilItIsHealed) {
   EXPECT_EQ(Receive(far_, 4), "late");
 }
 
+TEST_F(NetworkTest, AThinLinkTakesItsTimeUntilItIsHealed) {
+  Connect();
+  Accept();
+  network_.Thin(0, 1, /*bytes_per_s=*/50'000);
+  const std::string bytes(5000, 'x');
+  const auto begin = std::chrono::steady_clock::now();
+  Send(near_, bytes);
+  EXPECT_EQ(Receive(far_, bytes.size()), bytes);
+  EXPECT_GE(std::chrono::steady_clock::now() - begin, std::chrono::milliseconds(100));
+  network_.Thin(0, 1, /*bytes_per_s=*/1);
+  Send(near_, bytes);
+  EXPECT_FALSE(Comes(far_, 100));
+  network_.Heal();
+  EXPECT_EQ(Receive(far_, bytes.size()), bytes);
+}
+
 TEST_F(NetworkTest, ASilentLinkTakesNoCalls) {
   network_.Set(0, 1, LinkState::kStalled);
   Connect();  // the kernel's queue takes it

@@ -1,6 +1,7 @@
 #include "torture/faults/nemesis.h"
 
 #include <algorithm>
+#include <array>
 #include <numeric>
 #include <thread>
 #include <utility>
@@ -91,12 +92,21 @@ Status Nemesis::Round(steady_clock::time_point deadline) {
   FaultSpan span;
   span.name = FaultName(fault);
   span.begin_ns = NowNs();
+  const int64_t delayed_before = cluster_->DelayedCalls();
   RAFTKV_RETURN_IF_ERROR(Begin(fault, &span));
   say_(span.name + ": " + span.what);
   const Status waited =
       Wait(Between(&rng_, kFaultMin.count(), first_bag_ ? kFirstFaultMsMax : 4000), deadline);
   if (waited.ok()) RAFTKV_RETURN_IF_ERROR(cluster_->Mend());
   span.end_ns = NowNs();
+  if (fault == Fault::kSlow || fault == Fault::kHang) {
+    const int64_t delayed = cluster_->DelayedCalls() - delayed_before;
+    if (delayed == 0) {
+      say_(span.name + ": there was no such call, so it does not count");
+      return waited;
+    }
+    span.what += "; calls that waited: " + std::to_string(delayed);
+  }
   if (waited.ok()) WaitUntilServed(&span, deadline);
   faults_.push_back(std::move(span));
   return waited;
@@ -126,6 +136,13 @@ Status Nemesis::Begin(Fault fault, FaultSpan* span) {
       return BeginCut(span);
     case Fault::kDelay:
       return BeginDelay(span);
+    case Fault::kSlow:
+    case Fault::kHang:
+      BeginSlowDisk(fault, span);
+      return Status::Ok();
+    case Fault::kThin:
+      BeginThin(span);
+      return Status::Ok();
     case Fault::kClock: {
       const int node = static_cast<int>(rng_.Below(static_cast<uint64_t>(cluster_->size())));
       constexpr uint64_t kYearSeconds = 365 * 24 * 3600;
@@ -197,6 +214,32 @@ Status Nemesis::BeginDelay(FaultSpan* span) {
   span->what = (all ? "all links" : cluster_->node(node).name) + " by " +
                std::to_string(delay.count()) + " ms";
   return Status::Ok();
+}
+
+void Nemesis::BeginSlowDisk(Fault fault, FaultSpan* span) {
+  constexpr std::array kCalls = {"syncs", "writes", "reads", "opens and renames", "all calls"};
+  constexpr size_t kAllCalls = kCalls.size() - 1;
+  // Reads and opens are rare, and the first round has to have an effect.
+  const size_t which = first_bag_ ? kAllCalls : rng_.Below(kCalls.size());
+  std::optional<DiskCall> kind;
+  if (which != kAllCalls) kind = static_cast<DiskCall>(which);
+  const bool hangs = fault == Fault::kHang;
+  const milliseconds delay = hangs ? DiskDelays::kHang : Between(&rng_, 20, 700);
+  const std::vector<int> nodes = SomeNodes(/*all_too=*/true);
+  for (const int i : nodes) cluster_->SlowDisk(i, kind, delay);
+  span->what = Names(nodes) + ", " + kCalls[which];
+  if (!hangs) span->what += " by " + std::to_string(delay.count()) + " ms";
+}
+
+void Nemesis::BeginThin(FaultSpan* span) {
+  const uint64_t kbit_per_s = uint64_t{32} << rng_.Below(5);
+  const int node = static_cast<int>(rng_.Below(static_cast<uint64_t>(cluster_->size())));
+  for (int other = 0; other < cluster_->size(); ++other) {
+    if (other == node) continue;
+    cluster_->network().Thin(node, other, kbit_per_s * 1000 / 8);
+    cluster_->network().Thin(other, node, kbit_per_s * 1000 / 8);
+  }
+  span->what = cluster_->node(node).name + " at " + std::to_string(kbit_per_s) + " kbit/s";
 }
 
 void Nemesis::WaitUntilServed(FaultSpan* span, steady_clock::time_point deadline) {

@@ -35,6 +35,8 @@ class Nemesis {
   Status Begin(Fault fault, FaultSpan* span);
   Status BeginCut(FaultSpan* span);
   Status BeginDelay(FaultSpan* span);
+  void BeginSlowDisk(Fault fault, FaultSpan* span);
+  void BeginThin(FaultSpan* span);
   Status BeginPower(const std::vector<int>& nodes);
   // Returns one node, a majority or (only with `all_too`) all nodes, in a random order.
   std::vector<int> SomeNodes(bool all_too);

@@ -156,8 +156,21 @@ void Network::Delay(int from, int to, std::chrono::milliseconds delay) {
   links_[{from, to}].delay = delay;
 }
 
+void Network::Thin(int from, int to, uint64_t bytes_per_s) {
+  std::lock_guard lock(mutex_);
+  links_[{from, to}].bytes_per_s = bytes_per_s;
+}
+
 void Network::Heal() {
   std::lock_guard lock(mutex_);
+  for (auto& [to, target] : targets_) {
+    for (Connection& connection : target.connections) {
+      if (links_[{connection.from, to}].bytes_per_s == 0) continue;
+      for (Pipe* pipe : {&connection.to_far, &connection.to_near}) {
+        for (auto& [release, bytes] : pipe->chunks) release = {};
+      }
+    }
+  }
   links_.clear();
   Wake();
 }
@@ -273,30 +286,34 @@ void Network::Carry(int port, const Link& link, Connection* connection,
     connection->dead = error != 0;
     if (connection->dead) return;
   }
-  const Flow there =
-      Transfer(connection->near, connection->far, &connection->to_far, now, link.delay);
-  const Flow back =
-      Transfer(connection->far, connection->near, &connection->to_near, now, link.delay);
+  const Flow there = Transfer(connection->near, connection->far, &connection->to_far, now, link);
+  const Flow back = Transfer(connection->far, connection->near, &connection->to_near, now, link);
   // One side that is gone ends the connection: half-closed ones are of no use to gRPC.
   connection->dead = there == Flow::kEnded || back == Flow::kEnded;
   connection->ready = there == Flow::kMore || back == Flow::kMore;
 }
 
 Network::Flow Network::Transfer(int in, int out, Pipe* pipe, Clock::time_point now,
-                                std::chrono::milliseconds delay) {
-  const Flow received = Receive(in, pipe, now + delay);
+                                const Link& link) {
+  const Flow received = Receive(in, pipe, now + link.delay, link.bytes_per_s);
   if (!Deliver(out, pipe, now) || received == Flow::kEnded) return Flow::kEnded;
   // A full pipe goes on when something of it is due, or the receiver has room.
   return pipe->bytes < kPipeBytesMax ? received : Flow::kIdle;
 }
 
-Network::Flow Network::Receive(int in, Pipe* pipe, Clock::time_point release) {
+Network::Flow Network::Receive(int in, Pipe* pipe, Clock::time_point release,
+                               uint64_t bytes_per_s) {
+  constexpr size_t kPacketBytes = 1400;
   std::array<char, 65536> buffer;
   for (size_t moved = 0; moved < kTurnBytesMax && pipe->bytes < kPipeBytesMax;) {
-    const ssize_t size = read(in, buffer.data(), buffer.size());
+    const ssize_t size = read(in, buffer.data(), bytes_per_s == 0 ? buffer.size() : kPacketBytes);
     if (size == 0) return Flow::kEnded;
     if (size < 0 && errno == EINTR) continue;
     if (size < 0) return errno == EAGAIN ? Flow::kIdle : Flow::kEnded;
+    if (bytes_per_s != 0) {
+      if (!pipe->chunks.empty()) release = std::max(release, pipe->chunks.back().first);
+      release += std::chrono::microseconds(static_cast<uint64_t>(size) * 1'000'000 / bytes_per_s);
+    }
     pipe->chunks.emplace_back(release, std::string(buffer.data(), static_cast<size_t>(size)));
     pipe->bytes += static_cast<size_t>(size);
     moved += static_cast<size_t>(size);

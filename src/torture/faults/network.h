@@ -55,7 +55,9 @@ class Network {
   // These change the link over which `from` calls `to`, for the bytes of both directions.
   void Set(int from, int to, LinkState state);
   void Delay(int from, int to, std::chrono::milliseconds delay);
-  // Opens all links, and removes their delays.
+  // Limits each connection by itself, so that one can overtake another.
+  void Thin(int from, int to, uint64_t bytes_per_s);
+  // Opens all links, and removes their delays and limits.
   void Heal();
 
   // Returns the measure of how late the network's thread was in carrying bytes.
@@ -83,6 +85,7 @@ class Network {
   struct Link {
     LinkState state = LinkState::kOpen;
     std::chrono::milliseconds delay{0};
+    uint64_t bytes_per_s = 0;  // 0: no limit
   };
   struct Target {
     int listener = -1;
@@ -103,9 +106,8 @@ class Network {
   void Accept(int to, Target* target);
   bool Connect(int port, Connection* connection) const;
   void Carry(int port, const Link& link, Connection* connection, Clock::time_point now) const;
-  static Flow Transfer(int in, int out, Pipe* pipe, Clock::time_point now,
-                       std::chrono::milliseconds delay);
-  static Flow Receive(int in, Pipe* pipe, Clock::time_point release);
+  static Flow Transfer(int in, int out, Pipe* pipe, Clock::time_point now, const Link& link);
+  static Flow Receive(int in, Pipe* pipe, Clock::time_point release, uint64_t bytes_per_s);
   static bool Deliver(int out, Pipe* pipe, Clock::time_point now);
 
   CallerFinder finder_;

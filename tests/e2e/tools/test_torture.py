@@ -15,6 +15,7 @@ from harness.tiers import bounds_apply, generous, unavailable
 _SEED = int(os.environ.get("RAFTKV_SEED", 7))
 _SECONDS = int(os.environ.get("RAFTKV_TORTURE_SECONDS", 50))
 _ALL = {"kill", "pause", "cut", "delay", "power", "clock", "disk", "wipe"}
+_SICK = {"slow", "hang", "thin"}
 
 
 # raftkvd, but for one thing: where its data is gone it starts a cluster anew, and serves.
@@ -107,6 +108,16 @@ def has_shim():
     return (BIN_DIR / "raftkv-torture-shim.so").exists()
 
 
+@pytest.mark.perf
+def test_slow_and_hanging_disks_and_thin_links(tmp_path):
+    done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 10, "--rate", 100, "--no-backup",
+                   "--faults", ",".join(_SICK))
+    assert_nothing_wrong(done)
+    faults = json.loads((tmp_path / "run/report.json").read_text())["faults"]
+    assert done.returncode == 3 or {fault["name"] for fault in faults} == _SICK
+    assert any("calls that waited" in fault["what"] for fault in faults)
+
+
 @pytest.mark.deadline(_SECONDS + 210)
 @pytest.mark.perf
 def test_a_run_with_every_fault_passes(tmp_path):
@@ -122,7 +133,7 @@ def test_a_run_with_every_fault_passes(tmp_path):
     # What this machine can't do is left out, and said; everything else must have come.
     left_out = {line.split(":")[0] for line in report["left_out"]}
     assert left_out <= ({"disk"} if has_shim() else {"disk", "power", "clock"})
-    assert set(report["enabled"]) == _ALL - left_out
+    assert set(report["enabled"]) == (_ALL | _SICK if _SECONDS >= 120 else _ALL) - left_out
     if done.returncode == 0:
         assert "PASS" in done.stdout
         assert {fault["name"] for fault in report["faults"]} == set(report["enabled"])
