@@ -84,6 +84,24 @@ def pairs(title, names, rows):
             parts.append(_bar(y, width, colour))
             parts.append(_text(LABEL_WIDTH + width + 5, y + 11, _short(value), "v"))
             y += BAR_HEIGHT
+    return _with_legend(title, names, bottom, parts)
+
+
+def noted_bars(title: str, names: list[str], rows: list[tuple[str, list[float], list[str]]]) -> str:
+    """Draws a bar for each name in each row of (label, values, notes), with the note behind it."""
+    scale = 0.7 * PLOT_WIDTH / max((value for _, values, _ in rows for value in values), default=1)
+    parts, y = [], TITLE_HEIGHT
+    for label, values, notes in rows:
+        parts.append(_text(LABEL_WIDTH - 8, y + len(values) * BAR_HEIGHT / 2 + 4, label, anchor="end"))
+        for value, note, colour in zip(values, notes, COLOURS):
+            parts.append(_bar(y, value * scale, colour))
+            parts.append(_text(LABEL_WIDTH + value * scale + 5, y + 11, _short(value) + (note and f" ({note})"), "v"))
+            y += BAR_HEIGHT
+        y += GAP_HEIGHT
+    return _with_legend(title, names, y - GAP_HEIGHT, parts)
+
+
+def _with_legend(title, names, bottom, parts):
     for i, name in enumerate(names):
         x = LABEL_WIDTH + i * 90
         parts.append(f'<rect x="{x}" y="{bottom + 22}" width="10" height="10" fill="{COLOURS[i]}"/>')

@@ -23,6 +23,10 @@ class Wire:
         self.bytes = 0  # carried so far
         self._busy_until = 0
 
+    def shape(self, mbit_per_s, round_trip_s):
+        self.bytes_per_s = mbit_per_s and mbit_per_s * 1e6 / 8
+        self.delay_s = round_trip_s / 2
+
     def backlog_s(self):
         return max(self._busy_until - time.monotonic(), 0) if self.bytes_per_s else 0
 
@@ -173,8 +177,7 @@ class Network:
         """Makes the wires from and to one member, or all wires, thin or long."""
         for ends, wire in self.wires.items():
             if name is None or name in ends:
-                wire.bytes_per_s = mbit_per_s and mbit_per_s * 1e6 / 8
-                wire.delay_s = round_trip_s / 2
+                wire.shape(mbit_per_s, round_trip_s)
 
     def heal(self):
         self.shape()
