@@ -15,6 +15,9 @@ namespace {
 constexpr int kDiskReadsMax = 2;
 // Less than this is not worth a message to a follower that lags.
 constexpr uint64_t kCatchUpBytesMin = 32 << 10;
+// A probe is repeated with each heartbeat until it is answered. Large ones would fill a thin link
+// with copies.
+constexpr uint64_t kProbeBytesMax = 512;
 
 }  // namespace
 
@@ -144,8 +147,12 @@ bool Core::SendAppend(NodeId to, Progress& progress, bool with_entries) {
       {previous, *previous_term}, log_.commit(), {}, progress.counted(), progress.run()};
   uint64_t bytes = 0;
   if (with_entries) {
-    log_.Read(progress.next(), log_.last(), AppendBytesMax(progress), options_.append_entries_max,
+    const bool is_probe = progress.state() == Progress::State::kProbe;
+    const uint64_t bytes_max =
+        std::min(AppendBytesMax(progress), is_probe ? kProbeBytesMax : UINT64_MAX);
+    log_.Read(progress.next(), log_.last(), bytes_max, options_.append_entries_max,
               &request.entries);
+    if (is_probe && EntryBytes(request.entries.front()) > kProbeBytesMax) request.entries.clear();
     for (const Entry& entry : request.entries) bytes += EntryBytes(entry);
   }
   if (previous < log_.commit()) progress.catch_up_bytes += bytes;

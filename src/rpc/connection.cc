@@ -14,10 +14,9 @@ namespace {
 
 // What is prepared for the socket at a time.
 constexpr size_t kOutputMax = 256 << 10;
-// After sending so much, a server turns to other connections, even if the client reads as fast.
+// After sending so much, the thread turns to other work, even if the other side reads as fast.
 constexpr size_t kSentAtOnceMax = 1 << 20;
-// How much the other side may send ahead, for one call and for all.
-constexpr int32_t kStreamWindow = 1 << 20;
+// How much the other side may send ahead on all calls together, at least.
 constexpr int32_t kConnectionWindow = 16 << 20;
 // A client may cancel so many calls at once, and so many a second. Others are cut off, since each
 // call that was begun costs the server some work (CVE-2023-44487).
@@ -233,7 +232,8 @@ Connection::Connection(std::unique_ptr<ByteStream> bytes, Options options)
                        : nghttp2_session_client_new2(&session_, callbacks, this, session_options);
   RAFTKV_CHECK(made == 0, "out of memory");
   std::vector<nghttp2_settings_entry> settings = options_.settings;
-  settings.push_back({NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow});
+  settings.push_back(
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(options_.stream_window)});
   settings.push_back({NGHTTP2_SETTINGS_MAX_FRAME_SIZE, kFrameMax});
   settings.push_back(
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<uint32_t>(options_.header_bytes_max)});
@@ -243,7 +243,8 @@ Connection::Connection(std::unique_ptr<ByteStream> bytes, Options options)
     settings.push_back({NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options_.calls_max});
   }
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
-  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
+  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0,
+                                        std::max(kConnectionWindow, options_.stream_window));
 }
 
 Connection::~Connection() {
@@ -320,7 +321,7 @@ bool Connection::Send() {
     }
     if (output_.empty()) break;
     // The socket is still writable, so the event loop comes back in its next round.
-    is_blocked_ = options_.side == Side::kServer && sent_bytes >= kSentAtOnceMax;
+    is_blocked_ = sent_bytes >= kSentAtOnceMax;
     sent_bytes += output_.size();
     while (is_open && !is_blocked_ && !output_.empty()) {
       const std::optional<size_t> sent = bytes_->Write(output_.Front());

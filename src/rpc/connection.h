@@ -40,6 +40,8 @@ inline constexpr int kUnimplementedCode = 12;
 inline constexpr int kInternalCode = 13;
 inline constexpr int kUnavailableCode = 14;
 
+inline constexpr int32_t kStreamWindow = 1 << 20;
+
 // Sends and receives the messages of one call. A connection uses a stream until OnClosed, and does
 // not own it.
 class Stream {
@@ -86,6 +88,8 @@ class Stream {
   virtual bool TakesPlainRequest() { return false; }
   // Reports that all header fields have come; on a server, the call has begun.
   virtual void OnHeaders() {}
+  // Reports that bytes of messages have arrived, before OnMessage if they complete one.
+  virtual void OnBytes() {}
   virtual void OnMessage(std::string message) = 0;
   // Reports that the other side sends no more messages. On a client, all trailers have come.
   virtual void OnMessagesEnd() = 0;
@@ -150,6 +154,8 @@ class Connection {
     // other side is slow to send or to read. Above the limit, new calls are refused. Calls that
     // send more are ended only if what was received exceeds it alone.
     size_t buffered_bytes_max = 256 << 20;
+    // How much the other side may send ahead on one call. A round trip carries about half of it.
+    int32_t stream_window = kStreamWindow;
     // HTTP/2 settings that are sent besides the usual ones. The other side ignores those that it
     // does not know.
     std::vector<nghttp2_settings_entry> settings;
@@ -167,7 +173,7 @@ class Connection {
 
   // Reads and handles what has arrived. Returns false when the connection is over.
   bool Receive();
-  // Sends as much as the socket takes; a server stops after about 1 MiB. Returns false when the connection is over.
+  // Sends as much as the socket takes, up to about 1 MiB. Returns false when the connection is over.
   bool Send();
   // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
   uint32_t events() const;

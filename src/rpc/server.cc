@@ -31,6 +31,7 @@ class Server::Client final : public EventLoop::Socket {
         connection_(std::move(accepted.bytes),
                     {.side = Connection::Side::kServer,
                      .message_bytes_max = server->options_.message_bytes_max,
+                     .stream_window = server->options_.stream_window,
                      .settings = {},
                      .accept = [this] { return Accept(); },
                      .wants_to_send = [this] { FlushSoon(); }}) {

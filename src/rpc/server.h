@@ -41,6 +41,7 @@ class Server {
     bool is_urgent = false;
     // If not 0, a new connection replaces an idle one beyond this many, and at a crowded port.
     size_t connections_max = 0;
+    int32_t stream_window = kStreamWindow;  // see Connection::Options
   };
 
   // Serves calls on `loop`, which must outlive this object.

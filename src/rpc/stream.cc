@@ -42,6 +42,7 @@ void Stream::Read(std::string_view data) {
     http_status_ = 429;
     return Finish(kResourceExhaustedCode, "the requests on this connection take too much memory");
   }
+  OnBytes();
   while (!data.empty() && !is_finished()) {
     if (prefix_bytes_ < kPrefixBytes) {
       const size_t taken = std::min(kPrefixBytes - prefix_bytes_, data.size());

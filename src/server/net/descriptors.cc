@@ -16,7 +16,7 @@ constexpr int kOtherFiles = 192;
 // Two backups and a snapshot for another member open tables of their own (snapshot_store.cc).
 constexpr int kCheckpoints = 3;
 constexpr int kUsualTablesMax = 1024;
-// From other members: a stream, a snapshot and a question each, and some that are new or going.
+// From other members: two streams, a snapshot and a question each, and some that are new or going.
 constexpr int kPeerConnections = 64;
 
 }  // namespace

@@ -19,7 +19,7 @@ std::shared_ptr<grpc::Channel> Dialer::Connect(const Url& url,
   return grpc::CreateCustomChannel(target, credentials, arguments);
 }
 
-std::shared_ptr<grpc::Channel> Dialer::ConnectToPeer(const Url& url) const {
+std::shared_ptr<grpc::Channel> Dialer::ConnectToPeer(const Url& url, bool is_bulk) const {
   grpc::ChannelArguments args;
   // A peer that comes back should be reached within a heartbeat or two, not after gRPC's default of
   // up to two minutes.
@@ -28,8 +28,10 @@ std::shared_ptr<grpc::Channel> Dialer::ConnectToPeer(const Url& url) const {
   // Despite its name, this is how long one attempt may take, with all handshakes.
   args.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 3000);
   // Finds out that a peer's machine is gone although its connection looks open.
-  args.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 5000);
-  args.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
+  if (!is_bulk) {
+    args.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 5000);
+    args.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
+  }
   args.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   args.SetMaxSendMessageSize(-1);
   // Channels to one address share a connection by default.

@@ -22,8 +22,9 @@ class Dialer {
   std::shared_ptr<grpc::Channel> Connect(const Url& url, grpc::ChannelArguments arguments) const;
 
   // Returns a channel to a peer URL, with a TCP connection of its own. So client traffic does not
-  // affect peer traffic, and a snapshot does not affect heartbeats.
-  std::shared_ptr<grpc::Channel> ConnectToPeer(const Url& url) const;
+  // affect peer traffic, and a snapshot does not affect heartbeats. With `is_bulk`, the caller has
+  // to notice a dead peer itself, because pings would wait behind its data.
+  std::shared_ptr<grpc::Channel> ConnectToPeer(const Url& url, bool is_bulk = false) const;
 
  private:
   std::shared_ptr<grpc::ChannelCredentials> secure_;  // for https:// URLs; null: the system's CAs

@@ -61,13 +61,17 @@ LeaseMemberOptions OptionsForLeases(const ServerOptions& options) {
   return leases;
 }
 
-SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options, const Dialer& dialer) {
+SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options, const Dialer& dialer,
+                                          const Transport* transport) {
   SnapshotSenderOptions sender;
   sender.cluster = {options.cluster_id, options.history};
   sender.self = options.id;
   sender.advertise_url = options.initial_advertise_peer_urls[0].ToString();
   sender.dialer = dialer;
   sender.rate_bytes = options.snapshot_rate_bytes;
+  sender.last_confirmed = [transport](NodeId to) {
+    return transport->StatsOfMembers()[to].last_confirmed;
+  };
   return sender;
 }
 
@@ -113,7 +117,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
                   HooksForLeases()),
       snapshot_sender_(
-          OptionsForSnapshots(options, peer_certificates.dialer),
+          OptionsForSnapshots(options, peer_certificates.dialer, &transport_),
           StoreChunkSource(engine(), options.data_dir + "/" + kOutgoingSnapshotFolder, state()),
           std::bind_front(&Transport::AddressOf, &transport_),
           std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {

@@ -20,6 +20,9 @@ struct LinkStats {
   uint64_t send_failures = 0;
   std::array<uint64_t, kBuckets> round_trips{};  // by duration
   std::chrono::nanoseconds round_trip_sum{0};
+  // When the peer last confirmed that bytes reach it, also within a message. While they do, it
+  // confirms that twice a second; older versions do every 5 s.
+  std::chrono::steady_clock::time_point last_confirmed;
 
   void AddRoundTrip(std::chrono::nanoseconds took) {
     const size_t bucket = std::bit_width(static_cast<uint64_t>(took / kFirstBucket));

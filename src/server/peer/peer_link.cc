@@ -1,6 +1,7 @@
 #include "server/peer/peer_link.h"
 
 #include <pthread.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -17,11 +18,15 @@ namespace {
 
 // What may wait for one peer. Past it messages are dropped: a peer that is that far behind is
 // served by Raft's own retries, and memory stays bounded.
-constexpr size_t kOutboxBytesMax = 64u << 20;
+constexpr size_t kBulkOutboxBytesMax = 64u << 20;
+constexpr size_t kOutboxBytesMax = 16u << 20;
+constexpr size_t kEarlyBatchesMax = 16;
+// With receipts, the system need not judge the connection. It would close one whose window a proxy
+// on a thin link keeps shut for some seconds.
+constexpr auto kSystemSilenceMax = std::chrono::minutes(10);
 constexpr auto kReconnectPause = std::chrono::milliseconds(50);
 // After a name that could not be looked up.
 constexpr auto kNamePause = std::chrono::milliseconds(500);
-// Between two pings. The first must have been answered before the second.
 constexpr auto kPingPause = std::chrono::seconds(5);
 // After the peer has said no: only an operator can change that.
 constexpr auto kRefusedPause = std::chrono::seconds(5);
@@ -42,14 +47,7 @@ class PeerLink::Call final : public rpc::Stream {
     if (name == "grpc-status") code_ = std::atoi(std::string(value).c_str());
     if (name == "grpc-message") message_ = PercentDecode(value).value_or(std::string(value));
   }
-  // The first message is the peer's consent. No other follows, but its end shows that the peer has
-  // died while nothing is being sent.
-  void OnMessage(std::string) override {
-    link_->connected_ = true;
-    link_->unaccepted_frames_ = 0;
-    if (link_->reported_down_) LogInfo("peer connected peer={}", link_->options_.name);
-    link_->reported_down_ = false;
-  }
+  void OnMessage(std::string) override { link_->OnAccepted(); }
   void OnMessagesEnd() override { is_over_ = true; }
   void OnClosed() override { is_over_ = true; }
 
@@ -73,23 +71,44 @@ bool PeerLink::Send(const EncodedMessage& batch, size_t frames, bool need_stream
     stats_.send_failures += frames;
     return false;
   }
-  if (call_ == nullptr || call_->is_over() || closing_ || call_->unsent_bytes() > kOutboxBytesMax) {
+  if (looks_up_name_ && !options_.is_bulk && early_.size() < kEarlyBatchesMax) {
+    early_.push_back(batch);
+    unaccepted_frames_ += frames;
+    return true;
+  }
+  const auto now = std::chrono::steady_clock::now();
+  CheckPulse(now);
+  const size_t outbox_max = options_.is_bulk ? kBulkOutboxBytesMax : kOutboxBytesMax;
+  if (call_ == nullptr || call_->is_over() || closing_ || call_->unsent_bytes() > outbox_max) {
     dropped_.fetch_add(frames, std::memory_order_relaxed);
     stats_.send_failures += frames;
     return false;
   }
   if (!connected_) unaccepted_frames_ += frames;
   call_->Send(batch);
-  PingIfDue();
+  pulse_.OnSent(now);
   Flush();
   return true;
+}
+
+void PeerLink::KeepOpen() {
+  std::lock_guard lock(mutex_);
+  if (stopped_) return;
+  OpenIfDue();
+  CheckPulse(std::chrono::steady_clock::now());
+}
+
+void PeerLink::DropBacklog() {
+  std::lock_guard lock(mutex_);
+  if (connected_ && call_->unsent_bytes() > 0) Abort("the entries that wait are out of date");
 }
 
 // --- Under mutex_ -------------------------------------------------------------------------------
 
 void PeerLink::OpenIfDue() {
+  if (socket_ >= 0 || looks_up_name_) return;
   const auto now = std::chrono::steady_clock::now();
-  if (socket_ >= 0 || looks_up_name_ || now < next_attempt_) return;
+  if (now < next_attempt_) return;
   next_attempt_ = now + kReconnectPause;
   const Url& url = options_.urls[current_];
   const std::vector<rpc::Address> addresses = rpc::ParseAddress(url);
@@ -142,27 +161,48 @@ void PeerLink::Connect(const std::vector<rpc::Address>& addresses) {
   connection_->Call(
       call_.get(), kRaftStreamPath, url.HostPort(),
       PeerMetadata(options_.cluster, options_.self, options_.id, options_.advertise_url));
+  for (const EncodedMessage& batch : std::exchange(early_, {})) call_->Send(batch);
   Flush();
 }
 
 // A connection may look open although the peer's process has stopped, or was never behind it.
-void PeerLink::PingIfDue() {
-  const auto now = std::chrono::steady_clock::now();
-  if (now < next_ping_) return;
-  next_ping_ = now + kPingPause;
-  if (connection_->waits_for_ping()) {
-    CloseSoon();
-  } else {
-    connection_->Ping();
-    // Otherwise the time would include that of connecting.
-    if (connected_) ping_sent_ = now;
+void PeerLink::CheckPulse(LinkPulse::Time now) {
+  if (socket_ < 0 || closing_) return;
+  // Read before judging: it may be this process that has stood still.
+  if (pulse_.IsDead(now) && (!Receive() || pulse_.IsDead(now))) {
+    Abort("the peer does not answer");
+    return;
   }
+  if (now < next_ping_ || pulse_.awaits_pong()) return;
+  next_ping_ = now + kPingPause;
+  connection_->Ping();
+  pulse_.OnPing(now);
+  // Otherwise the time would include that of connecting.
+  if (connected_) ping_sent_ = now;
+  Flush();
 }
 
-void PeerLink::TimePingIfAnswered() {
-  if (!ping_sent_ || connection_->waits_for_ping()) return;
-  stats_.AddRoundTrip(std::chrono::steady_clock::now() - *ping_sent_);
-  ping_sent_.reset();
+bool PeerLink::Receive() {
+  const bool is_open = connection_->Receive();
+  if (pulse_.awaits_pong() && !connection_->waits_for_ping()) {
+    pulse_.OnPong();
+    stats_.last_confirmed = std::chrono::steady_clock::now();
+    if (ping_sent_) stats_.AddRoundTrip(stats_.last_confirmed - *ping_sent_);
+    ping_sent_.reset();
+  }
+  return is_open;
+}
+
+// The peer's first message is its consent, and the others are receipts.
+void PeerLink::OnAccepted() {
+  stats_.last_confirmed = std::chrono::steady_clock::now();
+  if (std::exchange(connected_, true)) {
+    if (!pulse_.gets_receipts() && options_.is_bulk) rpc::NoticeSilence(socket_, kSystemSilenceMax);
+    pulse_.OnReceipt(stats_.last_confirmed);
+    return;
+  }
+  unaccepted_frames_ = 0;
+  if (std::exchange(reported_down_, false)) LogInfo("peer connected peer={}", options_.name);
 }
 
 void PeerLink::Flush() {
@@ -181,9 +221,19 @@ void PeerLink::CloseSoon() {
   options_.loop->Post([self = shared_from_this()] { self->OnReady(0); });
 }
 
+void PeerLink::Abort(const char* reason) {
+  const linger at_once{.l_onoff = 1, .l_linger = 0};
+  setsockopt(socket_, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+  abort_reason_ = reason;
+  CloseSoon();
+}
+
 // Goes on to the next address of the peer, which may be reachable.
 void PeerLink::GiveUpUrl(const std::string& reason) {
-  if (!stopped_ && !reported_down_) {
+  early_.clear();
+  stats_.send_failures += std::exchange(unaccepted_frames_, 0);
+  const bool was_aborted = std::exchange(abort_reason_, nullptr) != nullptr;
+  if (!stopped_ && !reported_down_ && (!options_.is_bulk || was_aborted)) {
     reported_down_ = true;
     LogWarning("peer connection lost peer={} address={} reason=\"{}\"", options_.name,
                options_.urls[current_].HostPort(), reason);
@@ -201,13 +251,13 @@ Status PeerLink::Close(const std::string& reason) {
   connected_ = false;
   closing_ = false;
   ping_sent_.reset();
-  stats_.send_failures += std::exchange(unaccepted_frames_, 0);
+  pulse_ = {};
   const Status refusal = FromPeerStatus(status, "");
   const bool is_refused = refusal.code() == Code::kFailedPrecondition;
   if (is_refused) {
     next_attempt_ = std::chrono::steady_clock::now() + kRefusedPause;
   }
-  GiveUpUrl(why);
+  GiveUpUrl(abort_reason_ != nullptr ? abort_reason_ : why);
   return !stopped_ && is_refused ? refusal : Status::Ok();
 }
 
@@ -222,9 +272,8 @@ void PeerLink::OnReady(uint32_t events) {
     if (socket_ < 0) return;
     const std::string error = (events & EPOLLERR) != 0 ? rpc::SocketError(socket_) : "";
     // Before the connection is closed: the peer may have said why it ends.
-    const bool is_open = connection_->Receive() && error.empty() && !closing_;
+    const bool is_open = Receive() && error.empty() && !closing_;
     if (is_open && !call_->is_over()) {
-      TimePingIfAnswered();
       Flush();
       return;
     }

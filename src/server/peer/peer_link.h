@@ -22,6 +22,7 @@
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"
 #include "server/net/peer_cluster.h"
+#include "server/peer/link_pulse.h"
 #include "server/peer/link_stats.h"
 #include "tls/certificate_files.h"
 
@@ -38,9 +39,11 @@ struct PeerLinkOptions {
   // Reports, on the loop's thread, that the peer has refused the stream (FromPeerStatus).
   std::function<void(const Status& refusal)> on_refused;
   const tls::CertificateFiles* certificates = nullptr;  // for https:// URLs; null: the system's CAs
+  // The link carries entries and writes. It leaves it to the peer's other link to log an outage.
+  bool is_bulk = false;
 };
 
-// Owns the connection to one peer. Thread-safe, because the event loop's thread and the log
+// Owns a connection to one peer. Thread-safe, because the event loop's thread and the log
 // writer's thread both send. Each sends right away, which saves the time to wake another thread. A
 // mutex guards the connection. Nothing blocks.
 class PeerLink final : public rpc::EventLoop::Socket,
@@ -56,6 +59,10 @@ class PeerLink final : public rpc::EventLoop::Socket,
   // Sends an encoded FrameBatch of `frames` frames. Returns false if they were dropped. With
   // `need_stream`, refuses them unless a stream is open.
   bool Send(const EncodedMessage& batch, size_t frames, bool need_stream);
+  // Connects, or checks the connection, as Send does.
+  void KeepOpen();
+  // Starts over with a new connection if much waits to be sent. All of that is lost.
+  void DropBacklog();
 
   // Stops sending, and closes the connection in the background.
   void Cancel();
@@ -78,11 +85,14 @@ class PeerLink final : public rpc::EventLoop::Socket,
   // The caller of these functions must hold mutex_.
   void OpenIfDue();
   void Connect(const std::vector<rpc::Address>& addresses);
-  void PingIfDue();
-  void TimePingIfAnswered();
+  void CheckPulse(LinkPulse::Time now);
+  bool Receive();
+  void OnAccepted();
   void Flush() override;
   void GiveUpUrl(const std::string& reason);
   void CloseSoon();
+  // Closes soon, and also discards what the system has yet to send.
+  void Abort(const char* reason);
   // Closes the connection, on the loop's thread. Returns the refusal of the peer, or OK.
   Status Close(const std::string& reason);
 
@@ -107,7 +117,10 @@ class PeerLink final : public rpc::EventLoop::Socket,
   std::chrono::steady_clock::time_point next_attempt_;
   std::chrono::steady_clock::time_point next_ping_;
   std::optional<std::chrono::steady_clock::time_point> ping_sent_;  // of a ping that is being timed
-  uint64_t unaccepted_frames_ = 0;  // sent on a stream that the peer has yet to accept
+  uint64_t unaccepted_frames_ = 0;     // sent on a stream that the peer has yet to accept
+  std::vector<EncodedMessage> early_;  // sent while the name is being looked up
+  const char* abort_reason_ = nullptr;
+  LinkPulse pulse_;
   LinkStats stats_;
 };
 

@@ -12,6 +12,7 @@
 #include "server/net/rpc_status.h"
 #include "server/net/server_arguments.h"
 #include "server/net/unary_call.h"
+#include "server/peer/link_pulse.h"
 #include "server/snapshot/snapshot_receiver.h"
 
 namespace raftkv::server {
@@ -19,6 +20,9 @@ namespace {
 
 // One message may hold all that a leader sends at once.
 constexpr size_t kBatchBytesMax = 1 << 30;
+// Twice what Raft sends ahead, so that only TCP limits a long link. It costs no memory, because
+// these streams are never held.
+constexpr int32_t kRaftStreamWindow = 32 << 20;
 
 peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
   peer::v1::MembersResponse response;
@@ -138,6 +142,12 @@ class PeerService::LoopReader final : public rpc::Stream,
       Finish(status);
     }
   }
+  void OnBytes() override {
+    const LinkPulse::Time now = std::chrono::steady_clock::now();
+    if (now < next_receipt_) return;
+    next_receipt_ = now + LinkPulse::kReceiptPause;
+    Send({peer::v1::Accepted().SerializeAsString(), {}});
+  }
   void OnMessage(std::string message) override {
     peer::v1::FrameBatch batch;
     if (batch.ParseFromString(message)) {
@@ -162,6 +172,7 @@ class PeerService::LoopReader final : public rpc::Stream,
   const std::shared_ptr<const rpc::Caller> caller_;
   std::shared_ptr<LoopReader> self_;
   rpc::Fields metadata_;
+  LinkPulse::Time next_receipt_;
 };
 
 PeerService::PeerService(const PeerCluster& cluster, NodeId self, PeerHandlers handlers)
@@ -186,7 +197,10 @@ Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_l
   if (server_ == nullptr) return {Code::kInternal, "can't start the peer server"};
   if (event_loop != nullptr) {
     raft_streams_ = std::make_unique<rpc::Server>(
-        event_loop, rpc::Server::Options{.message_bytes_max = kBatchBytesMax, .is_urgent = true},
+        event_loop,
+        rpc::Server::Options{.message_bytes_max = kBatchBytesMax,
+                             .is_urgent = true,
+                             .stream_window = kRaftStreamWindow},
         [this, event_loop](const std::shared_ptr<const rpc::Caller>& caller) {
           return std::make_shared<LoopReader>(this, event_loop, caller)->Keep();
         });

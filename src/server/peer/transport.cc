@@ -131,20 +131,25 @@ void Transport::OpenLink(NodeId id, std::vector<Url> urls, bool member) {
       cluster_,        self_,          id,    LinkName(id, initial_cluster_),
       std::move(urls), advertise_url_, loop_, std::bind_front(&Transport::ReportRefusal, this),
       certificates_};
-  links_[id] = {std::make_shared<PeerLink>(std::move(options)), member, ++uses_};
+  auto prompt = std::make_shared<PeerLink>(options);
+  options.is_bulk = true;
+  options.on_refused = [](const Status&) {};  // the prompt link is refused too
+  links_[id] = {std::move(prompt), std::make_shared<PeerLink>(std::move(options)), member, ++uses_};
 }
 
 // A link that was cancelled stays in ending_ until its last callback has come, as that may call us.
 void Transport::CloseLink(NodeId id) {
   const auto it = links_.find(id);
-  it->second.link->Cancel();
-  dropped_before_ += it->second.link->dropped();
   std::erase_if(ending_, [](const auto& link) { return link->has_ended(); });
-  ending_.push_back(std::move(it->second.link));
+  for (const auto& link : {it->second.link, it->second.bulk}) {
+    link->Cancel();
+    dropped_before_ += link->dropped();
+    ending_.push_back(link);
+  }
   links_.erase(it);
 }
 
-std::shared_ptr<PeerLink> Transport::LinkTo(NodeId id) {
+Transport::LinkEntry* Transport::FindOrOpen(NodeId id) {
   auto it = links_.find(id);
   if (it == links_.end()) {
     const auto contact = contacts_.find(id);
@@ -154,7 +159,27 @@ std::shared_ptr<PeerLink> Transport::LinkTo(NodeId id) {
     it = links_.find(id);
   }
   it->second.last_use = ++uses_;
-  return it->second.link;
+  return &it->second;
+}
+
+void Transport::LinkEntry::DropEntries() {
+  if (!std::exchange(appended, Index()).none()) bulk->DropBacklog();
+}
+
+// On a thin link, entries can wait for minutes. The peer will reject them if their term is over, or
+// if Raft has gone back to earlier ones, which were lost.
+void Transport::DropOutdatedEntries(const raft::Message& message, LinkEntry* entry) {
+  // The term of a pre-vote may never begin.
+  const bool is_vote = std::holds_alternative<raft::VoteRequest>(message.body) ||
+                       std::holds_alternative<raft::VoteResponse>(message.body);
+  if (message.term > term_ && !is_vote) {
+    term_ = message.term;
+    for (auto& [id, each] : links_) each.DropEntries();
+  }
+  if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
+    if (append->previous.index < entry->appended) entry->DropEntries();
+    entry->appended = append->previous.index + append->entries.size();
+  }
 }
 
 void Transport::CloseLeastUsedContact() {
@@ -176,58 +201,78 @@ void Transport::ReportRefusal(const Status& refusal) {
 // --- Sending ------------------------------------------------------------------------------------
 
 void Transport::Send(std::span<const raft::Message> messages) {
-  // Grouped by addressee: a peer gets one batch however many messages there are.
-  std::map<NodeId, std::shared_ptr<PeerLink>> links;
+  // Grouped by addressee: a link gets one batch however many messages there are.
+  std::map<NodeId, LinkEntry> peers;
   {
     std::lock_guard lock(mutex_);
     for (const raft::Message& message : messages) {
-      if (!links.contains(message.to)) links[message.to] = LinkTo(message.to);
+      LinkEntry* const entry = FindOrOpen(message.to);
+      if (entry == nullptr) continue;
+      DropOutdatedEntries(message, entry);
+      peers.try_emplace(message.to, *entry);
     }
   }
-  for (const auto& [id, link] : links) {
-    if (!link) continue;
-    EncodedMessage batch;
-    size_t frames = 0;
+  for (const auto& [id, links] : peers) {
+    EncodedMessage bulk;
+    EncodedMessage prompt;
+    size_t bulk_frames = 0;
+    size_t prompt_frames = 0;
     for (const raft::Message& message : messages) {
       if (message.to != id) continue;
-      EncodeMessage(message, &batch);
-      ++frames;
+      // Also one without entries: the follower would reject it if it overtook others.
+      const bool is_append = std::holds_alternative<raft::AppendRequest>(message.body);
+      EncodeMessage(message, is_append ? &bulk : &prompt);
+      ++(is_append ? bulk_frames : prompt_frames);
     }
-    link->Send(batch, frames, /*need_stream=*/false);
+    if (bulk_frames > 0) links.bulk->Send(bulk, bulk_frames, /*need_stream=*/false);
+    if (prompt_frames > 0) SendPromptly(links, prompt, prompt_frames, /*need_stream=*/false);
   }
 }
 
-bool Transport::SendEncoded(NodeId to, const EncodedMessage& frame, bool need_stream) {
-  std::shared_ptr<PeerLink> link;
-  {
-    std::lock_guard lock(mutex_);
-    link = LinkTo(to);
-  }
-  return link != nullptr && link->Send(frame, /*frames=*/1, need_stream);
+Transport::LinkEntry Transport::LinksTo(NodeId id) {
+  std::lock_guard lock(mutex_);
+  const LinkEntry* const entry = FindOrOpen(id);
+  return entry == nullptr ? LinkEntry() : *entry;
+}
+
+void Transport::SendPromptly(const LinkEntry& links, const EncodedMessage& batch, size_t frames,
+                             bool need_stream) {
+  if (links.link == nullptr) return;
+  links.link->Send(batch, frames, need_stream);
+  links.bulk->KeepOpen();  // so that the next write finds a connection that works
 }
 
 void Transport::SendFrame(NodeId to, const peer::v1::Frame& frame) {
   EncodedMessage batch;
   EncodeFrame(frame, &batch);
-  SendEncoded(to, batch, /*need_stream=*/false);
+  SendPromptly(LinksTo(to), batch, /*frames=*/1, /*need_stream=*/false);
 }
 
 void Transport::SendNotes(NodeId to, const peer::v1::Notes& notes) {
   peer::v1::FrameBatch batch;
   *batch.mutable_notes() = notes;
-  SendEncoded(to, {batch.SerializeAsString(), {}}, /*need_stream=*/true);
+  SendPromptly(LinksTo(to), {batch.SerializeAsString(), {}}, /*frames=*/1, /*need_stream=*/true);
 }
 
 bool Transport::Forward(NodeId leader, std::vector<std::string> payloads, Term bound_to) {
   EncodedMessage batch;
   EncodeForward(std::move(payloads), &batch, bound_to);
-  return SendEncoded(leader, batch, /*need_stream=*/true);
+  std::shared_ptr<PeerLink> bulk;
+  {
+    std::lock_guard lock(mutex_);
+    LinkEntry* const entry = FindOrOpen(leader);
+    if (entry == nullptr) return false;
+    entry
+        ->DropEntries();  // This node's term is over. Later, the writes would be dropped with them.
+    bulk = entry->bulk;
+  }
+  return bulk->Send(batch, /*frames=*/1, /*need_stream=*/true);
 }
 
 uint64_t Transport::dropped() const {
   std::lock_guard lock(mutex_);
   uint64_t total = dropped_before_;
-  for (const auto& [id, entry] : links_) total += entry.link->dropped();
+  for (const auto& [id, entry] : links_) total += entry.link->dropped() + entry.bulk->dropped();
   return total;
 }
 
@@ -235,7 +280,11 @@ std::map<NodeId, LinkStats> Transport::StatsOfMembers() const {
   std::lock_guard lock(mutex_);
   std::map<NodeId, LinkStats> stats;
   for (const auto& [id, entry] : links_) {
-    if (entry.member) stats[id] = entry.link->stats();
+    if (!entry.member) continue;
+    LinkStats& both = stats[id] = entry.link->stats();
+    const LinkStats bulk = entry.bulk->stats();
+    both.send_failures += bulk.send_failures;
+    both.last_confirmed = std::max(both.last_confirmed, bulk.last_confirmed);
   }
   return stats;
 }

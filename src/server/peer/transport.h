@@ -1,4 +1,9 @@
-// Sends messages to the other members, over one gRPC stream to each.
+// Sends messages to the other members, over two gRPC streams to each.
+//
+// Appends and forwarded writes take the bulk link, and all other messages the prompt one. Each has a
+// TCP connection of its own, because nothing can overtake what is already in a socket's buffer. So
+// a heartbeat may arrive before earlier entries. That is safe: it commits only what the follower has
+// acknowledged.
 //
 // Messages may be lost: a full outbox drops them, and a broken stream loses those in flight. Raft
 // repeats what matters. Messages on one stream stay in order.
@@ -31,7 +36,7 @@ namespace raftkv::server {
 
 class PeerLink;
 
-// Keeps a link to each peer. Thread-safe, because both the event loop's thread and the log writer
+// Keeps the links to each peer. Thread-safe, because both the event loop's thread and the log writer
 // send messages.
 class Transport {
  public:
@@ -90,15 +95,23 @@ class Transport {
 
  private:
   struct LinkEntry {
-    std::shared_ptr<PeerLink> link;
+    void DropEntries();
+
+    std::shared_ptr<PeerLink> link;  // the prompt one
+    std::shared_ptr<PeerLink> bulk;
     bool member = false;
     uint64_t last_use = 0;  // for links to contacts: when it was last used
+    Index appended = {};    // the last entry given to `bulk` in term_
   };
 
-  bool SendEncoded(NodeId to, const EncodedMessage& frame, bool need_stream);
+  // Returns a copy of the entry. Its links are null if the node is not known.
+  LinkEntry LinksTo(NodeId id);
+  static void SendPromptly(const LinkEntry& links, const EncodedMessage& batch, size_t frames,
+                           bool need_stream);
 
   // The caller of these functions must hold mutex_.
-  std::shared_ptr<PeerLink> LinkTo(NodeId id);
+  LinkEntry* FindOrOpen(NodeId id);
+  void DropOutdatedEntries(const raft::Message& message, LinkEntry* entry);
   void OpenLink(NodeId id, std::vector<Url> urls, bool member);
   void CloseLink(NodeId id);
   void CloseLeastUsedContact();
@@ -119,6 +132,7 @@ class Transport {
   std::map<NodeId, LinkEntry> links_;
   std::map<NodeId, Url> contacts_;
   std::vector<std::shared_ptr<PeerLink>> ending_;  // cancelled links that may not have ended yet
+  Term term_;                                      // the highest in which a message was sent
   uint64_t uses_ = 0;
   uint64_t dropped_before_ = 0;  // messages dropped by links that no longer exist
 };

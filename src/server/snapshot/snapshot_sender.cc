@@ -3,6 +3,8 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <atomic>
+#include <future>
 #include <utility>
 
 #include "common/log.h"
@@ -16,9 +18,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr uint64_t kUnacknowledgedChunksMax = 8;
-// Each connection is replaced after this time, so that a hanging one can't block the thread for
-// ever. The transfer continues where it was.
-constexpr auto kSnapshotConnectionTime = std::chrono::minutes(1);
+// For the answer to a start, so that a receiver that hangs can't block the thread for ever.
+constexpr auto kStartPatience = std::chrono::minutes(1);
+constexpr auto kWatchPause = std::chrono::milliseconds(200);
 // How often one chunk is sent again if it arrived damaged.
 constexpr uint32_t kChunkResendsMax = 3;
 // A snapshot is reused for other followers that ask within this time, if it contains enough of
@@ -35,27 +37,31 @@ struct SnapshotSender::Transfer {
   uint64_t accepted = 0;   // the receiver has all before it
   bool exhausted = false;  // the last chunk was sent
   bool delivered = false;
-  uint32_t resends = 0;  // of the chunk `accepted`
-  Clock::time_point last_progress;
+  uint32_t resends = 0;                            // of the chunk `accepted`
+  std::optional<Clock::time_point> failing_since;  // no connection has made progress since then
+  Clock::duration chunk_patience{};
 };
 
-// One stream. Blocking calls: Cancel(All) and the deadline end them.
+// One stream. Blocking calls: Cancel(All) and Watch end them.
 class SnapshotSender::Connection {
  public:
   Connection(SnapshotSender* sender, const Url& url, NodeId to)
       : sender_(sender),
-        stub_(peer::v1::Peer::NewStub(sender->options_.dialer.ConnectToPeer(url))) {
+        stub_(
+            peer::v1::Peer::NewStub(sender->options_.dialer.ConnectToPeer(url, /*is_bulk=*/true))) {
     const SnapshotSenderOptions& options = sender->options_;
     AddPeerMetadata(&context_, options.cluster, options.self, to, options.advertise_url);
-    context_.set_deadline(std::chrono::system_clock::now() + kSnapshotConnectionTime);
     {
       std::lock_guard lock(sender_->mutex_);
       sender_->call_ = &context_;
       if (sender_->stopped_ || sender_->current_cancelled_) context_.TryCancel();
     }
+    watcher_ = std::thread([this, to, ended = ended_.get_future()] { Watch(to, ended); });
     stream_ = stub_->Snapshot(&context_);
   }
   ~Connection() {
+    ended_.set_value();
+    watcher_.join();
     if (!finished_) {
       context_.TryCancel();
       (void)stream_->Finish();
@@ -63,6 +69,10 @@ class SnapshotSender::Connection {
     std::lock_guard lock(sender_->mutex_);
     sender_->call_ = nullptr;
   }
+
+  // Sets how long the following calls may take.
+  void Allow(Clock::duration time) { deadline_ = Clock::now() + time; }
+  bool is_overdue() const { return Clock::now() >= deadline_.load(); }
 
   bool Write(const peer::v1::SnapshotPart& part) { return stream_->Write(part); }
   bool Read(peer::v1::SnapshotAnswer* answer) { return stream_->Read(answer); }
@@ -77,17 +87,36 @@ class SnapshotSender::Connection {
     }
     const grpc::Status status = stream_->Finish();
     if (!refused.empty()) return {Code::kFailedPrecondition, "the receiver refused it: " + refused};
+    if (is_given_up_) return {Code::kUnavailable, "the receiver does not answer"};
     if (status.ok()) return {Code::kUnavailable, "the receiver ended the stream"};
     return FromPeerStatus(status, "sending a snapshot");
   }
 
  private:
+  void Watch(NodeId to, const std::future<void>& ended) {
+    const SnapshotSenderOptions& options = sender_->options_;
+    const Clock::time_point begin = Clock::now();
+    while (ended.wait_for(kWatchPause) == std::future_status::timeout) {
+      const bool is_silent =
+          options.last_confirmed &&
+          Clock::now() - std::max(begin, options.last_confirmed(to)) > options.silence_max;
+      if (!is_silent && !is_overdue()) continue;
+      is_given_up_ = true;
+      context_.TryCancel();
+      return;
+    }
+  }
+
   SnapshotSender* const sender_;
   const std::unique_ptr<peer::v1::Peer::Stub> stub_;
   grpc::ClientContext context_;
   std::unique_ptr<grpc::ClientReaderWriter<peer::v1::SnapshotPart, peer::v1::SnapshotAnswer>>
       stream_;
   bool finished_ = false;
+  std::atomic<Clock::time_point> deadline_{Clock::now() + kStartPatience};
+  std::atomic<bool> is_given_up_{false};
+  std::promise<void> ended_;
+  std::thread watcher_;
 };
 
 SnapshotSender::SnapshotSender(SnapshotSenderOptions options, OpenChunkSource open,
@@ -213,7 +242,8 @@ StatusOr<Index> SnapshotSender::Serve(const Request& request) {
           source_->id(), last.index.value(), last.term.value(), source_->bytes_expected());
   Transfer transfer;
   transfer.request = request;
-  transfer.last_progress = options_.now();
+  transfer.chunk_patience = options_.chunk_patience;
+  transfer.failing_since = options_.now();
   const auto start = options_.now();
   while (true) {
     const Status status = Attempt(&transfer);
@@ -224,7 +254,8 @@ StatusOr<Index> SnapshotSender::Serve(const Request& request) {
       source_.reset();
       return status;
     }
-    if (options_.now() - transfer.last_progress >= options_.give_up) return status;
+    if (!transfer.failing_since) transfer.failing_since = options_.now();
+    if (options_.now() - *transfer.failing_since >= options_.give_up) return status;
     LogInfo("snapshot connection lost to={:x} chunk={} reason=\"{}\"", request.to.value(),
             transfer.accepted, status.message());
     Pause(options_.reconnect_pause);
@@ -260,7 +291,12 @@ Status SnapshotSender::Attempt(Transfer* transfer) {
   // The receiver may have come back with another version since the last connection.
   if (source_->UseQuickDigest(answer.wants_quick_digest())) transfer->read = 0;
   RAFTKV_RETURN_IF_ERROR(GoTo(transfer, answer.next_chunk()));
-  return SendChunks(transfer, &connection);
+  const Clock::time_point begin = options_.now();
+  const Status status = SendChunks(transfer, &connection);
+  // On a thin link, the first acknowledgement is read late. A connection that lasted was no failure.
+  if (options_.now() - begin >= options_.give_up) transfer->failing_since.reset();
+  if (connection.is_overdue()) transfer->chunk_patience *= 2;
+  return status;
 }
 
 // The receiver wants chunk `number` next. It may be one that this transfer has not come to: an
@@ -285,6 +321,7 @@ Status SnapshotSender::GoTo(Transfer* transfer, uint64_t number) {
 
 Status SnapshotSender::SendChunks(Transfer* transfer, Connection* connection) {
   while (!transfer->delivered) {
+    connection->Allow(transfer->chunk_patience);
     const bool window_open = transfer->next - transfer->accepted < kUnacknowledgedChunksMax;
     if (window_open && !transfer->exhausted) {
       RAFTKV_RETURN_IF_ERROR(SendOne(transfer, connection));
@@ -336,7 +373,7 @@ Status SnapshotSender::TakeAnswer(Transfer* transfer, Connection* connection) {
       }
       transfer->accepted = answer.next_chunk();
       transfer->resends = 0;
-      transfer->last_progress = options_.now();
+      transfer->failing_since.reset();
       return Status::Ok();
     default:
       return {Code::kFailedPrecondition, "the receiver refused it: " + answer.reason()};

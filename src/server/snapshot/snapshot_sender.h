@@ -33,6 +33,12 @@ struct SnapshotSenderOptions {
   // The sender gives up on a receiver after this time without a connection or without progress.
   std::chrono::milliseconds give_up{30'000};
   std::chrono::milliseconds reconnect_pause{200};
+  // Returns LinkStats::last_confirmed of the Raft links to a member, which can tell a dead network
+  // from a thin one. A connection ends once that is older than `silence_max`. May be null.
+  std::function<std::chrono::steady_clock::time_point(NodeId)> last_confirmed;
+  std::chrono::milliseconds silence_max{7000};
+  // A connection also ends if no chunk gets through for so long. The next one gets twice the time.
+  std::chrono::milliseconds chunk_patience{120'000};
   // The clock and the wait, which tests replace. The defaults are the steady clock, and a wait that
   // Stop interrupts.
   std::function<std::chrono::steady_clock::time_point()> now;
