@@ -112,6 +112,9 @@ def count_keys(node: Node, prefix: bytes) -> int:
 def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: float, trial: Trial) -> None:
     """Measures how fast values of 1 MB cross the link to one member, or from it."""
     cluster, value = trial.cluster, os.urandom(MB)
+    if not mbit_per_s:  # One disk for all members would be slower than the link.
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", cluster.dir], check=True)
+        cluster.before_close.append(partial(subprocess.run, ["umount", "--lazy", cluster.dir]))
     # With small packets, the program that delays them would limit the faster links.
     network = trial.network(mtu=max(1500, int(1000 * mbit_per_s)) if mbit_per_s else 32000)
     pool = concurrent.futures.ThreadPoolExecutor(24)
