@@ -29,7 +29,8 @@ std::string AdviceOnRights(const S3Asked& asked) {
   const std::string advice =
       "the credentials from " + asked.origin +
       " may not do this; check the bucket's name, and allow them s3:ListBucket, s3:GetObject, "
-      "s3:PutObject, s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload";
+      "s3:PutObject, s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload; "
+      "with a KMS key, also kms:GenerateDataKey and kms:Decrypt";
   const bool is_upload = asked.method == "PUT" || asked.root == "InitiateMultipartUploadResult";
   return advice + (is_upload ? ". If the bucket demands encryption, give --backup-s3-sse" : "");
 }
@@ -120,6 +121,11 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
   }
   if (IsProtected(asked.method, answer.status, code)) {
     return verdict(Code::kPermissionDenied, "a lock or a policy of the bucket protects it");
+  }
+  if (asked.method == "GET" &&
+      is({"KMS.DisabledException", "KMS.KMSInvalidStateException", "KMS.NotFoundException"})) {
+    return {{Code::kFailedPrecondition, "its KMS key is disabled or gone; enable that key",
+             Reason::kOtherKey}};
   }
   if (absl::StartsWithIgnoreCase(code, "kms")) {
     return verdict(Code::kIoError,

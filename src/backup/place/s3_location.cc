@@ -12,10 +12,15 @@ std::optional<S3Location> S3LocationOf(const PlaceOptions& options) {
                     address->bucket_path.empty() ? "virtual" : "path"};
 }
 
+bool LacksS3Endpoint(const PlaceOptions& options) {
+  const std::optional<S3Location> location = S3LocationOf(options);
+  return location && location->endpoint.empty() && HasKeysOfAnotherStore(options);
+}
+
 Status AdoptS3Location(const std::optional<S3Location>& cluster, PlaceOptions* options) {
   const std::optional<S3Location> own = S3LocationOf(*options);
   if (!own) return Status::Ok();
-  const bool lacks_endpoint = own->endpoint.empty() && HasKeysOfAnotherStore(*options);
+  const bool lacks_endpoint = LacksS3Endpoint(*options);
   const bool is_same_bucket = cluster && own->bucket == cluster->bucket &&
                               (own->endpoint.empty() || own->endpoint == cluster->endpoint);
   if (cluster && (is_same_bucket || (lacks_endpoint && !cluster->endpoint.empty()))) {

@@ -20,6 +20,9 @@ struct S3Location {
 // Includes what the environment says. Returns nothing unless the options are those of a bucket.
 std::optional<S3Location> S3LocationOf(const PlaceOptions& options);
 
+// Returns whether the options name a bucket and keys that are not Amazon's, but no endpoint.
+bool LacksS3Endpoint(const PlaceOptions& options);
+
 // Fills in what the user has left open from `cluster`, which is nothing if the member has not told.
 // Refuses options that would take the keys of another store to Amazon.
 Status AdoptS3Location(const std::optional<S3Location>& cluster, PlaceOptions* options);

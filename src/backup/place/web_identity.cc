@@ -162,7 +162,13 @@ StatusOr<std::string> StsServer(const PlaceOptions& options, const S3Address& ad
     return ParseEndpoint(endpoint,
                          "--backup-s3-sts-endpoint (or AWS_ENDPOINT_URL_STS or AWS_ENDPOINT_URL)");
   }
-  if (IsAmazonServer(address.server)) return "https://" + AmazonHost("sts", address.region);
+  // Other stores may run under Amazon's names too, such as behind one of its load balancers.
+  const bool is_s3 = std::ranges::any_of(
+      std::array{"/s3.", ".s3.", "/s3-fips.", ".s3-fips."},
+      [&](const char* label) { return address.server.find(label) != std::string::npos; });
+  if (IsAmazonServer(address.server) && is_s3) {
+    return "https://" + AmazonHost("sts", address.region);
+  }
   // Whoever gets the token can use it, so its receiver is not guessed.
   return InvalidArgument("a web identity for the store at " + address.endpoint +
                          " needs --backup-s3-sts-endpoint (or AWS_ENDPOINT_URL_STS); for MinIO "

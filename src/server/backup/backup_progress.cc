@@ -51,10 +51,12 @@ void BackupProgress::Note(BackupWork work, const Status& outcome, Clock::time_po
     if (failures_.erase(work) > 0 && failures_.empty()) LogInfo("the backup works again");
     return;
   }
+  const bool is_known = failures_.contains(work);
   Failure& failure = failures_[work];
+  failure.cause = outcome.message();
   // These two are states that last for days, rather than tries that fail.
   const bool is_state = work == BackupWork::kLoss || work == BackupWork::kOlderDamage;
-  if (std::exchange(failure.cause, outcome.message()) == outcome.message() && is_state) return;
+  if (is_known && is_state) return;
   ++stats_.failures;
   if (now < failure.next_log) return;
   failure.next_log = now + std::chrono::minutes(1);

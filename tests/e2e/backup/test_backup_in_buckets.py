@@ -80,8 +80,8 @@ def test_doctor_names_a_follower_that_could_not_write_and_a_leader_that_cannot_d
     wait_for_finding(follower, "warning", "can't be deleted")
 
 
-@pytest.mark.parametrize("while_down", [False, True])
-def test_only_what_needs_an_archived_file_fails(make_cluster, store, tmp_path, while_down):
+@pytest.mark.parametrize("while_down, cause", [(False, "archived"), (True, "archived"), (True, "KMS key")])
+def test_only_what_needs_an_archived_file_fails(make_cluster, store, tmp_path, while_down, cause):
     cluster = make_cluster(1, **QUICK)
     place = use_bucket(cluster, store)
     node = cluster.start().nodes[0]
@@ -91,14 +91,15 @@ def test_only_what_needs_an_archived_file_fails(make_cluster, store, tmp_path, w
     wait_backed_up(node)
     if while_down:
         node.stop()
-    store.archived.update(store.keys())
+    locked = store.archived if cause == "archived" else store.kms_disabled
+    locked.update(store.keys())
     if while_down:
         node.start().wait_ready()
-    wait_until(lambda: set(files(store, "full")) - store.archived, "a new copy is made", 30, poll_s=0.2)
+    wait_until(lambda: set(files(store, "full")) - locked, "a new copy is made", 30, poll_s=0.2)
     wait_for_finding(node, "ok", "last read back")
     assert restored(place, *store.flags) == {b"k": b"new"}
-    assert "archived" in raftkvctl([], "backup", "restore", place, "--to", revision, "--out", tmp_path / "f",
-                                   *store.flags, code=1)
+    assert cause in raftkvctl([], "backup", "restore", place, "--to", revision, "--out", tmp_path / "f",
+                              *store.flags, code=1)
 
 
 @pytest.mark.parametrize("size, delay", [(1, 0), (1, 0.5), (3, 0.1)])

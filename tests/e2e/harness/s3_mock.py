@@ -77,6 +77,7 @@ class S3Mock:
         self.objects = {}
         self.requests = []
         self.archived = set()   # keys
+        self.kms_disabled = set()  # keys
         self.locked = set()     # keys that can't be deleted
         self.read_only = set()  # access keys
         self.versions = collections.Counter()
@@ -336,6 +337,7 @@ class S3Mock:
         stored = self.stored(request.key)
         _require(stored, 404, "NoSuchKey")
         _require(request.method == "HEAD" or request.key not in self.archived, 403, "InvalidObjectState")
+        _require(request.key not in self.kms_disabled, 400, "KMS.DisabledException")
         _require(request.headers.get("if-match", stored.etag) == stored.etag, 412, "PreconditionFailed")
         headers, size = {"etag": stored.etag, **stored.headers}, len(stored.body)
         if "range" not in request.headers:

@@ -362,10 +362,14 @@ def test_the_cluster_view_tells_the_age_of_the_backup(page, make_cluster, tmp_pa
     node = make_cluster(1, backup_to=place, backup_lag="1s").start().nodes[0]
     page.open(node)
     page.shows(f"Backup to {place}: the newest restorable moment is")
+    page.shows("It was last read back at")
     place.rename(tmp_path / "moved")
     place.write_text("no directory")
     page.shows(f"{node.name} can't back up")
     page.shows("more than the limit of 1 s", "p.warning")
+    place.unlink()
+    place.mkdir()
+    page.shows("the earlier backup has disappeared")
 
 
 def test_an_edit_overwrites_no_other_change_and_keeps_the_lease(page, node):

@@ -206,7 +206,8 @@ StatusOr<OldState> FetchOldState(Client* client, const Output& output,
     return why;
   }
   BackupSourceFlags chosen = flags;
-  if (!is_named || backup::S3LocationOf(flags.place)) {
+  // A bucket that the user has named may be at Amazon, whatever the cluster's is called.
+  if (!is_named || backup::LacksS3Endpoint(flags.place)) {
     RAFTKV_RETURN_IF_ERROR(AskBackupPlace(client, &chosen.place));
   }
   if (chosen.place.place.empty()) {
