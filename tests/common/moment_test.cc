@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <fstream>
 
 namespace raftkv {
 namespace {
@@ -33,13 +34,34 @@ TEST_F(MomentTest, ReadsWhatPeopleAndProgramsWrite) {
   EXPECT_EQ(*ParseMoment(FormatMomentInUtc(kNoon - 1), kNoon), kNoon - 1);
 }
 
+TEST_F(MomentTest, ReadsWhatPeoplePaste) {
+  setenv("TZ", "America/Los_Angeles", 1);
+  const int64_t now_ms = kNoon - (8 * 60 + 51) * kMinute;
+  std::ifstream lines(RAFTKV_PASTED_TIMES);
+  ASSERT_TRUE(lines.is_open());
+  for (std::string line, expected; std::getline(lines, line);) {
+    if (line.starts_with("= ")) expected = line.substr(2);
+    if (line.starts_with("= ") || line.starts_with('#')) continue;
+    const StatusOr<int64_t> time_ms = ParseMoment(line, now_ms);
+    EXPECT_THAT(time_ms.ok() ? FormatMomentInUtc(*time_ms) : time_ms.status().message(),
+                testing::HasSubstr(expected))
+        << line;
+  }
+}
+
+TEST_F(MomentTest, AnEmptyTextIsNotTheNewestState) {
+  EXPECT_FALSE(ParsePastPoint(" ", kNoon).ok());
+  EXPECT_EQ(*ParsePastPoint("latest", kNoon), PastPoint());
+  EXPECT_EQ(ParsePastPoint("revision:7", kNoon)->revision, 7);
+}
+
 TEST_F(MomentTest, SaysWhatIsWrong) {
   for (const auto& [text, message] :
        {std::pair("2026-10-25 02:30", "02:30:00.000 +02:00' or '2026-10-25 02:30:00.000 +01:00"),
         std::pair("2026-03-29 02:30", "never came"), std::pair("01/02/2027", "year first"),
-        std::pair("2027-01-05 02:30 PM", "24 hours"), std::pair("2027-01-05 02:30 IST", "offset"),
-        std::pair("2027-02-30 10:00", "no time"), std::pair("1h", "add 'ago'"),
-        std::pair("14:03", "future"), std::pair("", "no time"), std::pair("x ago", "no time")}) {
+        std::pair("2027-01-05 02:30 IST", "offset"), std::pair("2027-02-30 10:00", "no time"),
+        std::pair("1h", "add 'ago'"), std::pair("14:03", "future"), std::pair("", "no time"),
+        std::pair("x ago", "no time")}) {
     EXPECT_THAT(ParseMoment(text, kNoon).status().message(), testing::HasSubstr(message)) << text;
   }
 }

@@ -74,7 +74,7 @@ SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "s
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
-    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|unistd\.h)")
+    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|unistd\.h)")
 STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|(xxhash|zstd)\.h"
 
 LAYERS = {

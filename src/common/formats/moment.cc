@@ -11,7 +11,10 @@
 #include <chrono>
 #include <cmath>
 #include <ctime>
+#include <map>
 #include <set>
+
+#include "common/formats/written_time.h"
 
 namespace raftkv {
 namespace {
@@ -52,77 +55,127 @@ std::string FormatAtOffset(int64_t time_ms, int64_t offset_ms, const char* forma
                           absl::FixedTimeZone(static_cast<int>(offset_ms / kSecondMs)));
 }
 
-// Reads a date and a time of day, as if they were in UTC unless they end with an offset.
-std::optional<int64_t> ParseCivil(const std::string& text, const char* ending) {
-  for (const char* date : {"%E4Y-%m-%d", "%E4Y/%m/%d"}) {
-    for (const char* clock : {" %H:%M:%E*S", " %H:%M", "T%H:%M:%E*S", "T%H:%M", ""}) {
-      absl::Time time;
-      const std::string format = std::string(date) + clock + ending;
-      if (absl::ParseTime(format, text, &time, nullptr) && time > absl::InfinitePast() &&
-          time < absl::InfiniteFuture()) {
-        return absl::ToUnixMillis(time);
-      }
+// Removes what comes along when a time is copied from a log, a web page or a chat.
+std::string WithoutWrapping(std::string_view pasted) {
+  std::string text(pasted);
+  for (const char* mark : {"\u00a0", "\u202f", "\u2009", "\u2018", "\u2019", "\u201c", "\u201d",
+                           "\t", "\n", "\r", "\"", "'", "`", "[", "]", "(", ")", ", "}) {
+    absl::StrReplaceAll({{mark, " "}}, &text);
+  }
+  return Trimmed(absl::StrReplaceAll(
+      text, {{"\u200b", ""}, {"\u200e", ""}, {"\ufeff", ""}, {"\u2212", "-"}, {"\u2011", "-"}}));
+}
+
+// Holds the zone of a written time.
+struct WrittenZone {
+  std::optional<absl::TimeZone> rules;  // none: the local ones
+  std::string abbreviation;             // if set, the zone must have had it at that time
+
+  int64_t OffsetMs(int64_t time_ms) const {
+    return rules ? rules->At(absl::FromUnixMillis(time_ms)).offset * kSecondMs
+                 : LocalOffsetMs(time_ms);
+  }
+
+  absl::CivilDay DayAt(int64_t time_ms) const {
+    return absl::ToCivilDay(absl::FromUnixMillis(time_ms + OffsetMs(time_ms)), absl::UTCTimeZone());
+  }
+
+  // Returns the times at which its clocks showed this.
+  std::set<int64_t> Meanings(absl::CivilDay day, int64_t time_of_day_ms) const {
+    const int64_t civil_ms = (day - absl::CivilDay(1970)) * kDayMs + time_of_day_ms;
+    std::set<int64_t> meanings;
+    for (const int64_t nearby : {civil_ms - kDayMs, civil_ms + kDayMs}) {
+      const int64_t time_ms = civil_ms - OffsetMs(nearby);
+      if (time_ms + OffsetMs(time_ms) != civil_ms) continue;
+      const char* const name =
+          rules ? rules->At(absl::FromUnixMillis(time_ms)).zone_abbr : LocalTime(time_ms).tm_zone;
+      if (abbreviation.empty() || abbreviation == name) meanings.insert(time_ms);
     }
+    return meanings;
   }
-  return std::nullopt;
+};
+
+// Abbreviations with several common meanings, such as CST and IST, are understood only locally.
+std::string RegionOf(const std::string& abbreviation, int64_t now_ms) {
+  for (const int64_t time_ms : {now_ms, now_ms - 120 * kDayMs, now_ms - 240 * kDayMs}) {
+    if (abbreviation == LocalTime(time_ms).tm_zone) return "";
+  }
+  const std::map<std::string_view, const char*> regions = {
+      {"PST", "America/Los_Angeles"}, {"PDT", "America/Los_Angeles"}, {"MST", "America/Denver"},
+      {"MDT", "America/Denver"},      {"CDT", "America/Chicago"},     {"EST", "America/New_York"},
+      {"EDT", "America/New_York"},    {"BST", "Europe/London"},       {"WET", "Europe/Lisbon"},
+      {"WEST", "Europe/Lisbon"},      {"CET", "Europe/Berlin"},       {"CEST", "Europe/Berlin"},
+      {"EET", "Europe/Athens"},       {"EEST", "Europe/Athens"},      {"MSK", "Europe/Moscow"},
+      {"HKT", "Asia/Hong_Kong"},      {"KST", "Asia/Seoul"},          {"JST", "Asia/Tokyo"},
+      {"AEST", "Australia/Brisbane"}, {"AEDT", "Australia/Sydney"},   {"NZST", "Pacific/Auckland"},
+      {"NZDT", "Pacific/Auckland"}};
+  return regions.contains(abbreviation) ? regions.at(abbreviation) : "";
 }
 
-// Returns the times at which the local clock showed `civil_ms`, in the zone `zone` if one is named.
-std::set<int64_t> LocalMeanings(int64_t civil_ms, const std::string& zone) {
-  std::set<int64_t> meanings;
-  for (const int64_t nearby : {civil_ms - kDayMs, civil_ms + kDayMs}) {
-    const int64_t time_ms = civil_ms - LocalOffsetMs(nearby);
-    if (time_ms + LocalOffsetMs(time_ms) != civil_ms) continue;
-    if (zone.empty() || zone == LocalTime(time_ms).tm_zone) meanings.insert(time_ms);
+StatusOr<WrittenZone> ZoneOf(const WrittenTime& written, int64_t now_ms) {
+  const std::string& name = written.abbreviation;
+  if (written.offset_ms || name == "Z" || name == "UTC" || name == "GMT") {
+    return WrittenZone{
+        absl::FixedTimeZone(static_cast<int>(written.offset_ms.value_or(0) / kSecondMs)), ""};
   }
-  return meanings;
+  WrittenZone zone{std::nullopt, name};
+  const std::string region = written.region.empty() ? RegionOf(name, now_ms) : written.region;
+  if (region.empty() || absl::LoadTimeZone(region, &zone.rules.emplace())) return zone;
+  return InvalidArgument("has the unknown time zone " + region +
+                         "; write it like Europe/Berlin, or give an offset such as +01:00");
 }
 
-// Puts a date in the place of "today" and "yesterday", and before a time of day alone.
-std::string WithDate(const std::string& text, int64_t now_ms) {
-  const absl::CivilDay today =
-      absl::ToCivilDay(absl::FromUnixMillis(now_ms + LocalOffsetMs(now_ms)), absl::UTCTimeZone());
-  if (text.find(':') <= 2) return absl::FormatCivilTime(today) + " " + text;
-  return absl::StrReplaceAll(text, {{"TODAY", absl::FormatCivilTime(today)},
-                                    {"YESTERDAY", absl::FormatCivilTime(today - 1)}});
+absl::CivilDay DayOf(const WrittenTime& written, const WrittenZone& zone, int64_t now_ms) {
+  const absl::CivilDay today = zone.DayAt(now_ms);
+  if (written.month != 0) {
+    const absl::CivilDay day(written.year.value_or(today.year()), written.month, written.day);
+    // Logs leave out the year. A day in the near future is more likely a slip than a year ago.
+    if (written.year || day <= today + 31) return day;
+    return absl::CivilDay(today.year() - 1, written.month, written.day);
+  }
+  // On an American evening, "23:50 UTC" was a few hours ago, although UTC has begun the next day.
+  const bool is_before_midnight =
+      written.days_back == 0 && WrittenZone().DayAt(now_ms) < today &&
+      written.time_of_day_ms > (now_ms + zone.OffsetMs(now_ms)) % kDayMs + 12 * kHourMs;
+  return today - (is_before_midnight ? 1 : written.days_back);
 }
 
-// `text` is in capitals. Errors go on from the text itself.
-StatusOr<int64_t> ParseDateAndTime(std::string text, int64_t now_ms) {
-  // `date` writes a comma before the fraction of a second.
-  text = absl::StrReplaceAll(WithDate(text, now_ms), {{",", "."}});
-  const size_t letters = text.find_last_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ") + 1;
-  const std::string zone = text.substr(letters);
-  text = Trimmed(text.substr(0, letters));
-  // Go writes both an offset and a zone.
-  if (const std::optional<int64_t> exact = ParseCivil(text, " %Ez")) return *exact;
-  const std::optional<int64_t> civil = ParseCivil(text, "");
-  if (!civil) {
-    return InvalidArgument(
-        "is no time; write it like '2027-01-05 14:03', with the year first, or like '1h ago'");
+// Errors go on from the text itself.
+StatusOr<int64_t> ParseDateAndTime(const std::string& text, int64_t now_ms) {
+  constexpr char kNoTime[] =
+      "is no time; write it like '2027-01-05 14:03', with the year first, or like '1h ago'";
+  const std::optional<WrittenTime> written = ReadWrittenTime(text);
+  if (!written) return InvalidArgument(kNoTime);
+  RAFTKV_ASSIGN_OR_RETURN(const WrittenZone zone, ZoneOf(*written, now_ms));
+  const absl::CivilDay day = DayOf(*written, zone, now_ms);
+  if (written->month != 0 && day.month() != written->month) return InvalidArgument(kNoTime);
+  const std::string weekday = FormatAtOffset((day - absl::CivilDay(1970)) * kDayMs, 0, "%a");
+  if (!absl::AsciiStrToUpper(weekday).starts_with(written->weekday)) {
+    return InvalidArgument("has another day of the week than " + absl::FormatCivilTime(day) +
+                           "; write the date that you mean");
   }
-  if (zone == "Z" || zone == "UTC" || zone == "GMT") return *civil;
-  const std::set<int64_t> meanings = LocalMeanings(*civil, zone);
+  const std::set<int64_t> meanings = zone.Meanings(day, written->time_of_day_ms);
   if (meanings.size() == 1) return *meanings.begin();
   if (meanings.size() > 1) {
     return InvalidArgument(fmt::format(
         "is ambiguous: the clocks were put back then, so it came twice; write '{}' or '{}'",
         FormatMoment(*meanings.begin()), FormatMoment(*meanings.rbegin())));
   }
-  if (!zone.empty()) {
-    return InvalidArgument("is ambiguous: " + zone +
-                           " is not the local time zone; write the time with 24 hours, and an "
-                           "offset such as +01:00 or UTC");
+  if (!zone.abbreviation.empty()) {
+    return InvalidArgument("is ambiguous: " + zone.abbreviation +
+                           " names no single time zone on that day; write an offset such as "
+                           "+01:00, UTC, or a name such as Europe/Berlin");
   }
   return InvalidArgument(
-      "never came in the local time zone, because the clocks were put forward then; add an offset "
-      "such as +01:00");
+      "never came, because the clocks were put forward then; add an offset such as +01:00");
 }
 
-StatusOr<int64_t> ParseAnyMoment(const std::string& text, int64_t now_ms) {
+StatusOr<int64_t> ParseAnyMoment(const std::string& written, int64_t now_ms) {
   constexpr std::string_view kAgo = "AGO";
+  const std::string text = absl::AsciiStrToUpper(written);
   if (text == "NOW") return now_ms;
-  if (text.ends_with(kAgo)) {
+  // systemctl's times and America/Chicago end so too.
+  if (text.ends_with(kAgo) && text.find_first_of(";/") == std::string::npos) {
     const std::optional<int64_t> span = ParseSpanMs(text.substr(0, text.size() - kAgo.size()));
     if (!span) return InvalidArgument("is no time; write it like '90m ago' or '2 days ago'");
     return now_ms - *span;
@@ -133,7 +186,7 @@ StatusOr<int64_t> ParseAnyMoment(const std::string& text, int64_t now_ms) {
       seconds < 1e14) {
     return std::llround(std::floor(seconds * kSecondMs + 0.001));
   }
-  return ParseDateAndTime(text, now_ms);
+  return ParseDateAndTime(written, now_ms);
 }
 
 }  // namespace
@@ -165,14 +218,27 @@ std::optional<int64_t> ParseSpanMs(std::string_view text) {
 StatusOr<int64_t> ParseMoment(std::string_view text, int64_t now_ms) {
   const std::string quoted = "'" + std::string(text) + "' ";
   const bool is_text = text.find('\0') == std::string_view::npos;
-  const StatusOr<int64_t> time_ms =
-      ParseAnyMoment(is_text ? absl::AsciiStrToUpper(Trimmed(text)) : "", now_ms);
+  const StatusOr<int64_t> time_ms = ParseAnyMoment(is_text ? WithoutWrapping(text) : "", now_ms);
   if (!time_ms.ok()) return InvalidArgument(quoted + time_ms.status().message());
   // The text may come from a machine whose clock is a little ahead.
   if (*time_ms > now_ms + 2 * kSecondMs) {
     return InvalidArgument(quoted + "is in the future: it is now " + FormatMoment(now_ms));
   }
   return *time_ms;
+}
+
+StatusOr<PastPoint> ParsePastPoint(std::string_view text, int64_t now_ms) {
+  std::string word = absl::AsciiStrToLower(WithoutWrapping(text));
+  // A script's variable was not set, and the newest state may be the very one to get away from.
+  if (word.empty()) return InvalidArgument("it is empty; give a revision, a time, or 'latest'");
+  if (word == "latest" || word == "last" || word == "now") return PastPoint();
+  if (word.starts_with("revision:")) word.erase(0, word.find(':') + 1);
+  if (int64_t revision = 0; absl::SimpleAtoi(word, &revision)) {
+    if (revision < 1) return InvalidArgument("revisions begin at 1");
+    return PastPoint{.revision = revision};
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms, ParseMoment(text, now_ms));
+  return PastPoint{.time_ms = time_ms};
 }
 
 std::string FormatMoment(int64_t time_ms) {

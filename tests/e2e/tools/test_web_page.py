@@ -5,6 +5,7 @@ import time
 import pytest
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
+from harness.cluster import REPO
 from harness.gateway import ask
 from harness.lease import Leases
 from harness.page import Page
@@ -233,7 +234,7 @@ def test_times_are_read_in_the_zone_of_the_browser(page, node):
         "2025-10-26 02:30": "twice; write '2025-10-26 02:30:00.000 +02:00' or '2025-10-26 02:30:00.000 +01:00'",
         "2025-03-30 02:30": "never came",
         "14:03": "is in the future: it is now 2025-12-01 00:30:00.000 +01:00",
-        "2025-01-05 2:03 PM": "PM is not the local time zone",
+        "2025-01-05 2:03 PM": "2025-01-05T13:03:00.000Z",
         "2025-02-30 10:00": "is no time",
         "05/01/2025": "is no time",
         "3 moons ago": "is no time",
@@ -249,6 +250,21 @@ def test_times_are_read_in_the_zone_of_the_browser(page, node):
     assert [(text, answer) for text, answer in zip(expected, answers) if expected[text] not in answer] == []
     page.fill("At revision or time", "2025-10-26 02:30\n")
     page.shows("it came twice")
+
+
+def test_pasted_times_mean_what_they_mean_to_the_programs(page, node):
+    page.set_time_zone("America/Los_Angeles")
+    page.open(node, "keys")
+    for group in (REPO / "tests/testdata/pasted_times.txt").read_text(encoding="utf-8").split("\n= ")[1:]:
+        expected, *texts = group.splitlines()
+        answers = page.run("""return import("./web/moment.js").then(({parseMoment}) => arguments[0].map(text => {
+            try {
+              return new Date(parseMoment(text, Date.parse("2027-01-05T03:09Z"))).toISOString().replace("T", " ");
+            } catch (error) {
+              return error.message;
+            }
+          }))""", texts)
+        assert [(text, answer) for text, answer in zip(texts, answers) if expected not in answer] == []
 
 
 def time_of(node, revision: int) -> str:

@@ -1,8 +1,5 @@
 #include "tools/ctl/backup/backup_commands.h"
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/numbers.h>
-#include <absl/strings/strip.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -120,16 +117,9 @@ void AddComparison(Client* client, bool must_compare, const StatusOr<OwnSeries>&
 }
 
 StatusOr<backup::Target> ParseTarget(const std::string& to) {
-  absl::string_view text = absl::StripAsciiWhitespace(to);
-  if (text.empty() || text == "latest" || text == "last" || text == "now") return backup::Target();
-  absl::ConsumePrefix(&text, "revision:");
-  if (int64_t revision = 0; absl::SimpleAtoi(text, &revision)) {
-    if (revision < 1) return InvalidArgument("--to: revisions begin at 1");
-    return backup::Target{.revision = revision};
-  }
-  const StatusOr<int64_t> time_ms = ParseMoment(to, NowMs());
-  if (!time_ms.ok()) return InvalidArgument("--to: " + time_ms.status().message());
-  return backup::Target{.time_ms = *time_ms};
+  const StatusOr<PastPoint> point = ParsePastPoint(to, NowMs());
+  if (!point.ok()) return InvalidArgument("--to: " + point.status().message());
+  return backup::Target{point->time_ms, point->revision};
 }
 
 Status WriteBackupToStandardOutput(store::SnapshotSource* snapshot) {
@@ -288,14 +278,14 @@ int RunBackupNow(Client* client, const Output& output, bool as_json) {
 
 int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
                      const BackupRestoreFlags& flags) {
-  const StatusOr<backup::Target> target = ParseTarget(flags.to);
-  if (!target.ok()) return FailBy(output, "backup restore", target.status());
   std::error_code unreadable;  // which the restore then reports
   if (flags.keeps_existing &&
       std::filesystem::exists(datadir::DatabasePath(flags.data_dir), unreadable)) {
     *output.err << "raftkvctl: " << flags.data_dir << " has a node's data, which is kept\n";
     return kExitOk;
   }
+  const StatusOr<backup::Target> target = ParseTarget(flags.to);
+  if (!target.ok()) return FailBy(output, "backup restore", target.status());
   const StatusOr<std::string> done = flags.out.empty()
                                          ? RestoreToDirectory(output, source, *target, flags)
                                          : RestoreToFile(output, source, *target, flags.out);

@@ -20,9 +20,9 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
 int RunBackupNow(Client* client, const Output& output, bool as_json);
 
 struct BackupRestoreFlags : NewClusterFlags {
-  std::string to;        // a revision or a time; empty: the newest moment
-  std::string data_dir;  // empty: <name>.raftkv
-  std::string out;       // a backup file to write in place of a directory
+  std::string to = "latest";  // or a revision, or a time
+  std::string data_dir;       // empty: <name>.raftkv
+  std::string out;            // a backup file to write in place of a directory
   bool keeps_existing = false;
 };
 
