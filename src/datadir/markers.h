@@ -27,6 +27,8 @@ inline constexpr char kRecoverRequestFile[] = "recover-request";
 inline constexpr char kRecoverAnswerFile[] = "recover-answer";
 // The folders with the data that a healed member has given up are called so, followed by the time.
 inline constexpr char kSetAsidePrefix[] = "set-aside.";
+// Holds the database that --restore-if-empty makes, until all members agree on it.
+inline constexpr char kRestoringFolder[] = "db.restoring";
 // Holds the certificates of --auto-tls and --peer-auto-tls.
 inline constexpr char kSelfSignedFolder[] = "fixtures";
 

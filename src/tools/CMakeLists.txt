@@ -2,7 +2,7 @@
 raftkv_library(raftkv_tools_support
   SOURCES support/new_cluster.cc support/output_file.cc support/scratch.cc support/stop_on_signal.cc support/text.cc
           support/backup_file.cc support/progress.cc
-  DEPENDS raftkv_cli raftkv_store raftkv_wal CLI11::CLI11)
+  DEPENDS raftkv_cli raftkv_datadir CLI11::CLI11)
 target_compile_options(raftkv_tools_support PRIVATE ${RAFTKV_TOOL_CODE})
 
 add_subdirectory(ctl)

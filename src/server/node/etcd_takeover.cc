@@ -14,6 +14,7 @@
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "datadir/markers.h"
+#include "datadir/new_directory.h"
 #include "etcd/convert.h"
 #include "etcd/file_stamps.h"
 #include "etcd/origin.h"
@@ -142,8 +143,7 @@ class Takeover {
           v2_keys, v2_keys == 1 ? "" : "s");
     }
     const bool was_there = Exists(own_path_);
-    RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(own_path_));
-    chmod(own_path_.c_str(), 0700);
+    RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(own_path_));
     RAFTKV_ASSIGN_OR_RETURN(const auto lock, store::DirectoryLock::Acquire(own_path_));
     Status status = ConvertAndAgree(directory, certificates);
     // Once the origin is written, other members may have heard of this directory. And a folder that

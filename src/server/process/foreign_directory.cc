@@ -4,18 +4,13 @@
 #include <set>
 
 #include "datadir/markers.h"
+#include "datadir/new_directory.h"
 #include "etcd/origin.h"
 
 namespace raftkv::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-// What may be there before there is a database: the lock file, the record of the first start, a
-// bootstrap or join that was cut short, and what a file system of its own puts into its root.
-const std::set<std::string> kHarmless = {
-    "raftkv.lock",  "first-start", "first-start.new",         "given-id.new",
-    "db.bootstrap", "lost+found",  datadir::kSelfSignedFolder};
 
 // Returns the names in the data directory that are, or lead to, the config file or a log file.
 std::set<std::string> OwnEntries(const ServerOptions& options) {
@@ -48,7 +43,8 @@ Status CheckNotForeign(const ServerOptions& options) {
   const std::set<std::string> own = OwnEntries(options);
   for (; it != fs::directory_iterator(); it.increment(error)) {
     const std::string name = it->path().filename().string();
-    if (kHarmless.contains(name) || name == etcd::kConvertedMarker || own.contains(name)) continue;
+    if (datadir::HoldsNoData(name) || name == etcd::kConvertedMarker || own.contains(name))
+      continue;
     return {Code::kFailedPrecondition,
             data_dir + " is not a raftkv data directory, and not empty (it holds '" + name +
                 "'); choose an empty or a new directory with --data-dir"};

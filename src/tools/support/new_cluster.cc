@@ -1,6 +1,11 @@
 #include "tools/support/new_cluster.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstdio>
 #include <filesystem>
 #include <map>
 #include <set>
@@ -12,6 +17,7 @@
 #include "common/url.h"
 #include "common/utf8.h"
 #include "datadir/markers.h"
+#include "datadir/new_directory.h"
 #include "store/engine/directory_lock.h"
 #include "store/files/engine_files.h"
 #include "wal/first_start.h"
@@ -71,11 +77,54 @@ StatusOr<std::map<std::string, std::vector<std::string>>> ParseCluster(
   return members;
 }
 
-// A node that has waited on an empty volume leaves these, and the backup is then restored there.
+// A start refuses a directory with these, so a restore that was killed never passes for a first start.
+constexpr char kRestoreScratch[] = "db.scratch";
+constexpr char kRestoreTables[] = "db.restore";
+
 bool HoldsNoData(const fs::directory_entry& entry) {
   const std::string name = entry.path().filename();
-  return name == "raftkv.lock" || name == wal::kFirstStartFile || name == "lost+found" ||
-         name == datadir::kSelfSignedFolder;
+  return datadir::HoldsNoData(name) || name == kRestoreScratch || name == kRestoreTables;
+}
+
+Status CheckHoldsNoData(const std::string& data_dir) {
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(data_dir, error)) {
+    if (HoldsNoData(entry)) continue;
+    return {Code::kAlreadyExists, data_dir + " is not empty (it holds '" +
+                                      entry.path().filename().string() +
+                                      "'): name an empty or a new directory"};
+  }
+  if (error) return {Code::kAlreadyExists, "can't use " + data_dir + ": " + error.message()};
+  return Status::Ok();
+}
+
+// Root often restores for a service, which must be able to open the result. `existing` is the data
+// directory, or else the nearest one above it that was there before.
+Status GiveToOwnerOf(const fs::path& existing, const fs::path& data_dir) {
+  struct stat owner = {};
+  if (geteuid() != 0 || stat(existing.c_str(), &owner) != 0 || owner.st_uid == 0)
+    return Status::Ok();
+  // A directory that root makes in a person's home is not meant for that person.
+  const bool is_person = owner.st_uid >= 1000 && owner.st_uid < 60000;
+  if (existing != data_dir && (is_person || (owner.st_mode & S_IWOTH) != 0)) return Status::Ok();
+  // That user could put a link in the database's place, so its files are reached by a descriptor.
+  const int database =
+      open((data_dir / "db").c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (database < 0) return SystemError("open the new database");
+  const auto give = [&](const fs::path& path) {
+    return fchownat(database, path.c_str(), owner.st_uid, owner.st_gid, AT_SYMLINK_NOFOLLOW) == 0;
+  };
+  std::error_code error;
+  bool is_given = give("../raftkv.lock");
+  for (const auto& file : fs::directory_iterator(data_dir / "db", error))
+    is_given = is_given && give(file.path().filename());
+  is_given = is_given && give(".");
+  for (fs::path made = data_dir; made != existing; made = made.parent_path())
+    is_given = is_given && give(made);
+  Status status =
+      is_given ? Status::Ok() : SystemError("give the data to the owner of " + existing.string());
+  close(database);
+  return status;
 }
 
 }  // namespace
@@ -147,30 +196,47 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
 Status CheckNewDirectory(const std::string& data_dir) {
   std::error_code error;
   if (!fs::exists(data_dir, error)) return Status::Ok();
-  const fs::directory_iterator entries(data_dir, error);
-  if (!error && std::all_of(entries, {}, HoldsNoData)) {
-    const auto holder = store::DirectoryLock::Holder(data_dir);
-    if (!holder.ok() || !holder->has_value()) return Status::Ok();
-    return Status(Code::kAlreadyExists, data_dir + " is in use: stop the node that waits there");
-  }
+  RAFTKV_RETURN_IF_ERROR(CheckHoldsNoData(data_dir));
+  const auto holder = store::DirectoryLock::Holder(data_dir);
+  if (!holder.ok() || !holder->has_value()) return Status::Ok();
   return Status(Code::kAlreadyExists,
-                data_dir + " is not empty: name a directory that does not exist yet");
+                data_dir + " is in use: stop the node that waits there, or the other restore");
+}
+
+std::string RestoreScratchIn(const std::string& data_dir) {
+  return data_dir + "/" + kRestoreScratch;
 }
 
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build) {
   RAFTKV_RETURN_IF_ERROR(CheckNewDirectory(data_dir));
   std::error_code error;
-  const bool is_new = !fs::exists(data_dir, error);
-  RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(data_dir));
-  if (const Status status = build(); !status.ok()) {
-    // What could not be finished must not look like a node's directory, nor take up space. All data
-    // in it was made here.
-    for (const auto& entry : fs::directory_iterator(data_dir, error)) {
-      std::error_code ignored;
-      if (!HoldsNoData(entry)) fs::remove_all(entry.path(), ignored);
-    }
-    if (is_new) fs::remove(data_dir, error);
+  const fs::path whole =
+      (fs::weakly_canonical(fs::absolute(data_dir, error), error) / "").parent_path();
+  fs::path existing = whole;
+  while (existing.has_relative_path() && !fs::exists(existing, error))
+    existing = existing.parent_path();
+  const bool had_lock_file = fs::exists(whole / "raftkv.lock", error);
+  RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(data_dir));
+  RAFTKV_ASSIGN_OR_RETURN(const auto lock, store::DirectoryLock::Acquire(data_dir));
+  RAFTKV_RETURN_IF_ERROR(CheckHoldsNoData(data_dir));
+  const auto remove_scratch = [&] {
+    for (const char* name :
+         {datadir::kRestoringFolder, "db.bootstrap", kRestoreTables, kRestoreScratch})
+      fs::remove_all(fs::path(data_dir) / name, error);
+  };
+  remove_scratch();
+  Status status = datadir::MakePrivateDirectory(RestoreScratchIn(data_dir));
+  if (status.ok()) status = build();
+  // What could not be finished must not look like a node's directory, nor take up space.
+  if (!status.ok()) fs::remove_all(data_dir + "/db", error);
+  remove_scratch();
+  if (!status.ok()) {
+    if (!had_lock_file) fs::remove(data_dir + "/raftkv.lock", error);
+    if (existing != whole) fs::remove(data_dir, error);
     return status;
+  }
+  if (const Status given = GiveToOwnerOf(existing, whole); !given.ok()) {
+    std::fprintf(stderr, "warning: %s; run chown -R\n", given.message().c_str());
   }
   fs::remove(data_dir + "/" + wal::kFirstStartFile, error);
   RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(data_dir));
@@ -196,11 +262,12 @@ std::string HowToStart(const NewClusterFlags& flags, const std::string& data_dir
         "users and roles are left out: everybody can read and change everything until you add "
         "users and run 'raftkvctl auth enable'; ";
   }
-  out += "start it with raftkvd --name=" + flags.name + " --data-dir=" + data_dir +
-         " --initial-cluster-token=" + flags.initial_cluster_token +
-         " --initial-advertise-peer-urls=" + flags.initial_advertise_peer_urls;
-  if (!flags.initial_cluster.empty()) out += " --initial-cluster=" + flags.initial_cluster;
-  return out;
+  // The directory outranks the flags of a first start, so the config file needs no change.
+  return out + "it is member " + flags.name + " at " + flags.initial_advertise_peer_urls +
+         ". Start it with its usual config file or flags, which have its TLS and its backup, as "
+         "in: "
+         "raftkvd --config-file /etc/raftkv/raftkv.toml --data-dir=" +
+         data_dir;
 }
 
 }  // namespace raftkv::tools

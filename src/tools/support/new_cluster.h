@@ -37,8 +37,10 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
 
 // Returns kAlreadyExists if `data_dir` exists and is not an empty directory.
 Status CheckNewDirectory(const std::string& data_dir);
-// Makes `data_dir`, has `build` make the database in it, and makes the directory durable.
+// Makes and locks `data_dir` as a start does, has `build` make the database in it, and makes the
+// directory durable. `build` may use RestoreScratchIn(data_dir).
 Status MakeNewDirectory(const std::string& data_dir, const std::function<Status()>& build);
+std::string RestoreScratchIn(const std::string& data_dir);
 
 // Returns the words that say at which revision a cluster goes on that is restored from `revision`.
 std::string WhereItGoesOn(int64_t revision, const store::RestoreOptions& options);

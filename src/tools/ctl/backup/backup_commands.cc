@@ -158,7 +158,7 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
   const std::string data_dir = flags.data_dir.empty() ? flags.name + ".raftkv" : flags.data_dir;
   RAFTKV_ASSIGN_OR_RETURN(const store::RestoreOptions options, NewClusterOptions(flags, data_dir));
   // That disk is sure to be meant for this much data.
-  if (source.scratch_dir.empty()) source.scratch_dir = data_dir;
+  if (source.scratch_dir.empty()) source.scratch_dir = RestoreScratchIn(data_dir);
   const auto restore = [&options](store::SnapshotSource* snapshot) {
     return store::RestoreFrom(snapshot, options).status();
   };

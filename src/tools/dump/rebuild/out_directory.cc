@@ -2,19 +2,23 @@
 
 #include <filesystem>
 
+#include "tools/support/new_cluster.h"
+
 namespace raftkv::tools::dump {
 
 namespace fs = std::filesystem;
 
 Status CheckOutDirectory(const std::string& out, const std::string& source) {
   std::error_code error;
-  if (fs::exists(fs::symlink_status(out, error))) {
+  const bool exists = fs::exists(fs::symlink_status(out, error));
+  if (exists && (!fs::is_directory(out, error) || !CheckNewDirectory(out).ok())) {
     return Status(Code::kFailedPrecondition,
-                  out + " exists: --out takes the name of a directory that is to be made");
+                  out + " exists: --out takes an empty or a new directory");
   }
   fs::path name = fs::path(out).lexically_normal();
   if (!name.has_filename()) name = name.parent_path();  // "dir/"
-  const fs::path parent = fs::canonical(name.has_parent_path() ? name.parent_path() : ".", error);
+  if (!exists) name = name.has_parent_path() ? name.parent_path() : ".";
+  const fs::path parent = fs::canonical(name, error);
   if (error) {
     return Status(Code::kFailedPrecondition,
                   "there is no directory to make " + out + " in: " + error.message());

@@ -7,7 +7,7 @@
 
 namespace raftkv::tools::dump {
 
-// Checks that `out` does not exist, that its parent directory does, and that the parent is not
+// Checks that `out` is empty or new, that its parent directory exists, and that it is not
 // `source` or inside it, under any name. Otherwise returns kFailedPrecondition with advice. Changes
 // nothing.
 Status CheckOutDirectory(const std::string& out, const std::string& source);

@@ -1,0 +1,30 @@
+#include "datadir/new_directory.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "datadir/markers.h"
+#include "store/files/engine_files.h"
+
+namespace raftkv::datadir {
+
+Status MakePrivateDirectory(const std::string& path) {
+  // This syncs the new directory. If a power failure lost it, the node would forget its votes.
+  if (const Status made = store::MakeDirectories(path); !made.ok()) {
+    return made.WithMessage(made.message() + "; choose a --data-dir this user may write");
+  }
+  // Only the owner can do this, and a container's volume often has another.
+  chmod(path.c_str(), 0700);
+  return Status::Ok();
+}
+
+bool HoldsNoData(std::string_view name) {
+  // What a start leaves that has waited or was cut short, and what a file system has in its root.
+  constexpr std::string_view kNames[] = {"raftkv.lock",     "first-start",   "first-start.new",
+                                         "given-id.new",    "db.bootstrap",  "lost+found",
+                                         kSelfSignedFolder, kRestoringFolder};
+  return std::ranges::count(kNames, name) > 0;
+}
+
+}  // namespace raftkv::datadir
