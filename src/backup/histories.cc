@@ -38,16 +38,18 @@ bool HasAncestor(const Series& series, HistoryId id, ClusterId cluster) {
   });
 }
 
-// A recovery changes the cluster id, but not the flags.
-bool HasOrHadClusterId(const Series& series, ClusterId cluster) {
-  return series.cluster == cluster ||
-         std::ranges::count(series.label.history.ancestors, cluster, &HistoryBranch::cluster) > 0;
-}
-
 // Counts the restores and recoveries that have kept the cluster id. Older versions made none.
 ptrdiff_t BranchesWithinCluster(const Series& series) {
   return std::ranges::count(series.label.history.ancestors, series.cluster,
                             &HistoryBranch::cluster);
+}
+
+}  // namespace
+
+// A recovery changes the cluster id, but not the flags.
+bool HasOrHadClusterId(const Series& series, ClusterId cluster) {
+  return series.cluster == cluster ||
+         std::ranges::count(series.label.history.ancestors, cluster, &HistoryBranch::cluster) > 0;
 }
 
 StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
@@ -55,8 +57,6 @@ StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
   std::erase_if(all, [](const Series& series) { return !series.HasOrHadCopy(); });
   return all;
 }
-
-}  // namespace
 
 bool SharePeerUrl(const Series& a, const Series& b) {
   return std::ranges::find_first_of(a.label.peer_urls, b.label.peer_urls) !=

@@ -65,6 +65,7 @@ raftkv_library(raftkv_server
     backup/backup_troubles.cc backup/continuous_backup_jobs.cc backup/seen_series.cc
     backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
+    node/backup_disk.cc node/restore_report.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

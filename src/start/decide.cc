@@ -6,6 +6,7 @@
 #include "common/errors/reason.h"
 #include "common/text.h"
 #include "start/decide_rejoin.h"
+#include "start/decide_restore.h"
 #include "start/rules.h"
 
 namespace raftkv::start {
@@ -22,6 +23,7 @@ struct FounderAnswers {
   Status too_late;                // the cluster has started without this directory
   bool has_begun = false;         // it has started with it
   bool is_other_cluster = false;  // one of them runs under another cluster id
+  bool has_data = false;          // one of them runs
   Urls missing;                   // those that have not answered, for the log
 };
 
@@ -39,6 +41,7 @@ FounderAnswers ReadFounderAnswers(const Facts& facts, std::span<const Peer> peer
       if (peer.standing && peer.standing->history.cluster != facts.flags.cluster) {
         answers.is_other_cluster = answers.is_other_cluster || !peer.first_start;
       }
+      answers.has_data = answers.has_data || peer.standing.has_value();
       if (!peer.first_start) continue;
       has_answered = true;
       if (!peer.first_start->started) continue;
@@ -65,7 +68,7 @@ std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
       backups.ok()
           ? "no member has data, but the backup has " + Join(*backups, "; ") +
                 ". So this is a loss, and not a first start. Stop the members, mount their volumes "
-                "or run raftkvctl backup restore, and start them again"
+                "or add --restore-if-empty, and start them again"
           : "the backup can't be listed, so a first start can't be told from a loss of "
             "all data: " +
                 backups.status().message();
@@ -76,8 +79,10 @@ std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
 
 Decision DecideEmpty(const Facts& facts) {
   const Flags& flags = facts.flags;
-  if (flags.state == InitialState::kExisting) return DecideRejoin(facts, Status::Ok());
-  if (facts.directory.is_founder) {
+  // A member that was added later keeps `existing` in its config, and is restored with the others.
+  const bool is_existing = flags.state == InitialState::kExisting;
+  if (is_existing && !flags.restore.if_empty) return DecideRejoin(facts, Status::Ok());
+  if (facts.directory.is_founder && !is_existing) {
     return {Action::kBootstrap, "all members had agreed on a new cluster before this start"};
   }
   FounderAnswers answers;
@@ -85,6 +90,9 @@ Decision DecideEmpty(const Facts& facts) {
     if (!facts.peers) return {Action::kAskPeers};
     answers = ReadFounderAnswers(facts, *facts.peers);
   }
+  if (std::optional<Decision> follow = FollowRestore(facts)) return *follow;
+  if (is_existing && (!answers.too_late.ok() || answers.has_begun || answers.has_data))
+    return DecideRejoin(facts, Status::Ok());
   const bool is_auto = flags.state == InitialState::kAuto;
   if (!answers.too_late.ok()) return DecideRejoin(facts, is_auto ? Status::Ok() : answers.too_late);
   std::string remedy;
@@ -97,11 +105,19 @@ Decision DecideEmpty(const Facts& facts) {
         flags.name;
   }
   if (!answers.missing.empty()) {
+    if (flags.restore.if_empty && remedy.empty()) {
+      remedy =
+          ". A restore needs them too, because they may have data. If the members have changed, "
+          "give all the same --initial-cluster with the present ones";
+    }
     return {Action::kWait,
             "a new cluster starts once all of its members have been up together; waiting for " +
                 Join(answers.missing, "; ") + remedy};
   }
-  if (is_auto && !answers.has_begun) {
+  if (!answers.has_begun) {
+    if (std::optional<Decision> restore = DecideRestore(facts)) return *restore;
+  }
+  if (is_auto && !answers.has_begun && !flags.restore.if_empty) {
     if (std::optional<Decision> wait = WaitIfBackedUp(facts)) return *wait;
   }
   return {Action::kBootstrap, flags.members.size() > 1
@@ -168,9 +184,22 @@ Decision DecideRecovery(const Facts& facts) {
 }  // namespace
 
 std::string_view ActionName(Action action) {
-  constexpr std::array<std::string_view, 12> kNames = {
-      "ask-peers", "ask-own-address", "list-backups",     "open",    "bootstrap", "join",
-      "heal",      "force",           "decline-recovery", "convert", "wait",      "refuse"};
+  constexpr std::array<std::string_view, 16> kNames = {"ask-peers",
+                                                       "ask-own-address",
+                                                       "list-backups",
+                                                       "find-backup",
+                                                       "open",
+                                                       "bootstrap",
+                                                       "join",
+                                                       "heal",
+                                                       "force",
+                                                       "decline-recovery",
+                                                       "convert",
+                                                       "offer",
+                                                       "prepare-restore",
+                                                       "restore",
+                                                       "wait",
+                                                       "refuse"};
   return kNames.at(static_cast<size_t>(action));
 }
 

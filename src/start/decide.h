@@ -12,10 +12,11 @@
 namespace raftkv::start {
 
 enum class Action : uint8_t {
-  // These three ask for more facts.
+  // These four ask for more facts.
   kAskPeers,
   kAskOwnAddress,  // at the peer URLs that the directory has for this member
   kListBackups,
+  kFindBackup,  // to restore
 
   kOpen,
   kBootstrap,        // found a cluster, with a new history
@@ -24,6 +25,9 @@ enum class Action : uint8_t {
   kForce,            // make a cluster of this member alone, with a new history
   kDeclineRecovery,  // answer `raftkvctl recover` with a refusal, and decide again
   kConvert,          // etcd's files
+  kOffer,            // tell the other empty members what this one would begin with
+  kPrepareRestore,   // make a database from the backup
+  kRestore,          // take it into use, with a new history
   kWait,
   kRefuse,
 };
@@ -34,10 +38,13 @@ struct Decision {
   std::string why;        // for kWait and kRefuse, it also says what the operator can do
   Code code = Code::kOk;  // for kRefuse and kDeclineRecovery
   size_t peer = 0;        // for kJoin and kHeal: the peer that speaks for the cluster
+  std::optional<wal::RestoreOffer> offer = {};  // for kOffer; none: to begin empty
 };
 
 // How long a node waits for a majority, unless it has --initial-cluster-state auto.
 inline constexpr int64_t kMajorityPatienceMs = 30'000;
+// The longest pause between two quick looks at a backup that is to be restored.
+inline constexpr int64_t kBackupWatchMaxMs = 5000;
 
 Decision Decide(const Facts& facts);
 

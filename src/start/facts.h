@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/lost_cluster.h"
 #include "common/ids/cluster_history.h"
 #include "common/membership.h"
 #include "common/status.h"
@@ -31,6 +32,13 @@ struct ClusterMember {
 
 enum class InitialState : uint8_t { kNew, kExisting, kAuto };
 
+struct RestoreFlags {
+  bool if_empty = false;
+  std::string history = {};
+  PastPoint to = {};
+  int64_t backup_lag_ms = 0;
+};
+
 struct Flags {
   std::string name;
   std::string data_dir;
@@ -42,6 +50,7 @@ struct Flags {
   InitialState state = InitialState::kNew;
   bool heals = false;
   bool forces_new_cluster = false;
+  RestoreFlags restore = {};
 };
 
 // Describes a node that has data. Older versions tell only the name, the cluster id, the leader and
@@ -95,6 +104,12 @@ enum class Removal : uint8_t {
   kLeftOut,  // by a recovery
 };
 
+// Describes a restored database that is not in use yet.
+struct PreparedRestore {
+  uint64_t inputs = 0;  // see InputsOfRestore
+  backup::RestoredMoment moment;
+};
+
 struct DirectoryFacts {
   Contents contents = Contents::kEmpty;
   Status fault;  // what is wrong with it
@@ -110,9 +125,20 @@ struct DirectoryFacts {
   // For kEmpty: its random id, and whether all founders have already agreed to start with it.
   uint64_t id = 0;
   bool is_founder = false;
+  std::optional<PreparedRestore> prepared;
 
   bool opens() const { return contents == Contents::kSound || contents == Contents::kDamaged; }
   bool has_data() const { return opens() || contents == Contents::kBroken; }
+};
+
+struct RestoreFacts {
+  std::optional<StatusOr<backup::LostBackup>> backup;  // missing until a decision asks for it
+  // These three are as of that look at the backup.
+  int64_t age_ms = 0;
+  int64_t unchanged_ms = 0;  // for how long this process has seen it as it is
+  bool has_changed = false;
+  std::optional<wal::RestoreOffer> offer;  // which the others could see before they were asked
+  Status failure;                          // of a recent try to prepare the database
 };
 
 struct Facts {
@@ -125,6 +151,7 @@ struct Facts {
   Status heal_failure;
   int64_t now_ms = 0;     // since 1970
   int64_t waited_ms = 0;  // since the directory was inspected
+  RestoreFacts restore;
 };
 
 }  // namespace raftkv::start

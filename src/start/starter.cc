@@ -45,6 +45,8 @@ StatusOr<std::unique_ptr<Started>> Starter::Step() {
     facts_.backups.reset();
     if (decision_.action == Action::kWait) facts_.heal_failure = Status::Ok();
   }
+  if (world_->SteadyMs() >= next_look_ms_) facts_.restore.backup.reset();
+  if (world_->SteadyMs() >= next_restore_ms_) facts_.restore.failure = Status::Ok();
   while (true) {
     if (!is_inspected_) InspectDirectory();
     facts_.now_ms = world_->WallMs();
@@ -68,6 +70,16 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kListBackups:
       facts_.backups = host_->ListBackups();
       return true;
+    case Action::kFindBackup:
+      FindBackup();
+      return true;
+    case Action::kOffer:
+      Offer(decision_.offer);
+      return true;
+    case Action::kPrepareRestore:
+      return go_on(PrepareRestore());
+    case Action::kRestore:
+      return go_on(Restore());
     case Action::kBootstrap:
       return go_on(Bootstrap(peers));
     case Action::kJoin:
@@ -94,8 +106,11 @@ StatusOr<bool> Starter::CarryOut() {
 void Starter::LogDecision() {
   const Action action = decision_.action;
   if (decision_.why.empty() || action == Action::kRefuse) return;
+  host_->OnDecision(decision_);
   const std::string line = fmt::format("start decision: {}: {}", ActionName(action), decision_.why);
   const int64_t since_ms = world_->SteadyMs() - std::max(logged_ms_, inspected_ms_);
+  // A restore that fails at once is tried again and again, and must not crowd out the reason.
+  if (action == Action::kPrepareRestore && next_restore_ms_ != 0) return;
   if (line == logged_ ? since_ms < 10 * kLogWaitMs
                       : action == Action::kWait && since_ms < kLogWaitMs) {
     return;
@@ -105,7 +120,7 @@ void Starter::LogDecision() {
   if (action == Action::kOpen && facts_.directory.contents == Contents::kDamaged) {
     LogError("{}", line);
   } else if (action == Action::kOpen || action == Action::kBootstrap || action == Action::kJoin ||
-             action == Action::kConvert) {
+             action == Action::kConvert || action == Action::kPrepareRestore) {
     LogInfo("{}", line);
   } else {
     LogWarning("{}", line);
@@ -142,7 +157,11 @@ Status Starter::ClaimAndInspect() {
   if (facts_.directory.contents == Contents::kEmpty && flags.state == InitialState::kExisting) {
     LogInfo("joining a cluster: asking its members who this node is");
   }
-  if (facts_.directory.contents != Contents::kEmpty || flags.state == InitialState::kExisting ||
+  if (facts_.directory.contents != Contents::kEmpty) return Status::Ok();
+  InspectRestore();
+  // A single node has no record of its first start, but its restored history must be unique too.
+  if (flags.restore.if_empty) facts_.directory.id = world_->Random();
+  if ((flags.state == InitialState::kExisting && !flags.restore.if_empty) ||
       flags.members.size() <= 1 || flags.forces_new_cluster) {
     return Status::Ok();
   }
@@ -154,6 +173,7 @@ Status Starter::ClaimAndInspect() {
                                                 world_->Random(), env_));
   facts_.directory.id = first_start_->Answer(flags.id).directory;
   facts_.directory.is_founder = first_start_->may_start();
+  if (flags.restore.if_empty) Offer(wal::RestoreOffer{0, "has not looked for a backup yet"});
   return host_->AnswerFounders(first_start_.get());
 }
 
@@ -176,6 +196,10 @@ Status Starter::AskPeers() {
     for (const std::string& url : member.peer_urls) questions.founders[url] = member.id;
   }
   AddUrls(directory.known_urls, flags.peer_urls, &questions.urls);
+  if (const auto& backup = facts_.restore.backup; backup && backup->ok()) {
+    const std::set<std::string>& urls = (*backup)->peer_urls;
+    AddUrls(Urls(urls.begin(), urls.end()), flags.peer_urls, &questions.urls);
+  }
   if (directory.has_data()) {
     AddUrls(host_->DiscoverPeers(), flags.peer_urls, &questions.urls);
     if (directory.removal != Removal::kRemoved) questions.own = directory.standing;
@@ -185,9 +209,10 @@ Status Starter::AskPeers() {
   }
   RAFTKV_ASSIGN_OR_RETURN(std::vector<Peer> peers, world_->Ask(questions));
   for (Peer& peer : peers) {
-    if (peer.first_start) {
+    // An offer to restore counts only while it is made.
+    if (peer.first_start && !peer.first_start->restore) {
       founder_answers_[peer.url] = *peer.first_start;
-    } else if (peer.standing) {
+    } else if (peer.first_start || peer.standing) {
       founder_answers_.erase(peer.url);
     } else if (founder_answers_.contains(peer.url)) {
       peer.first_start = founder_answers_.at(peer.url);
@@ -347,6 +372,7 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
     LogWarning("--initial-cluster names {} members, but the directory holds a cluster of one",
                flags.members.size());
   }
+  RAFTKV_RETURN_IF_ERROR(DiscardRestore());
   for (const char* marker : {datadir::kRemovedMarker, datadir::kSoundMarker}) {
     RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, marker, env_));
   }

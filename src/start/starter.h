@@ -33,6 +33,11 @@ class StartHost {
   virtual Urls DiscoverPeers() = 0;
   // Describes the backups that may be of this node's cluster.
   virtual StatusOr<std::vector<std::string>> ListBackups() = 0;
+  // Returns the backup's place, unless its disk seems to be missing.
+  virtual StatusOr<backup::Place*> ReachBackup() = 0;
+  // These two are for showing progress.
+  virtual void OnDecision(const Decision& /*decision*/) {}
+  virtual void OnBackupRead(uint64_t /*bytes*/) {}
 };
 
 // Holds what the running member takes over from its start.
@@ -58,8 +63,6 @@ class Starter {
   // start.
   StatusOr<std::unique_ptr<Started>> Step();
 
-  const Decision& last_decision() const { return decision_; }
-
  private:
   void InspectDirectory();
   Status ClaimAndInspect();
@@ -77,6 +80,16 @@ class Starter {
   Status DeclineRecovery(const Status& refusal);
   StatusOr<std::unique_ptr<Started>> Open();
   Status CreateDatabase(const ClusterHistory& history, NodeId member, const Membership& members);
+
+  // These are in starter_restore.cc.
+  void InspectRestore();
+  void Offer(const std::optional<wal::RestoreOffer>& offer);
+  int64_t RetryTime(int64_t began_ms) const;
+  void FindBackup();
+  Status PrepareRestore();
+  Status BuildRestore(const backup::LostBackup& found);
+  Status DiscardRestore();
+  Status Restore();
 
   StartHost* const host_;
   Surroundings* const world_;
@@ -96,6 +109,10 @@ class Starter {
   // Stays the same until the leader has agreed, so that a repeated request adds only one member.
   NodeId fresh_id_;
   int64_t next_slow_retry_ms_ = 0;
+  int64_t next_look_ms_ = 0;
+  int64_t next_restore_ms_ = 0;
+  std::string backup_version_;
+  int64_t backup_changed_ms_ = 0;
 
   Decision decision_;
   std::string logged_;

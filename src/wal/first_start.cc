@@ -101,7 +101,13 @@ FirstStartAnswer FirstStart::Answer(NodeId asker) const {
   FirstStartAnswer answer{record_.directory, record_.started, 0};
   const auto known = record_.others.find(asker);
   if (record_.started && known != record_.others.end()) answer.asker_directory = known->second;
+  if (!record_.started) answer.restore = offer_;
   return answer;
+}
+
+void FirstStart::SetOffer(const std::optional<RestoreOffer>& offer) {
+  std::lock_guard lock(mutex_);
+  offer_ = offer;
 }
 
 Status FirstStart::Take(NodeId from, const FirstStartAnswer& answer) {

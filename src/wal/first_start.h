@@ -19,6 +19,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -32,10 +33,19 @@ namespace raftkv::wal {
 // The name of the record in the data directory.
 inline constexpr char kFirstStartFile[] = "first-start";
 
+// Says that a member may have a backup to restore, and will not begin empty (start/decide_restore.h).
+struct RestoreOffer {
+  uint64_t history = 0;  // of the database that it has prepared; 0: it has none yet
+  std::string note;      // what it does, for the others' logs
+
+  bool operator==(const RestoreOffer&) const = default;
+};
+
 struct FirstStartAnswer {
   uint64_t directory = 0;        // the id of the answering member's data directory; 0: it has none
   bool started = false;          // it has created its database, or is about to
   uint64_t asker_directory = 0;  // if started: by which directory it knows the asker; 0: by none
+  std::optional<RestoreOffer> restore = {};
 
   bool operator==(const FirstStartAnswer&) const = default;
 };
@@ -57,6 +67,8 @@ class FirstStart {
 
   // Returns what this member answers to `asker`.
   FirstStartAnswer Answer(NodeId asker) const;
+  // Adds `offer` to the answers until this member starts. It is not stored.
+  void SetOffer(const std::optional<RestoreOffer>& offer);
   // Takes the answer of the member `from`. If it was the last one missing, the record then says
   // durably that this member starts. Returns kFailedPrecondition if `from` has started and knows
   // this member by another directory; this member must not start then.
@@ -87,6 +99,7 @@ class FirstStart {
   rocksdb::Env* const env_;
   mutable std::mutex mutex_;
   Record record_;
+  std::optional<RestoreOffer> offer_;
 };
 
 }  // namespace raftkv::wal

@@ -90,11 +90,12 @@ LAYERS = {
     **{folder: Layer(STORE[:STORE.index(folder) + 1], STORE_SYSTEM, MESSAGES)
        for folder in STORE[3:]},
     "datadir": Layer([*STORE, "raft", "wal", "datadir"], r"(?!)", MESSAGES),
-    "start": Layer([*STORE, "raft", "wal", "datadir", "start"], r"fmt/core\.h|absl/(strings|time)/.*", MESSAGES,
+    "start": Layer([*STORE, "raft", "wal", "datadir", "backup/*", "start"],
+                   r"fmt/core\.h|absl/(strings|time)/.*", MESSAGES,
                    std=STD - {"thread", "future", "filesystem", "fstream", "random"}),
     "replay": Layer(["replay", "raft", "wal", *STORE], r"fmt/core\.h"),
     "backup/place": Layer(["backup/place", "common"], r"(CLI|curl|openssl|fmt|absl)/.*|(pugixml|tinyxml2|expat)\.h(pp)?"),
-    "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h|absl/time/.*"),
+    "backup": Layer(["backup/*", "replay", "raft", "wal", *STORE], r"fmt/core\.h|absl/(strings|time)/.*"),
     "etcd": Layer(["etcd", "raft", "wal", *STORE], STORE_SYSTEM + r"|fmt/core\.h|nlohmann/.*",
                   MESSAGES + r"|etcd_files\.pb\.h"),
     # Judges from the outside: it must not share a mistake with what it judges.

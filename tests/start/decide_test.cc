@@ -7,6 +7,7 @@
 
 #include <sstream>
 
+#include "start/decide_restore.h"
 #include "start/rules.h"
 
 namespace raftkv::start {
@@ -15,6 +16,7 @@ namespace {
 using ::testing::HasSubstr;
 
 constexpr uint64_t kOwnDirectory = 11;
+constexpr uint64_t kRestored = 77;
 constexpr int64_t kRecoveredMs = 1'000'000;
 
 std::vector<ClusterMember> Three() {
@@ -66,7 +68,9 @@ Peer Other(uint64_t number, const std::string& kind) {
   Peer peer{"u" + std::to_string(number)};
   if (kind == "silent") peer.failure = {Code::kUnavailable, "no answer"};
   if (kind == "empty") peer.first_start = {number, false, 0};
-  if (kind == "silent" || kind == "empty") return peer;
+  if (kind == "offers")
+    peer.first_start = {number, false, 0, wal::RestoreOffer{kRestored, "has it"}};
+  if (kind == "silent" || kind == "empty" || kind == "offers") return peer;
   Standing standing{"n" + std::to_string(number),
                     NodeId(number),
                     {peer.url},
@@ -88,6 +92,15 @@ Peer Other(uint64_t number, const std::string& kind) {
   return peer;
 }
 
+backup::LostBackup Backup() { return {{"series"}, HistoryId(5), {"u1", "u2", "u3"}, "version"}; }
+
+// Makes the offer that the decision asks for, if any.
+Decision DecideAfterOffer(Facts facts) {
+  if (const Decision first = Decide(facts); first.action == Action::kOffer)
+    facts.restore.offer = first.offer;
+  return Decide(facts);
+}
+
 Facts Make(const std::string& directory, const std::string& flags, const std::string& others) {
   Facts facts{{"n1", "dir", {"u1"}, ClusterId(7), NodeId(1), Three()}, Directory(directory)};
   facts.peers = {Other(2, others), Other(3, others)};
@@ -101,12 +114,21 @@ Facts Make(const std::string& directory, const std::string& flags, const std::st
     if (word == "late") facts.waited_ms = kMajorityPatienceMs;
     if (word == "backup") facts.backups = std::vector<std::string>{"history 1"};
     if (word == "unlistable") facts.backups = Status(Code::kIoError, "it is down");
+    if (word == "restore") {
+      facts.flags.restore = {.if_empty = true, .backup_lag_ms = 10'000};
+      facts.restore = {.backup = backup::LostBackup(), .age_ms = 60'000, .unchanged_ms = 5000};
+    }
+    if (word == "backup") facts.restore.backup = Backup();
+    if (word == "unlistable") facts.restore.backup = Status(Code::kIoError, "it is down");
+    if (word == "read")
+      facts.directory.prepared = {InputsOfRestore(facts, Backup()), {HistoryId(kRestored), "it"}};
   }
   return facts;
 }
 
 std::string Decided(const Facts& facts) {
-  const std::string name(ActionName(Decide(facts).action));
+  const std::string name(ActionName(DecideAfterOffer(facts).action));
+  if (name == "prepare-restore") return "read";
   return name == "bootstrap" ? "found" : name.substr(0, name.find("-recovery"));
 }
 
@@ -117,35 +139,47 @@ struct Row {
 };
 
 // clang-format off
-constexpr char kColumns[] =         "silent empty  minority ours    awaits  stranger twin   twin-awaits twin-told recovered";
+constexpr char kColumns[] =         "silent empty  minority ours    awaits  stranger twin   twin-awaits twin-told recovered offers";
 constexpr Row kRows[] = {
-    {"empty",    "",                "wait   found  refuse   refuse  join    refuse   refuse join        join      wait"},
-    {"empty",    "backup",          "wait   found  refuse   refuse  join    refuse   refuse join        join      wait"},
-    {"empty",    "heal",            "wait   found  wait     heal    join    refuse   heal   join        join      heal"},
-    {"empty",    "existing",        "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse"},
-    {"empty",    "existing late",   "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse"},
-    {"empty",    "auto late",       "wait   found  wait     refuse  join    wait     refuse join        join      wait"},
-    {"empty",    "auto heal backup","wait   wait   wait     heal    join    wait     heal   join        join      heal"},
-    {"empty",    "auto unlistable", "wait   wait   wait     refuse  join    wait     refuse join        join      wait"},
-    {"empty",    "force",           "refuse refuse refuse   refuse  refuse  refuse   refuse refuse      refuse    refuse"},
-    {"lost",     "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse"},
-    {"lost",     "heal",            "wait   wait   wait     heal    join    refuse   heal   join        join      heal"},
-    {"broken",   "",                "refuse refuse refuse   refuse  join    refuse   refuse refuse      join      refuse"},
-    {"broken",   "heal",            "wait   wait   wait     heal    join    refuse   wait   wait        join      heal"},
-    {"broken",   "heal late",       "refuse refuse refuse   heal    join    refuse   wait   wait        join      heal"},
-    {"damaged",  "",                "open   open   open     open    join    open     open   open        join      open"},
-    {"damaged",  "heal",            "open   open   open     heal    join    open     open   open        join      heal"},
-    {"sound",    "auto heal backup","open   open   open     open    open    open     open   open        open      open"},
-    {"sound",    "force",           "force  force  force    refuse  refuse  refuse   force  force       force     refuse"},
-    {"sound",    "recover",         "force  force  force    decline decline decline  force  force       force     decline"},
-    {"given-up", "",                "open   open   open     open    open    open     open   open        join      open"},
-    {"removed",  "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse"},
-    {"removed",  "auto late",       "wait   wait   wait     wait    join    wait     wait   join        join      wait"},
-    {"left-out", "",                "refuse refuse refuse   open    open    open     refuse refuse      join      refuse"},
-    {"left-out", "auto heal late",  "wait   wait   wait     open    open    open     wait   wait        join      heal"},
-    {"went-on",  "heal",            "wait   wait   wait     open    open    open     wait   wait        join      open"},
-    {"etcd",     "heal",            "convert convert convert convert convert convert convert convert    convert   convert"},
-    {"unusable", "heal",            "refuse refuse refuse   refuse  refuse  refuse   refuse refuse      refuse    refuse"},
+    {"empty",    "",                "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+    {"empty",    "backup",          "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+    {"empty",    "heal",            "wait   found  wait     heal    join    refuse   heal   join        join      heal      wait"},
+    {"empty",    "existing",        "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    wait"},
+    {"empty",    "existing late",   "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
+    {"empty",    "auto late",       "wait   found  wait     refuse  join    wait     refuse join        join      wait      wait"},
+    {"empty",    "auto heal backup","wait   wait   wait     heal    join    wait     heal   join        join      heal      wait"},
+    {"empty",    "auto unlistable", "wait   wait   wait     refuse  join    wait     refuse join        join      wait      wait"},
+    {"empty",    "force",           "refuse refuse refuse   refuse  refuse  refuse   refuse refuse      refuse    refuse    refuse"},
+    {"empty",    "restore",
+                                    "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+    {"empty",    "restore unlistable",
+                                    "wait   wait   refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+    {"empty",    "restore heal backup",
+                                    "wait   read   wait     heal    join    refuse   heal   join        join      heal      read"},
+    {"empty",    "restore auto heal backup read",
+                                    "wait   wait   wait     heal    join    wait     heal   join        join      heal      restore"},
+    {"empty",    "restore existing",
+                                    "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    wait"},
+    {"empty",    "restore existing backup read",
+                                    "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    restore"},
+    {"lost",     "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
+    {"lost",     "heal",            "wait   wait   wait     heal    join    refuse   heal   join        join      heal      wait"},
+    {"broken",   "",                "refuse refuse refuse   refuse  join    refuse   refuse refuse      join      refuse    refuse"},
+    {"broken",   "heal",            "wait   wait   wait     heal    join    refuse   wait   wait        join      heal      wait"},
+    {"broken",   "heal late",       "refuse refuse refuse   heal    join    refuse   wait   wait        join      heal      refuse"},
+    {"damaged",  "",                "open   open   open     open    join    open     open   open        join      open      open"},
+    {"damaged",  "heal",            "open   open   open     heal    join    open     open   open        join      heal      open"},
+    {"sound",    "auto heal backup","open   open   open     open    open    open     open   open        open      open      open"},
+    {"sound",    "force",           "force  force  force    refuse  refuse  refuse   force  force       force     refuse    force"},
+    {"sound",    "recover",         "force  force  force    decline decline decline  force  force       force     decline   force"},
+    {"given-up", "",                "open   open   open     open    open    open     open   open        join      open      open"},
+    {"removed",  "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
+    {"removed",  "auto late",       "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"left-out", "",                "refuse refuse refuse   open    open    open     refuse refuse      join      refuse    refuse"},
+    {"left-out", "auto heal late",  "wait   wait   wait     open    open    open     wait   wait        join      heal      wait"},
+    {"went-on",  "heal",            "wait   wait   wait     open    open    open     wait   wait        join      open      wait"},
+    {"etcd",     "heal",            "convert convert convert convert convert convert convert convert    convert   convert   convert"},
+    {"unusable", "heal",            "refuse refuse refuse   refuse  refuse  refuse   refuse refuse      refuse    refuse    refuse"},
 };
 // clang-format on
 
@@ -163,13 +197,15 @@ void CheckRules(const std::string& directory, const std::string& flags, const st
                 const std::string& third) {
   Facts facts = Make(directory, flags, second);
   facts.peers = {Other(2, second), Other(3, third)};
-  const Decision decision = Decide(facts);
+  const Decision decision = DecideAfterOffer(facts);
   const Action action = decision.action;
   bool is_allowed =
       !decision.why.empty() && (action != Action::kRefuse || decision.code != Code::kOk);
   if (action == Action::kBootstrap) {
     is_allowed &= directory == "empty" && second == "empty" && third == "empty";
   }
+  if (action == Action::kRestore)
+    is_allowed &= directory == "empty" && second == "offers" && third == "offers";
   if (action == Action::kOpen || action == Action::kForce) is_allowed &= facts.directory.opens();
   if (action == Action::kHeal) is_allowed &= facts.flags.heals;
   if ((action == Action::kHeal || action == Action::kJoin) && facts.directory.has_data() &&
@@ -226,6 +262,59 @@ TEST(Decide, AFounderFollowsTheOthersAlthoughTheyHaveBegunTheBackup) {
   begun.first_start = {2, true, kOwnDirectory};
   facts.peers = {begun, Other(3, "empty")};
   EXPECT_EQ(Decided(facts), "found");
+}
+
+TEST(Decide, ARestoreNeedsTheSameOfferFromAllAndItsOwnFirst) {
+  Facts facts = Make("empty", "restore backup read", "offers");
+  EXPECT_EQ(Decide(facts).action, Action::kOffer);
+  Peer third = Other(3, "offers");
+  third.first_start = {3, false, 0, wal::RestoreOffer{kRestored + 1, "has read less"}};
+  facts.peers = {Other(2, "offers"), third};
+  EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("n3 has read less"));
+  third.first_start = {33, false, 0, wal::RestoreOffer{0, "has a new volume"}};
+  facts.peers = {Other(2, "offers"), third};
+  EXPECT_EQ(Decided(facts), "read");
+  facts.restore.failure = {Code::kIoError, "the disk is full"};
+  EXPECT_EQ(Decided(facts), "wait");
+}
+
+TEST(Decide, AMemberFollowsThoseThatRunWithWhatItHasRead) {
+  Facts facts = Make("empty", "restore backup read unlistable", "offers");
+  Peer begun = Other(2, "minority");
+  begun.standing.reset();
+  facts.peers = {begun, Other(3, "silent")};
+  EXPECT_EQ(Decided(facts), "wait");
+  begun.standing = Standing{.history = {HistoryId(kRestored), ClusterId(8)}};
+  facts.peers = {begun, Other(3, "silent")};
+  EXPECT_EQ(Decided(facts), "restore");
+}
+
+TEST(Decide, ABackupMustBeSilentForLongerThanAnIdleClusterIs) {
+  Facts facts = Make("empty", "restore backup read", "offers");
+  backup::LostBackup idle = Backup();
+  idle.pause_ms = 60'000;
+  const auto decided = [&](int64_t age_ms, int64_t unchanged_ms, bool has_changed) {
+    facts.restore = {idle, age_ms, unchanged_ms, has_changed};
+    return Decided(facts);
+  };
+  EXPECT_EQ(decided(69'000, 69'000, false), "wait");
+  EXPECT_EQ(decided(70'000, 5000, false), "restore");
+  // This node's clock is wrong.
+  EXPECT_EQ(decided(900'000, 0, false), "wait");
+  EXPECT_EQ(decided(900'000, 69'000, true), "wait");
+  EXPECT_EQ(decided(-900'000, 70'000, true), "restore");
+}
+
+TEST(Decide, MembersThatOnlyTheBackupKnowsMayHaveData) {
+  Facts facts = Make("empty", "restore", "offers");
+  backup::LostBackup grown = Backup();
+  grown.peer_urls.insert("u4");
+  facts.restore.backup = grown;
+  EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("also had members at u4"));
+  facts.flags.restore.history = "5";
+  EXPECT_EQ(Decided(facts), "read");
+  facts.peers = {Other(2, "offers"), Other(3, "offers"), Other(4, "minority")};
+  EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("u4 has data"));
 }
 
 TEST(Decide, AnEmptyNodeDoesNotChooseBetweenTwoClusters) {

@@ -22,7 +22,7 @@ std::vector<cli::Topic> FlagTopics() {
        {"--auto-compaction-*", "--free-space-reserve-bytes", "--defrag-rate-bytes",
         "--block-cache-bytes", "--memtable-bytes"}},
       {"Restarts and late members", {"--wal-bytes-max", "--replay-*", "--snapshot-*"}},
-      {"Backups", {"--backup-*", "--snapshot-format"}},
+      {"Backups", {"--backup-*", "--restore-*", "--snapshot-format"}},
       {"Damage and recovery", {"--corrupt-check-*", "--heal", "--force-new-cluster"}},
       {"Logging", {"--log-*", "--enable-log-rotation"}},
   };

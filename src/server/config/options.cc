@@ -241,6 +241,7 @@ Status Resolve(const RawOptions& raw, ParsedOptions* parsed) {
   std::vector<std::string>* const warnings = &parsed->warnings;
   FitToLimits(o, warnings);
   RAFTKV_RETURN_IF_ERROR(ResolveClusterFlags(raw.cluster, o, warnings));
+  RAFTKV_RETURN_IF_ERROR(CheckRestoreFlags(*o));
   if (!o->etcd_wal_dir.empty()) {
     parsed->notes.emplace_back(
         "--wal-dir has no effect on raftkv's log, which is in --data-dir; only etcd's is read "

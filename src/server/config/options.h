@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "backup/place/place_options.h"
+#include "common/formats/moment.h"
 #include "common/identity.h"
 #include "common/ids/shared_history.h"
 #include "common/status.h"
@@ -130,6 +131,9 @@ struct ServerOptions {
   std::string snapshot_format = "etcd";
   AutoCompaction auto_compaction;
   BackupOptions backup;
+  bool restores_if_empty = false;
+  std::string restore_history;
+  PastPoint restore_to;
   bool heals = false;
   bool forces_new_cluster = false;
   AuthOptions auth;

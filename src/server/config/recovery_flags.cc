@@ -26,7 +26,44 @@ void AddSpan(CLI::App* app, const char* name, uint64_t* ms, const char* by_defau
       ->default_str(by_default);
 }
 
+// Members start at different times, so the moment must not depend on the present.
+PastPoint ParseRestoreTo(const std::string& text) {
+  constexpr int64_t kCenturyMs = int64_t{36525} * 24 * 3600 * 1000;
+  const StatusOr<PastPoint> once = ParsePastPoint(text, 2 * kCenturyMs);
+  const StatusOr<PastPoint> again = ParsePastPoint(text, 3 * kCenturyMs);
+  if (once.ok() && again.ok() && *once == *again) return *once;
+  const StatusOr<PastPoint> now = ParsePastPoint(text, NowMs());
+  if (!now.ok()) throw CLI::ValidationError("--restore-to", now.status().message());
+  throw CLI::ValidationError("--restore-to", "'" + text +
+                                                 "' depends on when a member starts; write '" +
+                                                 FormatMoment(now->time_ms.value_or(0)) + "'");
+}
+
+void DefineRestoreFlags(CLI::App* app, ServerOptions* options) {
+  app->add_flag("--restore-if-empty", options->restores_if_empty,
+                "If all members have empty data directories, restore the cluster from --backup-to; "
+                "may stay on");
+  app->add_option_function<std::string>(
+      "--restore-to",
+      [options](const std::string& text) { options->restore_to = ParseRestoreTo(text); },
+      "Restore this revision, or a time such as '2027-01-05 14:03 UTC' (default: the newest "
+      "moment)");
+  app->add_option(
+      "--restore-history", options->restore_history,
+      "Restore the history with this id, or the series with this name, where that is in doubt");
+}
+
 }  // namespace
+
+Status CheckRestoreFlags(const ServerOptions& options) {
+  if (options.restores_if_empty && options.backup.to.place.empty())
+    return InvalidArgument("--restore-if-empty needs --backup-to, which says where the backup is");
+  if (!options.restores_if_empty &&
+      (options.restore_to != PastPoint() || !options.restore_history.empty())) {
+    return InvalidArgument("--restore-to and --restore-history need --restore-if-empty");
+  }
+  return Status::Ok();
+}
 
 void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
   BackupOptions& flags = options->backup;
@@ -45,6 +82,7 @@ void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
                   "a gap")
       ->capture_default_str();
   backup::AddPlaceFlags(app, &flags.to, /*has_short_names=*/false);
+  DefineRestoreFlags(app, options);
   app->add_flag("--heal", options->heals,
                 "If this member's data is damaged or gone, set it aside and get it from the other "
                 "members; may stay on");

@@ -11,5 +11,6 @@ namespace raftkv::server {
 
 // Adds the flags to `app`, which fills in `options` when it parses.
 void DefineRecoveryFlags(CLI::App* app, ServerOptions* options);
+Status CheckRestoreFlags(const ServerOptions& options);
 
 }  // namespace raftkv::server

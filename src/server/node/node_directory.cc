@@ -1,7 +1,5 @@
 #include "server/node/node_directory.h"
 
-#include <sys/stat.h>
-
 #include <chrono>
 #include <filesystem>
 #include <string_view>
@@ -10,7 +8,10 @@
 #include "backup/histories.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "datadir/new_directory.h"
+#include "server/node/backup_disk.h"
 #include "server/node/etcd_takeover.h"
+#include "server/node/restore_report.h"
 #include "server/peer/first_start_wait.h"
 #include "server/peer/recovery_calls.h"
 #include "server/peer/srv_discovery.h"
@@ -23,16 +24,6 @@ namespace raftkv::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-Status MakeDirectory(const std::string& path) {
-  // This syncs the new directory. If a power failure lost it, the node would forget its votes.
-  if (const Status status = store::MakeDirectories(path); !status.ok()) {
-    return {status.code(), status.message() + "; choose a --data-dir this user may write"};
-  }
-  // Other users must not read keys and values.
-  chmod(path.c_str(), 0700);
-  return Status::Ok();
-}
 
 store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_max) {
   store::EngineOptions engine;
@@ -83,6 +74,8 @@ start::Flags StartFlags(const ServerOptions& options) {
   if (options.may_found_cluster) flags.state = start::InitialState::kAuto;
   flags.heals = options.heals;
   flags.forces_new_cluster = options.forces_new_cluster;
+  flags.restore = {options.restores_if_empty, options.restore_history, options.restore_to,
+                   static_cast<int64_t>(options.backup.lag_ms)};
   return flags;
 }
 
@@ -102,10 +95,12 @@ class MachineHost final : public start::StartHost {
     }
     RAFTKV_RETURN_IF_ERROR(DiscoverMembers());
     RAFTKV_RETURN_IF_ERROR(CheckNotForeign(*options_));
-    RAFTKV_RETURN_IF_ERROR(MakeDirectory(options_->data_dir));
+    RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(options_->data_dir));
     RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(options_->data_dir));
     // Without the database, a checkpoint may be all that is left of it.
     if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(options_->data_dir));
+    if (options_->restores_if_empty && !HasDatabase())
+      report_.emplace(*options_, certificates_.client.own.get());
     return std::optional(StartFlags(*options_));
   }
 
@@ -135,6 +130,19 @@ class MachineHost final : public start::StartHost {
     return backup::FindBackupsOf(backup_place_, options_->cluster_id, urls);
   }
 
+  StatusOr<backup::Place*> ReachBackup() override {
+    RAFTKV_RETURN_IF_ERROR(CheckBackupDisk(options_->backup.to.place));
+    return backup_place_;
+  }
+
+  void OnDecision(const start::Decision& decision) override {
+    if (report_) report_->OnDecision(decision);
+  }
+
+  void OnBackupRead(uint64_t bytes) override {
+    if (report_) report_->OnBackupRead(bytes);
+  }
+
   std::unique_ptr<store::DirectoryLock> TakeLock() { return std::move(lock_); }
 
  private:
@@ -160,6 +168,7 @@ class MachineHost final : public start::StartHost {
   const std::stop_token stop_;
   std::unique_ptr<store::DirectoryLock> lock_;
   std::optional<FounderService> founders_;
+  std::optional<RestoreReport> report_;
 };
 
 }  // namespace
@@ -185,6 +194,9 @@ StatusOr<NodeDirectory> OpenNodeDirectory(ServerOptions* options,
   MachineHost host(options, certificates, backup_place, stop);
   RecoveryCalls calls(*options, certificates.peer.dialer, certificates.client.dialer, stop);
   start::Starter starter(&host, &calls, MakeEngineOptions(*options, tables_max), stop);
+  const std::stop_callback cancel(stop, [backup_place] {
+    if (backup_place != nullptr) backup_place->Cancel();
+  });
   do {
     RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<start::Started> started, starter.Step());
     if (started == nullptr) continue;

@@ -381,7 +381,11 @@ void PeerService::AcceptFirstStart() {
           if (answer.started && answer.asker_directory == 0) fault = grpc::Status::OK;
         }
         peer::v1::FirstStartResponse response;
-        if (fault.ok()) {
+        if (fault.ok() && answer.restore) {
+          response.set_restoring_directory(answer.directory);
+          response.set_restored_history(answer.restore->history);
+          response.set_restore_note(answer.restore->note);
+        } else if (fault.ok()) {
           response.set_directory(answer.directory);
           response.set_started(answer.started);
           response.set_asker_directory(answer.asker_directory);

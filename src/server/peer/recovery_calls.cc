@@ -127,6 +127,10 @@ Status RecoveryCalls::AskFounder(const Url& url, NodeId member, start::Peer* pee
       const peer::v1::FirstStartResponse answer,
       AskFirstStart(peers_, url, options_.cluster_id, options_.id, member, stop_));
   peer->first_start = {answer.directory(), answer.started(), answer.asker_directory()};
+  if (answer.restoring_directory() != 0) {
+    peer->first_start = {answer.restoring_directory(), false, 0,
+                         wal::RestoreOffer{answer.restored_history(), answer.restore_note()}};
+  }
   return Status::Ok();
 }
 

@@ -18,13 +18,15 @@ enum class Event : uint8_t {
   kSetAside,
   kMemberHeal,
   kRepairedUnaided,
+  kTotalLoss,
+  kRestored,
   kCount,
 };
 
 inline constexpr std::array<std::string_view, static_cast<size_t>(Event::kCount)> kEventNames{
-    "missing-volumes", "old-copy",        "swapped-volumes", "mistaken-recovery",
-    "lost-majority",   "damage",          "crash-in-start",  "set-aside",
-    "member-heal",     "repaired-unaided"};
+    "missing-volumes", "old-copy",         "swapped-volumes", "mistaken-recovery",
+    "lost-majority",   "damage",           "crash-in-start",  "set-aside",
+    "member-heal",     "repaired-unaided", "total-loss",      "restored"};
 
 using Counts = std::array<uint64_t, kEventNames.size()>;
 

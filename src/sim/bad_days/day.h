@@ -39,6 +39,7 @@ class Day {
   MemoryPlace place;
   std::map<std::string, Machine*> machines;  // by peer URL
   uint64_t crashes_left = 0;                 // that may still strike within starts
+  bool has_restores = false;
   RunSummary summary;
 
  private:

@@ -23,7 +23,7 @@ WriteNumber Judge::NumberOf(const Entry& entry) const {
 
 WriteNumber Judge::LastAt(const Truth& data, Index index) const {
   WriteNumber write = data.newest;
-  while (writes_[write].index > index) write = writes_[write].previous;
+  while (writes_[write].index > index + data.index_base) write = writes_[write].previous;
   return write;
 }
 
@@ -48,11 +48,12 @@ void Judge::OnApplied(const std::string& who, const Entry& entry, Truth* data) {
     Write& write = writes_.at(number);
     if (write.index.none()) {
       if (previous == 0 && data->must_not_found) {
-        throw Violation(who + " serves an empty cluster that `auto` has founded over a backup");
+        throw Violation(who + " serves an empty cluster although it has a backup");
       }
-      write = {previous, previous == 0 ? number : writes_[previous].first, entry.index};
+      write = {previous, previous == 0 ? number : writes_[previous].first,
+               entry.index + data->index_base};
     }
-    if (write.previous != previous || write.index != entry.index) {
+    if (write.previous != previous || write.index != entry.index + data->index_base) {
       throw Violation(
           fmt::format("histories mix: {} applies write {} after {}, and others after {}", who,
                       number, previous, write.previous));
@@ -97,11 +98,19 @@ void Judge::CheckTurn(const std::string& who, const Membership& after) {
 }
 
 void Judge::OnShipped(const std::string& who, const std::string& series, int site,
-                      WriteNumber last) {
-  WriteNumber& end = series_ends_[series];
-  CheckSameHistory("the series " + series, end, who, last);
-  if (LeadsTo(end, last)) end = last;
-  if (last != 0) backed_up_sites_.insert(site);
+                      const Truth& end) {
+  Truth& known = series_ends_[series];
+  CheckSameHistory("the series " + series, known.newest, who, end.newest);
+  if (LeadsTo(known.newest, end.newest)) known = end;
+  if (known.newest != 0) last_shipped_[site] = known.newest;
+  ever_last_.insert(known.newest);
+}
+
+WriteNumber Judge::OnRestored(const std::string& who, const std::set<WriteNumber>& found) const {
+  for (const WriteNumber last : ever_last_) {
+    if (PathTo(last) == found) return last;
+  }
+  throw Violation(who + " has restored a state with which no backup ended");
 }
 
 void Judge::CheckBackup(const std::string& who, backup::Place* place) const {
@@ -114,13 +123,13 @@ void Judge::CheckBackup(const std::string& who, backup::Place* place) const {
     for (const backup::ChangesFile& file : files) {
       if (file.first <= reach + 1) reach = std::max(reach, file.last);
     }
-    restorable.push_back(LastAt({end}, reach));
+    restorable.push_back(LastAt(end, reach));
   }
   for (const auto& series : series_ends_) {
-    const auto includes = [&](WriteNumber last) { return LeadsTo(series.second, last); };
+    const auto includes = [&](WriteNumber last) { return LeadsTo(series.second.newest, last); };
     if (std::ranges::any_of(restorable, includes)) continue;
     throw Violation(fmt::format("{} deletes the last backup of write {}, in the series {}", who,
-                                series.second, series.first));
+                                series.second.newest, series.first));
   }
 }
 

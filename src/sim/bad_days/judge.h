@@ -27,7 +27,9 @@ struct Truth {
   int site = 0;                // where it was made
   bool is_damaged = false;
   bool is_given_up = false;     // by `member heal`
-  bool must_not_found = false;  // `auto` has made it while there was a backup
+  bool must_not_found = false;  // `auto` or a restore has made it while there was a backup
+  // A restore begins the log again. Adding this to an index keeps it growing along a path.
+  uint64_t index_base = 0;
 };
 
 // The functions throw Violation. `who` names a machine.
@@ -54,10 +56,15 @@ class Judge {
   // Checks the configuration in which a leader has replaced a voter that could have gone on.
   static void CheckTurn(const std::string& who, const Membership& after);
 
-  void OnShipped(const std::string& who, const std::string& series, int site, WriteNumber last);
+  void OnShipped(const std::string& who, const std::string& series, int site, const Truth& end);
   // Checks that every write which has been in the backup can still be restored.
   void CheckBackup(const std::string& who, backup::Place* place) const;
-  bool HasBackup(int site) const { return backed_up_sites_.contains(site); }
+  bool HasBackup(int site) const { return LastShipped(site) != 0; }
+  WriteNumber LastShipped(int site) const {
+    return last_shipped_.contains(site) ? last_shipped_.at(site) : 0;
+  }
+  // Returns the last write of a restored state, which must have been the end of a series.
+  WriteNumber OnRestored(const std::string& who, const std::set<WriteNumber>& found) const;
 
  private:
   struct Write {
@@ -71,8 +78,9 @@ class Judge {
 
   std::vector<Write> writes_{1};
   std::map<WriteNumber, WriteNumber> given_up_to_;  // by the first write of the recovered history
-  std::map<std::string, WriteNumber> series_ends_;
-  std::set<int> backed_up_sites_;
+  std::map<std::string, Truth> series_ends_;
+  std::map<int, WriteNumber> last_shipped_;  // by site
+  std::set<WriteNumber> ever_last_{0};       // in a series
 };
 
 }  // namespace raftkv::sim::bad_days

@@ -75,15 +75,12 @@ Status Machine::Start() {
   engine.env = node_.env();
   start::Starter starter(this, this, engine);
   std::shared_ptr<start::Started>& started = process_->started;
-  for (std::string traced; !started;) {
+  while (!started) {
     RAFTKV_ASSIGN_OR_RETURN(started, starter.Step());
-    const start::Decision& decision = starter.last_decision();
-    if (std::exchange(traced, decision.why) != decision.why) {
-      day_->Trace(fmt::format("{}: {}: {}", name_, ActionName(decision.action), decision.why));
-    }
     if (!started) Wait(start::Starter::kPauseMs * kMillisecond);
   }
   NoticeDatabase();
+  NoticeRestore();
   return node_.StartOn({started, &started->data});
 }
 
@@ -203,6 +200,11 @@ void Machine::Wait(uint64_t timeout_us) {
 Status Machine::AnswerFounders(const wal::FirstStart* record) {
   process_->founder = record;
   return Status::Ok();
+}
+
+void Machine::OnDecision(const start::Decision& decision) {
+  if (std::exchange(process_->traced_decision, decision.why) == decision.why) return;
+  day_->Trace(fmt::format("{}: {}: {}", name_, ActionName(decision.action), decision.why));
 }
 
 start::MemberView Machine::View() const {

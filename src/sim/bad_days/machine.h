@@ -90,6 +90,7 @@ class Machine final : private start::StartHost,
     std::unique_ptr<backup::Shipper> shipper;
     const wal::FirstStart* founder = nullptr;
     std::string end_reason;
+    std::string traced_decision;
     bool has_work_scheduled = false;
     uint64_t wake_at = UINT64_MAX;
     std::map<NodeId, Machine*> contacts;
@@ -130,6 +131,7 @@ class Machine final : private start::StartHost,
 
   // machine_data.cc: the volume, and what the judge learns of it.
   void NoticeDatabase();
+  void NoticeRestore();
   StatusOr<etcdserverpb::RangeResponse> ListKeys() const;
   void OnRecovered(const SimNode&, const wal::RecoveredLog&, const store::AppliedRecord&) override;
   void OnWriting(const SimNode&, const std::vector<raft::AppendTask>& tasks) override;
@@ -158,7 +160,10 @@ class Machine final : private start::StartHost,
   std::optional<uint64_t> ClusterMs() const;
   void Lead();
   Status BackUp(uint64_t clock_ms);
+  StatusOr<std::string> CopyState();
   StatusOr<std::vector<std::string>> ListBackups() override;
+  StatusOr<backup::Place*> ReachBackup() override { return &day_->place; }
+  void OnDecision(const start::Decision& decision) override;
   const raft::LogReader& log() const override {
     return *process_->started->data.recovered.log_store;
   }

@@ -7,6 +7,7 @@
 #include "datadir/markers.h"
 #include "sim/bad_days/machine.h"
 #include "store/records/command.h"
+#include "store/snapshot/restore.h"
 
 namespace raftkv::sim::bad_days {
 
@@ -97,7 +98,7 @@ StatusOr<etcdserverpb::RangeResponse> Machine::ListKeys() const {
   etcdserverpb::RangeRequest all;
   all.set_key("0");
   all.set_range_end("a");
-  return node_.store().Range(all);
+  return process_->started->data.recovered.kv_store->Range(all);
 }
 
 // --- For the judge --------------------------------------------------------------------------------
@@ -132,12 +133,29 @@ void Machine::NoticeDatabase() {
     day_->judge.OnSetAside(name_, *truth_, witnesses_);
   }
   if (found && !truths_.contains(found)) {
-    const bool is_auto = flags.state == start::InitialState::kAuto;
+    const bool is_auto = flags.state == start::InitialState::kAuto || flags.restore.if_empty;
     truths_[found] = std::make_shared<Truth>(
         Truth{.site = site_, .must_not_found = is_auto && day_->judge.HasBackup(site_)});
   }
   database_ = found;
   truth_ = truths_[found];
+}
+
+void Machine::NoticeRestore() {
+  if (!truth_) return;
+  truth_->index_base = 0;
+  for (const HistoryBranch& branch : history().ancestors) {
+    if (!branch.is_recovery) truth_->index_base += branch.position.index.value();
+  }
+  const store::AppliedRecord applied = process_->started->data.recovered.kv_store->applied();
+  if (!applied.awaits_raise || applied.position != store::kRestoredPosition || truth_->newest != 0)
+    return;
+  const StatusOr<etcdserverpb::RangeResponse> list = ListKeys();
+  if (!list.ok()) throw DiskFailed(list.status().message());
+  std::set<WriteNumber> found;
+  for (const auto& pair : list->kvs()) found.insert(std::stoull(pair.key()));
+  truth_->newest = day_->judge.OnRestored(name_, found);
+  day_->Count(Event::kRestored);
 }
 
 void Machine::OnRecovered(const SimNode& node, const wal::RecoveredLog&,

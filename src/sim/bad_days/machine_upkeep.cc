@@ -5,8 +5,11 @@
 
 #include "backup/histories.h"
 #include "backup/retention.h"
+#include "revisions.pb.h"
 #include "sim/bad_days/machine.h"
+#include "store/mvcc/revision_clock.h"
 #include "store/records/command.h"
+#include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::sim::bad_days {
 namespace {
@@ -56,6 +59,14 @@ void Machine::Lead() {
   }
   const std::optional<uint64_t> clock_ms = ClusterMs();
   if (!clock_ms) return;
+  if (const store::AppliedRecord applied = node_.store().applied(); applied.awaits_raise) {
+    raftkvpb::RaiseCommand raise;
+    raise.set_revision(applied.revision + store::kRevisionBump);
+    raise.set_restored_at(applied.bumped_to);
+    node_.Write(/*request=*/0, store::EncodeCommand(store::CommandType::kRaiseRevision, Random(),
+                                                    {}, raise.SerializeAsString()));
+    return;
+  }
   // As server::Timekeeper, which goes by the majority of the clocks.
   store::ClockNote note = process_->term_start;
   note.offset_ms = static_cast<int64_t>(day_->wall_us() / kMillisecond - *clock_ms);
@@ -72,15 +83,38 @@ void Machine::Lead() {
   });
 }
 
-// As server::ContinuousBackup. Full copies are empty, because the retention goes by their names.
+StatusOr<std::string> Machine::CopyState() {
+  store::EngineOptions options = engine_;
+  options.path = "/backup-copy";
+  options.env = node_.env();
+  options.wal_recovery = store::WalRecovery::kTornTail;
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(options.path, options.env));
+  RAFTKV_RETURN_IF_ERROR(process_->started->data.engine->MakeCheckpoint(options.path));
+  RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, store::SnapshotSource::Open(std::move(checkpoint),
+                                                                         membership(), Random()));
+  std::string file;
+  RAFTKV_RETURN_IF_ERROR(store::WriteSnapshotFile(source.get(), [&file](std::string_view piece) {
+    file += piece;
+    return Status::Ok();
+  }));
+  return file;
+}
+
+// As server::ContinuousBackup. To save time, full copies are empty on days without restores.
 Status Machine::BackUp(uint64_t clock_ms) {
   backup::Shipper& shipper = *process_->shipper;
   const store::AppliedRecord applied = node_.store().applied();
   RAFTKV_RETURN_IF_ERROR(shipper.ShipAndMark(applied, clock_ms).status());
-  day_->judge.OnShipped(name_, shipper.series(), site_, LastApplied());
-  if (!shipper.IsCopyDue(clock_ms)) return Status::Ok();
+  const bool is_due = shipper.IsCopyDue(clock_ms);
+  const StatusOr<std::string> state = is_due && day_->has_restores ? CopyState() : std::string();
+  if (state.ok() || !shipper.copies().empty()) {
+    day_->judge.OnShipped(name_, shipper.series(), site_,
+                          {.newest = LastApplied(), .index_base = truth_->index_base});
+  }
+  if (!is_due || !state.ok()) return truth_->is_damaged ? Status::Ok() : state.status();
   const backup::FullCopy copy{applied.position, applied.revision, applied.time_ms};
-  day_->place.Put(copy.Path(shipper.series()), "");
+  day_->place.Put(copy.Path(shipper.series()), *state);
   RAFTKV_ASSIGN_OR_RETURN(const backup::Series series,
                           backup::ReadSeries(&day_->place, shipper.series()));
   RAFTKV_ASSIGN_OR_RETURN(const auto others, backup::ReadOtherOutlines(&day_->place, series.name));

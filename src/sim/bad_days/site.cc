@@ -21,16 +21,17 @@ bool Follows(const Machine& machine, const Machine& leader) {
 }  // namespace
 
 Site::Site(Day* day, int number, const Setup& setup)
-    : day_(day), number_(number), state_(setup.state) {
+    : day_(day), number_(number), state_(setup.state), restores_(setup.restores) {
   std::vector<start::ClusterMember> members;
   for (size_t i = 1; i <= setup.members; ++i) {
     members.push_back(
         {NodeId(i), fmt::format("n{}", i), {fmt::format("http://n{}.site{}:2380", i, number)}});
   }
   for (const start::ClusterMember& member : members) {
-    const start::Flags flags{member.name,       SimNode::kDirectory, member.peer_urls,
-                             SimNode::kCluster, member.id,           members,
-                             setup.state,       setup.heals};
+    start::Flags flags{member.name,       SimNode::kDirectory, member.peer_urls,
+                       SimNode::kCluster, member.id,           members,
+                       setup.state,       setup.heals};
+    flags.restore = {.if_empty = setup.restores, .backup_lag_ms = 2000};
     machines_.push_back(std::make_unique<Machine>(day, number, flags, setup.node));
   }
   SwitchOn();
@@ -107,12 +108,13 @@ void Site::HealOne(Machine* leader) const {
   }
 }
 
-// A real operator would restore the backup, which is not simulated.
+// A real operator would choose a backup, which is not simulated.
 void Site::FoundAgain() const {
   day_->Trace("no intact data is left, so the operator begins empty");
   for (const auto& machine : machines_) {
     machine->Mount({});
     machine->flags.state = start::InitialState::kNew;
+    machine->flags.restore.if_empty = false;
   }
   SwitchOn();
 }
@@ -143,7 +145,10 @@ void Site::Repair() {
     }
     if (Machine* const leader = ChooseLeader(kept)) HealOne(leader);
   }
-  for (const auto& machine : machines_) machine->flags.state = state_;
+  for (const auto& machine : machines_) {
+    machine->flags.state = state_;
+    machine->flags.restore.if_empty = restores_;
+  }
 }
 
 }  // namespace raftkv::sim::bad_days

@@ -13,6 +13,7 @@ struct Setup {
   size_t members = 3;
   start::InitialState state = start::InitialState::kNew;
   bool heals = false;
+  bool restores = false;
   NodeOptions node;
 };
 
@@ -45,6 +46,7 @@ class Site {
   Day* const day_;
   const int number_;
   const start::InitialState state_;
+  const bool restores_;
   std::vector<std::unique_ptr<Machine>> machines_;
 };
 

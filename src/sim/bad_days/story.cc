@@ -21,6 +21,7 @@ Setup DrawSetup(Rng* rng) {
   setup.members = size == 0 ? 1 : size == 1 ? 5 : 3;
   if (rng->Percent(40)) setup.state = start::InitialState::kAuto;
   setup.heals = rng->Percent(75);
+  setup.restores = rng->Percent(35);
   NodeOptions& node = setup.node;
   node.engine.kv_memtable_bytes = node.engine.log_memtable_bytes = 1 << 20;
   node.raft.defer_commit = node.raft.store_idle_commit = true;
@@ -34,9 +35,10 @@ Setup DrawSetup(Rng* rng) {
 
 Story::Story(const Plan& plan, bool trace)
     : day_(plan.seed, trace), rng_(day_.rng), setup_(DrawSetup(&rng_)), site_(&day_, 0, setup_) {
+  day_.has_restores = setup_.restores;
   if (rng_.Percent(20)) twin_.emplace(&day_, 1, setup_);
-  day_.Trace(fmt::format("members={} auto={} heal={} twin={}", setup_.members,
-                         setup_.state == start::InitialState::kAuto, setup_.heals,
+  day_.Trace(fmt::format("members={} auto={} heal={} restore={} twin={}", setup_.members,
+                         setup_.state == start::InitialState::kAuto, setup_.heals, setup_.restores,
                          twin_.has_value()));
   for (Machine* machine : site_.Draw(rng_.Percent(70) ? setup_.members / 2 : 0)) {
     const auto seconds = static_cast<int64_t>(rng_.Between(2, rng_.Percent(50) ? 20 : 7200));
@@ -62,7 +64,8 @@ RunSummary Story::Run() {
   if (is_disturbed) site_.Draw(1).front()->Mount({});
   site_.SwitchOn();
   // `auto` can't tell the twin's backup from its own, and waits if the twin was quicker.
-  const bool may_wait = twin_ && setup_.state == start::InitialState::kAuto;
+  const bool may_wait = twin_ && (setup_.state == start::InitialState::kAuto || setup_.restores);
+  is_backup_clear_ = !is_disturbed && !may_wait;
   Settle(is_disturbed || may_wait ? Cure::kOperator : Cure::kUnaided);
   for (int i = 0; i < 30; ++i) site_[0]->Put();
   day_.RunFor(2 * kSecond);
@@ -119,6 +122,8 @@ bool Story::Recover(Machine* survivor) {
 // --- Mishaps --------------------------------------------------------------------------------------
 
 Story::Cure Story::PlayMishap(bool is_whole) {
+  if (setup_.restores && rng_.Percent(is_backup_clear_ ? 70 : 20)) return LoseEverything();
+  is_backup_clear_ = false;
   if (setup_.members == 1) return LoseVolumes(/*of_all=*/true);
   if (twin_ && rng_.Percent(40)) return SwapWithTwin();
   if (is_whole && rng_.Percent(12)) return PutOldCopyBack();
@@ -133,8 +138,9 @@ Story::Cure Story::LoseVolumes(bool of_all) {
   day_.Count(Event::kMissingVolumes);
   const std::vector<Machine*> struck =
       site_.Draw(of_all ? setup_.members : rng_.Between(1, setup_.members));
-  const bool may_found = struck.size() == setup_.members &&
-                         (setup_.state == start::InitialState::kNew || !day_.judge.HasBackup(0));
+  const bool may_found =
+      struck.size() == setup_.members &&
+      (setup_.state == start::InitialState::kNew || setup_.restores || !day_.judge.HasBackup(0));
   std::vector<Volume> volumes;
   for (Machine* machine : struck) volumes.push_back(machine->Mount({}));
   site_.SwitchOn();
@@ -153,6 +159,45 @@ Story::Cure Story::LoseVolumes(bool of_all) {
   // If a volume comes back after its member was healed, the healed member's volume is lost.
   const bool is_curable = setup_.heals ? struck.size() <= setup_.members / 2 : lost == 0;
   return is_curable && !may_found ? Cure::kUnaided : Cure::kOperator;
+}
+
+Story::Cure Story::LoseEverything() {
+  day_.Trace("MISHAP: all volumes are lost, and the members restore their backup");
+  day_.Count(Event::kTotalLoss);
+  const std::vector<Machine*> all = site_.Draw(setup_.members);
+  for (Machine* machine : all) machine->SwitchOff();
+  const WriteNumber shipped = day_.judge.LastShipped(0);
+  Machine* const last = all.back();
+  const bool has_data = last->truth() != nullptr && last->HasFile(datadir::kMemberMarker);
+  for (Machine* machine : all) {
+    if (machine != last) machine->Mount({});
+  }
+  for (Machine* machine : all) {
+    if (machine != last || (is_backup_clear_ && all.size() > 1 && rng_.Percent(50)))
+      machine->SwitchOn();
+    Pass(5);
+  }
+  for (Machine* machine : all) {
+    if (machine == last || machine->truth() == nullptr || !has_data) continue;
+    throw Violation(machine->name() + " has begun anew while " + last->name() + " had data");
+  }
+  const Volume old = last->Mount({});
+  last->SwitchOn();
+  if (!is_backup_clear_) {
+    Pass(6);
+    return Cure::kOperator;
+  }
+  Settle(Cure::kUnaided);
+  if (!day_.judge.LeadsTo(shipped, last->LastApplied())) {
+    throw Violation(
+        fmt::format("the restored cluster lacks write {}, which was backed up", shipped));
+  }
+  Pass(4);
+  if (rng_.Percent(70)) return Cure::kUnaided;
+  is_backup_clear_ = false;
+  last->Mount(old);
+  last->SwitchOn();
+  return Cure::kOperator;
 }
 
 // A member that goes back in time forgets its promises, and nothing on its volume can tell it so. That

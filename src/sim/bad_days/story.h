@@ -25,6 +25,7 @@ class Story {
 
   Cure PlayMishap(bool is_whole);
   Cure LoseVolumes(bool of_all);
+  Cure LoseEverything();
   Cure PutOldCopyBack();
   Cure SwapWithTwin();
   Cure RecoverByMistake();
@@ -43,6 +44,7 @@ class Story {
   Site site_;
   std::optional<Site> twin_;
   std::vector<Volume> old_copies_;  // one for each machine
+  bool is_backup_clear_ = false;    // it holds one line of histories, so a restore needs no choice
 };
 
 }  // namespace raftkv::sim::bad_days

@@ -1,13 +1,13 @@
 #include "store/snapshot/restore.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <functional>
 #include <optional>
 
 #include "common/ids/cluster_history.h"
 #include "rpc.pb.h"
 #include "store/files/engine_files.h"
+#include "store/files/rocksdb_status.h"
 #include "store/records/auth.h"
 #include "store/records/lease.h"
 #include "store/records/member.h"
@@ -19,7 +19,9 @@
 namespace raftkv::store {
 namespace {
 
-namespace fs = std::filesystem;
+rocksdb::Env* EnvOfRestore(const RestoreOptions& options) {
+  return options.engine.env != nullptr ? options.engine.env : rocksdb::Env::Default();
+}
 
 // A record of a kind that this version does not know is kept.
 bool IsRestored(std::string_view key, const RestoreOptions& options) {
@@ -101,19 +103,29 @@ Status MakeDatabase(SnapshotSink* sink, const std::vector<std::string>& publishe
                     const RestoreOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink->Finish());
   auto raft_meta = options.raft_meta;
+  NodeIdentity identity = options.identity;
   if (!options.members.empty()) {
     const SnapshotHeader& source = sink->header();
     std::optional<ClusterHistory> parent;
     for (const std::string& each : published) KeepNewestHistory(source.cluster, each, &parent);
     // A snapshot of etcd names no cluster, and its position is made up.
     const LogPosition position = source.cluster.none() ? LogPosition() : source.applied.position;
-    const ClusterHistory history =
+    ClusterHistory history =
         RestoredHistory(parent.value_or(ClusterHistory{.cluster = source.cluster}), position,
                         source.applied.revision, options.identity.cluster, options.members);
+    if (!options.history.none()) {
+      history.id = options.history;
+      history.founders = options.directories;
+      // Nobody is there to choose another token, as CheckCannotMix would demand.
+      for (const HistoryBranch& branch : history.ancestors) {
+        if (!branch.id.none() || branch.cluster != identity.cluster) continue;
+        history.cluster = identity.cluster = ClusterId(history.id.value());
+      }
+    }
     RAFTKV_RETURN_IF_ERROR(CheckCannotMix(history, options));
     raft_meta.emplace_back(kClusterHistoryKey, EncodeClusterHistory(history));
   }
-  return Engine::Bootstrap(options.engine, options.identity, raft_meta, tables);
+  return Engine::Bootstrap(options.engine, identity, raft_meta, tables);
 }
 
 // Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.
@@ -122,11 +134,10 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
   RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord after, RestoredRecord(before, options));
   const std::string applied = EncodeAppliedRecord(after);
   const std::string directory = options.engine.path + ".restore";
-  RAFTKV_RETURN_IF_ERROR(RemoveTree(directory));
-  std::error_code error;
-  if (!fs::create_directories(directory, error) || error) {
-    return Status(Code::kIoError, "making " + directory + ": " + error.message());
-  }
+  RAFTKV_RETURN_IF_ERROR(RemoveTree(directory, options.engine.env));
+  if (options.engine.env == nullptr) RAFTKV_RETURN_IF_ERROR(MakeDirectories(directory));
+  RAFTKV_RETURN_IF_ERROR(
+      FromRocksDb(EnvOfRestore(options)->CreateDirIfMissing(directory), "making " + directory));
   std::vector<std::string> published;
   SnapshotSink sink(
       directory, std::nullopt,
@@ -138,16 +149,16 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
           *replacement = RestoredAuth(key, record, options.identity.cluster);
         }
         return IsRestored(key, options);
-      });
+      },
+      options.engine.env);
   Status status = fill(&sink);
   if (status.ok()) status = MakeDatabase(&sink, published, options);
-  const Status removed = RemoveTree(directory);
+  const Status removed = RemoveTree(directory, options.engine.env);
   return status.ok() ? removed : status;
 }
 
 Status CheckIsNew(const RestoreOptions& options) {
-  std::error_code error;
-  if (!fs::exists(options.engine.path, error)) return Status::Ok();
+  if (!EnvOfRestore(options)->FileExists(options.engine.path).ok()) return Status::Ok();
   return Status(Code::kAlreadyExists,
                 options.engine.path + " exists: what is restored goes to a new directory only");
 }

@@ -3,11 +3,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "common/ids/cluster_history.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
@@ -30,6 +32,9 @@ struct RestoreOptions {
   // All members of the new cluster, which begins a new history. Leave it empty if the data only
   // changes its format, and the cluster stays the same.
   std::vector<NodeId> members;
+  // Members that restore together know each other's directories, and name the new history at once.
+  std::map<NodeId, uint64_t> directories;
+  HistoryId history;
   // The ids that the source's cluster had before it was recovered, if they are known.
   std::vector<ClusterId> former_clusters;
   // Raises the revision by exactly so much; 0: it stays. Without a value, the new cluster raises it

@@ -1,0 +1,145 @@
+// The Starter's actions for --restore-if-empty. decide_restore.h explains their order.
+#include <algorithm>
+#include <sstream>
+
+#include "backup/rebuild.h"
+#include "common/log.h"
+#include "datadir/markers.h"
+#include "start/decide_restore.h"
+#include "start/starter.h"
+#include "store/snapshot/restore.h"
+
+namespace raftkv::start {
+namespace {
+
+// Describes the database beside it, and exists only while that is whole.
+constexpr char kPreparedMarker[] = "prepared";
+
+std::string RestoreFolder(const Flags& flags) {
+  return flags.data_dir + "/" + datadir::kRestoringFolder;
+}
+
+store::RestoreOptions NewMemberOptions(const Facts& facts, const store::EngineOptions& engine) {
+  const Flags& flags = facts.flags;
+  store::RestoreOptions options;
+  options.engine = engine;
+  options.engine.path = datadir::DatabasePath(RestoreFolder(flags));
+  options.identity = {.cluster = flags.cluster, .node = flags.id, .node_name = flags.name};
+  options.directories = DirectoriesOf(facts);
+  Membership members;
+  for (const ClusterMember& member : flags.members) {
+    members.voters.insert(member.id);
+    members.info[member.id].peer_urls = member.peer_urls;
+    options.members.push_back(member.id);
+  }
+  const LogPosition start = store::kRestoredPosition;
+  options.raft_meta =
+      wal::LogStore::BootstrapRecords(members, start, {start.term, NodeId(), start.index});
+  return options;
+}
+
+}  // namespace
+
+void Starter::InspectRestore() {
+  const Flags& flags = facts_.flags;
+  const std::string folder = RestoreFolder(flags);
+  std::istringstream marker(datadir::ReadMarker(folder, kPreparedMarker, env_).value_or(""));
+  uint64_t inputs = 0, member = 0, history = 0;
+  std::string description;
+  if (std::getline(marker >> inputs >> member >> history >> std::ws, description) &&
+      NodeId(member) == flags.id && datadir::PathExists(datadir::DatabasePath(folder), env_)) {
+    facts_.directory.prepared = {inputs, {HistoryId(history), description}};
+  }
+}
+
+void Starter::Offer(const std::optional<wal::RestoreOffer>& offer) {
+  facts_.restore.offer = offer;
+  if (first_start_) first_start_->SetOffer(offer);
+  facts_.peers.reset();
+}
+
+// Reading a backup may cost money, so it takes at most a fifth of the time.
+int64_t Starter::RetryTime(int64_t began_ms) const {
+  const int64_t now_ms = world_->SteadyMs();
+  return now_ms + std::max(std::min(facts_.flags.restore.backup_lag_ms / 2, kBackupWatchMaxMs),
+                           4 * (now_ms - began_ms));
+}
+
+void Starter::FindBackup() {
+  const Flags& flags = facts_.flags;
+  RestoreFacts& seen = facts_.restore;
+  backup::LostCluster lost{flags.cluster, {}, flags.restore.history, flags.restore.to};
+  for (const ClusterMember& member : flags.members)
+    lost.peer_urls.insert(member.peer_urls.begin(), member.peer_urls.end());
+  const int64_t began_ms = world_->SteadyMs();
+  const StatusOr<backup::Place*> place = host_->ReachBackup();
+  const auto& found =
+      seen.backup.emplace(place.ok() ? backup::FindLostBackup(*place, lost) : place.status());
+  next_look_ms_ = RetryTime(began_ms);
+  facts_.peers.reset();
+  if (!found.ok()) return;
+  if (found->version != backup_version_) {
+    seen.has_changed = !backup_version_.empty();
+    backup_version_ = found->version;
+    backup_changed_ms_ = world_->SteadyMs();
+  }
+  seen.unchanged_ms = began_ms - backup_changed_ms_;
+  seen.age_ms = facts_.now_ms - found->written_ms;
+}
+
+Status Starter::DiscardRestore() {
+  const std::string folder = RestoreFolder(facts_.flags);
+  facts_.directory.prepared.reset();
+  RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(folder, kPreparedMarker, env_));
+  return store::RemoveTree(folder, env_);
+}
+
+Status Starter::BuildRestore(const backup::LostBackup& found) {
+  const Flags& flags = facts_.flags;
+  const std::string folder = RestoreFolder(flags);
+  RAFTKV_RETURN_IF_ERROR(DiscardRestore());
+  RAFTKV_RETURN_IF_ERROR(
+      store::FromRocksDb(datadir::EnvOrDefault(env_)->CreateDir(folder), "making " + folder));
+  RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(flags.data_dir, env_));
+  RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
+  backup::RebuildOptions rebuild{folder + "/scratch"};
+  rebuild.engine.env = env_;
+  rebuild.engine.block_cache_bytes = engine_.block_cache_bytes;
+  rebuild.engine.kv_memtable_bytes = engine_.kv_memtable_bytes;
+  rebuild.engine.open_tables_max = engine_.open_tables_max;
+  rebuild.on_read = [this](uint64_t bytes) { host_->OnBackupRead(bytes); };
+  RAFTKV_ASSIGN_OR_RETURN(const backup::RestoredMoment moment,
+                          backup::RestoreLostBackup(place, found, flags.restore.to, rebuild,
+                                                    NewMemberOptions(facts_, rebuild.engine)));
+  const uint64_t inputs = InputsOfRestore(facts_, found);
+  RAFTKV_RETURN_IF_ERROR(
+      datadir::WriteMarker(folder, kPreparedMarker,
+                           fmt::format("{} {} {} {}\n", inputs, flags.id.value(),
+                                       moment.history.value(), moment.description),
+                           env_));
+  facts_.directory.prepared = {inputs, moment};
+  return Status::Ok();
+}
+
+Status Starter::PrepareRestore() {
+  RestoreFacts& seen = facts_.restore;
+  if (!seen.backup) return {Code::kInternal, "the backup was not looked for"};
+  const int64_t began_ms = world_->SteadyMs();
+  seen.failure = BuildRestore(**seen.backup);
+  next_restore_ms_ = RetryTime(began_ms);
+  // That may have taken hours, in which a member or the whole cluster may have come back.
+  seen.backup.reset();
+  facts_.peers.reset();
+  return seen.failure.ok() ? Status::Ok() : DiscardRestore();
+}
+
+Status Starter::Restore() {
+  const Flags& flags = facts_.flags;
+  const std::string folder = RestoreFolder(flags);
+  CloseDirectory();
+  RAFTKV_RETURN_IF_ERROR(
+      store::RenameNew(datadir::DatabasePath(folder), datadir::DatabasePath(flags.data_dir), env_));
+  return store::SyncDirectory(folder, env_);
+}
+
+}  // namespace raftkv::start
