@@ -1,6 +1,7 @@
 """Releases that live through what clusters do, while a client writes."""
 
 import contextlib
+import json
 import secrets
 import ssl
 import threading
@@ -158,6 +159,26 @@ def test_bad_days_with_the_defaults(release):
     print("Helm takes the number of replicas back from kubectl")
     release.upgrade(replicas=1)
     writer.check()
+
+
+def test_all_volumes_are_lost(release):
+    release.add_certificates()
+    release.api.must("POST", f"{release.core}/persistentvolumeclaims", {
+        "metadata": {"name": "backups"},
+        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+    release.upgrade(replicas=1, backup={"claimName": "backups"}, restore={"ifEmpty": True}, flags={"backup-lag": "1s"},
+                    tls={"secretName": "members", "requireClientCertificates": False})
+    release.upgrade(replicas=3)
+    with Writer(release) as writer:
+        writer.wait_for_more()
+    revision = json.loads(release.ctl("put", "last", "v", "-w", "json"))["header"]["revision"]
+    release.wait(lambda: f"(revision {revision})" in release.ctl("backup", "list", BACKUP), "all is backed up")
+    release.kubelet.held.update(pod.name for pod in release.pods())
+    release.delete_pods(0, 1, 2, with_volumes=True)
+    release.kubelet.held.clear()
+    release.wait_for_voters(3)
+    writer.check()
+    assert all("decision: restore" in pod.log() and not pod.restarts for pod in release.pods())
 
 
 @contextlib.contextmanager

@@ -32,6 +32,8 @@ def render(*args, chart=CHART):
     ("backup.keySecretName=k", "there would be no backup"),
     ("restore.enabled=true,replicas=1", "needs the backup's place"),
     ("restore.enabled=true,backup.claimName=c", "set replicas=1"),
+    ("restore.ifEmpty=true", "needs the backup's place"),
+    ("restore.ifEmpty=true,restore.enabled=true,backup.claimName=c", "two ways"),
     ("flags.initial-cluster-state=new", "the chart sets this flag itself"),
     ("flags.force-new-cluster=true", "raftkvctl recover"),
     ("flags.--log-level=debug", "without the dashes"),
@@ -55,6 +57,19 @@ def test_the_packaged_chart_has_the_projects_alerts(tmp_path):
     pod, monitor = objects["StatefulSet"]["spec"]["template"], objects["PodMonitor"]["spec"]
     assert monitor["selector"]["matchLabels"] == pod["metadata"]["labels"]
     assert monitor["podMetricsEndpoints"][0]["port"] in [port["name"] for port in pod["spec"]["containers"][0]["ports"]]
+
+
+def test_a_restore_gets_its_choices_and_the_flags_of_the_bucket():
+    def pod(values):
+        bucket = "backup.s3.url=s3://b/p,serviceAccountName=kv,flags.backup-s3-address-style=path,"
+        return render("--set", bucket + values)["StatefulSet"]["spec"]["template"]["spec"]
+
+    together = pod("restore.ifEmpty=true,restore.to=6300000000000,restore.history=0e12")
+    assert together["serviceAccountName"] == "kv" and "initContainers" not in together
+    assert [each for each in together["containers"][0]["args"] if each.startswith("--restore")] == [
+        "--restore-history=0e12", "--restore-if-empty=true", "--restore-to=6300000000000"]
+    alone = pod("restore.enabled=true,replicas=1")["initContainers"][0]["args"]
+    assert "--backup-s3-address-style=path" in alone and not [each for each in alone if each.startswith("--to")]
 
 
 def test_large_numbers_reach_raftkvd_as_they_are(tmp_path):

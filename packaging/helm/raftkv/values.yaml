@@ -31,6 +31,8 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+# The members' service account. With a web identity, it takes the place of the backup's credentials.
+serviceAccountName: ""
 
 # Each secret has tls.crt, tls.key and ca.crt. TLS can't be turned on or off later.
 tls:
@@ -60,9 +62,13 @@ backup:
   # Has the entry "key", made with openssl rand -hex 32. It encrypts the backup.
   keySecretName: ""
 
-# Fills the empty volume of a single replica from the backup. Turn it off with the next upgrade.
 restore:
+  # If all volumes are empty, the members restore the backup together. It may stay on.
+  ifEmpty: false
+  # The other way, for a single replica: fills its empty volume without asking anybody. Turn it off
+  # with the next upgrade.
   enabled: false
+  # These three choose for one restore. Remove them afterwards.
   to: ""  # a revision or a time; default: the newest moment
   history: ""  # as raftkvctl backup list names it, if the backup has several clusters
   series: ""  # the same, for backups that have no history id

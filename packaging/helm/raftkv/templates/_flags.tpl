@@ -48,6 +48,17 @@ backup-s3-ca-file: /etc/raftkv/s3-ca/ca.crt
 backup-key-file: /etc/raftkv/backup-key/key
 {{- end }}
 {{- end }}
+{{- with .Values.restore }}
+{{- if .ifEmpty }}
+restore-if-empty: true
+{{- with .to }}
+restore-to: {{ toJson . }}
+{{- end }}
+{{- with or .series .history }}
+restore-history: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The chart's flags and the user's, as the container's arguments. */}}
@@ -73,6 +84,11 @@ backup-key-file: /etc/raftkv/backup-key/key
 # The pod may start again, or come back by a rollback.
 - --keep-existing
 {{- $flags = pick $flags "name" "data-dir" "initial-advertise-peer-urls" "backup-key-file" "backup-s3-endpoint" "backup-s3-region" "backup-s3-ca-file" }}
+{{- range $flag, $value := .Values.flags }}
+{{- if regexMatch "^backup-(s3-|(old-)?key-file)" $flag }}
+{{- $_ := set $flags $flag $value }}
+{{- end }}
+{{- end }}
 {{- /* Each restore needs a token that no earlier cluster had. */}}
 {{- $flags = merge $flags (pick .Values.restore "to" "series" "history") (dict "initial-cluster-token" "restored-$(POD_UID)") }}
 {{- range $flag, $value := $flags }}

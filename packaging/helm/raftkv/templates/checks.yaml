@@ -17,8 +17,8 @@
 {{- if and .claimName .s3.url }}
 {{- fail "backup.claimName and backup.s3.url are two places for one backup; set one of them" }}
 {{- end }}
-{{- if and .s3.url (not .s3.credentialsSecretName) }}
-{{- fail "backup.s3.url needs backup.s3.credentialsSecretName, a secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" }}
+{{- if and .s3.url (not (or .s3.credentialsSecretName $.Values.serviceAccountName)) }}
+{{- fail "backup.s3.url needs backup.s3.credentialsSecretName, a secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a serviceAccountName with a web identity" }}
 {{- end }}
 {{- if and (not .s3.url) (or .s3.endpoint .s3.region .s3.credentialsSecretName .s3.caSecretName) }}
 {{- fail "backup.s3 has no url, so there would be no backup in S3; set backup.s3.url to s3://BUCKET/PREFIX" }}
@@ -28,12 +28,18 @@
 {{- end }}
 {{- end }}
 
+{{- if and .Values.restore.ifEmpty (not (or .Values.backup.claimName .Values.backup.s3.url)) }}
+{{- fail "restore.ifEmpty needs the backup's place; set backup.claimName or backup.s3.url" }}
+{{- end }}
+{{- if and .Values.restore.ifEmpty .Values.restore.enabled }}
+{{- fail "restore.ifEmpty and restore.enabled are two ways to restore; set one of them" }}
+{{- end }}
 {{- if .Values.restore.enabled }}
 {{- if not (or .Values.backup.claimName .Values.backup.s3.url) }}
 {{- fail "restore.enabled needs the backup's place; set backup.claimName or backup.s3.url" }}
 {{- end }}
 {{- if ne (int .Values.replicas) 1 }}
-{{- fail "restore.enabled makes one member; set replicas=1, and later upgrade with restore.enabled=false and more replicas" }}
+{{- fail "restore.enabled makes one member. Use restore.ifEmpty instead; or set replicas=1, and later upgrade with restore.enabled=false and more replicas" }}
 {{- end }}
 {{- end }}
 

@@ -22,6 +22,9 @@ spec:
       {{- end }}
     spec:
       {{- include "raftkv.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- $apart := dict "topologyKey" .Values.topologyKey "labelSelector" (dict "matchLabels" (include "raftkv.memberLabels" . | fromYaml)) }}
       {{- if eq .Values.antiAffinity "required" }}
       affinity:
@@ -50,6 +53,7 @@ spec:
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
           # The port is closed while a pod waits for the others, or reads all its data after a crash.
+          # With restore.ifEmpty an empty pod answers, so a restore may take as long as it needs.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 2
