@@ -44,18 +44,18 @@ ptrdiff_t BranchesWithinCluster(const Series& series) {
                             &HistoryBranch::cluster);
 }
 
+StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
+  RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
+  std::erase_if(all, [](const Series& series) { return !series.HasOrHadCopy(); });
+  return all;
+}
+
 }  // namespace
 
 // A recovery changes the cluster id, but not the flags.
 bool HasOrHadClusterId(const Series& series, ClusterId cluster) {
   return series.cluster == cluster ||
          std::ranges::count(series.label.history.ancestors, cluster, &HistoryBranch::cluster) > 0;
-}
-
-StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
-  RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
-  std::erase_if(all, [](const Series& series) { return !series.HasOrHadCopy(); });
-  return all;
 }
 
 bool SharePeerUrl(const Series& a, const Series& b) {

@@ -16,9 +16,6 @@
 
 namespace raftkv::backup {
 
-// Returns the outlines of the series that have or had a full copy.
-StatusOr<std::vector<Series>> ReadOutlines(Place* place);
-
 bool HasOrHadClusterId(const Series& series, ClusterId cluster);
 bool SharePeerUrl(const Series& a, const Series& b);
 // This is proved only if both have ids.

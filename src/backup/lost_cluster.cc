@@ -18,6 +18,9 @@ namespace {
 
 using SeriesList = std::vector<const Series*>;
 
+// For a series whose own mark can't be read. See Pace in planner.h.
+constexpr int64_t kIdlePauseMaxMs = 60'000;
+
 // The advice of the other files in this folder names raftkvctl's flags, and takes several lines.
 Status ErrInDoubt(const std::string& advice) {
   return {Code::kFailedPrecondition,
@@ -47,9 +50,7 @@ int64_t NamedMs(const Series* series) {
   return ParseSeriesName(series->name).value_or(SeriesName()).began_ms;
 }
 
-int64_t WrittenMs(const Series* series) {
-  return series->latest ? series->latest->time_ms() : NamedMs(series);
-}
+int64_t WrittenMs(const Series* series) { return series->LastTimeMs(); }
 
 // Names and tokens repeat between clusters, so only addresses count.
 bool RanHere(const Series& series, const LostCluster& lost) {
@@ -78,14 +79,8 @@ StatusOr<SeriesList> ChosenByAddress(const std::vector<Series>& all, const LostC
   SeriesList chosen =
       WithRelatives(all, Those(all, [&](const Series& each) { return RanHere(each, lost); }));
   if (!chosen.empty() && RanHere(*std::ranges::max(chosen, {}, WrittenMs), lost)) return chosen;
-  if (chosen.empty()) {
-    Series here;
-    here.label.peer_urls = lost.peer_urls;
-    chosen = Those(all, [&](const Series& each) {
-      return !HasUnknownOwner(each) &&
-             (HasOrHadClusterId(each, lost.cluster) || SharePeerUrl(each, here));
-    });
-  }
+  // Both its addresses and its id may have changed.
+  if (chosen.empty()) chosen = Those(all, std::not_fn(HasUnknownOwner));
   if (chosen.empty()) return chosen;
   return ErrInDoubt(
       "the backup may be another cluster's, because its members had other addresses or names. If "
@@ -94,39 +89,64 @@ StatusOr<SeriesList> ChosenByAddress(const std::vector<Series>& all, const LostC
       ListChoices(LastOfEachLog(chosen)));
 }
 
-// Not even the cluster id in its name rules such a series out, because that changes with the members.
-Status CheckNothingIsHidden(const std::vector<Series>& all, const Series* newest,
-                            const LostCluster& lost) {
-  for (const Series* hidden : Those(all, HasUnknownOwner)) {
-    std::string way_out = "If it is another cluster's, give this one its own --backup-to";
-    if (newest != nullptr) {
-      const bool is_ruled_out = lost.to != PastPoint() || lost.history == newest->name;
-      if (is_ruled_out || NamedMs(hidden) < NamedMs(newest)) continue;
-      way_out =
-          "To restore an older state instead, give all members --restore-history " + newest->name;
-    }
-    return ErrInDoubt("the newest data may be in " + DescribeSeries(*hidden) +
-                      ". Check --backup-key-file. " + way_out);
+// Returns why `series`, which is not chosen, may have writes that `newest` lacks, or "".
+std::string DoubtAbout(const Series& series, const Series* newest, const LostCluster& lost) {
+  if (!series.latest || HasUnknownOwner(series)) {
+    if (!series.HasOrHadCopy() && !series.is_locked()) return "";
+    // Not even the cluster id in its name rules it out, because that changes with the members.
+    const bool is_older =
+        newest != nullptr && NamedMs(&series) < NamedMs(newest) && !MayBeNewer(series, *newest);
+    return is_older
+               ? ""
+               : DescribeSeries(series) + ". Check --backup-key-file and --backup-old-key-file";
+  }
+  if (series.HasOrHadCopy()) return "";
+  const bool has_more =
+      newest == nullptr
+          ? series.latest->revision > 1
+          : (RanHere(series, lost) || AreRelated(series, *newest)) &&
+                WrittenMs(&series) > WrittenMs(newest) &&
+                (!newest->latest || series.latest->revision > newest->latest->revision);
+  return has_more ? "series " + series.name +
+                        ", which can't be restored, because its first full copy was never finished"
+                  : "";
+}
+
+Status CheckNothingIsHidden(const std::vector<Series>& every, const SeriesList& chosen,
+                            const Series* newest, const LostCluster& lost) {
+  if (newest != nullptr && (lost.to != PastPoint() || lost.history == newest->name))
+    return Status::Ok();
+  for (const Series& series : every) {
+    const std::string doubt = DoubtAbout(series, newest, lost);
+    if (doubt.empty() || std::ranges::count(chosen, series.name, &Series::name) > 0) continue;
+    return ErrInDoubt(
+        "the newest data may be in " + doubt +
+        (newest == nullptr
+             ? ". To begin empty, choose another --backup-to"
+             : ". To restore an older state instead, give all members --restore-history " +
+                   newest->name));
   }
   return Status::Ok();
 }
 
 // A flag that was left in the config file must not undo all that was written since it was used.
 Status CheckNotRestoredBefore(const std::vector<Series>& all, const Series& source, Index index,
-                              ClusterId cluster) {
+                              const PastPoint& to, ClusterId cluster) {
   for (const Series& later : all) {
-    const bool began_there =
-        std::ranges::any_of(later.label.history.ancestors, [&](const HistoryBranch& branch) {
-          return !branch.is_recovery && branch.cluster == source.cluster &&
-                 branch.position.index == index && (branch.id.none() || branch.id == source.id());
-        });
-    if (!began_there || !IsAncestor(source, later) ||
+    if (!IsAncestor(source, later) || WrittenMs(&later) < WrittenMs(&source) ||
         (!SharePeerUrl(source, later) && !HasOrHadClusterId(later, cluster)))
       continue;
-    return ErrInDoubt("this moment was restored before, and the cluster has gone on since: " +
-                      DescribeSeries(later) +
-                      ". Remove --restore-to and --restore-history to get its newest state. To go "
-                      "back once more, use raftkvctl backup restore");
+    // Another moment than last time is a new wish. Older versions did not record theirs.
+    const auto& ancestors = later.label.history.ancestors;
+    const auto branch = std::ranges::find_if(ancestors, [&source](const HistoryBranch& each) {
+      return each.cluster == source.cluster && (each.id.none() || each.id == source.id());
+    });
+    if (to != PastPoint() && branch != ancestors.end() && branch->position.index != index) continue;
+    return ErrInDoubt(
+        "this history was restored before, and the cluster has gone on since: " +
+        DescribeSeries(later) +
+        ". Remove --restore-to and --restore-history to get its newest state. To go back once "
+        "more, choose another --restore-to, or use raftkvctl backup restore");
   }
   return Status::Ok();
 }
@@ -134,12 +154,14 @@ Status CheckNotRestoredBefore(const std::vector<Series>& all, const Series& sour
 }  // namespace
 
 StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOutlines(place));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> every, ReadOtherOutlines(place, /*own=*/""));
+  std::vector<Series> all = every;
+  std::erase_if(all, std::not_fn(&Series::HasOrHadCopy));
   RAFTKV_ASSIGN_OR_RETURN(const SeriesList chosen, lost.history.empty()
                                                        ? ChosenByAddress(all, lost)
                                                        : ChosenByFlag(all, lost.history));
   const Series* const newest = chosen.empty() ? nullptr : std::ranges::max(chosen, {}, WrittenMs);
-  RAFTKV_RETURN_IF_ERROR(CheckNothingIsHidden(all, newest, lost));
+  RAFTKV_RETURN_IF_ERROR(CheckNothingIsHidden(every, chosen, newest, lost));
   if (newest == nullptr) {
     if (lost.to == PastPoint()) return LostBackup();
     return ErrInDoubt("--restore-to is set, but " + place->name() +
@@ -149,11 +171,13 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
   RAFTKV_ASSIGN_OR_RETURN(const Series whole, ReadSeries(place, newest->name));
   LostBackup found{{}, newest->id(), newest->label.peer_urls, std::to_string(whole.end().value())};
   for (const Series* series : chosen) found.series.insert(series->name);
-  for (const Series* series : WithRelatives(all, chosen)) {
+  for (const Series* series : WithRelatives(every, chosen)) {
     if (!found.series.contains(series->name) && !RanHere(*series, lost)) continue;
     found.version += fmt::format(" {}@{}", series->name, WrittenMs(series));
     if (WrittenMs(series) < found.written_ms) continue;
     found.written_ms = WrittenMs(series);
+    found.pause_ms = place->is_bucket() ? kIdlePauseMaxMs : 0;
+    if (series->latest) found.pause_ms = static_cast<int64_t>(series->latest->quiet_ms);
   }
   return found;
 }
@@ -171,7 +195,7 @@ StatusOr<RestoredMoment> RestoreLostBackup(Place* place, const LostBackup& found
   if (!state.ok()) return ErrInDoubt(state.status().message());
   const Series& series = (*state)->series();
   const Index index = (*state)->state().applied().position.index;
-  RAFTKV_RETURN_IF_ERROR(CheckNotRestoredBefore(all, series, index, restore.identity.cluster));
+  RAFTKV_RETURN_IF_ERROR(CheckNotRestoredBefore(all, series, index, to, restore.identity.cluster));
 
   const std::string entry = fmt::format("entry {} of series {}", index.value(), series.name);
   const HistoryId founders = FoundedHistory(restore.identity.cluster, restore.directories).id;

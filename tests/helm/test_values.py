@@ -72,6 +72,19 @@ def test_a_restore_gets_its_choices_and_the_flags_of_the_bucket():
     assert "--backup-s3-address-style=path" in alone and not [each for each in alone if each.startswith("--to")]
 
 
+def test_a_web_identity_and_an_old_key_are_mounted_where_the_flags_say():
+    values = ("backup.s3.url=s3://b/p,backup.s3.webIdentity.audience=sts,backup.s3.webIdentity.roleArn=arn:r,"
+              "backup.oldKeySecretName=old,restore.enabled=true,replicas=1")
+    pod = render("--set", values)["StatefulSet"]["spec"]["template"]["spec"]
+    token, key = pod["volumes"]
+    assert token["projected"]["sources"] == [{"serviceAccountToken": {"path": "token", "audience": "sts"}}]
+    assert key["secret"]["secretName"] == "old"
+    for container in (*pod["initContainers"], *pod["containers"]):
+        at = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
+        assert {f"--backup-s3-web-identity-token-file={at[token['name']]}/token", "--backup-s3-role-arn=arn:r",
+                f"--backup-old-key-file={at[key['name']]}/key"} <= set(container["args"])
+
+
 def test_large_numbers_reach_raftkvd_as_they_are(tmp_path):
     (tmp_path / "values.yaml").write_text("flags: {block-cache-bytes: 4000000000}")
     pod = render("--values", tmp_path / "values.yaml")["StatefulSet"]["spec"]["template"]["spec"]

@@ -59,8 +59,13 @@ backup:
     region: ""
     credentialsSecretName: ""  # has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
     caSecretName: ""  # has ca.crt, for the endpoint
+    # Instead of credentials: an audience mounts a token of the pods' service account. On EKS,
+    # serviceAccountName alone is enough.
+    webIdentity: {audience: "", roleArn: "", stsEndpoint: ""}
   # Has the entry "key", made with openssl rand -hex 32. It encrypts the backup.
   keySecretName: ""
+  # The secret that keySecretName named before, so that the older files can still be read.
+  oldKeySecretName: ""
 
 restore:
   # If all volumes are empty, the members restore the backup together. It may stay on.

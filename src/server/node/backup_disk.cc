@@ -2,12 +2,13 @@
 
 #include <absl/strings/match.h>
 #include <mntent.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
 #include <cstdlib>
 #include <filesystem>
-#include <set>
+#include <map>
 
 #include "datadir/new_directory.h"
 
@@ -22,19 +23,27 @@ std::filesystem::path WithoutLinks(const std::string& path) {
 }
 
 // Returns the mount points in `table` at or above `directory`, except the root. It touches none of
-// them, because a dead network disk would hang.
-std::set<std::string> MountPointsAbove(const std::string& directory, const char* table) {
-  std::set<std::string> points;
+// them, because a dead network disk would hang. The value says whether it is a bind mount.
+std::map<std::string, bool> MountPointsAbove(const std::string& directory, const char* table) {
+  std::map<std::string, bool> points;
   FILE* const file = setmntent(table, "re");
   if (file == nullptr) return points;
   std::array<char, 8192> line{};
   for (mntent entry{}; getmntent_r(file, &entry, line.data(), line.size()) != nullptr;) {
     const std::filesystem::path point = std::filesystem::path(entry.mnt_dir) / "";
     if (point.has_relative_path() && (directory + "/").starts_with(point.native()))
-      points.insert(point.parent_path());
+      points[point.parent_path()] =
+          hasmntopt(&entry, "bind") != nullptr || hasmntopt(&entry, "rbind") != nullptr;
   }
   endmntent(file);
   return points;
+}
+
+// systemd's ReadWritePaths= puts even a bare mount point into the table of mounts.
+bool IsOtherDiskThanParent(const std::filesystem::path& point) {
+  struct stat own = {}, parent = {};
+  return stat(point.c_str(), &own) == 0 && stat(point.parent_path().c_str(), &parent) == 0 &&
+         own.st_dev != parent.st_dev;
 }
 
 }  // namespace
@@ -43,15 +52,15 @@ Status CheckBackupDisk(std::string place) {
   if (absl::StartsWithIgnoreCase(place, "s3:")) return Status::Ok();
   if (absl::StartsWithIgnoreCase(place, "file://")) place.erase(0, place.find("//") + 2);
   const std::filesystem::path directory = WithoutLinks(place);
-  const std::set<std::string> mounted = MountPointsAbove(directory, "/proc/self/mounts");
-  for (const std::string& point : MountPointsAbove(directory, "/etc/fstab")) {
-    if (mounted.contains(point)) continue;
+  const std::map<std::string, bool> mounted = MountPointsAbove(directory, "/proc/self/mounts");
+  for (const auto& [point, is_bind] : MountPointsAbove(directory, "/etc/fstab")) {
+    if (mounted.contains(point) && (is_bind || IsOtherDiskThanParent(point))) continue;
     return {Code::kUnavailable,
             "the backup's disk " + point + " is in /etc/fstab, but not mounted; mount it"};
   }
   std::error_code error;
   if (!std::filesystem::exists(directory, error) && !error) {
-    // systemd's ReadWritePaths= makes even a bare mount point look mounted.
+    // A container's volume may be on the same device, but under systemd that proves nothing.
     const bool is_service = std::getenv("NOTIFY_SOCKET") != nullptr;
     if (!is_service && mounted.contains(directory.parent_path()) &&
         datadir::MakePrivateDirectory(directory).ok())

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/catalog.h"
 #include "datadir/markers.h"
 
 namespace raftkv::sim::bad_days {
@@ -166,6 +167,8 @@ Story::Cure Story::LoseEverything() {
   day_.Count(Event::kTotalLoss);
   const std::vector<Machine*> all = site_.Draw(setup_.members);
   for (Machine* machine : all) machine->SwitchOff();
+  const auto series = backup::ReadOtherOutlines(&day_.place, /*own=*/"");
+  if (!std::ranges::all_of(*series, &backup::Series::HasOrHadCopy)) is_backup_clear_ = false;
   const WriteNumber shipped = day_.judge.LastShipped(0);
   Machine* const last = all.back();
   const bool has_data = last->truth() != nullptr && last->HasFile(datadir::kMemberMarker);

@@ -201,6 +201,22 @@ def test_of_two_histories_the_operator_chooses(make):
     node.stop()
     node.start(restore_history=older)
     check_serves(cluster, b"real")
+    put(cluster, b"later")
+    lose(node)
+    waits(node.start(restore_history=older), "restored before")
+
+
+def test_writes_in_a_series_without_a_copy_are_not_dropped_unasked(make, place):
+    cluster = make(1, snapshot_rate_bytes=1000)
+    [node] = cluster.nodes
+    node.start(backup_to=None, restore_if_empty=None).wait_ready()
+    for key in (b"a", b"b", b"c"):
+        node.client.put(key, os.urandom(1 << 20))
+    node.stop()
+    node.start()
+    wait_until(lambda: list(place.glob("*/marks/[!~]*")), "the series has begun")
+    lose(node)
+    waits(node.start(), "first full copy was never finished")
 
 
 def test_a_cluster_that_runs_elsewhere_is_not_restored(make):
@@ -209,7 +225,7 @@ def test_a_cluster_that_runs_elsewhere_is_not_restored(make):
     # Nobody answers at the address that it advertises, as if it were in another network.
     original.start(listen_peer_urls=make(1).nodes[0].peer_url).wait_ready()
     put(running, b"v")
-    cluster = make(1, backup_lag="1h")
+    cluster = make(1, backup_lag="1h", initial_cluster_token="other")
     [node] = cluster.nodes
     node.own_flags["restore-history"] = waits(node.start(), r"another cluster's.*--restore-history (\w+)")[1]
     node.stop()
@@ -256,7 +272,8 @@ def test_a_backup_without_a_history_id_comes_back_with_its_users(make, place):
 
 def test_a_disk_in_fstab_must_be_mounted(make, place, tmp_path):
     (tmp_path / "fstab").write_text(f"/dev/none {place}/ ext4 nofail 0 0\n")
-    sandbox = ["bwrap", "--die-with-parent", "--dev-bind", "/", "/", "--bind", tmp_path / "fstab", "/etc/fstab"]
+    sandbox = ["bwrap", "--die-with-parent", "--dev-bind", "/", "/", "--bind", tmp_path / "fstab", "/etc/fstab",
+               "--bind", place, place]  # as systemd does for ReadWritePaths=
     if not os.path.exists("/etc/fstab") or subprocess.run([*sandbox, "true"], check=False).returncode != 0:
         pytest.skip("can't replace /etc/fstab in a namespace here")
     [node] = make(1).nodes

@@ -44,6 +44,18 @@ backup-s3-region: {{ quote . }}
 {{- if .s3.caSecretName }}
 backup-s3-ca-file: /etc/raftkv/s3-ca/ca.crt
 {{- end }}
+{{- if (.s3.webIdentity).audience }}
+backup-s3-web-identity-token-file: /etc/raftkv/s3-token/token
+{{- end }}
+{{- with (.s3.webIdentity).roleArn }}
+backup-s3-role-arn: {{ quote . }}
+{{- end }}
+{{- with (.s3.webIdentity).stsEndpoint }}
+backup-s3-sts-endpoint: {{ quote . }}
+{{- end }}
+{{- if .oldKeySecretName }}
+backup-old-key-file: /etc/raftkv/backup-old-key/key
+{{- end }}
 {{- if .keySecretName }}
 backup-key-file: /etc/raftkv/backup-key/key
 {{- end }}
@@ -83,8 +95,8 @@ restore-history: {{ quote . }}
 - {{ get $flags "backup-to" | quote }}
 # The pod may start again, or come back by a rollback.
 - --keep-existing
-{{- $flags = pick $flags "name" "data-dir" "initial-advertise-peer-urls" "backup-key-file" "backup-s3-endpoint" "backup-s3-region" "backup-s3-ca-file" }}
-{{- range $flag, $value := .Values.flags }}
+{{- $flags = pick $flags "name" "data-dir" "initial-advertise-peer-urls" }}
+{{- range $flag, $value := merge (include "raftkv.flags" . | fromYaml) .Values.flags }}
 {{- if regexMatch "^backup-(s3-|(old-)?key-file)" $flag }}
 {{- $_ := set $flags $flag $value }}
 {{- end }}

@@ -3,6 +3,7 @@
 tls: {{ quote .Values.tls.secretName }}
 peer-tls: {{ .Values.tls.peerSecretName | default .Values.tls.secretName | quote }}
 backup-key: {{ quote .Values.backup.keySecretName }}
+backup-old-key: {{ .Values.backup.oldKeySecretName | default "" | quote }}
 s3-ca: {{ quote .Values.backup.s3.caSecretName }}
 {{- end }}
 
@@ -35,6 +36,9 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/raftkv}
   {{- if $backup.claimName }}
   - {name: backup, mountPath: /backup}
+  {{- end }}
+  {{- if ($backup.s3.webIdentity).audience }}
+  - {name: s3-token, mountPath: /etc/raftkv/s3-token, readOnly: true}
   {{- end }}
   {{- range $volume, $secret := $secrets }}
   {{- if $secret }}

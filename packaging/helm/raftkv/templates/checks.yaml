@@ -17,8 +17,8 @@
 {{- if and .claimName .s3.url }}
 {{- fail "backup.claimName and backup.s3.url are two places for one backup; set one of them" }}
 {{- end }}
-{{- if and .s3.url (not (or .s3.credentialsSecretName $.Values.serviceAccountName)) }}
-{{- fail "backup.s3.url needs backup.s3.credentialsSecretName, a secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a serviceAccountName with a web identity" }}
+{{- if and .s3.url (not (or .s3.credentialsSecretName (.s3.webIdentity).audience $.Values.serviceAccountName)) }}
+{{- fail "backup.s3.url needs backup.s3.credentialsSecretName, a secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or backup.s3.webIdentity.audience" }}
 {{- end }}
 {{- if and (not .s3.url) (or .s3.endpoint .s3.region .s3.credentialsSecretName .s3.caSecretName) }}
 {{- fail "backup.s3 has no url, so there would be no backup in S3; set backup.s3.url to s3://BUCKET/PREFIX" }}

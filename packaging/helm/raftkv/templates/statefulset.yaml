@@ -71,10 +71,13 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
-      {{- if or $backup.claimName (values $secrets | compact) }}
+      {{- if or $backup.claimName ($backup.s3.webIdentity).audience (values $secrets | compact) }}
       volumes:
         {{- with $backup.claimName }}
         - {name: backup, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
+        {{- with ($backup.s3.webIdentity).audience }}
+        - {name: s3-token, projected: {sources: [{serviceAccountToken: {path: token, audience: {{ quote . }}}}]}}
         {{- end }}
         {{- range $volume, $secret := $secrets }}
         {{- if $secret }}
