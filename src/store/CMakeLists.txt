@@ -9,7 +9,7 @@ raftkv_library(raftkv_engine
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc engine/small_tables.cc
     engine/merge_guard.cc engine/merge_limiter.cc engine/state_size.cc engine/stepwise_merge.cc
     engine/table_merge.cc engine/tier_merger.cc engine/tier_plan.cc files/reserve_file_system.cc
-    files/scan_file_system.cc
+    files/scan_file_system.cc files/metered_file_system.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.

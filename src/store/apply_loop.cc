@@ -10,6 +10,7 @@
 #include <pthread.h>
 
 #include "common/check.h"
+#include "common/progress/work_meter.h"
 #include "store/records/command.h"
 
 namespace raftkv::store {
@@ -46,7 +47,29 @@ ApplyLoop::ApplyLoop(KvStore* store, const ApplyLoopOptions& options, OnApplied 
 ApplyLoop::~ApplyLoop() { Stop(); }
 
 void ApplyLoop::Submit(ApplyBatch batch) {
+  if (!batch.waiters.empty()) {
+    const std::lock_guard lock(callbacks_mutex_);
+    for (auto& waiter : batch.waiters) callbacks_.push_back(std::move(waiter.second));
+  }
   RAFTKV_CHECK(mailbox_.Push(std::move(batch)), "entries were submitted to a stopped apply loop");
+}
+
+void ApplyLoop::AbandonWaiters(const Status& status) {
+  std::unique_lock lock(callbacks_mutex_);
+  const auto abandoned = std::exchange(callbacks_, std::deque<ApplyCallback>(callbacks_.size()));
+  lock.unlock();
+  for (const ApplyCallback& callback : abandoned) {
+    ApplyResult result;
+    result.status = status;
+    if (callback) callback(std::move(result));
+  }
+}
+
+ApplyCallback ApplyLoop::TakeCallback() {
+  const std::lock_guard lock(callbacks_mutex_);
+  ApplyCallback callback = std::move(callbacks_.front());
+  callbacks_.pop_front();
+  return callback;
 }
 
 void ApplyLoop::SwitchTo(uint64_t staged_id, Index index) {
@@ -79,6 +102,7 @@ void ApplyLoop::Run() {
     // With a compaction or a move under way the thread looks for work and does not wait for it.
     const bool is_busy = CompactionPending() || move_budget_ > 0;
     const bool open = is_busy ? mailbox_.Drain(&items, Clock::now()) : mailbox_.Drain(&items);
+    const MeteredWork work(WorkKind::kApply);
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
         TakeBatch(std::move(*batch));
@@ -109,8 +133,8 @@ void ApplyLoop::TakeBatch(ApplyBatch batch) {
     const bool is_expiry = IsExpiry(batch.entries[i]);
     if (is_expiry) ApplyPending();
     if (waiter < batch.waiters.size() && batch.waiters[waiter].first == i) {
-      pending_.waiters.emplace_back(pending_.entries.size(),
-                                    std::move(batch.waiters[waiter++].second));
+      pending_.waiters.emplace_back(pending_.entries.size(), nullptr);
+      ++waiter;
     }
     pending_bytes_ += EntryBytes(batch.entries[i]);
     pending_.entries.push_back(std::move(batch.entries[i]));
@@ -151,11 +175,12 @@ void ApplyLoop::ApplySome(size_t* applied, size_t* answered) {
   // Before any callback: who hears that an entry is applied may ask for it at once.
   time_ms_.store(store_->applied().time_ms);
   applied_index_.store(last.value());
+  MeteredWork::NoteProgress(WorkKind::kApply);
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
   auto& waiters = pending_.waiters;
   for (; *answered < waiters.size() && waiters[*answered].first < *applied; ++*answered) {
-    auto& [position, callback] = waiters[*answered];
-    callback(std::move(results_[position]));
+    const ApplyCallback callback = TakeCallback();
+    if (callback) callback(std::move(results_[waiters[*answered].first]));
   }
   // The next batch may have large answers too.
   if (*applied < pending_.entries.size()) {

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -55,6 +56,10 @@ class ApplyLoop {
   // Queues a batch, whose entries follow those of the previous one. Never blocks. Any thread may
   // call this, but all calls must come from the same thread.
   void Submit(ApplyBatch batch);
+
+  // Answers all waiters of submitted batches with `status`, on the caller's thread. Their entries are
+  // still applied.
+  void AbandonWaiters(const Status& status);
 
   // Queues the switch to a snapshot that ends at `index` (KvStore::SwitchTo). The switch happens
   // after the batches submitted before it; batches submitted later follow `index`. OnApplied
@@ -109,6 +114,7 @@ class ApplyLoop {
 
   void Run();
   void TakeBatch(ApplyBatch batch);
+  ApplyCallback TakeCallback();
   void ApplyPending();
   void ApplySome(size_t* applied, size_t* answered);
   void CarryOut(const Switch& change);
@@ -121,6 +127,10 @@ class ApplyLoop {
   const ApplyLoopOptions options_;
   const OnApplied on_applied_;
   Mailbox<Item> mailbox_;
+  // The callbacks of all waiters, in order; null if abandoned. They are kept apart from their batches,
+  // so that they can be reached while the apply thread hangs.
+  std::mutex callbacks_mutex_;
+  std::deque<ApplyCallback> callbacks_;
   std::atomic<uint64_t> applied_index_;
   std::atomic<uint64_t> time_ms_;
   std::atomic<uint64_t> apply_cpu_us_{0};

@@ -9,6 +9,7 @@
 
 #include <pthread.h>
 #include "common/log.h"
+#include "common/progress/work_meter.h"
 #include "wal/log_write.h"
 
 namespace raftkv::wal {
@@ -66,6 +67,7 @@ void LogWriter::Run() {
     std::optional<std::chrono::steady_clock::time_point> wait_until;
     if (log_->HasLeftovers()) wait_until.emplace();  // long past
     if (!queue_.Drain(&tasks, wait_until)) break;
+    const MeteredWork work(WorkKind::kLog);
     if (!tasks.empty()) {
       Write(tasks);
       on_durable_(tasks);

@@ -9,6 +9,7 @@
 #include "store/files/blob_file_system.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file_system.h"
+#include "store/files/metered_file_system.h"
 #include "store/files/reserve_file_system.h"
 #include "store/files/table_file_system.h"
 #include "store/files/wal_format.h"
@@ -297,7 +298,8 @@ rocksdb::Env* DefaultEnv(WalReading reading) {
   const auto make = [](WalReading wanted) {
     // RocksDB's own is never destroyed either: background threads outlive main.
     const auto wal = NewWalFileSystem(rocksdb::FileSystem::Default(), kWalFillBytes, wanted);
-    const auto files = NewReserveFileSystem(NewBlobFileSystem(NewTableFileSystem(wal)));
+    const auto files =
+        NewReserveFileSystem(NewBlobFileSystem(NewTableFileSystem(NewMeteredFileSystem(wal))));
     return rocksdb::NewCompositeEnv(NewManifestFileSystem(files)).release();
   };
   if (reading == WalReading::kWhileWritten) {
