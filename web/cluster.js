@@ -11,18 +11,24 @@ const ALARMS = {
   CORRUPT: "has other data than the rest, so all writes are refused. Replace the member.",
 };
 
+// Returns a word such as "stuck", or nothing if the member is well or does not say.
+const ailment = ({report}) => report?.health?.state === "ok" ? undefined : report?.health?.state.replace("_", " ");
+
 function headline(members, leader, alarms) {
   const silent = members.filter(each => !each.report).length;
   if (!leader) return el("h1.bad", "No leader");
   if (alarms.length) return el("h1.bad", "Alarm");
   if (silent) return el("h1.warning", `${members.length - silent} of ${members.length} members answer${members.length - silent === 1 ? "s" : ""}`);
+  const ailing = members.filter(ailment);
+  if (ailing.length > 1) return el("h1.warning", `${ailing.length} of ${members.length} members are unhealthy`);
+  if (ailing.length) return el("h1.warning", `${nameOf(ailing[0].member)} is ${ailment(ailing[0])}`);
   return el("h1.good", "Healthy");
 }
 
 function figures({status, metrics, version}, committed) {
   return [
     status.raftTerm, Math.max(0, committed - (status.raftAppliedIndex ?? 0)),
-    sizeText(status.dbSize ?? 0), sizeText(metrics.raftkv_free_space_bytes),
+    status.dbSize ? sizeText(status.dbSize) : "", sizeText(metrics.raftkv_free_space_bytes),
     sizeText(metrics.process_resident_memory_bytes), metrics.raftkv_watches, version];
 }
 
@@ -39,7 +45,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
     return [
       [mark, el("span", {title: `id ${idText(each.member.ID)}`}, nameOf(each.member)),
         each.member.ID === header.member_id && el("span.muted", " (this node)")],
-      ...each.report ? [role, ...figures(each.report, committed)]
+      ...each.report ? [[role, ailment(each) && el("span.bad", ` (${ailment(each)})`)], ...figures(each.report, committed)]
         : [el("span.bad", "no answer"), ...Array(7).fill("")],
       mayChange && members.length > 1 && memberButtons(each, leader, header.member_id)];
   };
@@ -51,6 +57,8 @@ function describe({header, members = [], alarms = []}, mayManage) {
       el("span.bytes", "raftkvctl doctor"), " says what to do."),
     el(".members", table(["Member", "Role", "Term", "Entries behind", "DB size", "Disk free", "Memory", "Watches", "Version", ""],
       members.map(row))),
+    members.filter(ailment).map(each => el("p.problem",
+      `${nameOf(each.member)} is ${ailment(each)}: ${each.report.health.reason}. ${each.report.health.advice}`)),
     describeBackup(members.filter(each => each.report)),
     alarms.map(alarm => el("p.problem",
       `${alarm.alarm}: ${nameOf(find(alarm.memberID)?.member ?? {ID: alarm.memberID ?? 0})} ${ALARMS[alarm.alarm]} `,

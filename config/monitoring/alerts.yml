@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hears no leader and can't serve clients. Run raftkvctl doctor."
 
+      # An average, because a sick disk may look well for a moment once its clients have left.
+      - alert: RaftkvMemberUnhealthy
+        expr: avg_over_time(raftkv_health_cause{cause!="majority_unheard"}[1m]) > 0.3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} makes little or no progress: {{ $labels.cause }}. Run raftkvctl doctor."
+
       - alert: RaftkvFrequentElections
         expr: max by (job) (increase(raftkv_raft_leader_changes_total[15m])) > 4
         for: 5m

@@ -51,6 +51,8 @@ enum class Mutation : uint8_t {
   kStaleRefusal,         // the refusal of a forwarded write counts for its next attempt too
   kRightsAtArrival,      // rights are not checked again when a write is applied
   kReadErrorDropped,     // a scan takes a read error at the start of a table for the end
+  kSickLeaderStays,      // a leader whose disk hangs or is slow does not hand over
+  kSickWithoutComparing,  // a slow member counts as sick although the others are as slow
   kShipFromApplied,    // a new leader's backup goes on from its applied index, not the series' end
   kShipUncommitted,    // entries go to the backup before they are committed
   kFailedPutCounts,    // entries count as shipped although their file could not be written
@@ -109,6 +111,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "stale-refusal",
     "rights-at-arrival",
     "read-error-dropped",
+    "sick-leader-stays",
+    "sick-without-comparing",
     "ship-from-applied",
     "ship-uncommitted",
     "failed-put-counts",

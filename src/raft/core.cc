@@ -330,7 +330,6 @@ void Core::LeaveRole() {
   replicate_ = false;
   transfer_target_ = NodeId();
   transfer_elapsed_ = 0;
-  stalled_elapsed_ = 0;
 }
 
 bool Core::HearsFromLeader() const {

@@ -345,7 +345,6 @@ class Core {
   // replication.cc
   void TickLeader();
   void MeasureRound(Progress& progress);
-  void LeaveIfDiskStalls();
   void BroadcastHeartbeat();
   void ReplicateToAll();
   void TellCommitTo(NodeId to, Progress& progress);
@@ -419,8 +418,6 @@ class Core {
   bool holds_back_catch_up_ = false;
   NodeId transfer_target_;
   uint32_t transfer_elapsed_ = 0;
-  Index stalled_at_;              // where the leader's disk is stuck, behind the others'
-  uint32_t stalled_elapsed_ = 0;  // ticks for which the disk has been at stalled_at_
   LeaderReads leader_reads_;
 
   // The terms that this process led and whose entries may be uncommitted, and the positions of its

@@ -28,6 +28,7 @@ raftkv_library(raftkv_replica
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
           scan/scan_scheduler.cc
+          health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc
   DEPENDS raftkv_datadir)
 
 # Everything of a node but main, so that tests can use it.

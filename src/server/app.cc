@@ -8,6 +8,7 @@
 #include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "common/log_pause.h"
 #include "common/stop.h"
 #include "server/metrics/part_metrics.h"
 #include "server/process/exposure.h"
@@ -166,9 +167,21 @@ void App::LogServing() const {
 // --- What the member reports ------------------------------------------------------------------
 
 void App::OnRoleChange(const raft::RoleChange& change) {
-  front_ends_->SetServing(!change.leader.none() && !stopping_);
+  knows_leader_ = !change.leader.none();
+  UpdateGrpcHealth();
   if (!change.leader.none()) api_->cluster().PublishAttributes();
   if (change.role == raft::Role::kLeader) api_->revisions().RaiseIfRestored();
+}
+
+void App::OnHealthChange(Health health) {
+  UpdateGrpcHealth();
+  if (!health.misses_changes()) return;
+  api_->watch().EndStreamsThatRequireLeader();
+  api_->leases().EndUnservableStreams();
+}
+
+void App::UpdateGrpcHealth() {
+  front_ends_->SetServing(knows_leader_ && !member_->raft_loop().health().is_sick() && !stopping_);
 }
 
 void App::OnMembershipCommitted(const Membership& membership) {
@@ -183,7 +196,14 @@ void App::OnApplied() { housekeeping_->OnApplied(); }
 
 bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
 
-void App::LookForLeader() { api_->leases().LookForLeader(); }
+void App::LookForLeader() {
+  api_->leases().LookForLeader();
+  // The event loop logs every other verdict itself.
+  static auto* const pause = new LogPause;
+  const Health health = member_->raft_loop().HealthFromOutside();
+  if (health.cause == HealthCause::kLoopHangs && pause->Over())
+    LogWarning("{}", LogLineFor(health));
+}
 
 void App::OnRemoved(const std::string& reason) {
   recovery_watch_->supervisor().OnRemoved(reason);

@@ -62,9 +62,11 @@ class App final : private MemberListener {
   void Assemble(wal::CommitNote commit_note);
   MaintenanceWork MakeMaintenanceWork();
   void LogServing() const;
+  void UpdateGrpcHealth();
 
   // These functions implement MemberListener.
   void OnRoleChange(const raft::RoleChange& change) override;
+  void OnHealthChange(Health health) override;
   void OnMembershipCommitted(const Membership& membership) override;
   void OnInstalling(const raft::SnapshotMeta& snapshot) override;
   void OnApplied() override;
@@ -80,6 +82,7 @@ class App final : private MemberListener {
   const std::stop_token stop_;
   mutable std::mutex end_mutex_;
   std::string end_reason_;
+  bool knows_leader_ = false;  // used by the raft thread only
   bool has_started_ = false;
   std::atomic<bool> stopping_{false};
 

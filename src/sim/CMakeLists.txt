@@ -9,6 +9,7 @@ raftkv_library(raftkv_sim
           machine/coroutine.cc machine/disk.cc machine/env.cc machine/file_system.cc
           node/lease_service.cc node/node.cc node/node_services.cc node/node_survivor.cc node/scan_service.cc node/watch_service.cc
           recovery/backups.cc recovery/lost_majority.cc recovery/memory_place.cc
+          sickness/availability_judge.cc sickness/illness.cc sickness/sick_cluster.cc
           timed/scenario.cc timed/timed_cluster.cc
   DEPENDS raftkv_backup raftkv_replica raftkv_start raftkv_wal raftkv_store nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)

@@ -95,6 +95,13 @@ std::string DescribeBadDays(const RunSummary& total) {
   return text;
 }
 
+std::string Describe(const RunSummary& total, const PlanLimits& limits) {
+  if (limits.is_bad_day) return DescribeBadDays(total);
+  if (!limits.has_sick_members) return ToString(total);
+  return "simulated seconds " + std::to_string(total.micros / 1'000'000) + ", answers checked " +
+         std::to_string(total.acknowledged) + ", leaders " + std::to_string(total.leaders);
+}
+
 int Run(const CommandLine& line) {
   std::random_device device;
   const uint64_t first = line.seed ? *line.seed : device();
@@ -130,7 +137,7 @@ int Run(const CommandLine& line) {
   const double elapsed = std::chrono::duration<double>(Clock::now() - start).count();
   std::printf("seeds from %llu: %llu passed, in %.1f s\n%s\n",
               static_cast<unsigned long long>(first), static_cast<unsigned long long>(passed),
-              elapsed, (line.limits.is_bad_day ? DescribeBadDays(total) : ToString(total)).c_str());
+              elapsed, Describe(total, line.limits).c_str());
   if (line.seeds == 1) {
     std::printf("trace hash %016llx\n", static_cast<unsigned long long>(total.hash));
   }
@@ -173,6 +180,9 @@ int Main(int argc, char** argv) {
   app.add_flag("--bad-days", line.limits.is_bad_day,
                "Simulate an operator's mishaps with volumes, twin clusters and recoveries")
       ->excludes("--steps", "--clients", "--without", "--shrink", "--timed");
+  app.add_flag("--sick-members", line.limits.has_sick_members,
+               "Simulate slow and hanging disks and bad links, and judge availability")
+      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed", "--bad-days");
   if (const auto code = cli::Parse(&app, argc, argv)) return *code == 0 ? 0 : 2;
   if (is_timed) {
     const Status status = PrintSpeed();

@@ -132,6 +132,9 @@ void Network::Deliver(Packet packet) {
     world_->AddToHash(message->term.value());
     world_->AddToHash(message->body.index());
     if (world_->is_traced()) world_->Trace(raft::ToString(*message));
+  } else if (const auto* note = std::get_if<server::HealthNote>(&packet.body)) {
+    world_->Trace(std::to_string(packet.from.value()) + "->" + std::to_string(packet.to.value()) +
+                  " says that it is " + std::string(NameOf(note->state)));
   } else if (world_->is_traced()) {
     const char* const what =
         std::holds_alternative<RefusedWrites>(packet.body) ? " refuses forwarded writes"

@@ -82,6 +82,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   Plan plan;
   plan.seed = seed;
   plan.is_bad_day = limits.is_bad_day;
+  plan.has_sick_members = limits.has_sick_members;
   const uint64_t size = rng.Below(10);
   plan.nodes = size == 0 ? 1 : size < 7 ? 3 : 5;
   plan.readers = rng.Below(3);
@@ -190,6 +191,7 @@ uint64_t ListSeed(const Plan& plan) { return GeneratorSeed(plan, kListNumbers); 
 
 std::string ToString(const Plan& plan) {
   if (plan.is_bad_day) return "a bad day; --trace tells its story";
+  if (plan.has_sick_members) return "sick members; --trace lists their illnesses";
   std::string text = fmt::format(
       "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "
       "fill={} "

@@ -54,7 +54,8 @@ std::optional<Fault> ParseFault(std::string_view name);
 
 struct Plan {
   uint64_t seed = 0;
-  bool is_bad_day = false;  // if so, sim/bad_days draws all the rest by itself
+  bool is_bad_day = false;        // if so, sim/bad_days draws all the rest by itself
+  bool has_sick_members = false;  // the same for sim/sickness
   uint64_t steps = 20000;
   size_t nodes = 3;
   size_t spares = 0;  // nodes that are not members at first
@@ -87,6 +88,7 @@ struct PlanLimits {
   std::optional<size_t> clients;
   std::set<Fault> without;
   bool is_bad_day = false;
+  bool has_sick_members = false;
 };
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);

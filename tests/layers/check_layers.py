@@ -34,6 +34,7 @@ atomic barrier chrono condition_variable csignal cstdio ctime execution filesyst
 iostream istream latch mutex random semaphore shared_mutex stop_token syncstream thread
 """.split())
 IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/log.h", "common/log_pause.h", "common/mailbox.h",
+                           "common/progress/work_meter.h",
                            "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
@@ -68,8 +69,8 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/records", "store/rights", "store/tables", "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/replica",
-          "server/watch", "server/lease", "server/scan"]
+MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
+          "server/replica", "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
@@ -102,6 +103,8 @@ LAYERS = {
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
     "server/replica": Layer(MEMBER[:-3], r"(?!)"),
+    "server/health": Layer(["common", "raft", "server/health"], r"(?!)", std=STD - IMPURE_STD | {"chrono"},
+                           not_own=IMPURE_COMMON),
     "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),

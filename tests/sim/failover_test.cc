@@ -197,6 +197,7 @@ TEST(Failover, ResetsAndAMistakenMinorityDoNotDeposeALiveLeader) {
     for (const int id : {2, 3}) cluster.FindFirstGone(id);
     cluster.Run(25);
   }
+  cluster.Run(300);  // it has been without a leader for so long that it sends its clients away
   cluster.Await(cluster.Put(2));
   EXPECT_EQ(cluster.node(2).core().term(), term);
 }

@@ -76,3 +76,12 @@ tests:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 65m
         exp_samples: [{labels: '{job="raftkv-sick", alertname="RaftkvSpaceNotFreed"}', value: 1}]
+  # A hang of 30 s is reported with its cause, and one bad scrape is not.
+  - interval: 10s
+    input_series:
+      - {series: 'raftkv_health_cause{job="raftkv-well", cause="log_hangs"}', values: '0x9 0 0 1'}
+      - {series: 'raftkv_health_cause{job="raftkv-sick", cause="log_hangs"}', values: '0x9 1 1 1'}
+    promql_expr_test:
+      - expr: count by (job, alertname, cause) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{job="raftkv-sick", alertname="RaftkvMemberUnhealthy", cause="log_hangs"}', value: 1}]

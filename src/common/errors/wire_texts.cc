@@ -46,6 +46,7 @@ constexpr WireText kWireTexts[] = {
     {Reason::kSessionUnknown, "raftkv: the session does not exist"},
     {Reason::kTooManyDeletes, "raftkv: this would delete more than"},
     {Reason::kApplied, "raftkv: the write was applied once"},
+    {Reason::kMemberStuck, "raftkv: this member is stuck"},
     {Reason::kMessageTooLarge, "larger than max"},
     {Reason::kUnfinishedCopy, "raftkv: the cluster holds an unfinished copy"},
     {Reason::kUnfinishedCopy, "raftkv: another client has written to the unfinished copy"},

@@ -58,9 +58,16 @@ void ClusterApi::SetBase(const Membership& base) {
   base_ = base;
 }
 
+// A member whose disk hangs must still be able to tell `doctor` who the members are.
+std::vector<etcdserverpb::Member> ClusterApi::PublishedMembers() const {
+  if (!raft_loop_->HealthFromOutside().hangs()) return store_->Members();
+  const std::lock_guard lock(base_mutex_);
+  return last_members_;
+}
+
 std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& membership) const {
   std::map<uint64_t, etcdserverpb::Member> published;
-  for (etcdserverpb::Member& member : store_->Members()) {
+  for (etcdserverpb::Member& member : PublishedMembers()) {
     published[member.id()] = std::move(member);
   }
   std::vector<etcdserverpb::Member> out;
@@ -270,6 +277,9 @@ uint32_t ClusterApi::FeatureLevel() const {
 void ClusterApi::UpdateFeatureLevel() {
   const std::lock_guard lock(level_mutex_);
   raft_loop_->SetFeatureLevel(FeatureLevel());
+  std::vector<etcdserverpb::Member> members = store_->Members();
+  const std::lock_guard base_lock(base_mutex_);
+  last_members_ = std::move(members);
 }
 
 etcdserverpb::Member ClusterApi::OwnAttributes() const {

@@ -187,7 +187,8 @@ void LeaseApi::KeepAlive(StreamCall* call) {
     streams_.erase(stream);
   };
   const auto stream = std::make_shared<RenewalStream>(call, std::move(hooks));
-  Status status = parts_.path->CheckLeader(call->context);
+  Status status = CheckRenewalsWork();
+  if (status.ok()) status = parts_.path->CheckLeader(call->context);
   if (status.ok()) status = parts_.path->CheckVoting();
   {
     std::lock_guard lock(mutex_);
@@ -245,6 +246,25 @@ void LeaseApi::EndStreams(Which which, const Status& status) {
 void LeaseApi::LookForLeader() {
   if (!leader_loss_.Tick(parts_.raft_loop->has_leader())) return;
   EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
+}
+
+// A renewal needs no disk, unless the user's rights to the lease's keys must be checked. The lease
+// thread can hang too, if it was loading the leases as a new leader.
+Status LeaseApi::CheckRenewalsWork() const {
+  const Health health = parts_.path->health();
+  if (!health.is_stuck()) return Status::Ok();
+  const bool cannot_check_rights =
+      health.cause == HealthCause::kReadsHang && !parts_.gate->auth_is_off();
+  const bool is_unable = health.blames_link() || cannot_check_rights || parts_.leases->IsBlocked();
+  return is_unable ? ErrorFor(health) : Status::Ok();
+}
+
+void LeaseApi::EndUnservableStreams() {
+  if (const Status status = CheckRenewalsWork(); !status.ok()) {
+    EndStreams([](const auto&) { return true; }, status);
+  } else if (parts_.path->health().state == HealthState::kCutOff) {
+    EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
+  }
 }
 
 void LeaseApi::StopStreams() {

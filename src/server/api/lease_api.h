@@ -65,6 +65,8 @@ class LeaseApi {
   // Ends the renewal streams that want a leader when there has been none for long. Call it once in
   // each election timeout.
   void LookForLeader();
+  // Ends renewal streams if this member is too sick to pass renewals on to the leader.
+  void EndUnservableStreams();
   // Ends all renewal streams, and refuses new ones. Idempotent.
   void StopStreams();
 
@@ -77,6 +79,7 @@ class LeaseApi {
   // Renews a lease for the caller in `context`, who must be allowed to write all of its keys.
   void Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done);
   // Ends the streams for which `which` is true.
+  Status CheckRenewalsWork() const;
   template <typename Which>
   void EndStreams(Which which, const Status& status);
 

@@ -42,6 +42,12 @@ MaintenanceApi::MaintenanceApi(const Parts& parts, MaintenanceWork work,
       defragmentations_(kDefragmentationsMax),
       hashes_(kHashesMax) {}
 
+void MaintenanceApi::MeasureSize() const {
+  const store::StateSize size = store::MeasureState(parts_.engine);
+  db_bytes_ = size.Bytes();
+  db_bytes_in_use_ = size.BytesInUse();
+}
+
 etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   const RaftStatus raft = parts_.raft_loop->status();
   etcdserverpb::StatusResponse response;
@@ -50,16 +56,18 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   response.set_version(kEtcdApiVersion);
   response.set_storageversion(StorageVersion());
   response.mutable_downgradeinfo();  // etcd sends it even if there is no downgrade
-  const store::StateSize size = store::MeasureState(parts_.engine);
-  response.set_dbsize(static_cast<int64_t>(size.Bytes()));
-  response.set_dbsizeinuse(static_cast<int64_t>(size.BytesInUse()));
-  response.set_dbsizequota(static_cast<int64_t>(size.Bytes() + work_.room_bytes()));
+  const Health verdict = health();
+  if (!verdict.hangs()) MeasureSize();
+  response.set_dbsize(static_cast<int64_t>(db_bytes_));
+  response.set_dbsizeinuse(std::min(response.dbsize(), static_cast<int64_t>(db_bytes_in_use_)));
+  response.set_dbsizequota(response.dbsize() + static_cast<int64_t>(work_.room_bytes()));
   response.set_leader(raft.leader.value());
   response.set_raftindex(raft.commit.value());
   response.set_raftterm(raft.term.value());
   response.set_raftappliedindex(parts_.store->applied().position.index.value());
   response.set_islearner(!parts_.raft_loop->votes());
   if (raft.leader.none()) response.add_errors("etcdserver: no leader");
+  if (verdict.is_stuck()) response.add_errors(ErrorFor(verdict).message());
   for (const etcdserverpb::AlarmMember& alarm : parts_.store->Alarms()) {
     // etcd's notation of an alarm, as its clients print it.
     response.add_errors("memberID:" + std::to_string(alarm.memberid()) +
@@ -72,7 +80,7 @@ void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/,
                             const RequestContext& /*context*/,
                             Done<etcdserverpb::StatusResponse> done) {
   // It looks at the files on disk.
-  parts_.readers->Post(
+  StatusThreads()->Post(
       [this, done = std::move(done)] { done(raftkv::Status::Ok(), NodeStatus()); });
 }
 

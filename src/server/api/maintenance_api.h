@@ -107,10 +107,16 @@ class MaintenanceApi {
   void ProposeSessionLimits(const store::SessionLimits& limits,
                             std::function<void(raftkv::Status)> done);
 
-  // Returns the answer to Status. May wait for the disk.
+  // Returns the answer to Status. May wait for the disk, unless that is known to hang.
   etcdserverpb::StatusResponse NodeStatus() const;
+  Health health() const { return parts_.raft_loop->HealthFromOutside(); }
+  // Returns the threads for calls that tell how the member is. The readers may all wait for a sick disk.
+  WorkerPool* StatusThreads() const {
+    return health().blames_disk() ? parts_.admin : parts_.readers;
+  }
 
  private:
+  void MeasureSize() const;
   raftkv::Status SendBackup(const etcdserverpb::SnapshotRequest& request, bool is_confirmed,
                             const WriteSnapshotResponse& write) const;
 
@@ -121,6 +127,9 @@ class MaintenanceApi {
   Bound defragmentations_;  // calls that wait for a defragmentation
   Bound hashes_;
   std::atomic<bool> stop_hashing_{false};
+  // The sizes of the state when they were last measured.
+  mutable std::atomic<uint64_t> db_bytes_{0};
+  mutable std::atomic<uint64_t> db_bytes_in_use_{0};
 };
 
 }  // namespace raftkv::server

@@ -47,6 +47,16 @@ void AddToReport(const prometheus::MetricFamily& family, raftkvpb::ReportRespons
   }
 }
 
+raftkvpb::MemberHealth HealthReport(Health health, const std::vector<NodeId>& unheard) {
+  raftkvpb::MemberHealth report;
+  report.set_state(std::string(NameOf(health.state)));
+  report.set_cause(std::string(NameOf(health.cause)));
+  report.set_reason(std::string(Explain(health.cause)));
+  report.set_advice(AdviceFor(health));
+  for (const NodeId id : unheard) report.add_unheard_members(id.value());
+  return report;
+}
+
 }  // namespace
 
 raftkvpb::ReportResponse MonitorApi::OwnReport() const {
@@ -54,6 +64,8 @@ raftkvpb::ReportResponse MonitorApi::OwnReport() const {
   *report.mutable_status() = parts_.maintenance->NodeStatus();
   report.set_version(Version());
   report.set_time_ms(UnixMs());
+  *report.mutable_health() =
+      HealthReport(parts_.maintenance->health(), parts_.raft_loop->status().unheard_members);
   if (parts_.metrics) {
     for (const prometheus::MetricFamily& family : parts_.metrics()) AddToReport(family, &report);
   }
@@ -63,7 +75,8 @@ raftkvpb::ReportResponse MonitorApi::OwnReport() const {
 
 void MonitorApi::Report(raftkvpb::ReportRequest /*request*/, const RequestContext& /*context*/,
                         Done<raftkvpb::ReportResponse> done) {
-  parts_.readers->Post([this, done = std::move(done)] { done(Status::Ok(), OwnReport()); });
+  parts_.maintenance->StatusThreads()->Post(
+      [this, done = std::move(done)] { done(Status::Ok(), OwnReport()); });
 }
 
 void MonitorApi::AskOne(const std::string& token, raftkvpb::MemberOverview* overview) const {
@@ -123,15 +136,17 @@ raftkvpb::OverviewResponse MonitorApi::AskAll(const std::string& token) const {
 
 void MonitorApi::Overview(raftkvpb::OverviewRequest /*request*/, const RequestContext& context,
                           Done<raftkvpb::OverviewResponse> done) {
+  // An overview that began before the disk was known to hang may be waiting for it.
+  auto* const sharers = parts_.maintenance->health().hangs() ? &waiting_in_hang_ : &waiting_;
   {
     std::lock_guard lock(mutex_);
-    waiting_.push_back(std::move(done));
-    if (waiting_.size() > 1) return;
+    sharers->push_back(std::move(done));
+    if (sharers->size() > 1) return;
   }
-  parts_.admin->Post([this, context] {
+  parts_.admin->Post([this, context, sharers] {
     const raftkvpb::OverviewResponse response = AskAll(parts_.gate->TokenFor(context));
     std::unique_lock lock(mutex_);
-    const auto waiting = std::exchange(waiting_, {});
+    const auto waiting = std::exchange(*sharers, {});
     lock.unlock();
     for (const auto& each : waiting) each(Status::Ok(), raftkvpb::OverviewResponse(response));
   });
@@ -139,7 +154,7 @@ void MonitorApi::Overview(raftkvpb::OverviewRequest /*request*/, const RequestCo
 
 void MonitorApi::Log(raftkvpb::LogRequest /*request*/, const RequestContext& /*context*/,
                      Done<raftkvpb::LogResponse> done) {
-  parts_.readers->Post([done = std::move(done)] {
+  parts_.maintenance->StatusThreads()->Post([done = std::move(done)] {
     raftkvpb::LogResponse response;
     for (const LoggedLine& logged : RecentLogLines()) {
       raftkvpb::LogResponse::Line* line = response.add_lines();

@@ -31,7 +31,6 @@ class MonitorApi {
     const MaintenanceApi* maintenance = nullptr;
     const store::KvStore* store = nullptr;
     RaftLoop* raft_loop = nullptr;
-    WorkerPool* readers = nullptr;
     WorkerPool* admin = nullptr;     // waits for the other members
     Dialer dialer;                   // connects to their client URLs
     CollectMetrics metrics;          // empty: reports have no metrics
@@ -59,6 +58,7 @@ class MonitorApi {
   const Parts parts_;
   std::mutex mutex_;
   std::vector<Done<raftkvpb::OverviewResponse>> waiting_;
+  std::vector<Done<raftkvpb::OverviewResponse>> waiting_in_hang_;
 };
 
 }  // namespace raftkv::server

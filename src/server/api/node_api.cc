@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/api/field_checks.h"
+#include "server/api/stuck_calls.h"
 
 namespace raftkv::server {
 namespace {
@@ -80,6 +81,11 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
             return;
           }
         }
+        if (const Health health = path_.health();
+            health.is_stuck() && !IsServedWhileStuck(request, health)) {
+          call->Finish(RefusalWhileStuck(health, kind.changes, call->context), nullptr);
+          return;
+        }
         gate_.Pass<Response>(call, kind, std::move(request), serve);
       }};
 }
@@ -130,8 +136,8 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
                parts.readers}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
-      monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, parts.readers,
-                &admin_, parts.dialer, parts.metrics, parts.complete_report}),
+      monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
+                parts.dialer, parts.metrics, parts.complete_report}),
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}

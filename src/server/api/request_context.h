@@ -34,6 +34,7 @@ struct RequestContext {
   bool forwarded = false;
   // Whether the client wants an error instead of waiting while this node knows no leader.
   bool requires_leader = false;
+  bool is_grpc = false;  // not HTTP, and not a call that one service makes to another
   // Whether the client uses gRPC's library for C++.
   bool is_cpp_client = false;
   // When the client stops waiting.

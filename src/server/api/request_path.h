@@ -76,7 +76,8 @@ class RequestPath {
   // RaftLoop::ReadBarrier.
   void Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout = {});
 
-  // These two are as in RaftLoop.
+  // These three are as in RaftLoop.
+  Health health() const { return raft_loop_->health(); }
   bool has_replayed() const { return raft_loop_->has_replayed(); }
   void AwaitReplay(std::function<void(Status)> done) { raft_loop_->AwaitReplay(std::move(done)); }
 
@@ -170,7 +171,9 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
         [this, reading](StatusOr<Response> response) { Answer(*reading, std::move(response)); });
     return;
   }
-  if (reading->read_at_once && event_loop_ != nullptr && event_loop_->HasTime()) {
+  // Even a read from memory takes RocksDB's mutex, whose holder may be waiting for the disk.
+  if (reading->read_at_once && event_loop_ != nullptr && event_loop_->HasTime() &&
+      health().cause != HealthCause::kLogHangs) {
     if (std::optional<StatusOr<Response>> response = reading->read_at_once()) {
       Answer(*reading, *std::move(response));
       return;

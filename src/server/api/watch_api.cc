@@ -66,6 +66,10 @@ WatchLoopHooks WatchApi::MakeHooks() {
 void WatchApi::Watch(StreamCall* call) {
   Status status = parts_.path->CheckVoting();
   if (status.ok()) status = parts_.path->CheckLeader(call->context);
+  // Not "no leader": etcd's client gives a watch up after that, but tries another member after this.
+  if (const Health health = parts_.path->health(); status.ok() && health.is_stuck()) {
+    status = ErrorFor(health);
+  }
   if (!status.ok()) {
     call->Finish(status);
     return;
@@ -84,6 +88,10 @@ void WatchApi::StopStreams() {
     stopped_ = true;
     hub->CloseAll(ErrStopped());
   });
+}
+
+void WatchApi::EndStreamsThatRequireLeader() {
+  loop_.Post([](WatchHub* hub) { hub->CloseThoseThatRequireLeader(ErrNoLeader()); });
 }
 
 void WatchApi::PostRequest(Client* client, etcdserverpb::WatchRequest request,

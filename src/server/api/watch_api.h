@@ -42,6 +42,7 @@ class WatchApi final {
   void Watch(StreamCall* call);
   // Ends all streams, including those that are opened later.
   void StopStreams();
+  void EndStreamsThatRequireLeader();
 
   WatchStats stats() const { return loop_.stats(); }
 

@@ -59,6 +59,7 @@ struct MethodServer::CallFields {
   // Sets what the method needs to know of the call besides the request.
   Status ReadContext(const Method& method, RequestContext* context) const {
     context->requires_leader = requires_leader;
+    context->is_grpc = true;
     context->is_cpp_client = is_cpp_client;
     if (!method.is_frequent && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;

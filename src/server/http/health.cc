@@ -21,9 +21,24 @@ struct HealthCheck {
 };
 
 Status AwaitReady(NodeApi* api) {
+  MaintenanceApi& node = api->maintenance();
+  if (const Health health = node.health(); health.is_stuck()) return ErrorFor(health);
   auto promise = std::make_shared<std::promise<Status>>();
-  api->maintenance().Ready([promise](Status status) { promise->set_value(std::move(status)); });
-  return promise->get_future().get();
+  std::future<Status> answer = promise->get_future();
+  node.Ready([promise](Status status) { promise->set_value(std::move(status)); });
+  // The event loop keeps the timeout, and it may hang too.
+  while (answer.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
+    if (const Health health = node.health(); health.is_stuck()) return ErrorFor(health);
+  }
+  const Status status = answer.get();
+  const Health health = node.health();
+  return !status.ok() && health.blames_disk() ? ErrorFor(health) : status;
+}
+
+// /health lets a slow member pass, because older manifests restart a member that fails there.
+Status CheckReadyAndNotSlow(NodeApi* api) {
+  const Health health = api->maintenance().health();
+  return health.is_sick() ? ErrorFor(health) : AwaitReady(api);
 }
 
 // Returns the checks that tell whether the process should be restarted.
@@ -34,6 +49,10 @@ std::vector<HealthCheck> LiveChecks(NodeApi* api) {
 // Reads stuck behind other reads are no reason for a restart, so only readiness looks at them.
 Status ReadAsClientsDo(NodeApi* api) {
   constexpr std::chrono::seconds kPatience(3);
+  if (const Health health = api->maintenance().health();
+      health.cause == HealthCause::kReadsHang || health.cause == HealthCause::kLoopHangs) {
+    return ErrorFor(health);
+  }
   RAFTKV_RETURN_IF_ERROR(api->CheckReads(kPatience));
   return api->maintenance().ReadOwnState();
 }
@@ -42,7 +61,7 @@ Status ReadAsClientsDo(NodeApi* api) {
 std::vector<HealthCheck> ReadyChecks(NodeApi* api) {
   return {{"data_corruption", [api] { return api->alarms().CheckRead(); }},
           {"serializable_read", [api] { return ReadAsClientsDo(api); }},
-          {"linearizable_read", [api] { return AwaitReady(api); }},
+          {"linearizable_read", [api] { return CheckReadyAndNotSlow(api); }},
           {"non_learner", [api] {
              if (api->maintenance().Votes()) return Status::Ok();
              return Status(Code::kUnavailable, "this member is a learner, which serves no clients");
@@ -97,7 +116,10 @@ std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
   if (!api->alarms().CheckWrite().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
   if (!api->alarms().CheckPut().ok() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
   if (request.get_param_value("serializable") == "true") return "";
-  return AwaitReady(api).ok() ? "" : "RAFT NO LEADER";
+  const Status ready = AwaitReady(api);
+  if (ready.ok()) return "";
+  const Health health = api->maintenance().health();
+  return health.is_sick() || health.blames_disk() ? ErrorFor(health).message() : "RAFT NO LEADER";
 }
 
 bool IsOrIsBelow(std::string_view path, std::string_view top) {

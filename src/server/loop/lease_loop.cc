@@ -85,6 +85,7 @@ void LeaseLoop::Run() {
   Clock::time_point next_look{};
   while (mailbox_.Drain(&tasks, std::min(next, next_look))) {
     Clock::time_point now = Clock::now();
+    turn_began_ = now;
     member_.SetTime(now);
     for (const Task& task : tasks) task();
     tasks.clear();
@@ -93,6 +94,7 @@ void LeaseLoop::Run() {
       hooks_.look_for_leader();
     }
     next = member_.Work();
+    turn_began_ = Clock::time_point::max();
     std::lock_guard lock(stats_mutex_);
     stats_ = member_.stats();
   }

@@ -61,6 +61,8 @@ class LeaseLoop final : private LeaseIo {
   void OnFrame(NodeId from, peer::v1::Frame&& frame);
 
   LeaseStats stats() const;
+  // Returns whether the lease thread has been in one turn for an election timeout.
+  bool IsBlocked() const { return Clock::now() - options_.election_timeout > turn_began_.load(); }
 
  private:
   using Task = std::function<void()>;
@@ -86,6 +88,7 @@ class LeaseLoop final : private LeaseIo {
   Transport* const transport_;
   const LeaseLoopHooks hooks_;
   Mailbox<Task> mailbox_;
+  std::atomic<Clock::time_point> turn_began_{Clock::time_point::max()};  // max: between turns
   LeaseMember member_;  // used by the lease thread only
   mutable std::mutex stats_mutex_;
   LeaseStats stats_;

@@ -6,6 +6,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "server/peer/health_codec.h"
 #include "server/peer/peer_codec.h"
 #include "store/records/command.h"
 
@@ -137,6 +138,7 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
 }
 
 void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal) {
+  if (const Health now = health(); now.is_stuck() && !internal) return ready(ErrorFor(now));
   if (!Admit(0, internal)) {
     ready(ErrTooManyRequests());
     return;
@@ -194,6 +196,11 @@ void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
 void RaftLoop::OnAppended(raft::AppendSeq seq) { PostCompletion(Appended{seq}, awaits_appended_); }
 
 void RaftLoop::OnApplied(Index index) { PostCompletion(Applied{index}, awaits_applied_); }
+
+Health RaftLoop::HealthFromOutside() const {
+  if (Clock::now() < verdict_expires_.load()) return health();
+  return {HealthState::kStuck, HealthCause::kLoopHangs};
+}
 
 RaftStatus RaftLoop::status() const {
   std::lock_guard lock(status_mutex_);
@@ -255,6 +262,9 @@ void RaftLoop::Handle(Mail&& mail) {
 
 void RaftLoop::HandlePeer(PeerInput&& input) {
   peer_batches_.fetch_sub(1, std::memory_order_relaxed);
+  if (input.batch.notes().has_health()) {
+    replica_.OnHealthNote(input.from, DecodeHealthNote(input.batch.notes().health()));
+  }
   for (auto& frame : *input.batch.mutable_frames()) {
     const Term term(frame.term());
     if (frame.takes_bound_writes()) replica_.OnLeaderTakesBoundWrites(term);
@@ -346,6 +356,21 @@ void RaftLoop::Apply(store::ApplyBatch batch) {
 void RaftLoop::Install(const raft::SnapshotMeta& snapshot) {
   if (hooks_.installing) hooks_.installing(snapshot);
   apply_loop_->SwitchTo(snapshot.id, snapshot.last.index);
+}
+
+WorkDelays RaftLoop::SampleWork() {
+  verdict_expires_ = Clock::now() + replica_.judge().limits().cut_off_after;
+  return sampler_.Sample(options_.tick);
+}
+
+void RaftLoop::SendHealthNote(NodeId to, const HealthNote& note) {
+  transport_->SendNotes(to, EncodeHealthNote(note));
+}
+
+void RaftLoop::OnHealthChange(Health health) {
+  health_ = health;
+  if (health.is_stuck()) apply_loop_->AbandonWaiters(OutcomeUnknown(ErrTimeout()));
+  if (hooks_.health_changed) hooks_.health_changed(health);
 }
 
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {

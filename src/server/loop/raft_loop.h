@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "common/mailbox.h"
+#include "common/progress/work_meter.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft.pb.h"
@@ -56,6 +57,7 @@ struct RaftLoopHooks {
   std::function<void(NodeId to, Term term, Index first_index)> snapshot_wanted;
   // Reports that a snapshot is about to replace the applied state.
   std::function<void(const raft::SnapshotMeta&)> installing;
+  std::function<void(Health)> health_changed;
   std::function<void()> removed;
   // Receives another member's questions or answers about leases.
   std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
@@ -140,6 +142,10 @@ class RaftLoop final : private ReplicaIo {
   Term term() const { return Term(term_.load(std::memory_order_relaxed)); }
   // Returns whether this node knows a leader, which may be itself (Replica::has_leader).
   bool has_leader() const { return has_leader_.load(std::memory_order_relaxed); }
+  // Returns the judge's last verdict.
+  Health health() const { return health_.load(std::memory_order_relaxed); }
+  // Returns the same, unless the raft thread stands still, and the judge with it. Reads the clock.
+  Health HealthFromOutside() const;
   size_t queue_depth() const { return mailbox_.size(); }
   // Returns the size of all entries passed to the apply thread since the start.
   uint64_t bytes_applied() const { return bytes_applied_.load(std::memory_order_relaxed); }
@@ -221,6 +227,9 @@ class RaftLoop final : private ReplicaIo {
   Index applied() const override { return apply_loop_->applied(); }
   uint64_t applied_time_ms() const override { return apply_loop_->time_ms(); }
   bool is_watched() const override { return apply_loop_->is_watched(); }
+  WorkDelays SampleWork() override;
+  void SendHealthNote(NodeId to, const HealthNote& note) override;
+  void OnHealthChange(Health health) override;
   void OnRoleChange(const raft::RoleChange& change) override;
   void OnMembershipChange(const Membership& membership) override;
   void OnMembershipCommitted(const Membership& membership) override;
@@ -239,6 +248,8 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<uint64_t> term_{0};
   std::atomic<bool> has_leader_{false};
   std::atomic<bool> has_replayed_{false};
+  std::atomic<Health> health_;
+  std::atomic<Clock::time_point> verdict_expires_{Clock::time_point::max()};
   // Replica::AwaitsAppended and AwaitsApplied after the last turn.
   std::atomic<bool> awaits_appended_{true};
   std::atomic<bool> awaits_applied_{true};
@@ -253,6 +264,7 @@ class RaftLoop final : private ReplicaIo {
 
   // Owned by the raft thread.
   Replica replica_;
+  WorkSampler sampler_;
   std::vector<Mail> mail_;
   PortProbe probe_{[this](NodeId peer) { Post(PeerGone{peer}); }};
 

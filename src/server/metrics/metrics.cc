@@ -73,6 +73,11 @@ void Metrics::Add(Source source) {
   sources_.push_back(std::move(source));
 }
 
+void Metrics::AddFromDisk(Source source) {
+  std::lock_guard lock(disk_mutex_);
+  disk_sources_.push_back(std::move(source));
+}
+
 void Metrics::Add(const CallMetrics* calls) {
   AddFamilies([calls] { return calls->Collect(); });
 }
@@ -105,6 +110,10 @@ void Metrics::SetCounter(const std::string& name, const std::string& help, doubl
 }
 
 std::vector<prometheus::MetricFamily> Metrics::Collect() {
+  if (!disk_hangs_()) {
+    std::lock_guard lock(disk_mutex_);
+    for (const Source& source : disk_sources_) source(this);
+  }
   std::lock_guard lock(mutex_);
   for (const Source& source : sources_) source(this);
   std::vector<prometheus::MetricFamily> families = registry_.Collect();

@@ -9,6 +9,7 @@
 #include <functional>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "server/metrics/call_metrics.h"
@@ -19,7 +20,7 @@ namespace raftkv::server {
 // when Collect is called.
 class Metrics {
  public:
-  // Sets the current values of one part of the node. May wait for the disk.
+  // Sets the current values of one part of the node.
   using Source = std::function<void(Metrics* out)>;
   // Returns whole metrics, for a part whose series come and go or that counts in buckets itself.
   using Families = std::function<std::vector<prometheus::MetricFamily>()>;
@@ -29,6 +30,10 @@ class Metrics {
 
   // Adds a source. What it reads must outlive the last call of Collect or Text.
   void Add(Source source);
+  // Adds a source that may wait for the disk. Its values stay as they are while `disk_hangs` returns
+  // true, so that the other metrics can still tell of it.
+  void AddFromDisk(Source source);
+  void SetDiskCheck(std::function<bool()> disk_hangs) { disk_hangs_ = std::move(disk_hangs); }
   // Adds the counts of clients' calls. They must outlive the last call of Collect or Text too.
   void Add(const CallMetrics* calls);
   void AddFamilies(Families families);
@@ -54,6 +59,9 @@ class Metrics {
   std::mutex mutex_;  // one scrape at a time; guards the next two
   std::vector<Source> sources_;
   std::vector<Families> families_;
+  std::function<bool()> disk_hangs_ = [] { return false; };  // set before the first scrape
+  std::mutex disk_mutex_;
+  std::vector<Source> disk_sources_;
 };
 
 // Returns a time as metrics give it: in seconds since 1970.

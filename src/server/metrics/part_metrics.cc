@@ -97,6 +97,24 @@ void CollectRaft(Metrics* out, const RaftStatus& status) {
                   status.snapshots_installed);
 }
 
+void CollectHealth(Metrics* out, Health health, const RaftStatus& status) {
+  for (int i = 0; i <= static_cast<int>(HealthState::kCutOff); ++i) {
+    const auto state = static_cast<HealthState>(i);
+    out->SetGauge("raftkv_health_state",
+                  "1 for the state of this member's health, 0 for the others",
+                  health.state == state ? 1 : 0, {{"state", std::string(NameOf(state))}});
+  }
+  for (int i = 1; i <= static_cast<int>(HealthCause::kMajorityUnheard); ++i) {
+    const auto cause = static_cast<HealthCause>(i);
+    out->SetGauge("raftkv_health_cause",
+                  "1 for the reason why the state is not ok, 0 for the others",
+                  health.cause == cause ? 1 : 0, {{"cause", std::string(NameOf(cause))}});
+  }
+  out->SetCounter("raftkv_health_hand_overs_total",
+                  "Times this member asked another to lead, because it was slow or stuck",
+                  status.hand_overs);
+}
+
 Metrics::Source FollowerMetrics(const RaftLoop* loop) {
   return [loop, gauges = std::vector<prometheus::Gauge*>()](Metrics* out) mutable {
     auto& matches =
@@ -117,12 +135,17 @@ void AddMetrics(Metrics* metrics, const RaftLoop* loop) {
   metrics->Add([loop](Metrics* out) {
     const RaftStatus status = loop->status();
     CollectRaft(out, status);
+    CollectHealth(out, loop->HealthFromOutside(), status);
     out->SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
                   loop->feature_level());
     out->SetGauge("raftkv_raft_is_learner", "1 while this node has no vote", loop->votes() ? 0 : 1);
     SetQueueDepth(out, "raft", loop->queue_depth());
   });
   metrics->Add(FollowerMetrics(loop));
+  metrics->SetDiskCheck([loop] {
+    const Health health = loop->HealthFromOutside();
+    return health.hangs() || health.cause == HealthCause::kReadsSlow;
+  });
 }
 
 void AddMetrics(Metrics* metrics, const LeaseLoop* loop) {
@@ -205,6 +228,12 @@ void AddMetrics(Metrics* metrics, const SnapshotReceiver* receiver) {
 }
 
 void AddMetrics(Metrics* metrics, store::KvStore* state) {
+  metrics->AddFromDisk([state](Metrics* out) {
+    const auto durable = state->DurableApplied();
+    out->SetGauge("raftkv_durable_applied_index",
+                  "Index up to which a crash now would need no replay",
+                  durable.ok() ? durable->position.index.value() : 0);
+  });
   metrics->Add([state](Metrics* out) {
     const store::AppliedRecord applied = state->applied();
     out->SetGauge("raftkv_applied_index", "Index of the last entry applied",
@@ -217,10 +246,6 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
                   applied.session_limits.sessions_max);
     out->SetGauge("raftkv_session_ttl_seconds", "How long an idle client session is remembered",
                   static_cast<double>(applied.session_limits.ttl_ms) / 1000);
-    const auto durable = state->DurableApplied();
-    out->SetGauge("raftkv_durable_applied_index",
-                  "Index up to which a crash now would need no replay",
-                  durable.ok() ? durable->position.index.value() : 0);
     out->SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
                   state->auth_stamp() == 0 ? 0 : 1);
     out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
@@ -239,7 +264,7 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
 }
 
 void AddMetrics(Metrics* metrics, store::Engine* engine) {
-  metrics->Add([engine](Metrics* out) {
+  metrics->AddFromDisk([engine](Metrics* out) {
     for (auto* family : {engine->raft_meta(), engine->raft_log(), engine->kv().get()}) {
       const auto size = [&](const std::string& what, const std::string& property) {
         out->SetGauge("raftkv_rocksdb_bytes", "RocksDB sizes by column family",
@@ -270,9 +295,11 @@ void AddMetrics(Metrics* metrics, store::Engine* engine) {
 }
 
 void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space) {
-  metrics->Add([engine, space](Metrics* out) {
+  metrics->Add([space](Metrics* out) {
     out->SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
                   space->free_bytes());
+  });
+  metrics->AddFromDisk([engine, space](Metrics* out) {
     const store::StateSize size = store::MeasureState(engine);
     out->SetGauge("raftkv_db_size_bytes", "Size of the applied state, without the Raft log",
                   size.Bytes());

@@ -69,7 +69,9 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
   handlers.on_batch = [raft = &member_->raft_loop(), take_notes = std::move(on_notes)](
                           NodeId from, peer::v1::FrameBatch&& batch) {
     if (batch.has_notes()) take_notes(from, batch.notes());
-    if (batch.frames_size() > 0) raft->OnPeerBatch(from, std::move(batch));
+    if (batch.frames_size() > 0 || batch.notes().has_health()) {
+      raft->OnPeerBatch(from, std::move(batch));
+    }
   };
   handlers.on_stream_end = std::bind_front(&RaftLoop::OnStreamEnded, &member_->raft_loop());
   handlers.heal = std::bind_front(&FrontEnds::Heal, this);

@@ -141,6 +141,7 @@ RaftLoopHooks Member::HooksForRaft() {
   hooks.role_changed = std::bind_front(&Member::OnRoleChange, this);
   hooks.membership_changed = std::bind_front(&Transport::SetMembers, &transport_);
   hooks.membership_committed = std::bind_front(&Member::OnMembershipCommitted, this);
+  hooks.health_changed = std::bind_front(&MemberListener::OnHealthChange, listener_);
   hooks.installing = std::bind_front(&MemberListener::OnInstalling, listener_);
   hooks.snapshot_wanted = [this](NodeId to, Term term, Index first_index) {
     snapshot_sender_.Send(to, term, first_index);

@@ -32,8 +32,9 @@ class MemberListener {
  public:
   virtual ~MemberListener() = default;
 
-  // These three run during Member::StartRaft, and afterwards on the raft thread.
+  // These four run during Member::StartRaft, and afterwards on the raft thread.
   virtual void OnRoleChange(const raft::RoleChange& change) = 0;
+  virtual void OnHealthChange(Health health) = 0;
   virtual void OnMembershipCommitted(const Membership& membership) = 0;
   // Reports that a snapshot is about to replace the applied state.
   virtual void OnInstalling(const raft::SnapshotMeta& snapshot) = 0;

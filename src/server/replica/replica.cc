@@ -38,6 +38,7 @@ void Replica::Start(Time now) {
 
 void Replica::Step(raft::Message message) {
   if (!succession_.Admit(message)) return;
+  judge_.OnHeard(message.from);
   pacer_.OnReceived(message);
   core_->Step(std::move(message));
 }
@@ -100,6 +101,7 @@ void Replica::CatchUpTicks(Time now) {
   if (next_tick_ <= now) next_tick_ = now + options_.tick;
   Unpark();
   ExpireRequests(now);
+  JudgeHealth();
   member_changes_.OnTick(now);
   NoticeRemoval();
 }
@@ -383,6 +385,8 @@ ReplicaStatus Replica::status() const {
   status.lost_acknowledged = core_->acknowledged().lost();
   status.log_cuts = log_cuts_;
   status.snapshots_installed = snapshots_installed_;
+  status.hand_overs = hand_overs_;
+  status.unheard_members = judge_.UnheardMembers();
   status.clock = cluster_clock_;
   return status;
 }

@@ -63,6 +63,8 @@ struct ReplicaStatus {
   bool lost_acknowledged = false;  // the log lacks entries that this node acknowledged
   uint64_t log_cuts = 0;
   uint64_t snapshots_installed = 0;
+  uint64_t hand_overs = 0;  // begun because this member was sick
+  std::vector<NodeId> unheard_members;
   store::ClusterClock clock;
 };
 
@@ -128,6 +130,7 @@ class Replica {
   }
   void OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,
                         ForwardRefusal reason);
+  void OnHealthNote(NodeId from, const HealthNote& note) { judge_.OnNote(from, note); }
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. Returns
   // whether the core accepts the snapshot. If not, the data may be deleted.
   bool OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot);
@@ -163,6 +166,7 @@ class Replica {
   bool has_leader() const;
 
   const raft::Core& core() const { return *core_; }
+  const HealthJudge& judge() const { return judge_; }
   ReplicaStatus status() const;
 
  private:
@@ -235,6 +239,10 @@ class Replica {
   void ExpireReads(Time now);
   void CarryOutReads(const raft::Output& output);
 
+  // In replica_health.cc.
+  void JudgeHealth();
+  void HandOverIfLeading();
+
   // In replica_members.cc: rare events.
   void CarryOutRole(const raft::RoleChange& change);
   void CarryOutInstall(const raft::SnapshotMeta& snapshot);
@@ -281,6 +289,8 @@ class Replica {
   std::shared_ptr<const Membership> membership_;
   bool commit_reported_ = false;  // whether membership_ was reported as committed
   uint32_t ticks_since_removed_ = 0;
+  HealthJudge judge_{core_->id(), options_.tick, (options_.tick * options_.election_ticks)};
+  uint64_t hand_overs_ = 0;
   uint64_t log_cuts_ = 0;
   uint64_t snapshots_installed_ = 0;
   uint64_t leader_changes_ = 0;

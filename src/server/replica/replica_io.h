@@ -9,6 +9,7 @@
 #include "common/membership.h"
 #include "common/types.h"
 #include "raft/core.h"
+#include "server/health/health_judge.h"
 #include "store/apply_loop.h"
 
 namespace raftkv::server {
@@ -51,6 +52,12 @@ class ReplicaIo {
   virtual uint32_t feature_level() const = 0;
   // Returns whether a client of this member watches any key.
   virtual bool is_watched() const = 0;
+
+  // --- The member's health. ---
+  // Returns the delays of the unfinished operations. Called once in each tick.
+  virtual WorkDelays SampleWork() = 0;
+  virtual void SendHealthNote(NodeId to, const HealthNote& note) = 0;
+  virtual void OnHealthChange(Health) {}
 
   // --- Events. ---
   // Reports that the role, the term or the known leader has changed.

@@ -272,6 +272,8 @@ void SimNode::Receive(Packet packet) {
     replica.OnForward(packet.from, writes->bound_to, std::move(writes->commands));
   } else if (auto* refused = std::get_if<RefusedWrites>(&packet.body)) {
     replica.OnForwardRefused(refused->bound_to, refused->request_ids, refused->reason);
+  } else if (const auto* note = std::get_if<server::HealthNote>(&packet.body)) {
+    replica.OnHealthNote(packet.from, *note);
   } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
     process_->leases->OnFrame(packet.from, std::move(*leases));
     return;
@@ -313,6 +315,7 @@ void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {
 }
 
 void SimNode::Write(uint64_t request, std::string command) {
+  if (RefuseIfStuck(request)) return;
   const SimEnv::Scope scope(&env_);
   server::ReplicaWrite write;
   write.id = store::CommandRequestId(command);
@@ -324,6 +327,7 @@ void SimNode::Write(uint64_t request, std::string command) {
 }
 
 void SimNode::ReadKey(uint64_t request, std::string key) {
+  if (RefuseIfStuck(request)) return;
   ReadBarrier([this, request, key = std::move(key)](const Status& status) {
     if (status.ok()) {
       GiveValue(request, key);
@@ -380,6 +384,7 @@ void SimNode::WriteLog() {
   std::vector<raft::AppendTask> tasks(std::make_move_iterator(process_->log_queue.begin()),
                                       std::make_move_iterator(process_->log_queue.end()));
   process_->log_queue.clear();
+  process_->log_waited.reset();
   observer_->OnWriting(*this, tasks);
   store::Engine* const engine = process_->engine.get();
   datadir::Recovered& recovered = process_->recovered;
@@ -429,6 +434,7 @@ void SimNode::ApplySome() {
   const SimEnv::Scope scope(&env_);
   auto item = std::move(process_->apply_queue.front());
   process_->apply_queue.pop_front();
+  process_->apply_waited.reset();
   store::KvStore& store = *process_->recovered.kv_store;
   if (const Switch* change = std::get_if<Switch>(&item)) {
     store.SwitchTo(change->staged);

@@ -87,7 +87,7 @@ struct RefusedWrites {
 struct Packet {
   NodeId from;
   NodeId to;
-  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame> body;
+  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame, server::HealthNote> body;
 };
 
 class SimNode;
@@ -148,6 +148,9 @@ class SimNode : private server::ReplicaIo {
   const store::KvStore& store() const { return *process_->recovered.kv_store; }
   // Returns whether a real node would let clients in.
   bool serves() const { return process_->replica->has_replayed(); }
+  server::Health health() const { return process_->replica->judge().health(); }
+  // Says whether applying, while it is put off, counts as waiting for a read of a table.
+  void set_applying_reads(bool reads) { process_->applying_reads = reads; }
   // Counts the events that may have destroyed what was written, but not synced.
   uint64_t unsynced_losses() const { return unsynced_losses_; }
   const NodeOptions& options() const { return options_; }
@@ -267,6 +270,10 @@ class SimNode : private server::ReplicaIo {
     std::vector<Packet> outbox;
     std::vector<Answer> answers;
     std::vector<NodeId> snapshots_wanted;
+    // For how long ticks have found work in the two queues, without any being done.
+    std::optional<server::Millis> log_waited;
+    std::optional<server::Millis> apply_waited;
+    bool applying_reads = false;
     bool is_removed = false;
   };
 
@@ -281,6 +288,8 @@ class SimNode : private server::ReplicaIo {
   server::Replica::Time SteadyNow() const;
   server::Replica::Time Deadline() const;
   void GiveResult(uint64_t request, const store::ApplyResult& result);
+  // Answers a request as NodeApi does, and returns true, if the member is stuck.
+  bool RefuseIfStuck(uint64_t request);
   void GiveValue(uint64_t request, const std::string& key);
   void ApplyEntries(store::ApplyBatch batch);
 
@@ -304,6 +313,10 @@ class SimNode : private server::ReplicaIo {
   void OnRoleChange(const raft::RoleChange& change) override {
     process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
                              change.leader);
+  }
+  WorkDelays SampleWork() override;
+  void SendHealthNote(NodeId to, const server::HealthNote& note) override {
+    process_->outbox.push_back({id_, to, note});
   }
   void OnMembershipChange(const Membership&) override {}
   void OnMembershipCommitted(const Membership& membership) override {

@@ -29,7 +29,8 @@ bool IsFinal(grpc::StatusCode code) {
 bool DidNothing(grpc::StatusCode code, Reason reason) {
   return code == grpc::StatusCode::RESOURCE_EXHAUSTED ||
          (code == grpc::StatusCode::UNAVAILABLE &&
-          (reason == Reason::kUnhealthy || reason == Reason::kLearnerUnsupported));
+          (reason == Reason::kUnhealthy || reason == Reason::kLearnerUnsupported ||
+           reason == Reason::kMemberStuck));
 }
 
 // Returns whether an error leaves open what an earlier attempt of the write did. Either the session
@@ -60,6 +61,9 @@ Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
   if (code == grpc::StatusCode::OK) return Verdict::kDone;
   const Reason reason = ReasonOfText(message);
   if (reason == Reason::kApplied) return Verdict::kApplied;
+  if (reason == Reason::kMemberStuck && kind_ != CallKind::kProbe && kind_ != CallKind::kOnce) {
+    return Verdict::kRetry;
+  }
   if (kind_ == CallKind::kWrite && !may_have_taken_effect_ && reason == Reason::kTooManySessions) {
     kind_ = CallKind::kOnce;
     without_session_ = true;

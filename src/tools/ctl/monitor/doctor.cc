@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "common/formats/moment.h"
+#include "common/formats/terminal.h"
 #include "common/ids/cluster_history.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
@@ -30,6 +31,8 @@ class Examination {
     Check("members", "all members answer", &Examination::Members);
     Check("quorum", "there is a leader, and the cluster survives the loss of a member",
           &Examination::Quorum);
+    Check("health", "no member reports a slow or hanging disk, or a broken link",
+          &Examination::Health);
     Check("alarms", "no alarm is raised", &Examination::Alarms);
     Check("data", "no read has met damaged data", &Examination::Damage);
     std::ranges::move(CheckHistories(overview_), std::back_inserter(findings_));
@@ -86,21 +89,24 @@ class Examination {
   void Quorum() {
     int voters = 0;
     int answering = 0;
+    int stuck = 0;
     bool has_leader = false;
     for (const MemberOverview& member : overview_.members()) {
       if (member.report().status().leader() != 0) has_leader = true;
       if (member.member().islearner()) continue;
       ++voters;
       if (member.has_report()) ++answering;
+      if (member.report().health().state() == "stuck") ++stuck;
     }
     const int majority = voters / 2 + 1;
     const std::string counts =
-        fmt::format("{} of {} voters answer, and a majority is {}", answering, voters, majority);
+        fmt::format("{} of {} voters answer, and a majority is {}", answering, voters, majority) +
+        (stuck == 0 ? "" : fmt::format(", but {} {} stuck", stuck, stuck == 1 ? "is" : "are"));
     if (!has_leader) {
       Problem("there is no leader; " + counts,
               "Nothing can be written until a majority runs and its members reach each other. If a "
               "majority is lost for good, run 'raftkvctl recover DATA-DIR' on a survivor.");
-    } else if (answering <= majority) {
+    } else if (answering - stuck <= majority) {
       Warning(counts,
               "One more failure stops all writes. Bring missing members back before you restart "
               "any other, and run at least three.");
@@ -108,6 +114,31 @@ class Examination {
       Warning(counts,
               "An even number of voters survives no more failures than one voter less. Add or "
               "remove a member.");
+    }
+  }
+
+  void Health(const MemberOverview& member) {
+    if (!member.report().has_health()) return;
+    const raftkvpb::MemberHealth& health = member.report().health();
+    if (health.state() != "ok") {
+      std::string state = EscapeText(health.state());
+      std::ranges::replace(state, '_', ' ');
+      const bool is_merely_slow = state == "degraded" && health.cause().ends_with("_slow");
+      findings_.push_back({is_merely_slow ? Finding::Level::kWarning : Finding::Level::kProblem,
+                           check_,
+                           NameOf(member) + " is " + state + ": " + EscapeControls(health.reason()),
+                           EscapeControls(health.advice())});
+      return;
+    }
+    for (const MemberOverview& other : overview_.members()) {
+      // Sick members have a finding of their own, and older versions talk only to the leader.
+      if (other.report().health().state() != "ok" ||
+          std::ranges::count(health.unheard_members(), other.member().id()) == 0) {
+        continue;
+      }
+      Warning("the messages of " + NameOf(other) + " do not reach " + NameOf(member),
+              "The next election may fail. Check that the first can connect to the peer URL of the "
+              "second.");
     }
   }
 

@@ -1,0 +1,40 @@
+// Says which calls a stuck member still serves, and how it refuses the others.
+#pragma once
+
+#include "server/api/call_rights.h"
+#include "server/api/request_context.h"
+#include "server/health/health.h"
+#include "store/validate.h"
+
+namespace raftkv::server {
+
+// Returns whether a request is answered from the member's own data, however old that is.
+template <typename Request>
+bool NeedsOnlyOwnData(const Request& request) {
+  if constexpr (kIsOneOf<Request, etcdserverpb::RangeRequest>) {
+    return request.serializable();
+  } else if constexpr (kIsOneOf<Request, etcdserverpb::TxnRequest>) {
+    return store::IsReadOnly(request) && store::IsSerializable(request);
+  } else if constexpr (kIsOneOf<Request, etcdserverpb::MemberListRequest>) {
+    return !request.linearizable();
+  } else {
+    return kIsOneOf<Request, etcdserverpb::HashRequest, etcdserverpb::HashKVRequest,
+                    etcdserverpb::DefragmentRequest>;
+  }
+}
+
+template <typename Request>
+bool IsServedWhileStuck(const Request& request, Health health) {
+  return kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest,
+                  etcdserverpb::StatusRequest, etcdserverpb::MoveLeaderRequest> ||
+         (health.cause != HealthCause::kReadsHang && NeedsOnlyOwnData(request));
+}
+
+// Use it only for a call of which nothing was done. etcd's Go client sends a read to the next member
+// after any UNAVAILABLE, but a write only after this exact text, which to it means "never sent".
+inline Status RefusalWhileStuck(Health health, bool changes, const RequestContext& context) {
+  if (!changes || !context.is_grpc || context.is_cpp_client) return ErrorFor(health);
+  return {Code::kUnavailable, "there is no connection available"};
+}
+
+}  // namespace raftkv::server
