@@ -66,10 +66,21 @@ void HealthJudge::TrackPeers(const HealthFacts& facts) {
     if (!peer.note || peer.note->hears_you) peer.heard_us_at = now_;
     if (peer.note && peer.note->hears_leader) others_hear_leader = true;
   }
-  const auto leader = peers_.find(facts.leader);
-  hears_leader_ = leader == peers_.end() ? !facts.leader.none() : Hears(leader->second);
+  hears_leader_ = HearsWorkingLeader(facts);
   leader_missed_for_ =
       !hears_leader_ && others_hear_leader ? leader_missed_for_ + limits_.tick : Millis(0);
+}
+
+// A leader that hears no majority is itself the sick one, so it does not count.
+bool HealthJudge::HearsWorkingLeader(const HealthFacts& facts) const {
+  if (facts.leader == self_ && !peers_.empty()) {
+    return raft::HasQuorum(*facts.membership,
+                           [this](NodeId id) { return id == self_ || Hears(peers_.at(id)); });
+  }
+  const auto found = peers_.find(facts.leader);
+  if (found == peers_.end()) return !facts.leader.none();
+  const Peer& leader = found->second;
+  return Hears(leader) && (!leader.note || leader.note->hears_leader);
 }
 
 void HealthJudge::TrackCatchUp(const HealthFacts& facts) {
@@ -107,7 +118,7 @@ Health HealthJudge::JudgeLinks(const HealthFacts& facts) const {
   // Both signs appear only after a silence of one unit.
   const Millis rest = limits_.link_broken_after - limits_.unit;
   const auto leader = peers_.find(facts.leader);
-  if (leader != peers_.end() && now_ - leader->second.heard_us_at > rest) {
+  if (hears_leader_ && leader != peers_.end() && now_ - leader->second.heard_us_at > rest) {
     return {HealthState::kStuck, HealthCause::kUnheardByLeader};
   }
   if (leader_missed_for_ > rest) return {HealthState::kStuck, HealthCause::kLeaderUnheard};

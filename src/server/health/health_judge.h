@@ -29,7 +29,7 @@ struct HealthNote {
   Millis valid_for{0};  // members may have different timeouts
   Index commit;
   bool hears_you = true;
-  bool hears_leader = true;      // or leads
+  bool hears_leader = true;      // or leads, and hears a majority
   bool has_handed_over = false;  // lately
 };
 
@@ -77,6 +77,7 @@ class HealthJudge {
   };
 
   void TrackPeers(const HealthFacts& facts);
+  bool HearsWorkingLeader(const HealthFacts& facts) const;
   void TrackCatchUp(const HealthFacts& facts);
   void TrackWork(WorkDelays work);
   Health JudgeLinks(const HealthFacts& facts) const;

@@ -232,6 +232,14 @@ TEST_F(HealthJudgeTest, BothDirectionsOfTheLinkToTheLeaderCount) {
   EXPECT_EQ(At(1).changes + At(3).changes, 0);
 }
 
+TEST_F(HealthJudgeTest, ADeafLeaderDoesNotMakeItsFollowersSick) {
+  lost_ = {{2, 1}, {3, 1}};
+  Pass(3s);
+  At(2).facts.leader = NodeId();
+  Pass(3s);
+  EXPECT_EQ(At(2).changes + At(3).changes, 0);
+}
+
 TEST_F(HealthJudgeTest, AnElectionIsNoIllnessButAMissingMajorityIs) {
   lost_ = {{1, 2}, {1, 3}};
   At(2).facts.leader = At(3).facts.leader = NodeId();
