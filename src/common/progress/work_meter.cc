@@ -46,13 +46,23 @@ void CountWorkSteps(WorkKind kind, uint64_t count) {
   steps.store(steps.load(std::memory_order_relaxed) + count, std::memory_order_relaxed);
 }
 
+// No client waits for the reads of threads whose names begin so. If they hold up other work, that
+// work shows it.
+constexpr const char* kBackgroundThreads[] = {"rocksdb:",   "tier-merge", "defragment", "upkeep",
+                                              "background", "backup",     "snapshot-",  "admin"};
+
 // Asks the kernel, which also knows of waits for locks and for RocksDB's write stalls. Without
 // /proc, every thread counts as blocked.
-bool IsThreadBlocked(int thread) {
+bool IsBlockedInForeground(int thread) {
   std::ifstream file("/proc/self/task/" + std::to_string(thread) + "/stat");
-  std::string line;
+  std::string line;  // "ID (NAME) STATE ..."
   std::getline(file, line);
-  return line.find(") R ") == std::string::npos;
+  const auto has = [&line](const std::string& part) {
+    return line.find(part) != std::string::npos;
+  };
+  return !has(") R ") && std::ranges::none_of(kBackgroundThreads, [&has](const char* name) {
+    return has(std::string("(") + name);
+  });
 }
 
 }  // namespace
@@ -80,7 +90,7 @@ WorkDelays WorkSampler::Sample(std::chrono::milliseconds interval) {
     if (seen == earlier.end()) continue;
     times = seen->second;
     times.age += interval;
-    if (IsThreadBlocked(operation.thread)) times.blocked += interval;
+    if (IsBlockedInForeground(operation.thread)) times.blocked += interval;
     delays.oldest = std::max(delays.oldest, times.age);
     delays.blocked_in(operation.kind) = std::max(delays.blocked_in(operation.kind), times.blocked);
   }

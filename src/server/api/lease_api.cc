@@ -175,6 +175,10 @@ void LeaseApi::KeepAlive(StreamCall* call) {
   RenewalStream::Hooks hooks;
   hooks.renew = [this, context = call->context](int64_t id, LeaseLoop::Done done) {
     Renew(context, id, std::move(done));
+    // The stream may be newer than the verdict, or the lease thread may have got stuck since.
+    const Health health = parts_.path->health();
+    if (health.is_stuck() || (health.misses_changes() && context.is_go_client))
+      EndUnservableStreams();
   };
   hooks.header = [this] {
     etcdserverpb::ResponseHeader header;
@@ -264,6 +268,8 @@ void LeaseApi::EndUnservableStreams() {
     EndStreams([](const auto&) { return true; }, status);
   } else if (parts_.path->health().state == HealthState::kCutOff) {
     EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
+    EndStreams([](const auto& stream) { return stream->is_go_client(); },
+               ErrorFor(parts_.path->health()));
   }
 }
 

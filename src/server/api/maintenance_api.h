@@ -109,6 +109,7 @@ class MaintenanceApi {
 
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
   etcdserverpb::StatusResponse NodeStatus() const;
+  bool has_leader() const { return parts_.raft_loop->has_leader(); }
   Health health() const { return parts_.raft_loop->HealthFromOutside(); }
   // Returns the threads for calls that tell how the member is. The readers may all wait for a sick disk.
   WorkerPool* StatusThreads() const {

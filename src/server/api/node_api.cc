@@ -66,7 +66,8 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
   };
   return {
       path, use.changes, use.is_frequent, /*streams=*/false, [this, kind, serve](ServerCall* call) {
-        if (Status status = path_.CheckLeader(call->context); !status.ok()) {
+        const Health health = path_.health();
+        if (Status status = path_.CheckLeader(call->context); !status.ok() && !health.is_stuck()) {
           call->Finish(status, nullptr);
           return;
         }
@@ -81,8 +82,7 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
             return;
           }
         }
-        if (const Health health = path_.health();
-            health.is_stuck() && !IsServedWhileStuck(request, health)) {
+        if (SendsAway(health, call->context) && !IsServedWhileStuck(request, health)) {
           call->Finish(RefusalWhileStuck(health, kind.changes, call->context), nullptr);
           return;
         }

@@ -36,6 +36,7 @@ class RenewalStream final : public StreamCall::Handler,
   void End(const Status& status);
 
   bool requires_leader() const { return requires_leader_; }
+  bool is_go_client() const { return is_go_client_; }
 
  private:
   struct Answer {
@@ -56,6 +57,7 @@ class RenewalStream final : public StreamCall::Handler,
   StreamCall* const call_;
   const Hooks hooks_;
   const bool requires_leader_;
+  const bool is_go_client_ = call_->context.is_go_client;
   std::shared_ptr<RenewalStream> self_;  // until OnDone
 
   std::mutex mutex_;

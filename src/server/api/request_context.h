@@ -37,6 +37,9 @@ struct RequestContext {
   bool is_grpc = false;  // not HTTP, and not a call that one service makes to another
   // Whether the client uses gRPC's library for C++.
   bool is_cpp_client = false;
+  // Whether it uses the one for Go, as etcd's client does, which tries other members by itself.
+  bool is_go_client = false;
+  bool waits_in_queue = false;  // it is the watch of a Lock or Election call
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
   // Is set when the client has gone, or has stopped waiting. Valid until the call is finished; null

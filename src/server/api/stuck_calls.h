@@ -8,6 +8,12 @@
 
 namespace raftkv::server {
 
+// A member that is cut off can't tell whether others serve. So it sends away only the clients that
+// keep trying, and lets the rest wait for a leader.
+inline bool SendsAway(Health health, const RequestContext& context) {
+  return health.is_stuck() || (health.state == HealthState::kCutOff && context.is_go_client);
+}
+
 // Returns whether a request is answered from the member's own data, however old that is.
 template <typename Request>
 bool NeedsOnlyOwnData(const Request& request) {

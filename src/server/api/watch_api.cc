@@ -65,11 +65,11 @@ WatchLoopHooks WatchApi::MakeHooks() {
 
 void WatchApi::Watch(StreamCall* call) {
   Status status = parts_.path->CheckVoting();
-  if (status.ok()) status = parts_.path->CheckLeader(call->context);
   // Not "no leader": etcd's client gives a watch up after that, but tries another member after this.
   if (const Health health = parts_.path->health(); status.ok() && health.is_stuck()) {
     status = ErrorFor(health);
   }
+  if (status.ok()) status = parts_.path->CheckLeader(call->context);
   if (!status.ok()) {
     call->Finish(status);
     return;
@@ -91,7 +91,13 @@ void WatchApi::StopStreams() {
 }
 
 void WatchApi::EndStreamsThatRequireLeader() {
-  loop_.Post([](WatchHub* hub) { hub->CloseThoseThatRequireLeader(ErrNoLeader()); });
+  loop_.Post([this, health = parts_.path->health()](WatchHub* hub) {
+    hub->CloseThoseThatRequireLeader(ErrNoLeader());
+    // A waiter that never learns that it has the lock would block all who queue behind it.
+    for (Client* client : clients_) {
+      if (health.is_stuck() && client->context.waits_in_queue) hub->Close(client, ErrorFor(health));
+    }
+  });
 }
 
 void WatchApi::PostRequest(Client* client, etcdserverpb::WatchRequest request,

@@ -38,6 +38,7 @@ struct MethodServer::CallFields {
   bool requires_leader = false;
   bool forwarded = false;
   bool is_cpp_client = false;
+  bool is_go_client = false;
 
   // Returns the token, or "". Of several the first counts, as in etcd.
   std::string_view Token() const {
@@ -61,6 +62,7 @@ struct MethodServer::CallFields {
     context->requires_leader = requires_leader;
     context->is_grpc = true;
     context->is_cpp_client = is_cpp_client;
+    context->is_go_client = is_go_client;
     if (!method.is_frequent && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;
     }
@@ -119,6 +121,7 @@ class MethodServer::Incoming final : public rpc::Stream {
       if (!fields_.timeout) has_malformed_timeout_ = true;
     } else if (name == "user-agent") {
       fields_.is_cpp_client = value.starts_with("grpc-c++/");
+      fields_.is_go_client = value.find("grpc-go/") != std::string_view::npos;
     } else if (name == "hasleader") {
       fields_.requires_leader = value == "true";
     } else if (name == kForwardedMeta) {

@@ -19,6 +19,9 @@ constexpr HealthCause kHangCauses[kWorkKinds] = {HealthCause::kReadsHang, Health
 constexpr HealthCause kSlowCauses[kWorkKinds] = {HealthCause::kReadsSlow, HealthCause::kLogSlow,
                                                  HealthCause::kApplySlow};
 
+// Returns whether a majority has stored entries that this member's disk has not.
+bool OthersCommitAlone(const HealthFacts& facts) { return facts.commit > facts.durable; }
+
 }  // namespace
 
 // A short election timeout says that the network is fast, not that the disk never pauses.
@@ -96,6 +99,8 @@ void HealthJudge::TrackCatchUp(const HealthFacts& facts) {
     for (const auto& [id, peer] : peers_) {
       if (peer.note) round_target_ = std::max(round_target_.value_or(Index()), peer.note->commit);
     }
+    const bool gets_no_notes = !round_target_ && now_ >= round_ends_at_ + limits_.catch_up_round;
+    if (gets_no_notes) round_target_ = facts.commit;
     if (round_target_) round_ends_at_ = now_ + limits_.catch_up_round;
   }
 }
@@ -156,6 +161,7 @@ HealthState HealthJudge::CompareWithPeers(WorkKind kind, const HealthFacts& fact
   if (hangs && kind != WorkKind::kLog && !trends_[static_cast<size_t>(WorkKind::kLog)].hangs()) {
     return HealthState::kStuck;
   }
+  if (hangs && kind == WorkKind::kLog && OthersCommitAlone(facts)) return HealthState::kStuck;
   const bool is_majority_better = raft::HasQuorum(
       *facts.membership, [this](NodeId id) { return id != self_ && peers_.at(id).is_better; });
   if (!is_majority_better) return HealthState::kDegraded;
@@ -166,12 +172,16 @@ bool HealthJudge::IsBetter(const Peer& peer, WorkKind kind, const HealthFacts& f
   if (Mutated(Mutation::kSickWithoutComparing)) return true;
   const WorkTrend& trend = trends_[static_cast<size_t>(kind)];
   if (!peer.note) {
-    // Older versions send no notes. A commit without this member's disk shows that theirs work.
+    // Older versions send no notes.
     if (!trend.hangs() || (!hears_leader_ && !health_.is_stuck())) return false;
-    return kind == WorkKind::kLog ? facts.commit > facts.durable : Hears(peer);
+    return kind == WorkKind::kLog ? OthersCommitAlone(facts) : Hears(peer);
   }
   const HealthNote& note = *peer.note;
   if (note.state == HealthState::kStuck || note.state == HealthState::kCutOff) return false;
+  if (kind == WorkKind::kLog && trend.hangs() && OthersCommitAlone(facts) &&
+      note.state == HealthState::kOk) {
+    return true;
+  }
   // It takes less to stay sick than to become sick, so that the verdict does not flap.
   if (health_.is_sick() && health_.blames_disk()) {
     return note.state == HealthState::kOk || delay_.value() >= kClearlyBetter / 2 * note.delay;

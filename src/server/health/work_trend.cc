@@ -24,7 +24,7 @@ void WorkTrend::Add(Millis blocked, const HealthLimits& limits) {
   if (blocked < limits.slow_after || blocked == before) return;
 
   // Operations near the limit must not turn the verdict on and off.
-  if (blocked >= limits.hangs_after / (hangs() ? 2 : 1)) hangs_for_ = limits.recovery;
+  if (blocked >= limits.hangs_after / (hangs() ? 2 : 1)) hangs_for_ = limits.unit;
   if (!is_slow()) {
     slow_time_ += before < limits.slow_after ? limits.slow_after : limits.tick;
     if (slow_time_ < limits.slow_total) return;

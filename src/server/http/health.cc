@@ -119,7 +119,8 @@ std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
   const Status ready = AwaitReady(api);
   if (ready.ok()) return "";
   const Health health = api->maintenance().health();
-  return health.is_sick() || health.blames_disk() ? ErrorFor(health).message() : "RAFT NO LEADER";
+  return api->maintenance().has_leader() && health != Health() ? ErrorFor(health).message()
+                                                               : "RAFT NO LEADER";
 }
 
 bool IsOrIsBelow(std::string_view path, std::string_view top) {

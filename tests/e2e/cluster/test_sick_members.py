@@ -7,7 +7,7 @@ import time
 
 import grpc
 import pytest
-from harness.client import attempt, error_of
+from harness.client import Client, attempt, error_of
 from harness.cluster import STEADY
 from harness.lease import Leases, Renewals
 from harness.slow_disk import SlowDisk
@@ -176,6 +176,33 @@ def test_a_follower_that_nobody_hears_sends_its_clients_away(start):
     assert_sends_clients_away(node)
     cluster.network.heal()
     assert_recovers(node)
+
+
+def test_a_lock_that_waits_on_a_stuck_member_is_sent_away(start):
+    cluster = start()
+    leader, node = cluster.leader(), cluster.follower()
+    lock = ("/v3lockpb.Lock/Lock", b"\x0a\x01l", generous(10))  # LockRequest{name: "l"}
+    leader.client.raw(*lock)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(error_of, node.client.raw, *lock)
+        wait_until(lambda: node.metric("raftkv_watches") > 0, "the second client waits")
+        node.disk.hang("syncs")
+        leader.client.put(b"k", b"v")
+        assert "this member is stuck" in waiter.result()[1]
+
+
+def test_a_member_that_is_cut_off_sends_away_only_clients_that_keep_trying(start):
+    cluster = start()
+    node = cluster.follower()
+    with Client(node.address, options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go:
+        lease = Leases(go).grant(600).ID
+        for other in cluster.others(node):
+            other.kill()
+        node.wait_for_log("health state=cut_off")
+        assert "does not hear a majority" in error_of(Leases(go).keep_alive, lease)[1]
+        assert error_of(go.put, b"k", b"v") == (UNAVAILABLE, "there is no connection available")
+    assert error_of(node.client.put, b"k", b"v", timeout_s=0.3)[0] == grpc.StatusCode.DEADLINE_EXCEEDED
+    assert b"RAFT NO LEADER" in node.http_get("/health")[1]
 
 
 def test_a_leader_whose_event_loop_waits_for_the_disk_is_replaced_and_says_so(start):

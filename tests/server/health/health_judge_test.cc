@@ -102,7 +102,7 @@ TEST_F(HealthJudgeTest, EachKindOfHangIsNamedAndEndsByItself) {
     Pass(2s);
     EXPECT_EQ(Of(1), Health());
   }
-  EXPECT_EQ(At(1).changes, 6);
+  EXPECT_EQ(At(1).changes, 9);  // stuck, slow, ok
 }
 
 TEST_F(HealthJudgeTest, ASlowMemberStaysSlowAndEachRelapseLastsLonger) {
@@ -163,6 +163,17 @@ TEST_F(HealthJudgeTest, WithOneMemberDownOnlyHangingReadsAreAReasonToLeave) {
   EXPECT_EQ(Of(1), (Health{kDegraded, kLogHangs}));
   Delay(1, kForEver, WorkKind::kRead);
   Pass(3s);
+  EXPECT_EQ(SuccessorOf(1), 2u);
+}
+
+TEST_F(HealthJudgeTest, CommitsWithoutTheLeadersDiskOutweighTheOthersTroubles) {
+  Delay(3, kForEver, WorkKind::kRead);
+  Pass(5s);
+  At(2).computes = true;
+  Delay(2, 1200ms, WorkKind::kApply);
+  Delay(1, kForEver);
+  At(1).facts.commit = Index(1);
+  Pass(1500ms);
   EXPECT_EQ(SuccessorOf(1), 2u);
 }
 

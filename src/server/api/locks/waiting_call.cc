@@ -65,8 +65,10 @@ void WaitingCall::WaitFor(std::vector<etcdserverpb::WatchCreateRequest> watches)
     left = left_;
   }
   if (left) waiter->Cancel();
+  RequestContext context = Context();
+  context.waits_in_queue = true;
   ChangeWaiter::Start(waiter, parts_->events,
-                      *FindMethod(*parts_->methods, "/etcdserverpb.Watch/Watch"), Context());
+                      *FindMethod(*parts_->methods, "/etcdserverpb.Watch/Watch"), context);
 }
 
 }  // namespace raftkv::server
