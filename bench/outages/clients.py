@@ -37,7 +37,7 @@ class Clients:
         self.puts: list[Call] = []
         self.gets: list[Call] = []
         self.renewals: list[Call] = []
-        self.lost_leases: list[int] = []
+        self.lost_leases: list[Call] = []  # from the last renewal to the loss
         self.watch_ended_at: float | None = None
         self.late_s = 0.0  # how much too late a call has begun
         self._client = Client(address)
@@ -98,7 +98,7 @@ class Clients:
             now = time.monotonic()
             self.renewals.append(Call(begin, now, not ttl))
             if ttl == 0 or now >= renewed_at + TTL_S:
-                self.lost_leases.append(lease)
+                self.lost_leases.append(Call(renewed_at, now, True))
                 return
             renewed_at, pause_s = (now, TTL_S / 3) if ttl else (renewed_at, 0.5)
 

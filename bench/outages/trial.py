@@ -85,7 +85,7 @@ class Trial:
             clients.wait()
         self.figures["load_late"] = max(clients.late_s for clients in self.clients.values())
         sick = [self.clients[node] for node in running if self._sick.get(node) == (0, math.inf)]
-        self._note_sound(begin, end, [clients for clients in self.clients.values() if clients not in sick])
+        self._note_sound(begin, end)
         for clients in sick:
             self._note_sick(begin, clients)
 
@@ -97,7 +97,7 @@ class Trial:
                       if call.end >= since and (call.end < begin or call.begin > end)]
         return calls
 
-    def _note_sound(self, begin: float, end: float, sound: list[Clients]) -> None:
+    def _note_sound(self, begin: float, end: float) -> None:
         puts, gets, renewals = (self.sound_calls(kind, begin) for kind in ("puts", "gets", "renewals"))
         answers = sorted([begin, end, *(put.end for put in puts if not put.failed and put.end < end)])
         abnormal_until = max((call.end for call in puts + gets + renewals if call.failed or call.seconds > NORMAL_S),
@@ -105,7 +105,7 @@ class Trial:
         self.figures.update(
             pause=max(after - before for before, after in itertools.pairwise(answers)),
             slowest_put=max(put.seconds for put in puts), errors=sum(call.failed for call in puts + gets),
-            lost_leases=sum(len(clients.lost_leases) for clients in sound),
+            lost_leases=len(self.sound_calls("lost_leases", begin)),
             normal_after=abnormal_until - begin if abnormal_until < end - 1 else math.inf)
 
     def _note_sick(self, begin: float, clients: Clients) -> None:
