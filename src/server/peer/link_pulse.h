@@ -37,6 +37,10 @@ class LinkPulse {
 
   bool awaits_pong() const { return awaits_pong_; }
   bool gets_receipts() const { return last_receipt_.has_value(); }
+  // Returns since when a receipt is missing. A late pong of an older version proves nothing.
+  std::optional<Time> stalled_since() const {
+    return last_receipt_ ? awaited_since_ : std::nullopt;
+  }
   bool IsDead(Time now) const { return awaited_since_ && now - *awaited_since_ >= kSilenceMax; }
 
  private:

@@ -20,6 +20,9 @@ namespace {
 // served by Raft's own retries, and memory stays bounded.
 constexpr size_t kBulkOutboxBytesMax = 64u << 20;
 constexpr size_t kOutboxBytesMax = 16u << 20;
+constexpr auto kStalledAfter = std::chrono::seconds(2);
+// Behind an older backlog, forwarded writes would time out, and their retries would pile up.
+constexpr auto kBacklogAgeMax = std::chrono::seconds(2);
 constexpr size_t kEarlyBatchesMax = 16;
 // With receipts, the system need not judge the connection. It would close one whose window a proxy
 // on a thin link keeps shut for some seconds.
@@ -78,6 +81,7 @@ bool PeerLink::Send(const EncodedMessage& batch, size_t frames, bool need_stream
   }
   const auto now = std::chrono::steady_clock::now();
   CheckPulse(now);
+  if (need_stream && backlog_since_ && now - *backlog_since_ > kBacklogAgeMax) return false;
   const size_t outbox_max = options_.is_bulk ? kBulkOutboxBytesMax : kOutboxBytesMax;
   if (call_ == nullptr || call_->is_over() || closing_ || call_->unsent_bytes() > outbox_max) {
     dropped_.fetch_add(frames, std::memory_order_relaxed);
@@ -91,11 +95,18 @@ bool PeerLink::Send(const EncodedMessage& batch, size_t frames, bool need_stream
   return true;
 }
 
-void PeerLink::KeepOpen() {
+bool PeerLink::KeepOpen() {
   std::lock_guard lock(mutex_);
-  if (stopped_) return;
+  if (stopped_) return false;
   OpenIfDue();
-  CheckPulse(std::chrono::steady_clock::now());
+  const auto now = std::chrono::steady_clock::now();
+  CheckPulse(now);
+  return now - (connected_ ? pulse_.stalled_since() : down_since_).value_or(now) >= kStalledAfter;
+}
+
+bool PeerLink::IsSettled() const {
+  std::lock_guard lock(mutex_);
+  return connected_ && std::chrono::steady_clock::now() - connected_at_ >= kStalledAfter;
 }
 
 void PeerLink::DropBacklog() {
@@ -110,6 +121,7 @@ void PeerLink::OpenIfDue() {
   const auto now = std::chrono::steady_clock::now();
   if (now < next_attempt_) return;
   next_attempt_ = now + kReconnectPause;
+  if (!down_since_) down_since_ = now;
   const Url& url = options_.urls[current_];
   const std::vector<rpc::Address> addresses = rpc::ParseAddress(url);
   if (!addresses.empty()) {
@@ -201,6 +213,8 @@ void PeerLink::OnAccepted() {
     pulse_.OnReceipt(stats_.last_confirmed);
     return;
   }
+  connected_at_ = stats_.last_confirmed;
+  down_since_.reset();
   unaccepted_frames_ = 0;
   if (std::exchange(reported_down_, false)) LogInfo("peer connected peer={}", options_.name);
 }
@@ -209,6 +223,11 @@ void PeerLink::Flush() {
   if (!connection_->Send() || call_->is_over()) {
     CloseSoon();
     return;
+  }
+  if (call_->unsent_bytes() == 0) {
+    backlog_since_.reset();
+  } else if (!backlog_since_) {
+    backlog_since_ = std::chrono::steady_clock::now();
   }
   const uint32_t events = connection_->events();
   if (events == events_) return;
@@ -251,6 +270,8 @@ Status PeerLink::Close(const std::string& reason) {
   connected_ = false;
   closing_ = false;
   ping_sent_.reset();
+  backlog_since_.reset();
+  if (!down_since_) down_since_ = pulse_.stalled_since();
   pulse_ = {};
   const Status refusal = FromPeerStatus(status, "");
   const bool is_refused = refusal.code() == Code::kFailedPrecondition;

@@ -57,10 +57,13 @@ class PeerLink final : public rpc::EventLoop::Socket,
   PeerLink& operator=(const PeerLink&) = delete;
 
   // Sends an encoded FrameBatch of `frames` frames. Returns false if they were dropped. With
-  // `need_stream`, refuses them unless a stream is open.
+  // `need_stream`, refuses them unless a stream is open and keeps up.
   bool Send(const EncodedMessage& batch, size_t frames, bool need_stream);
-  // Connects, or checks the connection, as Send does.
-  void KeepOpen();
+  // Connects, or checks the connection, as Send does. Returns true if the link is stalled: for a
+  // while, it could not connect, or none of its bytes have arrived.
+  bool KeepOpen();
+  // Returns whether the link has been connected for that while.
+  bool IsSettled() const;
   // Starts over with a new connection if much waits to be sent. All of that is lost.
   void DropBacklog();
 
@@ -121,6 +124,9 @@ class PeerLink final : public rpc::EventLoop::Socket,
   std::vector<EncodedMessage> early_;  // sent while the name is being looked up
   const char* abort_reason_ = nullptr;
   LinkPulse pulse_;
+  LinkPulse::Time connected_at_;
+  std::optional<LinkPulse::Time> down_since_;
+  std::optional<LinkPulse::Time> backlog_since_;  // the socket has not taken everything since then
   LinkStats stats_;
 };
 

@@ -4,6 +4,7 @@
 
 #include "common/errors/reason.h"
 #include "common/log.h"
+#include "common/log_pause.h"
 #include "server/peer/peer_codec.h"
 #include "server/peer/peer_link.h"
 
@@ -238,8 +239,19 @@ Transport::LinkEntry Transport::LinksTo(NodeId id) {
 void Transport::SendPromptly(const LinkEntry& links, const EncodedMessage& batch, size_t frames,
                              bool need_stream) {
   if (links.link == nullptr) return;
+  // The links share their fate. Otherwise heartbeats would keep a leader in office whose entries
+  // reach nobody, and nobody would notice.
+  if (links.bulk->KeepOpen() && links.link->IsSettled() && !links.link->KeepOpen()) {
+    static auto* const pause = new LogPause;
+    if (pause->Over()) {
+      LogWarning(
+          "entries and writes don't reach the peer at {}, so it counts as cut off. If it runs, "
+          "check firewalls and the MTU",
+          links.bulk->url().HostPort());
+    }
+    return;
+  }
   links.link->Send(batch, frames, need_stream);
-  links.bulk->KeepOpen();  // so that the next write finds a connection that works
 }
 
 void Transport::SendFrame(NodeId to, const peer::v1::Frame& frame) {

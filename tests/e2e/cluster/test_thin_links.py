@@ -77,6 +77,28 @@ def test_a_long_link_is_not_limited_by_a_window(make_cluster):
     wait_until(lambda: has(far, b"2"), "3 MB have arrived within one round trip", 5)
 
 
+def test_a_leader_whose_entries_vanish_is_replaced_although_heartbeats_could_pass(make_cluster):
+    cluster = make_cluster(3, proxied=True, **STEADY).start()
+    leader = cluster.leader()
+    for node in cluster.others(leader):
+        cluster.network.links[leader.name, node.name].stalls_at_bytes = 5000
+    attempt(leader.client.put, b"large", bytes(50_000), timeout_s=1)
+    cluster.leader_other_than(leader).client.put(b"k", b"v")
+    leader.wait_for_log("check firewalls and the MTU")
+
+
+def test_writes_do_not_pile_up_behind_a_thin_link(make_cluster):
+    cluster = make_cluster(3, proxied=True, **STEADY).start()
+    thin = cluster.follower()
+    cluster.network.shape(thin.name, mbit_per_s=0.5)
+    for _ in range(20):  # more than the sockets take
+        attempt(thin.client.put, b"large", bytes(MB), timeout_s=0.3)
+    assert not attempt(thin.client.put, b"expired", b"", timeout_s=30)
+    cluster.network.heal()
+    thin.client.put(b"later", b"", timeout_s=30)
+    assert not has(thin, b"expired")
+
+
 @pytest.mark.quiet
 def test_a_dead_link_is_noticed_in_the_middle_of_a_message(make_cluster):
     cluster = make_cluster(3, proxied=True, **STEADY).start()

@@ -43,6 +43,7 @@ class Link:
 
     def __init__(self, network, target_port, forth, back):
         self.delay_s = 0  # in each direction; set it before the nodes start
+        self.stalls_at_bytes = None  # a connection stalls for good at a piece of this size, as with a wrong MTU
         self.connections = 0  # opened so far
         self._network = network
         self._forth, self._back = forth, back
@@ -53,6 +54,7 @@ class Link:
         self._server = None
         self._open = asyncio.Event()
         self._open.set()
+        self._never = asyncio.Event()
         self._refuse = False
         self._writers = set()
         self._tasks = set()
@@ -105,6 +107,8 @@ class Link:
             if not data:
                 # One side is gone: so is the connection. (Half-closed ones are of no use here.)
                 raise ConnectionResetError
+            if self.stalls_at_bytes and len(data) >= self.stalls_at_bytes:
+                await self._never.wait()
             under_way.append(data)
             if delay_s := self.delay_s + wire.take(len(data)):
                 asyncio.get_running_loop().call_later(delay_s, self._deliver, writer, under_way)
