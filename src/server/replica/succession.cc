@@ -93,7 +93,7 @@ void Succession::Elect(Time now) {
     // By then, voters that have not noticed the death miss the leader too.
     give_up_at_ = now + election_timeout_ + tick_;
   }
-  if (std::exchange(has_just_backed_, false)) due_ = now + tick_;
+  if (std::exchange(has_just_backed_, false)) due_ = now + tick_ / 2;
   if (core_->term() != term_ || !core_->leader().none()) {
     state_ = State::kIdle;
   } else if (now >= give_up_at_) {
