@@ -248,7 +248,8 @@ void LeaseApi::EndStreams(Which which, const Status& status) {
 }
 
 void LeaseApi::LookForLeader() {
-  if (!leader_loss_.Tick(parts_.raft_loop->has_leader())) return;
+  if (!leader_loss_.Tick(parts_.raft_loop->has_leader(), parts_.raft_loop->status().leader_changes))
+    return;
   EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
 }
 

@@ -186,7 +186,8 @@ void WatchApi::CheckRights(WatchHub* hub) {
 }
 
 void WatchApi::CloseUnservableStreams(WatchHub* hub) {
-  if (leader_loss_.Tick(parts_.raft_loop->has_leader())) {
+  if (leader_loss_.Tick(parts_.raft_loop->has_leader(),
+                        parts_.raft_loop->status().leader_changes)) {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
   }
   // Clients switch to another member only on kUnavailable.
