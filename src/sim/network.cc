@@ -61,7 +61,7 @@ void Network::ResetConnections(Host* host) {
 bool Network::HoldBack(const Packet& packet) {
   const bool is_refusal = std::holds_alternative<RefusedWrites>(packet.body);
   if (!is_refusal && !std::holds_alternative<ForwardedWrites>(packet.body)) return false;
-  if (plan_.of(Fault::kSlowMessage) == 0) return false;
+  if (plan_.of(Fault::kSlowMessage) == 0 && plan_.of(Fault::kTransfer) == 0) return false;
   if (!dice_->RngOf(Fault::kSlowMessage).Percent(is_refusal ? 50 : 3)) return false;
   held_.push_back(packet);
   return true;
@@ -91,6 +91,13 @@ void Network::Send(Packet packet) {
     if (!Reaches(link.first, link.second)) return;
     ReleaseHeld(packet);
     if (HoldBack(packet)) return;
+    // Leaders seldom change by chance while a write is on its way to them.
+    if (plan_.of(Fault::kTransfer) > 0 && std::holds_alternative<ForwardedWrites>(packet.body) &&
+        dice_->RngOf(Fault::kTransfer).Percent(10)) {
+      dice_->Happened(Fault::kTransfer);
+      Host* const leader = hosts_.Find(packet.to);
+      world_->On(leader, Latency(), [leader] { leader->node.TransferLeadership(NodeId()); });
+    }
     if (dice_->RngOf(Fault::kMessageLoss).Percent(plan_.of(Fault::kMessageLoss))) {
       dice_->Happened(Fault::kMessageLoss);
       return;

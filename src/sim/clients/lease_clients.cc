@@ -76,13 +76,21 @@ void LeaseClients::WriteForLease(LeaseHolder* holder, store::CommandType type,
 }
 
 void LeaseClients::Renew(LeaseHolder* holder) {
-  Host* const host = hosts_.Any(&rng_);
+  // The promises of a leader that does not know of its successor are the hardest to keep.
+  const auto deposed = std::ranges::find_if(hosts_, [this](const auto& each) {
+    return each->node.up() && each->node.core().role() == raft::Role::kLeader &&
+           each.get() != hosts_.Leader();
+  });
+  const bool is_deposed = deposed != hosts_.end();
+  Host* const host = is_deposed ? deposed->get() : hosts_.Any(&rng_);
   const int64_t id = holder->id;
   const uint64_t asked = world_->now();
-  const uint64_t request = Expect(holder, [this, holder, id, asked](const Answer& answer) {
+  const uint64_t request = Expect(holder, [this, holder, is_deposed, id,
+                                           asked](const Answer& answer) {
     if (!answer.status.ok()) return;
     if (answer.lease_ttl_s > 0) {
       Promise(id, asked, answer.lease_ttl_s);
+      if (is_deposed) holder->id = 0;  // a later renewal would hide a broken promise
       return;
     }
     holder->id = 0;
