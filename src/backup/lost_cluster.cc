@@ -94,8 +94,9 @@ std::string DoubtAbout(const Series& series, const Series* newest, const LostClu
   if (!series.latest || HasUnknownOwner(series)) {
     if (!series.HasOrHadCopy() && !series.is_locked()) return "";
     // Not even the cluster id in its name rules it out, because that changes with the members.
-    const bool is_older =
-        newest != nullptr && NamedMs(&series) < NamedMs(newest) && !MayBeNewer(series, *newest);
+    const bool is_older = newest != nullptr && !MayBeNewer(series, *newest) &&
+                          (NamedMs(&series) < NamedMs(newest) ||
+                           (series.mark_name.number > 0 && WrittenMs(&series) < WrittenMs(newest)));
     return is_older
                ? ""
                : DescribeSeries(series) + ". Check --backup-key-file and --backup-old-key-file";

@@ -9,9 +9,10 @@ import subprocess
 import pytest
 from harness import golden, releases
 from harness.auth import NOBODY, log_in_root, outcome
-from harness.backups import QUICK, values, wait_backed_up
+from harness.backups import QUICK, use_bucket, values, wait_backed_up, wait_for_finding
 from harness.cluster import spawn
 from harness.disk import small_file_system
+from harness.s3_mock import S3Mock
 from harness.slow_disk import SlowDisk
 from harness.tools import raftkvctl
 from harness.wait import wait_until
@@ -207,16 +208,26 @@ def test_of_two_histories_the_operator_chooses(make):
 
 
 def test_writes_in_a_series_without_a_copy_are_not_dropped_unasked(make, place):
-    cluster = make(1, snapshot_rate_bytes=1000)
+    cluster = make(1, snapshot_rate_bytes=1 << 20)
     [node] = cluster.nodes
     node.start(backup_to=None, restore_if_empty=None).wait_ready()
-    for key in (b"a", b"b", b"c"):
-        node.client.put(key, os.urandom(1 << 20))
+    for second in range(20):
+        node.client.put(b"%d" % second, bytes(1 << 20))
     node.stop()
     node.start()
     wait_until(lambda: list(place.glob("*/marks/[!~]*")), "the series has begun")
     lose(node)
     waits(node.start(), "first full copy was never finished")
+
+
+def test_it_comes_back_from_a_protected_bucket(make):
+    with S3Mock(object_lock=True, no_overwrite=True) as store:
+        cluster = make(3, backup_lag="300ms")
+        use_bucket(cluster, store)
+        put(cluster.start(), b"v")
+        lose(*cluster.nodes)
+        check_serves(cluster.start(), b"v")
+        wait_for_finding(cluster.leader(), "ok", "last read back")
 
 
 def test_a_cluster_that_runs_elsewhere_is_not_restored(make):
