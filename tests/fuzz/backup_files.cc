@@ -69,7 +69,8 @@ void TryEncrypted(const std::string& bytes) {
   auto inner = std::make_unique<sim::MemoryPlace>(
       sim::MemoryPlace::Hooks{[] { return Status::Ok(); }, nullptr});
   inner->Put("file", bytes);
-  const auto place = backup::MakeEncryptedPlace(std::move(inner), std::string(32, 'k'));
+  const auto place =
+      backup::MakeEncryptedPlace(std::move(inner), {.reading = {std::string(32, 'k')}});
   const StatusOr<std::string> text = backup::ReadWhole(place.get(), "file", 1 << 20);
   Require(!text.ok() || *text == "RAFTKV text", "an altered file was decrypted");
 }

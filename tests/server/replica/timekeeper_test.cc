@@ -89,16 +89,16 @@ TEST_F(TimekeeperTest, AStepOfAllClocksHoldsFromWhenTheyWereLastRight) {
 TEST(BackupProgressTest, KeepsTheLogUpToALimitAndAgainOnceTheBackupGoesOn) {
   BackupProgress progress({{}, Index(10), /*log_bytes=*/300}, /*held_bytes_max=*/1000);
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(10), 0, false), Index(1));
-  progress.SetShipped(Index(10));
+  progress.SetShipped("series", Index(10), /*has_copy=*/true);
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(20), 1000, false), Index(10));
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(21), 1001, false), Index());
-  progress.SetShipped(Index(21));
+  progress.SetShipped("series", Index(21), /*has_copy=*/true);
   EXPECT_EQ(progress.FirstNeeded(Index(15), Index(22), 1100, false), Index(21));
 }
 
 TEST(BackupProgressTest, KeepsOnlyALittleWhileTheDiskIsLow) {
   BackupProgress progress({{}, Index(10)}, /*held_bytes_max=*/1 << 30);
-  progress.SetShipped(Index(10));
+  progress.SetShipped("series", Index(10), /*has_copy=*/true);
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(10), 0, true), Index(10));
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(20), 1 << 20, true), Index(10));
   EXPECT_EQ(progress.FirstNeeded(Index(1), Index(30), 100 << 20, true), Index());
