@@ -46,7 +46,10 @@ class SimCheckerTest : public testing::Test {
 
   void Work(SimNode* node) {
     for (;;) {
-      for (Packet& packet : node->TakeOutbox()) on_the_way_.push_back(std::move(packet));
+      for (Packet& packet : node->TakeOutbox()) {
+        if (!std::holds_alternative<raft::Message>(packet.body)) continue;  // a note on health
+        on_the_way_.push_back(std::move(packet));
+      }
       if (node->HasLogWork()) {
         node->WriteLog();
       } else if (node->HasReports()) {

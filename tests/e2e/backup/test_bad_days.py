@@ -78,17 +78,18 @@ def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
     node = cluster.nodes[0]
     wait_backed_up(node)
     state = fill(cluster)
-    meaning = {"/mnt/backup": place, "1h ago": moment(), "/var/lib/raftkv/restored": tmp_path / "restored",
-               "http://10.0.0.1:2380": node.peer_url}
+    meaning = {"/mnt/backup/raftkv": place, "1h ago": moment(), "/var/lib/raftkv/data": tmp_path / "restored",
+               "https://10.0.0.1:2380": node.peer_url}
     node.client.compact(node.client.delete(b"config/", b"config0").header.revision)
     wait_backed_up(node)
     type_page("Before one comes", [node], meaning)
     type_page("Keys were deleted or overwritten", [node], meaning, stdin=b"y\n")
     assert values(node) == state
+    wait_backed_up(node)
     node.kill()
     shutil.rmtree(node.data_dir)
-    type_page("Everything is lost", [], meaning)
-    assert values(node.start(data_dir=tmp_path / "restored", initial_cluster_token="restored-1").wait_ready()) == state
+    type_page("Restore by hand", [], meaning)
+    assert values(node.start(data_dir=tmp_path / "restored").wait_ready()) == state
     again = ["backup", "restore", place, "--data-dir", tmp_path / "restored", "--initial-cluster-token", "restored-2"]
     assert run_raftkvctl([], *again).returncode != 0
     assert b"is kept" in run_raftkvctl([], *again, "--keep-existing").stderr

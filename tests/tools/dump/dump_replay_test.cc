@@ -311,7 +311,7 @@ TEST_F(DumpReplayTest, WhatCanNotBeHad) {
     EXPECT_THAT(result.err, HasSubstr(what));
     EXPECT_FALSE(fs::exists(temp_.path() + "/out")) << to;
   }
-  fs::create_directory(temp_.path() + "/there");
+  fs::create_directories(temp_.path() + "/there/something");
   EXPECT_EQ(Replay("last", "there").exit_code, kExitCouldNotRun);
   EXPECT_EQ(Replay("last", "n1/inside").exit_code, kExitCouldNotRun);
 }
