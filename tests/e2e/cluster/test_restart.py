@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 import pytest
-from harness.client import attempt, op_put
+from harness.client import attempt, grpc, op_put
 from harness.cluster import BIN_DIR, Exited
 from harness.wait import wait_until
 from harness.watch import WatchStream
@@ -63,6 +63,8 @@ def test_the_first_answer_after_a_kill_is_not_from_the_past(make_cluster, call):
         revision = node.client.txn(success=[op_put(b"k%d" % i, b"old") for i in range(100)]).header.revision
     node.kill()
     wait_alive(node.start())
+    # The client may still be pausing after a refused connection. This makes no call.
+    grpc.channel_ready_future(node.client.channel).result(30)
     if call == "status":
         assert first_revision(node) == revision
     elif call == "read":

@@ -28,7 +28,10 @@ def on_volume(make_cluster):
         if not small_file_system(node.data_dir, mib):
             unavailable("a file system of the test's own can't be mounted here")
         nodes.append(node)
-        return node.start().wait_ready()
+        node.start().wait_ready()
+        # Values from before that would be migrated, which flushes at a moment that no test has chosen.
+        wait_until(lambda: node.metric("raftkv_feature_level") >= 5, "large values are kept apart")
+        return node
 
     yield start
     for node in nodes:
