@@ -81,18 +81,25 @@ class PacketNetwork:
             for ends in ((name, other), (other, name)):
                 self.wires[ends].shape(mbit_per_s, round_trip_s)
 
-    def tcp_rate(self, name: str, size: int) -> float:
+    def tcp_rate(self, name: str, size: int, congestion_control: bytes | None) -> float:
         """Returns the bytes a second at which plain TCP carries `size` bytes over a wire to this member."""
-        with socket.create_server((NEAR, 0)) as server:
+        def send(sender: socket.socket) -> None:
+            with contextlib.suppress(OSError):  # the receiver has given up
+                sender.sendall(bytes(size))
+
+        with socket.create_server((NEAR, 0)) as server, socket.socket() as sender:
             port = server.getsockname()[1]
             self._listeners[port] = name
-            with socket.create_connection((FAR, port)) as sender, server.accept()[0] as receiver:
+            if congestion_control:
+                sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, congestion_control)
+            sender.connect((FAR, port))
+            with server.accept()[0] as receiver:
                 begin = time.monotonic()
-                threading.Thread(target=sender.sendall, args=[bytes(size)]).start()
-                left, buffer = size, bytearray(1 << 20)
-                while left:
-                    left -= receiver.recv_into(buffer)
-                return size / (time.monotonic() - begin)
+                threading.Thread(target=send, args=[sender]).start()
+                received, buffer = 0, bytearray(1 << 20)
+                while received < size and time.monotonic() < begin + 6:
+                    received += receiver.recv_into(buffer)
+                return received / (time.monotonic() - begin)
 
     def _owner(self, caller_port: int, listener_port: int) -> str | None:
         """Returns the name of the member that has opened a connection, or None."""

@@ -3,6 +3,7 @@
 import concurrent.futures
 import dataclasses
 import os
+import pathlib
 import subprocess
 import time
 from collections.abc import Callable
@@ -109,12 +110,17 @@ def count_keys(node: Node, prefix: bytes) -> int:
     return answer.count if answer else 0
 
 
+def keep_in_memory(trial: Trial, folder: pathlib.Path) -> None:
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", folder], check=True)
+    trial.cluster.before_close.append(partial(subprocess.run, ["umount", "--lazy", folder]))
+
+
 def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: float, trial: Trial) -> None:
     """Measures how fast values of 1 MB cross the link to one member, or from it."""
     cluster, value = trial.cluster, os.urandom(MB)
     if not mbit_per_s:  # One disk for all members would be slower than the link.
-        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", cluster.dir], check=True)
-        cluster.before_close.append(partial(subprocess.run, ["umount", "--lazy", cluster.dir]))
+        keep_in_memory(trial, cluster.dir)
     # With small packets, the program that delays them would limit the faster links.
     network = trial.network(mtu=max(1500, int(1000 * mbit_per_s)) if mbit_per_s else 32000)
     pool = concurrent.futures.ThreadPoolExecutor(24)
@@ -130,6 +136,7 @@ def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: fl
     far = cluster["n3"]
     if cluster.leader() is far:
         far.client.invoke("Maintenance/MoveLeader", targetID=cluster["n1"].status().header.member_id)
+        time.sleep(1)  # Meanwhile etcd reports the new leader with the old term.
     leader = cluster.leader()
     if cargo == "snapshot":
         concurrent.futures.wait(put_all(leader))
@@ -139,7 +146,7 @@ def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: fl
     network.shape(trial.mark_sick(far).name, mbit_per_s, round_trip_s)
     # TCP sometimes ends its slow start early, and a low rate here would flatter both systems.
     sample = int(mbit_per_s * MB / 4) if mbit_per_s else megabytes * MB
-    tcp_rate = max(network.tcp_rate(far.name, sample) for _ in range(2))
+    tcp_rate = max(network.tcp_rate(far.name, sample, control) for control in (None, b"reno"))
     with trial.load(rate=5):
         if cargo == "snapshot":
             trial.launch(far)
@@ -153,6 +160,8 @@ def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: fl
             arrived = max(arrived, count_keys(leader if cargo == "forwarded" else far, b"cargo/"))
         rate = arrived * MB / (time.monotonic() - begin)
         network.shape(far.name)
+    if rate > 1.5 * tcp_rate:
+        raise RuntimeError(f"plain TCP carried only {tcp_rate / MB:.2f} MB/s, which is no measure of this link")
     trial.figures.update(tcp_rate=tcp_rate / MB, rate=rate / MB, of_tcp=rate / tcp_rate)
 
 
@@ -161,6 +170,7 @@ def join_under_writes(trial: Trial) -> None:
     trial.keys *= 10  # so that many writes pile up during the snapshot
     trial.start()
     leader, new = trial.cluster.leader(), trial.cluster.prepare_node("n4")
+    keep_in_memory(trial, new.data_dir)  # A real member would not fill the queue of the others' disk.
     trial.add_learner(new, new.peer_url)
     with lab.Bench([leader], "put", rate=3000, keys=trial.keys, value_bytes=1000, seconds=3600, failures_ok=True):
         with trial.load(rate=25):
