@@ -91,7 +91,8 @@ class PacketNetwork:
             port = server.getsockname()[1]
             self._listeners[port] = name
             if congestion_control:
-                sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, congestion_control)
+                option = getattr(socket, "TCP_CONGESTION")  # older versions of mypy don't know it
+                sender.setsockopt(socket.IPPROTO_TCP, option, congestion_control)
             sender.connect((FAR, port))
             with server.accept()[0] as receiver:
                 begin = time.monotonic()
