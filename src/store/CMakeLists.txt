@@ -16,15 +16,16 @@ raftkv_library(raftkv_engine
 raftkv_library(raftkv_store
   SOURCES
     apply_loop.cc batch_applier.cc kv_store.cc kv_store_reads.cc lease_applier.cc rights_applier.cc validate.cc
+    live/live_index.cc live/live_leaf.cc live/live_walk.cc
     mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/encoded_keys.cc mvcc/history.cc
     mvcc/key_counts.cc mvcc/key_cursor.cc mvcc/live_hash.cc mvcc/mvcc_view.cc
-    mvcc/newest_versions.cc mvcc/overlay.cc mvcc/range_read.cc mvcc/revision_clock.cc mvcc/txn.cc
+    mvcc/overlay.cc mvcc/range_read.cc mvcc/revision_clock.cc mvcc/txn.cc
     records/alarm.cc records/auth.cc records/command.cc records/lease.cc records/member.cc records/mvcc.cc
     records/put_body.cc records/record_frame.cc records/record_kinds.cc records/session.cc
     records/session_limits.cc records/value_record.cc
     rights/auth_state.cc rights/authorize.cc rights/key_set.cc
     tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
-    tables/member_reader.cc tables/session_answer.cc tables/session_table.cc
+    tables/unversioned_records.cc tables/member_reader.cc tables/session_answer.cc tables/session_table.cc
     # Last, so that what applies a write fits into one unit and can be inlined.
     copy_applier.cc records/copy_mark.cc mvcc/value_mover.cc mvcc/whole_records.cc snapshot/record_tally.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc

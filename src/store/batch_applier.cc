@@ -54,14 +54,14 @@ void SetStatus(Status status, ApplyResult* result) {
 }  // namespace
 
 BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases,
-                           ClusterState* cluster, NewestVersions* newest,
-                           const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
-                           rocksdb::WriteBatch* batch, std::vector<Change>* changes)
+                           ClusterState* cluster, LiveIndex* live, const AppliedRecord& before,
+                           std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
+                           std::vector<Change>* changes)
     : sessions_(sessions),
       leases_(leases),
       cluster_(cluster),
       applied_(before),
-      writer_(engine->db(), engine->kv(), newest, leases, before.revision, batch, changes),
+      writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, changes),
       lease_applier_(leases, &writer_, &applied_),
       rights_applier_(std::move(auth), leases, &applied_),
       copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_) {}
@@ -394,8 +394,8 @@ void BatchApplier::Finish(bool may_keep_values_apart) {
     applied_.layout = ValueLayout::kMixed;
   }
   StoreTimes();
-  sessions_->Flush(writer_.batch());
-  leases_->Flush(writer_.batch());
+  sessions_->Flush(applied_.position.index, writer_.batch());
+  leases_->Flush(applied_.position.index, writer_.batch());
   if (!Mutated(Mutation::kAppliedApart)) Put(AppliedKey(), EncodeAppliedRecord(applied_));
 }
 

@@ -31,13 +31,12 @@ namespace raftkv::store {
 // versions of this program must not decide what replicas hold.
 class BatchApplier {
  public:
-  // Starts a batch. `before` and `auth` are the state before the batch. `cluster` and `newest` are
+  // Starts a batch. `before` and `auth` are the state before the batch. `cluster` and `live` are
   // kept up to date. `batch` must be empty, and receives the changes. `changes` is as for
   // BatchWriter.
   BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
-               NewestVersions* newest, const AppliedRecord& before,
-               std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
-               std::vector<Change>* changes = nullptr);
+               LiveIndex* live, const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
+               rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. `awaited`
   // says whether somebody waits for the answer. If nobody does, `result` may lack the parts that
@@ -54,7 +53,7 @@ class BatchApplier {
   const AppliedRecord& applied() const { return applied_; }
   // Returns the versions that the batch has written.
   const Overlay& written() { return *writer_.overlay(); }
-  const ScanFindings& findings() { return writer_.view()->findings(); }
+  const MvccView& view() { return *writer_.view(); }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns the start of the last term that began in this batch, if one did.

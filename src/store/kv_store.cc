@@ -98,33 +98,36 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
   return contents;
 }
 
-StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountLimits& counts) {
+StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountLimits& counts,
+                                                 std::optional<LiveIndexLimits> live) {
   FamilyHandle kv = engine->kv();
   RAFTKV_ASSIGN_OR_RETURN(Contents contents, ReadContents(engine, kv));
-  return std::unique_ptr<KvStore>(new KvStore(engine, counts, std::move(kv), std::move(contents)));
+  if (!live) live = LiveIndexLimits{engine->live_index_bytes()};
+  return std::unique_ptr<KvStore>(
+      new KvStore(engine, counts, *live, std::move(kv), std::move(contents)));
 }
 
-KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, FamilyHandle kv, Contents contents)
-    : engine_(engine), count_limits_(counts) {
+KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
+                 FamilyHandle kv, Contents contents)
+    : engine_(engine), count_limits_(counts), live_limits_(live) {
   Install(std::move(kv), std::move(contents));
 }
 
 void KvStore::Install(FamilyHandle kv, Contents contents) {
   current_ = contents.applied;
   cluster_ = std::move(contents.cluster);
-  sessions_.emplace(engine_->db(), kv);
-  leases_.emplace(engine_->db(), kv);
   compactor_.emplace(engine_->db(), kv);
   mover_.emplace(engine_->db(), kv);
-  newest_ = std::make_shared<NewestVersions>(engine_->newest_versions_bytes());
-  auto served = std::make_shared<Served>(std::move(kv), newest_, count_limits_, current_);
+  auto served = std::make_shared<Served>(std::move(kv), live_limits_, count_limits_, current_);
+  sessions_.emplace(engine_->db(), served->kv, &served->unversioned);
+  leases_.emplace(engine_->db(), served->kv, &served->unversioned);
   served->may_keep_values_apart = contents.may_keep_values_apart;
   served->may_have_large_inline_values = current_.layout == ValueLayout::kMixed;
   applying_ = served.get();
   PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
   PublishAlarms();
   std::lock_guard lock(mutex_);
-  served_ = std::move(served);
+  served_.swap(served);  // freeing the former index takes long, and must not hold up readers
   published_ = current_;
   published_cluster_ = cluster_;
 }
@@ -192,8 +195,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   StopCountingOnThisThread();
   const bool observed = is_observed();
   changes_.clear();
-  BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, newest_.get(), current_, auth(),
-                       &batch_, observed ? &changes_ : nullptr);
+  BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, &applying_->keys, current_,
+                       auth(), &batch_, observed ? &changes_ : nullptr);
   size_t next = first;
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
@@ -217,7 +220,7 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   current_ = applier.applied();
   if (applier.has_gaps()) applying_->counts.ForgetBefore(current_.revision);
   applying_->counts.Follow(applier.written(), current_.revision);
-  NoteObstacles(applier.findings(), applying_);
+  NoteLayout(applier.view(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.term_start()) {
     std::lock_guard lock(mutex_);
@@ -266,9 +269,8 @@ void KvStore::UpdateLayout(ValueLayout before, bool members_changed) {
     applying_->may_have_large_inline_values = true;
 }
 
-void KvStore::NoteObstacles(const ScanFindings& findings, Served* served) const {
-  if (findings.removed_records != 0) removed_records_passed_ += findings.removed_records;
-  if (findings.has_large_inline_value) served->may_have_large_inline_values = true;
+void KvStore::NoteLayout(const MvccView& view, Served* served) {
+  if (view.has_met_large_inline_value()) served->may_have_large_inline_values = true;
 }
 
 bool KvStore::has_values_to_move() const {

@@ -1,6 +1,6 @@
 // Holds the applied state, which is a multi-version key-value store with etcd's semantics on
-// RocksDB's kv column family. Memory holds no index of all keys, only the newest versions of the
-// keys written last (newest_versions.h).
+// RocksDB's kv column family. Memory holds as many live keys as there is room for
+// (live/live_index.h), and no history.
 #pragma once
 
 #include <atomic>
@@ -21,13 +21,14 @@
 #include "common/types.h"
 #include "rpc.pb.h"
 #include "store/engine/engine.h"
+#include "store/live/live_index.h"
+#include "store/live/warm_up.h"
 #include "store/mvcc/answer_room.h"
 #include "store/mvcc/changes.h"
 #include "store/mvcc/compactor.h"
 #include "store/mvcc/history.h"
 #include "store/mvcc/key_counts.h"
 #include "store/mvcc/mvcc_view.h"
-#include "store/mvcc/newest_versions.h"
 #include "store/mvcc/range_read.h"
 #include "store/mvcc/value_mover.h"
 #include "store/records/applied_record.h"
@@ -55,7 +56,9 @@ class KvStore {
  public:
   // Opens the store. Reads the applied record and checks it, also against the newest revision in
   // the revision index. Returns kCorruption when the record is damaged or of a newer format.
-  static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine, const KeyCountLimits& counts = {});
+  // Without `live`, the index gets its share of the engine's cache.
+  static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine, const KeyCountLimits& counts = {},
+                                                 std::optional<LiveIndexLimits> live = {});
 
   // Return the state as of the last Apply that returned. Any thread.
   AppliedRecord applied() const;
@@ -94,8 +97,14 @@ class KvStore {
   bool MoveValuesStep(size_t bytes_max);
   // Returns the size of the values that were moved since the start. Any thread.
   uint64_t moved_value_bytes() const { return moved_value_bytes_.load(); }
-  // Returns how many removed records scans had to pass since the start. Any thread.
-  uint64_t removed_records_passed() const { return removed_records_passed_.load(); }
+
+  // Reads some live keys and leases into memory (live/warm_up.h). Returns true while more remain. Any
+  // thread, but only one at a time; may wait for the disk.
+  bool WarmUpStep() const;
+  // Returns whether none remain. A snapshot makes this false again. Any thread.
+  bool is_warm() const { return Serve()->is_warm; }
+  // Returns how much memory the live keys and leases take. Any thread.
+  size_t live_index_bytes() const;
 
   // Makes the staged family `id` the state from now on (Engine::AdoptStagedKv). Its applied record
   // must be ahead of the current one. Reads in progress finish on the old state. Aborts if the new
@@ -227,16 +236,23 @@ class KvStore {
   // Holds a column family and the bounds that its readers use (take_view.h explains their order).
   // They are one object, so that nobody can read one family with the bounds of another.
   struct Served {
-    Served(FamilyHandle family, std::shared_ptr<const NewestVersions> written,
-           const KeyCountLimits& limits, const AppliedRecord& applied)
+    Served(FamilyHandle family, const LiveIndexLimits& live, const KeyCountLimits& limits,
+           const AppliedRecord& applied)
         : kv(std::move(family)),
-          newest(std::move(written)),
+          keys({live.memory_bytes / 8 * 7, live.leaf_keys}, applied.revision),
+          unversioned({live.memory_bytes / 8, live.leaf_keys},
+                      static_cast<int64_t>(applied.position.index.value())),
           counts(limits, applied.revision),
           revision(applied.revision),
           compact_revision(applied.compact_revision) {}
 
     const FamilyHandle kv;
-    const std::shared_ptr<const NewestVersions> newest;  // the newest versions in `kv`
+    LiveIndex keys;
+    LiveIndex unversioned;  // see tables/unversioned_records.h
+    WarmUp keys_warm_up{"", ""};
+    WarmUp leases_warm_up{std::string(1, kLeaseKeyKind), std::string(1, kLeaseKind + 1)};
+    WarmUp sessions_warm_up{std::string(1, kSessionTimeKind), std::string(1, kSessionTimeKind + 1)};
+    std::atomic<bool> is_warm{false};
     KeyCounts counts;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
@@ -253,7 +269,8 @@ class KvStore {
     bool may_keep_values_apart = false;
   };
 
-  KvStore(Engine* engine, const KeyCountLimits& counts, FamilyHandle kv, Contents contents);
+  KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
+          FamilyHandle kv, Contents contents);
 
   static StatusOr<Contents> ReadContents(Engine* engine, const FamilyHandle& kv);
   std::shared_ptr<Served> Serve() const;
@@ -263,9 +280,12 @@ class KvStore {
   // Status that `read` returns.
   template <typename Read>
   Status ReadRanges(const MayGoOn& may_go_on, const Read& read) const;
-  void NoteObstacles(const ScanFindings& findings, Served* served) const;
+  static void NoteLayout(const MvccView& view, Served* served);
+  // Calls `read` with the UnversionedRecords, and returns the StatusOr that it returns.
+  template <typename Read>
+  auto WithLeases(const Read& read) const;
   void UpdateLayout(ValueLayout before, bool members_changed);
-  bool GetRemembered(const etcdserverpb::RangeRequest& request,
+  bool GetRemembered(const etcdserverpb::RangeRequest& request, const rocksdb::ReadOptions& options,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
   void TellLeaseObserver(std::vector<LeaseEvent> events) const;
@@ -277,6 +297,7 @@ class KvStore {
 
   Engine* const engine_;
   const KeyCountLimits count_limits_;
+  const LiveIndexLimits live_limits_;
   std::function<void(std::vector<LeaseEvent>)> lease_observer_;
   std::function<void()> auth_observer_;
   std::function<void()> cluster_observer_;
@@ -290,7 +311,6 @@ class KvStore {
   std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
   std::optional<ValueMover> mover_;
-  std::shared_ptr<NewestVersions> newest_;
   Served* applying_ = nullptr;   // served_, without the mutex
   std::vector<Change> changes_;  // the current batch's changes, for the observer
 
@@ -298,7 +318,6 @@ class KvStore {
   std::atomic<uint64_t> auth_stamp_{0};
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
   mutable std::atomic<uint64_t> damaged_reads_{0};
-  mutable std::atomic<uint64_t> removed_records_passed_{0};
   std::atomic<uint64_t> moved_value_bytes_{0};
 
   // What readers use. All of it is guarded by mutex_, and changes together when the state is

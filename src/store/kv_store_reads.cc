@@ -40,9 +40,8 @@ template <typename Read>
 Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
   const std::shared_ptr<Served> served = Serve();
   StopCountingOnThisThread();
-  auto taken = TakeView(served->revision, served->compact_revision, [&] {
-    return MvccView::ForAll(engine_->db(), served->kv, &served->counts);
-  });
+  auto taken = TakeView(served->revision, served->compact_revision,
+                        [&] { return MvccView::ForAll(engine_->db(), served->kv, &served->keys); });
   MvccView* const view = &taken.first;
   view->Supervise(&may_go_on);
   const KeyCounts::ReadChanges read_changes =
@@ -59,8 +58,7 @@ Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
     return served->counts.Count(view, range, at, read_changes);
   };
   Status status = NoteDamage(read(view, taken.second, std::move(shortcuts)));
-  NoteObstacles(view->findings(), served.get());
-  if (status.ok()) served->counts.LearnEmptyRanges(view->findings(), read_changes);
+  NoteLayout(*view, served.get());
   return status;
 }
 
@@ -77,6 +75,10 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
   if (limits.encoded != nullptr) *limits.encoded = {};
   Status status;
   if (request.range_end().empty()) {
+    StopCountingOnThisThread();
+    const bool is_plain =
+        limits.encoded == nullptr && limits.answer_bytes_max == kReadAnswerBytesMax;
+    if (is_plain && GetRemembered(request, {}, &response)) return response;
     auto [view, bounds] =
         Take([this](const FamilyHandle& kv) { return MvccView::ForKey(engine_->db(), kv); });
     status = NoteDamage(read(&view, bounds, {}));
@@ -89,30 +91,26 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
   return response;
 }
 
-// Answers a get of a key's newest version, if the apply thread remembers which version that is.
-// This looks up one record, and needs no iterator that searches every level. Returns false if it
-// can't answer, for whatever reason; the caller then searches.
-//
-// The revision is read first: whatever was written up to it had been stored by then, so that what
-// is remembered is the newest version at that revision, unless it is newer still.
+// Answers a get of a key's newest version, if the index knows which version that is. This needs no
+// iterator that searches every level. Returns false if it can't answer, for whatever reason; the
+// caller then searches.
 bool KvStore::GetRemembered(const etcdserverpb::RangeRequest& request,
+                            const rocksdb::ReadOptions& options,
                             etcdserverpb::RangeResponse* response) const {
   if (request.revision() > 0) return false;
   const std::shared_ptr<Served> served = Serve();
   const ReadBounds bounds{.revision = served->revision.load()};
-  Revision mod;
-  bool tombstone = false;
-  if (!served->newest->FindRevision(request.key(), &mod, &tombstone)) return false;
-  if (mod.main > bounds.revision) return false;
-  if (tombstone) {
-    AnswerOneKey(nullptr, bounds, request, response);
-    return true;
-  }
+  std::optional<KeyVersion> version;
+  std::string value;
+  if (!served->keys.TryFind(request.key(), bounds.revision, &version, &value)) return false;
   rocksdb::PinnableSlice bytes;
-  const auto version =
-      ReadVersion(engine_->db(), InMemoryOptions(), served->kv, request.key(), mod, &bytes);
-  if (!version.ok() || !*version) return false;
-  AnswerOneKey(&**version, bounds, request, response);
+  if (version && version->apart_bytes != 0) {
+    const auto whole =
+        ReadVersion(engine_->db(), options, served->kv, request.key(), version->mod, &bytes);
+    if (!whole.ok() || !*whole) return false;
+    version = *whole;
+  }
+  AnswerOneKey(version ? &*version : nullptr, bounds, request, response);
   return true;
 }
 
@@ -121,7 +119,7 @@ std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
   RAFTKV_CHECK(request.range_end().empty(), "a range may take long");
   StopCountingOnThisThread();
   etcdserverpb::RangeResponse response;
-  if (GetRemembered(request, &response)) return response;
+  if (GetRemembered(request, InMemoryOptions(), &response)) return response;
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForKeyInMemory(engine_->db(), kv); });
   AnswerRoom room = AnswerRoom::ForRead();
@@ -203,12 +201,21 @@ StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bo
   return hash;
 }
 
+template <typename Read>
+auto KvStore::WithLeases(const Read& read) const {
+  const std::shared_ptr<Served> served = Serve();
+  const auto records =
+      UnversionedRecords::Snapshot(engine_->db(), served->kv, &served->unversioned);
+  return records.ok() ? read(*records) : records.status();
+}
+
 StatusOr<std::optional<Lease>> KvStore::FindLease(int64_t id) const {
   return ReadLease(engine_->db(), Serve()->kv, id);
 }
 
 StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_t max) const {
-  return ReadLeases(engine_->db(), Serve()->kv, after, max);
+  return WithLeases(
+      [&](const UnversionedRecords& records) { return ReadLeases(records, after, max); });
 }
 
 StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn& may_go_on) const {
@@ -216,14 +223,51 @@ StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn&
     return !may_go_on || may_go_on({.keys = keys, .kept = bytes}) ? Status::Ok()
                                                                   : ErrReadCancelled();
   };
-  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, ReadLeaseKeys(engine_->db(), Serve()->kv, id,
-                                                            kReadAnswerBytesMax, after_key));
+  const auto read_keys = [&](const UnversionedRecords& records) {
+    return ReadLeaseKeys(records, id, kReadAnswerBytesMax, after_key);
+  };
+  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, WithLeases(read_keys));
   if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
   return std::move(read.keys);
 }
 
 StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
-  return store::LeaseHasKeyOutside(engine_->db(), Serve()->kv, id, keys);
+  return WithLeases([&](const UnversionedRecords& records) {
+    return store::LeaseHasKeyOutside(records, id, keys);
+  });
+}
+
+bool KvStore::WarmUpStep() const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  const auto walk_records = [&](std::string_view begin, std::string_view end,
+                                size_t records_max) -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(
+        const UnversionedRecords records,
+        UnversionedRecords::Snapshot(engine_->db(), served->kv, &served->unversioned));
+    const auto go_on = [](std::string_view, std::string_view) { return true; };
+    return records.Walk(begin, end, go_on, records_max);
+  };
+  const auto walk_keys = [&](std::string_view begin, std::string_view, size_t records_max) {
+    auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
+      return MvccView::ForWarmUp(engine_->db(), served->kv, &served->keys);
+    });
+    const MayGoOn may_go_on = [=](const ScanWork& work) { return work.keys < records_max; };
+    view.Supervise(&may_go_on);
+    Status status = view.Scan({.key = begin, .unbounded = true}, bounds.revision, Values::kSkip,
+                              [](const KeyVersion&) { return true; });
+    NoteLayout(view, served.get());
+    return status;
+  };
+  served->is_warm = !served->sessions_warm_up.Step(&served->unversioned, walk_records) &&
+                    !served->leases_warm_up.Step(&served->unversioned, walk_records) &&
+                    !served->keys_warm_up.Step(&served->keys, walk_keys);
+  return !served->is_warm;
+}
+
+size_t KvStore::live_index_bytes() const {
+  const std::shared_ptr<Served> served = Serve();
+  return served->keys.memory() + served->unversioned.memory();
 }
 
 }  // namespace raftkv::store

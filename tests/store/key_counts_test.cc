@@ -91,10 +91,12 @@ TEST(KeyCounts, EveryCountEqualsAScan) {
   for (uint64_t seed = first; seed < first + (only != nullptr ? 1 : 12); ++seed) {
     SCOPED_TRACE("replay: RAFTKV_SEED=" + std::to_string(seed) +
                  " store_threads_test --gtest_filter=KeyCounts.EveryCount*");
-    TestNode node(nullptr, {.span_keys = 1 + seed % 4,
-                            .span_bytes = 100,
-                            .spans_per_scan = seed % 2 == 0 ? size_t{5} : size_t{1000},
-                            .memory_bytes = seed % 3 == 0 ? size_t{9000} : size_t{1} << 20});
+    TestNode node(nullptr,
+                  {.span_keys = 1 + seed % 4,
+                   .span_bytes = 100,
+                   .spans_per_scan = seed % 2 == 0 ? size_t{5} : size_t{1000},
+                   .memory_bytes = seed % 3 == 0 ? size_t{9000} : size_t{1} << 20},
+                  LiveIndexLimits{seed % 2 * 4000, 4});
     CountRun run(&node, seed);
     CountRun other(&node, ~seed);
     for (int round = 0; round < 150; ++round) {
@@ -114,7 +116,7 @@ TEST(KeyCounts, EveryCountEqualsAScan) {
 }
 
 TEST(KeyCounts, CountsAreExactWhileAnotherThreadWrites) {
-  TestNode node(nullptr, {.span_keys = 2});
+  TestNode node(nullptr, {.span_keys = 2}, LiveIndexLimits());
   std::atomic<bool> is_writing{true};
   std::vector<std::jthread> readers;
   for (const uint64_t seed : {1, 2}) {

@@ -15,6 +15,7 @@
 #include "store/records/mvcc.h"
 #include "store/snapshot/restore.h"
 #include "store/store_harness.h"
+#include "store/tables/lease_reader.h"
 
 namespace raftkv::store {
 namespace {
@@ -389,23 +390,28 @@ class LargeLeaseTest : public LeaseTest {
   // Applies what `change` does as the next entry, with room for two keys.
   template <typename ChangeFunction>
   std::vector<LeaseEvent> With(const ChangeFunction& change) {
-    LeaseTable leases(node_.engine().db(), node_.engine().kv());
-    NewestVersions newest(1 << 20);
+    LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_);
     rocksdb::WriteBatch batch;
-    BatchWriter writer(node_.engine().db(), node_.engine().kv(), &newest, &leases,
+    BatchWriter writer(node_.engine().db(), node_.engine().kv(), &no_index_, &leases,
                        applied_.revision, &batch);
     LeaseApplier applier(&leases, &writer, &applied_, {.keys_max = 2});
     change(&applier);
     applied_.revision = writer.begin_revision();
     writer.Finish(/*may_keep_apart=*/true);
-    leases.Flush(&batch);
+    leases.Flush(applied_.position.index, &batch);
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     EXPECT_TRUE(node_.engine().db()->Write(options, &batch).ok());
     return applier.events();
   }
 
+  // The node's own index does not see these changes.
+  std::vector<std::string> StoredKeys(int64_t id) {
+    return ReadLeaseKeys({node_.engine().db(), node_.engine().kv()}, id, SIZE_MAX)->keys;
+  }
+
   AppliedRecord applied_;
+  LiveIndex no_index_{{}, 1000};  // it has no memory
 };
 
 TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
@@ -421,8 +427,8 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kEnding);
   EXPECT_EQ(response.header().revision(), before + 1);
   EXPECT_TRUE(Find(7).ending);
-  EXPECT_THAT(Keys(7), ElementsAre("c", "d", "e"));
-  LeaseTable leases(node_.engine().db(), node_.engine().kv());
+  EXPECT_THAT(StoredKeys(7), ElementsAre("c", "d", "e"));
+  LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_);
   EXPECT_FALSE(leases.Takes(7)) << "it takes no more keys";
   EXPECT_TRUE(leases.Takes(8));
 
@@ -432,11 +438,11 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
   ASSERT_EQ(events.size(), 2u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kEnding);
   EXPECT_EQ(events[1].kind, LeaseEvent::Kind::kGone) << "it has no keys";
-  EXPECT_THAT(Keys(7), ElementsAre("e"));
+  EXPECT_THAT(StoredKeys(7), ElementsAre("e"));
   events = With([&](LeaseApplier* applier) { applier->Expire(expiry); });
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kGone);
-  EXPECT_THAT(Keys(7), IsEmpty());
+  EXPECT_THAT(StoredKeys(7), IsEmpty());
   EXPECT_EQ(applied_.leases, 0u);
   EXPECT_EQ(applied_.revision, before + 3);
 }

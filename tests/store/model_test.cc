@@ -14,10 +14,9 @@
 namespace raftkv::store {
 namespace {
 
-// Room for the newest versions of four keys: nearly every write finds others' in the place.
-EngineOptions LittleMemory(EngineOptions options) {
-  options.block_cache_bytes = 8 * 512;
-  return options;
+// The index has room for a few keys, for most, or for all, and its leaves are small.
+LiveIndexLimits IndexLimitsOf(uint64_t seed) {
+  return {size_t{1000} << (seed % 3 * 3), 2 + seed % 7};
 }
 
 std::string Text(const ApplyResult& result) {
@@ -39,7 +38,9 @@ std::string Text(const StatusOr<etcdserverpb::RangeResponse>& response) {
 class ModelRun {
  public:
   explicit ModelRun(uint64_t seed)
-      : requests_(seed), rng_(seed * 31 + 7), node_(seed % 2 == 0 ? LittleMemory : nullptr) {}
+      : requests_(seed),
+        rng_(seed * 31 + 7),
+        node_(nullptr, {.span_keys = 1}, IndexLimitsOf(seed)) {}
 
   void Run(int steps) {
     SetSessionLimits({.sessions_max = 4, .ttl_ms = 5'000});
@@ -165,6 +166,7 @@ class ModelRun {
     if (rng_.Percent(3)) {
       ASSERT_TRUE(node_.engine().FlushKv().ok());
     }
+    if (rng_.Percent(2)) node_.store().WarmUpStep();
     if (rng_.Percent(1)) Restart();
     if (rng_.Percent(1)) Crash();
   }
@@ -224,7 +226,7 @@ class ModelRun {
   RandomRequests requests_;
   Rng rng_;
   ReferenceModel model_;
-  TestNode node_{nullptr, {.span_keys = 1}};  // so that even these few keys are counted by spans
+  TestNode node_;
   int answered_in_memory_ = 0;
   // Of each entry of the log: what was asked and what the model answered.
   std::vector<std::string> asked_;

@@ -206,9 +206,8 @@ TEST_F(ReadCostTest, DeletedKeysCostOnlyTheFirstListThatMeetsThem) {
     node_.CompactAll(10'000);
     node_.Restart();
     EXPECT_GT(WorkOf(PageFrom("p/", 0), 2).keys, 19'000) << "they count as work";
-    EXPECT_LT(WorkOf(PageFrom("p/", 0), 2).keys, 800);
+    EXPECT_LT(WorkOf(PageFrom("p/", 0), 2).keys, 10);
   }
-  EXPECT_GT(node_.store().removed_records_passed(), 19'000);
   node_.Put(Numbered("p/", 10'000), "back");
   EXPECT_EQ(Read(PageFrom("p/", 0)).kvs(1).value(), "back");
 }

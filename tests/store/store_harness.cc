@@ -40,8 +40,9 @@ Entry MakeRawEntry(Index index, CommandType type, std::string_view body, const S
           std::make_shared<const std::string>(std::move(payload))};
 }
 
-TestNode::TestNode(AdjustEngine adjust, const KeyCountLimits& counts)
-    : adjust_(adjust), counts_(counts) {
+TestNode::TestNode(AdjustEngine adjust, const KeyCountLimits& counts,
+                   std::optional<LiveIndexLimits> live)
+    : adjust_(adjust), counts_(counts), live_(live) {
   NodeIdentity identity;
   identity.cluster = ClusterId(1);
   identity.node = NodeId(1);
@@ -55,7 +56,7 @@ Status TestNode::TryOpen() {
   auto engine = Engine::Open(OpenOptions());
   if (!engine.ok()) return engine.status();
   engine_ = std::move(engine).value();
-  auto store = KvStore::Open(engine_.get(), counts_);
+  auto store = KvStore::Open(engine_.get(), counts_, live_);
   if (!store.ok()) {
     engine_.reset();
     return store.status();

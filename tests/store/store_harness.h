@@ -45,7 +45,8 @@ class TestNode {
  public:
   // `adjust` may change how the engine is opened, every time.
   using AdjustEngine = EngineOptions (*)(EngineOptions);
-  explicit TestNode(AdjustEngine adjust = nullptr, const KeyCountLimits& counts = {});
+  explicit TestNode(AdjustEngine adjust = nullptr, const KeyCountLimits& counts = {},
+                    std::optional<LiveIndexLimits> live = {});
 
   const std::string& directory() const { return dir_.path(); }
   KvStore& store() { return *store_; }
@@ -110,6 +111,7 @@ class TestNode {
   TempDir dir_;
   AdjustEngine adjust_;
   KeyCountLimits counts_;
+  std::optional<LiveIndexLimits> live_;
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<KvStore> store_;
   std::vector<Entry> log_;

@@ -65,7 +65,7 @@ TEST(SwitchTo, ReadersSeeTheOldStateOrTheNewOne) {
   for (std::thread& reader : readers) reader.join();
 }
 
-// What the old state's last writes are remembered by (newest_versions.h) is not the new state's.
+// What the old state's last writes are remembered by (live_index.h) is not the new state's.
 TEST(SwitchTo, WritesReplaceVersionsOfTheNewState) {
   TestNode ahead;
   Write(&ahead, 20);

@@ -250,6 +250,8 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
                   state->auth_stamp() == 0 ? 0 : 1);
     out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
                   state->auth()->revision());
+    out->SetGauge("raftkv_live_index_bytes", "Memory of the index of live keys and leases",
+                  state->live_index_bytes());
     out->SetCounter("raftkv_damaged_reads_total",
                     "Reads that failed because stored data is damaged", state->damaged_reads());
     double alarms[3] = {0, 0, 0};

@@ -151,6 +151,14 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   }
 }
 
+// Step by step, so that hashes don't wait behind it.
+void Housekeeping::WarmUp() {
+  member_->background().Post([this] {
+    if (!stopping_ && member_->state()->WarmUpStep()) return WarmUp();
+    is_warming_up_ = false;
+  });
+}
+
 void Housekeeping::KeepTime() {
   const store::KvStore& state = *member_->state();
   TimekeeperView view;
@@ -212,6 +220,9 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
   periodic_.Add([this](Time) { KeepTime(); });
+  periodic_.Add([this](Time) {
+    if (!member_->state()->is_warm() && !is_warming_up_.exchange(true)) WarmUp();
+  });
   if (continuous_backup_) periodic_.Add([this](Time now) { continuous_backup_->TellMembers(now); });
   if (session_limits_) {
     periodic_.Add([this](Time now) { session_limits_->Step(member_->state()->applied(), now); });

@@ -68,6 +68,7 @@ class Housekeeping {
   UpkeepHooks HooksForUpkeep();
   TimekeeperHooks HooksForTimekeeper();
   void KeepTime();
+  void WarmUp();
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
   void WatchSpace(PeriodicJobs::Clock::time_point now);
@@ -80,6 +81,7 @@ class Housekeeping {
   const Dialer& peers_;
   Metrics* const metrics_;
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> is_warming_up_{false};
 
   BackupTransfers backups_;
   SpaceWatch space_;

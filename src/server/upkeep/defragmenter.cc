@@ -140,11 +140,6 @@ void Defragmenter::Plan(Clock::time_point now) {
     const std::lock_guard running(running_);
     if (collector_.IsDue()) due_ = std::min(due_.value_or(now), now);
   }
-  const uint64_t passed = store_->removed_records_passed();
-  if (std::exchange(passed_when_planned_, passed) != passed &&
-      ScansAreWorthAMerge(store::MeasureState(engine_), passed - passed_before_)) {
-    RunSoon();
-  }
   const Situation situation{engine_->kv()->GetName(), store_->applied().compacted_to,
                             hooks_.disk_is_full()};
   if (std::exchange(planned_for_, situation) == situation) return;
@@ -162,7 +157,6 @@ void Defragmenter::FinishAutomaticRun(Clock::time_point now) {
     planned_for_ = {};  // the requested run that took its place may have failed
     return;
   }
-  passed_before_ = passed_when_planned_ = store_->removed_records_passed();
   rest_until_ = now + std::max<Clock::duration>(kRestMin, kRestFactor * (now - began_));
   failure_.reset();
   if (status.ok()) return;

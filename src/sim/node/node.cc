@@ -124,8 +124,11 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
   process->recovered = std::move(opened.recovered);
   if (options_.counts) {
     process->recovered.kv_store.reset();
+    // With equally tiny limits, the index splits, joins and forgets its leaves.
+    const store::LiveIndexLimits live{options_.counts->memory_bytes,
+                                      options_.counts->span_keys + 1};
     RAFTKV_ASSIGN_OR_RETURN(process->recovered.kv_store,
-                            store::KvStore::Open(process->engine.get(), *options_.counts));
+                            store::KvStore::Open(process->engine.get(), *options_.counts, live));
   }
   return Status::Ok();
 }
@@ -485,6 +488,7 @@ void SimNode::ApplyEntries(store::ApplyBatch batch) {
   process_->applied_report = batch.entries.back().index;
   const store::AppliedRecord applied = store.applied();
   if (applied.compacted_to < applied.compact_revision) store.CompactStep(10);
+  if (applied.position.index.value() % 16 == 0) store.WarmUpStep();
 }
 
 // --- Maintenance and snapshots ----------------------------------------------------------------

@@ -143,7 +143,11 @@ Status OpenBesideNode(const std::string& path, rocksdb::Env* env,
 
 }  // namespace
 
-void StopCountingOnThisThread() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
+void StopCountingOnThisThread() {
+  // Only once, so that a test can turn counting on again.
+  thread_local bool has_stopped = false;
+  if (!std::exchange(has_stopped, true)) rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
+}
 
 Status Engine::Bootstrap(const EngineOptions& options, const NodeIdentity& identity,
                          const std::vector<std::pair<std::string, std::string>>& raft_meta,
@@ -194,7 +198,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
                           FindKvFamilies(options, db_options));
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
-  engine->newest_versions_bytes_ = NewestVersionsBytes(options);
+  engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
   if (options.reserve_bytes != 0) {
     engine->merge_guard_ = std::make_shared<MergeGuard>(options.reserve_bytes);
@@ -239,7 +243,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
                           FindKvFamilies(options, db_options));
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
-  engine->newest_versions_bytes_ = NewestVersionsBytes(options);
+  engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
   if (options.is_scanned && access == Access::kRead) {
     RAFTKV_RETURN_IF_ERROR(engine->PrepareScan(&db_options));

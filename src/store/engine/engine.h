@@ -44,8 +44,8 @@ struct NodeIdentity {
 struct EngineOptions {
   std::string path;
   WalRecovery wal_recovery = WalRecovery::kClean;
-  // The memory for caching what is on disk. Seven eighths are for RocksDB's blocks, one eighth for
-  // the newest versions of keys (newest_versions.h).
+  // The memory for caching what is on disk. Three quarters are for RocksDB's blocks, a quarter for
+  // the index of live keys (live/live_index.h).
   uint64_t block_cache_bytes = 256 << 20;
   uint64_t kv_memtable_bytes = 64 << 20;
   // The size of the log's memtable. It has room for the entries between two planned flushes of the
@@ -118,8 +118,8 @@ class Engine {
   FamilyHandle kv() const;
 
   const NodeIdentity& identity() const { return identity_; }
-  // Returns how much memory the newest versions of keys may take (newest_versions.h).
-  uint64_t newest_versions_bytes() const { return newest_versions_bytes_; }
+  // Returns how much memory the index of live keys may take (live/live_index.h).
+  uint64_t live_index_bytes() const { return live_index_bytes_; }
   int open_tables_max() const { return open_tables_max_; }
 
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
@@ -199,7 +199,7 @@ class Engine {
   Status Ingest(rocksdb::ColumnFamilyHandle* family, const std::vector<std::string>& tables);
 
   std::string path_;
-  uint64_t newest_versions_bytes_ = 0;
+  uint64_t live_index_bytes_ = 0;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve

@@ -230,12 +230,12 @@ rocksdb::DBOptions DatabaseOptions(const EngineOptions& options) {
   return db;
 }
 
-uint64_t NewestVersionsBytes(const EngineOptions& options) { return options.block_cache_bytes / 8; }
+uint64_t LiveIndexBytes(const EngineOptions& options) { return options.block_cache_bytes / 4; }
 
 std::vector<rocksdb::ColumnFamilyDescriptor> ColumnFamilies(
     const EngineOptions& options, const std::vector<std::string>& kv_families) {
   // Half of the cache is kept for indexes and filters: scans do not push them out.
-  const uint64_t cache_bytes = options.block_cache_bytes - NewestVersionsBytes(options);
+  const uint64_t cache_bytes = options.block_cache_bytes - LiveIndexBytes(options);
   const std::shared_ptr<rocksdb::Cache> cache =
       rocksdb::NewLRUCache(cache_bytes, CacheShardBits(cache_bytes), false, 0.5);
   rocksdb::ColumnFamilyOptions unused;

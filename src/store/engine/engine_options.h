@@ -34,9 +34,9 @@ inline constexpr uint64_t kLargeValueBytes = 2 << 10;
 // that on.
 rocksdb::DBOptions DatabaseOptions(const EngineOptions& options);
 
-// Returns the part of block_cache_bytes that is not for RocksDB but for the newest versions of keys
-// (newest_versions.h).
-uint64_t NewestVersionsBytes(const EngineOptions& options);
+// Returns the part of block_cache_bytes that is not for RocksDB but for the index of live keys
+// (live/live_index.h).
+uint64_t LiveIndexBytes(const EngineOptions& options);
 
 // Returns all column families in the order that Engine expects: RocksDB's obligatory "default"
 // (unused), raft_meta, raft_log, and those named in `kv_families`. They share one cache, so that

@@ -7,16 +7,15 @@
 
 namespace raftkv::store {
 
-BatchWriter::BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest,
-                         LeaseTable* leases, int64_t revision, rocksdb::WriteBatch* batch,
-                         std::vector<Change>* changes)
+BatchWriter::BatchWriter(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live, LeaseTable* leases,
+                         int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes)
     : kv_(kv),
-      newest_(newest),
+      live_(live),
       leases_(leases),
       revision_(revision),
       batch_(batch),
       changes_(changes),
-      view_(MvccView::ForApply(db, std::move(kv), &overlay_, newest)) {}
+      view_(MvccView::ForApply(db, std::move(kv), &overlay_, live)) {}
 
 void BatchWriter::Begin() { sub_ = 0; }
 
@@ -33,13 +32,13 @@ bool BatchWriter::Finish(bool may_keep_apart) {
     const bool is_apart = may_keep_apart && version.value.size() >= kApartValueBytes;
     has_apart = has_apart || is_apart;
     AddToBatch(version, is_apart);
+    live_->Store(version);
   };
   for (const auto& [key, versions] : overlay_.versions()) {
     data_key_.clear();
     AppendDataPrefix(&data_key_, key);
     for (const KeyVersion& version : versions.older) add(version);
     add(versions.newest);
-    newest_->Store(versions.newest);
   }
   return has_apart;
 }

@@ -14,7 +14,6 @@
 #include "store/engine/engine.h"
 #include "store/mvcc/changes.h"
 #include "store/mvcc/mvcc_view.h"
-#include "store/mvcc/newest_versions.h"
 #include "store/mvcc/overlay.h"
 #include "store/tables/lease_table.h"
 
@@ -24,10 +23,10 @@ namespace raftkv::store {
 // live as long as this object.
 class BatchWriter {
  public:
-  // Starts a batch. `revision` and `newest` describe the store before the batch; Finish updates
-  // `newest`. `leases` learns which keys change their lease. Changes are written to `batch`, and
+  // Starts a batch. `revision` and `live` describe the store before the batch; Finish updates
+  // `live`. `leases` learns which keys change their lease. Changes are written to `batch`, and
   // listed in `changes` unless that is null; the list's views live as long as the batch's.
-  BatchWriter(rocksdb::DB* db, FamilyHandle kv, NewestVersions* newest, LeaseTable* leases,
+  BatchWriter(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live, LeaseTable* leases,
               int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
 
   BatchWriter(const BatchWriter&) = delete;
@@ -67,7 +66,7 @@ class BatchWriter {
   void AddToBatch(const KeyVersion& version, bool is_apart);
 
   FamilyHandle kv_;
-  NewestVersions* newest_;
+  LiveIndex* live_;
   LeaseTable* leases_;
   int64_t revision_;
   uint32_t sub_ = 0;  // Revision::sub of the next change

@@ -8,8 +8,6 @@
 namespace raftkv::store {
 namespace {
 
-bool IsBeforeEnd(std::string_view key, std::string_view end) { return end.empty() || key < end; }
-
 bool EndsBy(std::string_view end, std::string_view limit) {
   return limit.empty() || (!end.empty() && end <= limit);
 }
@@ -18,7 +16,7 @@ bool EndsBy(std::string_view end, std::string_view limit) {
 template <typename Map>
 auto FirstSpanFrom(Map& spans, std::string_view key) {
   auto span = spans.upper_bound(key);
-  if (span != spans.begin() && IsBeforeEnd(key, std::prev(span)->second.end)) --span;
+  if (span != spans.begin() && IsBelowEnd(key, std::prev(span)->second.end)) --span;
   return span;
 }
 
@@ -96,27 +94,6 @@ StatusOr<int64_t> KeyCounts::Count(MvccView* view, const KeyRange& range, int64_
   return count;
 }
 
-void KeyCounts::LearnEmptyRanges(const ScanFindings& findings, const ReadChanges& read_changes) {
-  Spans spans;
-  for (const auto& [begin, end] : findings.empty_ranges) {
-    spans.emplace_hint(spans.end(), begin, Span{end, {{findings.empty_at, 0}}});
-  }
-  Learn(std::move(spans), findings.empty_at, read_changes);
-}
-
-bool KeyCounts::SkipEmptySpans(int64_t at, std::string* key) const {
-  bool has_moved = false;
-  std::lock_guard lock(mutex_);
-  for (auto it = FirstSpanFrom(spans_, *key);
-       it != spans_.end() && it->first <= *key && !it->second.end.empty() &&
-       KeysAt(it->second, at) == 0;
-       ++it) {
-    *key = it->second.end;
-    has_moved = true;
-  }
-  return has_moved;
-}
-
 // Returns the keys of the spans that can stand for their part of the range, and lists the rest.
 int64_t KeyCounts::AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap>* gaps) const {
   const std::string_view end = range.unbounded ? std::string_view() : range.end;
@@ -124,8 +101,8 @@ int64_t KeyCounts::AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap
   bool has_used_span = false;
   int64_t count = 0;
   std::lock_guard lock(mutex_);
-  for (auto it = FirstSpanFrom(spans_, range.key);
-       it != spans_.end() && IsBeforeEnd(it->first, end); ++it) {
+  for (auto it = FirstSpanFrom(spans_, range.key); it != spans_.end() && IsBelowEnd(it->first, end);
+       ++it) {
     const auto& [begin, span] = *it;
     const std::optional<int64_t> keys = KeysAt(span, at);
     if (!keys) continue;
@@ -210,7 +187,7 @@ void KeyCounts::Learn(Spans scanned, int64_t at, const ReadChanges& read_changes
 // Replaces the spans that it overlaps. That is also how a span that has grown large is split.
 void KeyCounts::Insert(Spans::node_type span) {
   auto old = FirstSpanFrom(spans_, span.key());
-  while (old != spans_.end() && IsBeforeEnd(old->first, span.mapped().end)) {
+  while (old != spans_.end() && IsBelowEnd(old->first, span.mapped().end)) {
     bytes_ -= BytesOf(*old);
     old = spans_.erase(old);
   }

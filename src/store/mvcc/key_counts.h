@@ -4,7 +4,8 @@
 // make a list in pages quadratic. So a count remembers what it has scanned, as spans: ranges of a few
 // hundred keys, each with its number of live keys from some revision on. Only creating and deleting
 // a key changes that number, and the apply thread reports both. A later count adds up the spans, and
-// scans only what they don't cover. A span without keys also lets scans jump over what was deleted.
+// scans only what they don't cover. This serves what the index of live keys can't count: ranges
+// that are too large for it, and past revisions.
 //
 // The spans are only in memory, and forgetting them costs only time. Commands never use them, so a
 // fault here can't make members differ.
@@ -65,11 +66,6 @@ class KeyCounts {
   // must not be a single key.
   StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
                           const ReadChanges& read_changes);
-
-  // Remembers the ranges that scans have found empty. `findings.empty_at` must not be compacted.
-  void LearnEmptyRanges(const ScanFindings& findings, const ReadChanges& read_changes);
-  // Moves `key` ahead over the spans that have no key at revision `at`. Returns whether it did.
-  bool SkipEmptySpans(int64_t at, std::string* key) const;
 
  private:
   struct Step {

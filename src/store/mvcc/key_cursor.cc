@@ -1,9 +1,6 @@
 #include "store/mvcc/key_cursor.h"
 
-#include <utility>
-
 #include "store/engine/engine_options.h"
-#include "store/mvcc/key_counts.h"
 #include "store/records/value_record.h"
 
 namespace raftkv::store {
@@ -21,19 +18,27 @@ Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersio
   return Status::Ok();
 }
 
-MvccView::Cursor::Cursor(MvccView* view, const KeyRange& range, int64_t at)
-    : view_(view),
-      it_(view->ScanIterator()),
-      at_(at),
-      target_(DataPrefix(range.key)),
-      dead_from_(range.key) {
-  view->BoundScans(range.unbounded ? std::string(1, kDataKind + 1) : DataPrefix(range.end));
+Status MvccView::Cursor::FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) {
+  view_->stubs_passed_ += 2;
+  RAFTKV_RETURN_IF_ERROR(view_->FindOnDisk(key, at(), found));
+  return *found ? Status::Ok() : view_->AddWork(/*bytes=*/0);
 }
 
-Status MvccView::Cursor::Next(bool* found) {
-  *found = false;
-  RAFTKV_RETURN_IF_ERROR(prefix_.empty() ? Seek() : SkipKey());
-  while (it_->Valid()) {
+Status MvccView::Cursor::Prepare(KeyVersion* version, const LivePiece& piece) {
+  if (version->value_bytes() >= kApartValueBytes) {
+    const bool may_follow_last_value = 4 * piece.dead_records <= piece.versions.size();
+    view_->stubs_passed_ += may_follow_last_value ? 1 : 2;
+  }
+  return view_->AddWork(version->value.size());
+}
+
+Status MvccView::Cursor::ScanDisk(std::string_view begin, std::string_view end) {
+  it_ = view_->ScanIterator();
+  view_->BoundScans(end.empty() ? std::string(1, kDataKind + 1) : DataPrefix(end));
+  target_ = DataPrefix(begin);
+  is_done_with_key_ = false;
+  RAFTKV_RETURN_IF_ERROR(Seek());
+  for (size_t dead_keys = 0; it_->Valid();) {
     const std::string_view key = it_->key().ToStringView();
     Revision revision;
     RAFTKV_RETURN_IF_ERROR(DecodeDataKey(key, &user_key_, &revision));
@@ -41,28 +46,20 @@ Status MvccView::Cursor::Next(bool* found) {
     is_done_with_key_ = false;
     RAFTKV_RETURN_IF_ERROR(view_->AddWork(it_->value().size()));
     bool has_version = true;
-    if (revision.main > at_) {
+    if (revision.main > at()) {
       RAFTKV_ASSIGN_OR_RETURN(has_version, SeekVersion(&revision));
     }
     if (has_version) RAFTKV_RETURN_IF_ERROR(DecodeVersionAt(*it_, revision, &version_));
     if (has_version && !version_.tombstone) {
-      if (version_.value.size() >= kApartValueBytes) view_->findings_.has_large_inline_value = true;
+      if (version_.value.size() >= kApartValueBytes) view_->has_met_large_inline_value_ = true;
       version_.key = user_key_;
-      EndDeadRun();
-      dead_from_.assign(user_key_).push_back('\0');
-      *found = true;
-      return Status::Ok();
-    }
-    if (++dead_keys_ >= kRemovedRunMax && AtKey()) {
-      is_done_with_key_ = true;
-      AimBehindKey();
-      Pause(user_key_);
-      RAFTKV_RETURN_IF_ERROR(Seek());
+      if (!Found(version_)) break;
     } else {
-      RAFTKV_RETURN_IF_ERROR(SkipKey());
+      CountDead(1);
+      if (++dead_keys % kRemovedRunMax == 0) Reached(user_key_);
     }
+    RAFTKV_RETURN_IF_ERROR(SkipKey());
   }
-  EndDeadRun();
   return Status::Ok();
 }
 
@@ -91,12 +88,12 @@ Status MvccView::Cursor::PassRemovedRecords() {
   while (!it_->Valid() && it_->status().IsIncomplete()) {
     RAFTKV_RETURN_IF_ERROR(
         FromRocksDb(it_->GetProperty("rocksdb.iterator.internal-key", &target_), "kv: scan"));
-    view_->findings_.removed_records += kRemovedRunMax;
+    CountDead(kRemovedRunMax);
     RAFTKV_RETURN_IF_ERROR(view_->AddWork(/*bytes=*/0, kRemovedRunMax));
     if (is_done_with_key_ && target_.starts_with(prefix_)) {
       AimBehindKey();
     } else if (Revision unused; DecodeDataKey(target_, &user_key, &unused).ok()) {
-      Pause(user_key);
+      Reached(user_key);
     }
     view_->stubs_passed_ += 2;
     it_->Seek(target_);
@@ -104,39 +101,15 @@ Status MvccView::Cursor::PassRemovedRecords() {
   return FromRocksDb(it_->status(), "kv: scan");
 }
 
-// No key from `dead_from_` to before `user_key` is live. May move `target_` ahead.
-void MvccView::Cursor::Pause(std::string_view user_key) {
-  ++pauses_;
-  dead_keys_ = 0;
-  dead_to_ = user_key;
-  if (view_->counts_ != nullptr && view_->counts_->SkipEmptySpans(at_, &dead_to_)) {
-    target_ = DataPrefix(dead_to_);
-  }
-}
-
-void MvccView::Cursor::EndDeadRun() {
-  // A scan pauses up to twice even for a run of deleted keys that the counts already know.
-  constexpr size_t kPausesWorthNoting = 3;
-  dead_keys_ = 0;
-  if (std::exchange(pauses_, 0) < kPausesWorthNoting || view_->counts_ == nullptr) return;
-  ScanFindings& findings = view_->findings_;
-  if (!findings.empty_ranges.empty() &&
-      (findings.empty_at != at_ || dead_from_ < findings.empty_ranges.back().second)) {
-    return;
-  }
-  findings.empty_at = at_;
-  if (dead_from_ < dead_to_) findings.empty_ranges.emplace_back(dead_from_, dead_to_);
-}
-
 // Goes from a version that is too new to the newest one at or below the revision. Returns false if
 // there is none, with the iterator behind the key.
 StatusOr<bool> MvccView::Cursor::SeekVersion(Revision* revision) {
-  for (int steps = 0; revision->main > at_; ++steps) {
+  for (int steps = 0; revision->main > at(); ++steps) {
     if (steps < kStepsMax) {
       RAFTKV_RETURN_IF_ERROR(Step());
     } else {
       target_ = prefix_;
-      AppendInvertedRevision(&target_, LastOf(at_));
+      AppendInvertedRevision(&target_, LastOf(at()));
       RAFTKV_RETURN_IF_ERROR(Seek());
     }
     if (!AtKey()) return false;
@@ -157,8 +130,10 @@ Status MvccView::Cursor::SkipKey() {
   is_done_with_key_ = true;
   for (int steps = StepsAreCostly() ? 0 : kStepsMax; steps > 0 && AtKey(); --steps) {
     RAFTKV_RETURN_IF_ERROR(Step());
+    if (AtKey()) CountDead(1);
   }
   if (!AtKey()) return Status::Ok();
+  CountDead(kStepsMax);
   AimBehindKey();
   return Seek();
 }

@@ -1,8 +1,9 @@
-// Walks the live keys of a range at a revision, in RocksDB only. MvccView scans with it.
+// Walks the live keys of a range at a revision. MvccView scans with it.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,49 +17,39 @@ namespace raftkv::store {
 // Decodes the record at `it`, which must be at a data key of `revision`. Does not set `out->key`.
 Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersion* out);
 
-// Between two live keys there may be any number of dead records: tombstones, and the markers that
-// RocksDB keeps for removed records. The cursor pauses after every few hundred. It then counts them
-// as work, and jumps ahead if the range is known to be empty. If it had to pause often, it notes the
-// range as empty, for later scans.
-class MvccView::Cursor {
+// On disk, any number of dead records may lie between two live keys: old versions, tombstones, and
+// the markers that RocksDB keeps for removed records. The cursor pauses after every few hundred, to
+// count them as work and to tell the index how far it has come.
+class MvccView::Cursor final : public LiveWalk {
  public:
-  // `range` must not be a single key.
-  Cursor(MvccView* view, const KeyRange& range, int64_t at);
-
-  // Finds the next live key; false in `*found` at the end.
-  Status Next(bool* found);
-  const KeyVersion& version() const { return version_; }
+  Cursor(MvccView* view, int64_t at, Values values, const Visitor& visit)
+      : LiveWalk(view->live_, at, values != Values::kSkip, visit), view_(view) {}
 
  private:
   // How many entries to step over before a seek is the cheaper way: a step costs a fraction of a
   // seek, which has to search every level again.
   static constexpr int kStepsMax = 8;
 
+  Status ScanDisk(std::string_view begin, std::string_view end) override;
+  Status FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) override;
+  Status Prepare(KeyVersion* version, const LivePiece& piece) override;
+
   bool AtKey() const { return it_->Valid() && it_->key().starts_with(prefix_); }
   void AimBehindKey();
   Status Seek();
   Status Step();
   Status PassRemovedRecords();
-  void Pause(std::string_view user_key);
-  void EndDeadRun();
   StatusOr<bool> SeekVersion(Revision* revision);
   bool StepsAreCostly() const;
   Status SkipKey();
 
   MvccView* const view_;
-  rocksdb::Iterator* const it_;
-  const int64_t at_;
-  std::string prefix_;  // of the key the cursor is at; empty before the first
+  rocksdb::Iterator* it_ = nullptr;
+  std::string prefix_;  // of the key the cursor is at
   std::string user_key_;
   std::string target_;  // of the next seek
   KeyVersion version_;
   bool is_done_with_key_ = false;
-
-  // The run of dead records that the cursor is in.
-  std::string dead_from_;  // the first user key that may be in it
-  std::string dead_to_;    // it reaches at least to before this user key
-  size_t dead_keys_ = 0;   // since the last pause
-  size_t pauses_ = 0;
 };
 
 }  // namespace raftkv::store

@@ -7,6 +7,7 @@
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/iterator.h"
+#include "store/mvcc/history.h"
 #include "store/mvcc/key_cursor.h"
 #include "store/records/value_record.h"
 
@@ -53,22 +54,28 @@ MvccView MvccView::ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv) {
   return view;
 }
 
-MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv, const KeyCounts* counts) {
-  MvccView view(db, std::move(kv));
-  view.counts_ = counts;
+MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live) {
+  MvccView view(db, std::move(kv), /*overlay=*/nullptr, live);
   view.snapshot_ = std::make_unique<rocksdb::ManagedSnapshot>(db);
+  return view;
+}
+
+MvccView MvccView::ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live) {
+  MvccView view = ForAll(db, std::move(kv), live);
+  view.caches_blocks_ = false;
   return view;
 }
 
 MvccView MvccView::ForBulk(rocksdb::DB* db, FamilyHandle kv) {
   MvccView view = ForAll(db, std::move(kv));
   view.bulk_ = true;
+  view.caches_blocks_ = false;
   return view;
 }
 
 MvccView MvccView::ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* overlay,
-                            const NewestVersions* newest) {
-  return MvccView(db, std::move(kv), overlay, newest);
+                            LiveIndex* live) {
+  return MvccView(db, std::move(kv), overlay, live);
 }
 
 // A scan crosses prefixes, which only total order gets right.
@@ -80,10 +87,8 @@ rocksdb::ReadOptions MvccView::ScanOptions() const {
   options.auto_readahead_size = false;
 #endif
   if (snapshot_) options.snapshot = snapshot_->snapshot();
-  if (bulk_) {
-    options.fill_cache = false;
-    options.readahead_size = 2 << 20;
-  }
+  options.fill_cache = caches_blocks_;
+  if (bulk_) options.readahead_size = 2 << 20;
   return options;
 }
 
@@ -94,7 +99,7 @@ rocksdb::Iterator* MvccView::PointIterator() {
     if (snapshot_) options.snapshot = snapshot_->snapshot();
     // A write looks for the version that it replaces, which nobody will want again. The index on the
     // way there is worth caching only if many writes must look.
-    if (newest_ != nullptr && newest_->mostly_finds()) options.fill_cache = false;
+    if (overlay_ != nullptr && live_->mostly_finds()) options.fill_cache = false;
     point_ = OpenIterator(db_, kv_.get(), options);
   }
   return point_.get();
@@ -115,7 +120,7 @@ rocksdb::Iterator* MvccView::ScanIterator() {
 
 // It needs no bound, because it is moved only to values that exist.
 rocksdb::Iterator* MvccView::ValueIterator() {
-  if (!scan_) return PointIterator();
+  if (!has_scanned_) return PointIterator();
   // A list of more than the cache holds would push out everything else, and then its own beginning.
   constexpr size_t kLargeScanBytes = 64 << 10;
   if (work_.bytes >= kLargeScanBytes && !std::exchange(is_large_, true) && IsCacheFull()) {
@@ -125,6 +130,8 @@ rocksdb::Iterator* MvccView::ValueIterator() {
   if (!values_) {
     rocksdb::ReadOptions options = ScanOptions();
     options.fill_cache = options.fill_cache && fills_cache_;
+    constexpr uint64_t kStepsPerSeek = 16;
+    options.max_skippable_internal_keys = kStepsPerSeek;
     values_ = OpenIterator(db_, kv_.get(), options);
   }
   return values_.get();
@@ -153,19 +160,32 @@ Status MvccView::AddWork(size_t bytes, size_t keys) {
 }
 
 Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
-  RAFTKV_RETURN_IF_ERROR(Find(key, at, found));
+  RAFTKV_RETURN_IF_ERROR(Find(key, at, Values::kLoad, found));
   return *found ? LoadValue(&**found) : Status::Ok();
 }
 
 Status MvccView::LoadValue(KeyVersion* version) {
   if (version->apart_bytes == 0) return Status::Ok();
+  bool is_loaded = false;
+  if (version->apart_bytes >= kApartValueBytes) {
+    RAFTKV_ASSIGN_OR_RETURN(is_loaded, SeekValue(version));
+  }
+  if (!is_loaded) RAFTKV_RETURN_IF_ERROR(GetValue(version));
+  work_.bytes += std::exchange(version->apart_bytes, 0);
+  if (live_ != nullptr && scanned_at_ != 0) live_->LearnValue(*version, scanned_at_);
+  return Status::Ok();
+}
+
+// Loads a value that is kept apart. Returns false if it is not.
+StatusOr<bool> MvccView::SeekValue(KeyVersion* version) {
   target_.clear();
   AppendDataPrefix(&target_, version->key);
   AppendInvertedRevision(&target_, version->mod);
   target_.front() = kValueKind;
   // The kernel caches blob files. Keeping a range's values here too would cost the first list more
   // than it saves the second.
-  if (scan_ && version->apart_bytes >= kLargeValueBytes && std::exchange(fills_cache_, false)) {
+  if (has_scanned_ && version->apart_bytes >= kLargeValueBytes &&
+      std::exchange(fills_cache_, false)) {
     values_.reset();
   }
   rocksdb::Iterator* const it = ValueIterator();
@@ -176,26 +196,52 @@ Status MvccView::LoadValue(KeyVersion* version) {
   if (!is_next || !is_found()) it->Seek(target_);
   if (!is_found()) {
     missed_ = in_memory_ && it->status().IsIncomplete();
-    RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read a value"));
+    if (live_ != nullptr) return false;  // it does not tell where a value is
+    if (missed_ || !it->status().IsIncomplete()) {
+      RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read a value"));
+    }
     return ErrValueMissing(DataKeyOf(target_));
   }
   target_.front() = kDataKind;
   RAFTKV_ASSIGN_OR_RETURN(
       version->value, DecodeApartValue(target_, it->value().ToStringView(), version->apart_bytes));
-  work_.bytes += std::exchange(version->apart_bytes, 0);
+  return true;
+}
+
+Status MvccView::GetValue(KeyVersion* version) {
+  rocksdb::ReadOptions options;
+  if (snapshot_) options.snapshot = snapshot_->snapshot();
+  rocksdb::PinnableSlice bytes;
+  RAFTKV_ASSIGN_OR_RETURN(const std::optional<KeyVersion> whole,
+                          ReadVersion(db_, options, kv_, version->key, version->mod, &bytes));
+  if (!whole || whole->value.size() != version->apart_bytes) {
+    return ErrValueMissing(DataKey(version->key, version->mod));
+  }
+  version->value = value_.assign(whole->value);
+  if (value_.size() >= kApartValueBytes) has_met_large_inline_value_ = true;
   return Status::Ok();
 }
 
-// Works like Get, but does not load a value that is kept apart.
-Status MvccView::Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
+// Works like Get, but `found` may lack the value.
+Status MvccView::Find(std::string_view key, int64_t at, Values values,
+                      std::optional<KeyVersion>* found) {
+  const Overlay::Versions* versions = overlay_ != nullptr ? overlay_->Find(key) : nullptr;
+  const KeyVersion* version = versions ? versions->At(at) : nullptr;
+  if (version == nullptr) return FindStored(key, at, values, found);
   found->reset();
-  if (overlay_ != nullptr) {
-    const Overlay::Versions* versions = overlay_->Find(key);
-    if (const KeyVersion* version = versions ? versions->At(at) : nullptr) {
-      if (!version->tombstone) *found = *version;
-      return Status::Ok();
-    }
-  }
+  if (!version->tombstone) *found = *version;
+  return Status::Ok();
+}
+
+Status MvccView::FindStored(std::string_view key, int64_t at, Values values,
+                            std::optional<KeyVersion>* found) {
+  std::string* const value = values == Values::kSkip ? nullptr : &value_;
+  if (live_ != nullptr && live_->Find(key, at, found, value)) return Status::Ok();
+  return FindOnDisk(key, at, found);
+}
+
+Status MvccView::FindOnDisk(std::string_view key, int64_t at, std::optional<KeyVersion>* found) {
+  found->reset();
   target_.clear();
   AppendDataPrefix(&target_, key);
   AppendInvertedRevision(&target_, LastOf(at));
@@ -222,66 +268,81 @@ Status MvccView::Find(std::string_view key, int64_t at, std::optional<KeyVersion
 
 Status MvccView::GetWithoutValue(std::string_view key, int64_t at,
                                  std::optional<KeyVersion>* found) {
-  // What the overlay has of a key is newer still, and Find looks there first.
-  KeyVersion version;
-  if (newest_ == nullptr || overlay_->Find(key) != nullptr || !newest_->Find(key, &version) ||
-      version.mod.main > at) {
-    return Find(key, at, found);
-  }
-  found->reset();
-  if (!version.tombstone) *found = version;
-  return Status::Ok();
+  return Find(key, at, Values::kSkip, found);
 }
 
 Status MvccView::Scan(const KeyRange& range, int64_t at, Values values, const Visitor& visit) {
-  if (values == Values::kSkip) return ScanKeys(range, at, visit);
+  if (values != Values::kLoad) return ScanKeys(range, at, values, visit);
   Status loaded = Status::Ok();
-  RAFTKV_RETURN_IF_ERROR(ScanKeys(range, at, [&](KeyVersion version) {
+  RAFTKV_RETURN_IF_ERROR(ScanKeys(range, at, values, [&](KeyVersion version) {
     loaded = LoadValue(&version);
     return loaded.ok() && visit(version);
   }));
   return loaded;
 }
 
-Status MvccView::ScanKeys(const KeyRange& range, int64_t at, const Visitor& visit) {
+Status MvccView::ScanKeys(const KeyRange& range, int64_t at, Values values, const Visitor& visit) {
   if (range.single) {
     std::optional<KeyVersion> version;
-    RAFTKV_RETURN_IF_ERROR(Find(range.key, at, &version));
+    RAFTKV_RETURN_IF_ERROR(Find(range.key, at, values, &version));
     if (!version) return Status::Ok();
     visit(*version);
     return AddWork(version->value.size());
   }
   if (!range.unbounded && range.key >= range.end) return Status::Ok();
-  if (overlay_ != nullptr && !overlay_->versions().empty()) return ScanMerged(range, at, visit);
-  Cursor cursor(this, range, at);
-  for (bool found = false;;) {
-    RAFTKV_RETURN_IF_ERROR(cursor.Next(&found));
-    if (!found || !visit(cursor.version())) return Status::Ok();
-  }
+  has_scanned_ = true;
+  scanned_at_ = at;
+  stubs_passed_ += 2;
+  Status status = overlay_ != nullptr && !overlay_->versions().empty()
+                      ? ScanMerged(range, at, values, visit)
+                      : Cursor(this, at, values, visit).Run(range.key, range.end);
+  scanned_at_ = 0;
+  return status;
 }
 
-Status MvccView::ScanMerged(const KeyRange& range, int64_t at, const Visitor& visit) {
-  Cursor cursor(this, range, at);
-  bool stored = false;  // the cursor is at a key
-  RAFTKV_RETURN_IF_ERROR(cursor.Next(&stored));
+Status MvccView::ScanMerged(const KeyRange& range, int64_t at, Values values,
+                            const Visitor& visit) {
   auto written = overlay_->versions().lower_bound(range.key);
-  const auto written_end =
-      range.unbounded ? overlay_->versions().end() : overlay_->versions().lower_bound(range.end);
-  while (stored || written != written_end) {
-    if (written == written_end || (stored && cursor.version().key < written->first)) {
-      if (!visit(cursor.version())) return Status::Ok();
-      RAFTKV_RETURN_IF_ERROR(cursor.Next(&stored));
-      continue;
+  const auto last = overlay_->versions().end();
+  bool goes_on = true;
+  const auto pass_on = [&](const KeyVersion* version) {
+    if (goes_on && version != nullptr && !version->tombstone) goes_on = visit(*version);
+  };
+  const auto visit_written_below = [&](std::string_view end) {
+    for (; goes_on && written != last && IsBelowEnd(written->first, end); ++written) {
+      pass_on(written->second.At(at));
     }
-    const bool same_key = stored && cursor.version().key == written->first;
-    const KeyVersion* version = written->second.At(at);
+  };
+  const Visitor merge = [&](const KeyVersion& stored) {
+    if (!stored.key.empty()) visit_written_below(stored.key);
     // A version of this batch hides every stored one; if all of them are too new, none does.
-    if (version == nullptr && same_key) version = &cursor.version();
-    if (version != nullptr && !version->tombstone && !visit(*version)) return Status::Ok();
-    if (same_key) RAFTKV_RETURN_IF_ERROR(cursor.Next(&stored));
-    ++written;
-  }
+    const bool is_written = written != last && written->first == stored.key;
+    const KeyVersion* const version = is_written ? (written++)->second.At(at) : nullptr;
+    pass_on(version != nullptr ? version : &stored);
+    return goes_on;
+  };
+  RAFTKV_RETURN_IF_ERROR(Cursor(this, at, values, merge).Run(range.key, range.end));
+  visit_written_below(range.end);
   return Status::Ok();
+}
+
+StatusOr<std::optional<std::string>> MvccView::CountKnown(const KeyRange& range, int64_t at,
+                                                          int64_t* count) {
+  if (!IsBelowEnd(range.key, range.end)) return std::optional<std::string>();
+  if (live_ == nullptr) return std::optional<std::string>(range.key);
+  std::optional<std::string> rest = live_->Count(range.key, range.end, at, count);
+  if (overlay_ == nullptr || rest == range.key) return rest;
+  const std::string_view end = rest ? *rest : range.end;
+  const Overlay::Map& written = overlay_->versions();
+  for (auto it = written.lower_bound(range.key); it != written.end() && IsBelowEnd(it->first, end);
+       ++it) {
+    const KeyVersion* const version = it->second.At(at);
+    if (version == nullptr) continue;
+    std::optional<KeyVersion> stored;
+    RAFTKV_RETURN_IF_ERROR(FindStored(it->first, at, Values::kSkip, &stored));
+    *count += (version->tombstone ? 0 : 1) - (stored ? 1 : 0);
+  }
+  return rest;
 }
 
 }  // namespace raftkv::store

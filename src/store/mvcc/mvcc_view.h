@@ -1,4 +1,5 @@
-// Reads versions at a revision, from RocksDB and, on the apply thread, also from the current batch.
+// Reads versions at a revision, from the index of live keys, from RocksDB and, on the apply thread,
+// also from the current batch.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +17,12 @@
 
 #include "common/status.h"
 #include "store/engine/engine.h"
-#include "store/mvcc/newest_versions.h"
+#include "store/live/live_index.h"
+#include "store/live/live_walk.h"
 #include "store/mvcc/overlay.h"
 #include "store/records/mvcc.h"
 
 namespace raftkv::store {
-
-class KeyCounts;
 
 // Holds the user keys of a request, from etcd's (key, range_end) pair.
 struct KeyRange {
@@ -44,19 +44,8 @@ struct ScanWork {
 using MayGoOn = std::function<bool(const ScanWork&)>;
 inline Status ErrReadCancelled() { return {Code::kCancelled, "raftkv: the read was cancelled"}; }
 
-// Records the deleted data that the scans of a view had to pass, so that later scans can avoid it.
-struct ScanFindings {
-  // Records that a compaction has removed, but RocksDB has not dropped yet. Counts only long runs.
-  uint64_t removed_records = 0;
-  bool has_large_inline_value = false;
-  // Ranges [first, second) with many records, but no live key at the revision `empty_at`. They are
-  // in ascending order and don't overlap.
-  std::vector<std::pair<std::string, std::string>> empty_ranges;
-  int64_t empty_at = 0;
-};
-
-// Says whether a scan reads the values that are kept apart.
-enum class Values { kLoad, kSkip };
+// Says which values a scan's visitor needs: all, those for which it calls LoadValue, or none.
+enum class Values { kLoad, kSome, kSkip };
 
 // Reads from one consistent state. Not thread-safe. What a view sees of RocksDB is fixed when the
 // view is made, except for ForApply. It holds the column family, which stays readable even if it is
@@ -67,16 +56,19 @@ class MvccView {
   static MvccView ForKey(rocksdb::DB* db, FamilyHandle kv);
   // Makes a view like ForKey, which reads only what is in memory (see missed()).
   static MvccView ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv);
-  // Makes a view for any reads. Its scans jump over the ranges that `counts` knows to be empty.
-  static MvccView ForAll(rocksdb::DB* db, FamilyHandle kv, const KeyCounts* counts = nullptr);
+  // Makes a view for any reads. With `live`, the view reads only revisions that were published
+  // before it was made.
+  static MvccView ForAll(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live = nullptr);
+  // Makes a view like ForAll, which does not fill the block cache.
+  static MvccView ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live);
   // Makes a view for one pass over everything. The view reads ahead, and does not fill the block
   // cache.
   static MvccView ForBulk(rocksdb::DB* db, FamilyHandle kv);
   // Makes a view for any reads on the apply thread, which also see the versions in `overlay`.
-  // `newest` belongs to the state below the overlay. Iterators are made when first needed; they all
+  // `live` belongs to the state below the overlay. Iterators are made when first needed; they all
   // see the same state, as nobody else writes.
   static MvccView ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* overlay,
-                           const NewestVersions* newest);
+                           LiveIndex* live);
 
   // Finds the newest version of `key` at or below revision `at`. `found` is empty if there is no
   // such version or it is a tombstone. `found` stays valid until the next read from this view.
@@ -91,18 +83,22 @@ class MvccView {
   // says nothing about the key.
   bool missed() const { return missed_; }
 
-  // Receives a version from Scan, and returns whether to go on.
-  using Visitor = std::function<bool(const KeyVersion&)>;
+  using Visitor = VersionVisitor;
   // Calls `visit` for every key in `range`, in key order, with its newest version at or below `at`.
   // Skips a key if that version is a tombstone. Stops when `visit` returns false. A version is
   // valid during the call; `visit` must not read from this view, except by LoadValue.
   Status Scan(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
 
-  // Reads the value of a version that Scan has found, if it is kept apart. The value stays valid
+  // Counts the keys of `range` that need no scan. Returns the key from which on they do, if any.
+  StatusOr<std::optional<std::string>> CountKnown(const KeyRange& range, int64_t at,
+                                                  int64_t* count);
+
+  // Reads the value of a version that Scan has found, if it lacks it. The value stays valid
   // until the next read from this view.
   Status LoadValue(KeyVersion* version);
 
-  const ScanFindings& findings() const { return findings_; }
+  // Returns whether a read has met a large value that is not kept apart (value_mover.h).
+  bool has_met_large_inline_value() const { return has_met_large_inline_value_; }
 
   // Lets `may_go_on` end the scans of this view. It must outlive them; null or empty: nothing does.
   void Supervise(const MayGoOn* may_go_on) { may_go_on_ = may_go_on; }
@@ -115,8 +111,8 @@ class MvccView {
   class Cursor;
 
   MvccView(rocksdb::DB* db, FamilyHandle kv, const Overlay* overlay = nullptr,
-           const NewestVersions* newest = nullptr)
-      : db_(db), kv_(std::move(kv)), overlay_(overlay), newest_(newest) {}
+           LiveIndex* live = nullptr)
+      : db_(db), kv_(std::move(kv)), overlay_(overlay), live_(live) {}
 
   // How many removed records in a row an iterator passes before it gives up.
   static constexpr size_t kRemovedRunMax = 256;
@@ -127,25 +123,32 @@ class MvccView {
   rocksdb::Iterator* ValueIterator();
   bool IsCacheFull() const;
   void BoundScans(std::string end);
-  Status Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
-  Status ScanKeys(const KeyRange& range, int64_t at, const Visitor& visit);
-  Status ScanMerged(const KeyRange& range, int64_t at, const Visitor& visit);
+  StatusOr<bool> SeekValue(KeyVersion* version);
+  Status GetValue(KeyVersion* version);
+  Status Find(std::string_view key, int64_t at, Values values, std::optional<KeyVersion>* found);
+  Status FindStored(std::string_view key, int64_t at, Values values,
+                    std::optional<KeyVersion>* found);
+  Status FindOnDisk(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
+  Status ScanKeys(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
+  Status ScanMerged(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
 
   rocksdb::DB* db_;
-  FamilyHandle kv_;               // declared before the iterators, which must be destroyed first
-  const Overlay* overlay_;        // null: none
-  const NewestVersions* newest_;  // null: none
-  const KeyCounts* counts_ = nullptr;
+  FamilyHandle kv_;         // declared before the iterators, which must be destroyed first
+  const Overlay* overlay_;  // null: none
+  LiveIndex* live_;         // null: none
   // Makes all iterators see the same state; null if there is only one, or nobody else writes.
   std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
   bool bulk_ = false;
+  bool caches_blocks_ = true;
+  bool has_scanned_ = false;
+  bool has_met_large_inline_value_ = false;
+  int64_t scanned_at_ = 0;  // the revision of the scan that is under way; 0: none is
   bool is_large_ = false;
   bool fills_cache_ = true;  // with values that are kept apart
   bool in_memory_ = false;
   bool missed_ = false;
   const MayGoOn* may_go_on_ = nullptr;
   ScanWork work_;
-  ScanFindings findings_;
   // How many stubs the scan has come to since a value was loaded; more than 1 after a seek.
   size_t stubs_passed_ = 0;
   // Holds the key to which iterate_upper_bound points. It is on the heap, so that moving the view
@@ -159,6 +162,7 @@ class MvccView {
   std::unique_ptr<rocksdb::Iterator> scan_;
   std::unique_ptr<rocksdb::Iterator> values_;
   std::string target_;  // scratch
+  std::string value_;   // the last one that did not come from an iterator
 };
 
 }  // namespace raftkv::store

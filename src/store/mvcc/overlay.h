@@ -11,25 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "store/records/mvcc.h"
+#include "store/records/key_version.h"
 
 namespace raftkv::store {
-
-// Describes one version of a key, as read. Its views point into whatever holds the version; the
-// function that returns a version says how long they are valid.
-struct KeyVersion {
-  std::string_view key;
-  Revision mod;
-  bool tombstone = false;
-  int64_t create_revision = 0;
-  int64_t version = 0;
-  int64_t lease = 0;
-  std::string_view value;
-  // If not 0, the value is kept apart, has this size, and was not read (MvccView::LoadValue).
-  size_t apart_bytes = 0;
-
-  size_t value_bytes() const { return value.size() + apart_bytes; }
-};
 
 // What a version takes in memory until its batch is written, besides its value: kVersionBytes, and
 // kVersionKeys times its key. This covers a node of the map, two records in RocksDB's batch and two

@@ -198,6 +198,22 @@ class Collector {
   size_t unsorted_bytes_ = 0;  // of those added since the last truncation
 };
 
+StatusOr<int64_t> CountKeys(MvccView* view, KeyRange range, int64_t at,
+                            const RangeShortcuts& shortcuts) {
+  int64_t count = 0;
+  RAFTKV_ASSIGN_OR_RETURN(const std::optional<std::string> rest,
+                          view->CountKnown(range, at, &count));
+  if (!rest) return count;
+  range.key = *rest;
+  if (shortcuts.count) {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t more, shortcuts.count(range, at));
+    return count + more;
+  }
+  RAFTKV_RETURN_IF_ERROR(
+      view->Scan(range, at, Values::kSkip, [&count](const KeyVersion&) { return ++count > 0; }));
+  return count;
+}
+
 }  // namespace
 
 void ToKeyValue(const KeyVersion& version, KeyValue* out) {
@@ -237,7 +253,7 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
     const RangeShortcuts& shortcuts;
     const bool counts_apart;
     std::string rest = {};  // the first key that is left to count; empty: none is
-  } walk{shortcuts, shortcuts.count && !shortcuts.skip_count && !range.single};
+  } walk{shortcuts, !shortcuts.skip_count && !range.single};
   // Captures only two references, which std::function holds without an allocation.
   const auto visit = [&collector, &walk](const KeyVersion& version) {
     if (!collector.Add(version)) return false;
@@ -247,11 +263,14 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
     walk.rest.assign(version.key).push_back('\0');
     return false;
   };
-  RAFTKV_RETURN_IF_ERROR(view->Scan(range, at, Values::kSkip, visit));
+  const bool needs_values = !request.count_only() &&
+                            (!request.keys_only() || request.sort_target() == RangeRequest::VALUE);
+  RAFTKV_RETURN_IF_ERROR(
+      view->Scan(range, at, needs_values ? Values::kSome : Values::kSkip, visit));
   RAFTKV_RETURN_IF_ERROR(collector.status());
   if (!walk.rest.empty()) {
     range.key = walk.rest;
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t rest, shortcuts.count(range, at));
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t rest, CountKeys(view, range, at, shortcuts));
     collector.AddToCount(rest);
   }
   if (room->given_up()) {

@@ -32,7 +32,7 @@ bool HasRevisionFilter(const etcdserverpb::RangeRequest& request);
 struct RangeShortcuts {
   // Stops counting keys when the answer is complete.
   bool skip_count = false;
-  // Counts the keys behind a complete answer. If it is empty, they are scanned.
+  // Counts keys behind a complete answer that the view can't. If it is empty, they are scanned.
   std::function<StatusOr<int64_t>(const KeyRange& rest, int64_t at)> count = nullptr;
   // Ends an answer in key order once it has this many bytes, as a limit would; 0: never.
   size_t page_bytes = 0;

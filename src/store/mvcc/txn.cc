@@ -126,8 +126,9 @@ Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
   };
   std::vector<Found> found;
   Status loaded = Status::Ok();
+  const Values values = request.prev_kv() && room_.open() ? Values::kSome : Values::kSkip;
   RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()),
-                                     bounds().revision, Values::kSkip, [&](KeyVersion version) {
+                                     bounds().revision, values, [&](KeyVersion version) {
                                        found.push_back({writer_->overlay()->Keep(version.key),
                                                         version.mod, version.lease});
                                        if (!request.prev_kv() || !room_.open()) return true;

@@ -8,16 +8,15 @@
 
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
+#include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
 
 StatusOr<AuthState> ReadAuthState(rocksdb::DB* db, const FamilyHandle& kv) {
-  rocksdb::ReadOptions options;
-  options.total_order_seek = true;
-  const auto it = OpenIterator(db, kv.get(), options);
   AuthState state;
   for (const char kind : kRightsKinds) {
-    for (it->Seek(std::string(1, kind)); it->Valid() && it->key()[0] == kind; it->Next()) {
+    const BoundedIterator it(db, kv.get(), std::string(1, static_cast<char>(kind + 1)));
+    for (it->Seek(std::string(1, kind)); it->Valid(); it->Next()) {
       RAFTKV_RETURN_IF_ERROR(state.Load(it->key().ToStringView(), it->value().ToStringView()));
     }
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the users and roles"));

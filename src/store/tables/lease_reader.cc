@@ -25,64 +25,50 @@ StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv
   return std::optional<Lease>(lease);
 }
 
-StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
+StatusOr<std::vector<Lease>> ReadLeases(const UnversionedRecords& records,
                                         std::optional<int64_t> after, size_t max) {
   std::vector<Lease> leases;
-  if (after == std::numeric_limits<int64_t>::max()) return leases;
-  const BoundedIterator it(db, kv.get(), std::string(1, kLeaseKind + 1));
-  it->Seek(after ? LeaseKey(*after + 1) : std::string(1, kLeaseKind));
-  for (; leases.size() < max && it->Valid(); it->Next()) {
-    RAFTKV_ASSIGN_OR_RETURN(
-        Lease lease, DecodeLeaseRecord(it->key().ToStringView(), it->value().ToStringView()));
-    leases.push_back(lease);
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the leases"));
+  if (max == 0 || after == std::numeric_limits<int64_t>::max()) return leases;
+  const auto add = [&](std::string_view key, std::string_view record) -> StatusOr<bool> {
+    RAFTKV_ASSIGN_OR_RETURN(leases.emplace_back(), DecodeLeaseRecord(key, record));
+    return leases.size() < max;
+  };
+  RAFTKV_RETURN_IF_ERROR(records.Walk(after ? LeaseKey(*after + 1) : std::string(1, kLeaseKind),
+                                      std::string(1, kLeaseKind + 1), add));
   return leases;
 }
 
-BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, int64_t id) {
-  return BoundedIterator(
-      db, kv, id == INT64_MAX ? std::string(1, kLeaseKeyKind + 1) : LeaseAttachmentKey(id + 1, ""));
-}
-
-StatusOr<LeaseKeysRead> ReadLeaseKeys(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+StatusOr<LeaseKeysRead> ReadLeaseKeys(const UnversionedRecords& records, int64_t id,
                                       size_t bytes_max,
                                       const std::function<Status(size_t, size_t)>& after_key) {
-  const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
   LeaseKeysRead read;
   size_t bytes = 0;
-  for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid(); it->Next()) {
-    int64_t lease = 0;
-    std::string_view user_key;
-    const std::string_view key = it->key().ToStringView();
-    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(key, &lease, &user_key));
-    RAFTKV_RETURN_IF_ERROR(DecodeEmptyRecord(key, it->value().ToStringView()));
-    bytes += sizeof(std::string) + user_key.size();
-    if (bytes > bytes_max) {
-      read.more = true;
-      return read;
-    }
-    read.keys.emplace_back(user_key);
+  const auto add = [&](std::string_view key) -> StatusOr<bool> {
+    bytes += sizeof(std::string) + key.size();
+    read.more = bytes > bytes_max;
+    if (read.more) return false;
+    read.keys.emplace_back(key);
     if (after_key) RAFTKV_RETURN_IF_ERROR(after_key(read.keys.size(), bytes));
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
+    return true;
+  };
+  RAFTKV_RETURN_IF_ERROR(records.ForEachLeaseKey(id, "", add));
   return read;
 }
 
-StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,
                                   const KeySet& keys) {
-  const BoundedIterator it = LeaseKeyIterator(db, kv.get(), id);
-  for (it->Seek(LeaseAttachmentKey(id, "")); it->Valid();) {
-    int64_t lease = 0;
-    std::string_view key;
-    RAFTKV_RETURN_IF_ERROR(DecodeLeaseAttachmentKey(it->key().ToStringView(), &lease, &key));
-    const std::optional<KeySet::End> end = keys.EndOfPartWith(key);
-    if (!end) return true;
+  for (std::string from;;) {
+    bool found = false;
+    std::optional<KeySet::End> end;
+    RAFTKV_RETURN_IF_ERROR(records.ForEachLeaseKey(id, from, [&](std::string_view key) {
+      found = true;
+      end = keys.EndOfPartWith(key);
+      return false;
+    }));
+    if (!end) return found;
     if (end->is_last) return false;
-    it->Seek(LeaseAttachmentKey(id, end->key));
+    from = end->key;
   }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the keys of a lease"));
-  return false;
 }
 
 StatusOr<UnversionedHash> HashUnversioned(rocksdb::DB* db, const FamilyHandle& kv,

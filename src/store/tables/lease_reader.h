@@ -15,7 +15,7 @@
 #include "store/engine/engine.h"
 #include "store/records/lease.h"
 #include "store/rights/key_set.h"
-#include "store/tables/bounded_iterator.h"
+#include "store/tables/unversioned_records.h"
 
 namespace raftkv::store {
 
@@ -24,13 +24,8 @@ namespace raftkv::store {
 StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv, int64_t id);
 
 // Returns up to `max` leases by ascending id, from the first one whose id is above `after`.
-StatusOr<std::vector<Lease>> ReadLeases(rocksdb::DB* db, const FamilyHandle& kv,
+StatusOr<std::vector<Lease>> ReadLeases(const UnversionedRecords& records,
                                         std::optional<int64_t> after, size_t max);
-
-// Returns an iterator that ends after the last key attached to the lease. Seek it to a
-// LeaseAttachmentKey of the lease. Without that bound, RocksDB would step over the deleted records
-// of all following leases, and ending many leases would take quadratic time.
-BoundedIterator LeaseKeyIterator(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, int64_t id);
 
 struct LeaseKeysRead {
   std::vector<std::string> keys;
@@ -39,11 +34,11 @@ struct LeaseKeysRead {
 // Returns the keys attached to a lease, in byte order, until they take `bytes_max` in memory.
 // `after_key` may end the read with an error.
 StatusOr<LeaseKeysRead> ReadLeaseKeys(
-    rocksdb::DB* db, const FamilyHandle& kv, int64_t id, size_t bytes_max,
+    const UnversionedRecords& records, int64_t id, size_t bytes_max,
     const std::function<Status(size_t keys, size_t bytes)>& after_key = nullptr);
 
 // Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
-StatusOr<bool> LeaseHasKeyOutside(rocksdb::DB* db, const FamilyHandle& kv, int64_t id,
+StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,
                                   const KeySet& keys);
 
 struct UnversionedHash {

@@ -21,13 +21,23 @@ void CheckWritten(const rocksdb::Status& status) {
 
 std::optional<Lease> LeaseTable::Find(int64_t id) const {
   if (auto it = changed_.find(id); it != changed_.end()) return it->second;
-  if (auto it = recent_.find(id); it != recent_.end()) return it->second;
-  const StatusOr<std::optional<Lease>> lease = ReadLease(db_, kv_, id);
-  RAFTKV_CHECK(lease.ok(), lease.status().ToString());
-  constexpr size_t kRecentMax = 4096;
-  if (recent_.size() >= kRecentMax) recent_.clear();
-  if (lease->has_value()) recent_.emplace(id, **lease);
-  return *lease;
+  const std::string key = LeaseKey(id);
+  std::optional<Lease> lease;
+  const auto decode = [&](std::string_view, std::string_view record) -> StatusOr<bool> {
+    RAFTKV_ASSIGN_OR_RETURN(lease, DecodeLeaseRecord(key, record));
+    return false;
+  };
+  std::optional<KeyVersion> known;
+  std::string record;
+  Status status;
+  if (!index_->Find(key, INT64_MAX, &known, &record) || (known && known->apart_bytes != 0)) {
+    // A walk, so that the index learns it. Kubernetes puts a thousand keys in a row on one lease.
+    status = UnversionedRecords(db_, kv_, index_).Walk(key, key + '\0', decode);
+  } else if (known) {
+    status = decode(key, record).status();
+  }
+  RAFTKV_CHECK(status.ok(), status.ToString());
+  return lease;
 }
 
 bool LeaseTable::Takes(int64_t id) const {
@@ -43,31 +53,26 @@ void LeaseTable::Move(std::string_view user_key, int64_t from, int64_t to) {
 // Merges two sorted lists: what is on disk, and what this batch changed.
 void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_view)>& take,
                             std::string_view first) const {
-  const BoundedIterator it = LeaseKeyIterator(db_, kv_.get(), id);
-  it->Seek(LeaseAttachmentKey(id, first));
   auto change = changed_keys_.lower_bound({id, first});
-  for (;;) {
-    RAFTKV_CHECK(it->status().ok(), "reading the keys of a lease: " + it->status().ToString());
-    const bool on_disk = it->Valid();
-    const bool changed = change != changed_keys_.end() && change->first.first == id;
-    if (!on_disk && !changed) return;
-    std::string_view stored;
-    if (on_disk) {
-      int64_t lease = 0;
-      const std::string_view key = it->key().ToStringView();
-      Status status = DecodeLeaseAttachmentKey(key, &lease, &stored);
-      if (status.ok()) status = DecodeEmptyRecord(key, it->value().ToStringView());
-      RAFTKV_CHECK(status.ok(), status.ToString());
+  const auto has_change = [&] {
+    return change != changed_keys_.end() && change->first.first == id;
+  };
+  bool goes_on = true;
+  const auto take_changes_below = [&](std::string_view end) {
+    for (; goes_on && has_change() && IsBelowEnd(change->first.second, end); ++change) {
+      if (change->second) goes_on = take(change->first.second);
     }
-    if (changed && (!on_disk || change->first.second <= stored)) {
-      if (on_disk && change->first.second == stored) it->Next();  // what the batch says holds
-      if (change->second && !take(change->first.second)) return;
-      ++change;
-    } else {
-      if (!take(stored)) return;
-      it->Next();
-    }
-  }
+  };
+  const Status status =
+      UnversionedRecords(db_, kv_, index_).ForEachLeaseKey(id, first, [&](std::string_view stored) {
+        take_changes_below(stored);
+        // What the batch says holds.
+        const bool exists = !has_change() || change->first.second != stored || (change++)->second;
+        if (goes_on && exists) goes_on = take(stored);
+        return goes_on;
+      });
+  RAFTKV_CHECK(status.ok(), "reading the keys of a lease: " + status.ToString());
+  take_changes_below("");
 }
 
 bool LeaseTable::HasKeyOutside(int64_t id, const KeySet& keys) const {
@@ -90,17 +95,19 @@ bool LeaseTable::HasKeyOutside(int64_t id, const KeySet& keys) const {
   }
 }
 
-void LeaseTable::Flush(rocksdb::WriteBatch* batch) {
+void LeaseTable::Flush(Index applied, rocksdb::WriteBatch* batch) {
+  const Revision now{static_cast<int64_t>(applied.value())};
   for (const auto& [id, lease] : changed_) {
-    recent_.erase(id);
     const std::string key = LeaseKey(id);
-    CheckWritten(lease ? batch->Put(kv_.get(), key, EncodeLeaseRecord(key, *lease))
-                       : batch->Delete(kv_.get(), key));
+    const std::string record = lease ? EncodeLeaseRecord(key, *lease) : "";
+    CheckWritten(lease ? batch->Put(kv_.get(), key, record) : batch->Delete(kv_.get(), key));
+    index_->Store({.key = key, .mod = now, .tombstone = !lease, .value = record});
   }
   for (const auto& [attachment, exists] : changed_keys_) {
     const std::string key = LeaseAttachmentKey(attachment.first, attachment.second);
     CheckWritten(exists ? batch->Put(kv_.get(), key, EncodeEmptyRecord(key))
                         : batch->Delete(kv_.get(), key));
+    index_->Store({.key = key, .mod = now, .tombstone = !exists});
   }
   changed_.clear();
   changed_keys_.clear();

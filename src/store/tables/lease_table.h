@@ -1,5 +1,5 @@
 // Reads and changes leases and their attached keys for the apply thread. Reads see what is on disk
-// together with the changes of the current batch. No table of all leases is kept in memory.
+// together with the changes of the current batch.
 #pragma once
 
 #include <cstdint>
@@ -7,13 +7,13 @@
 #include <map>
 #include <optional>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
 
 #include "store/engine/engine.h"
+#include "store/live/live_index.h"
 #include "store/records/lease.h"
 #include "store/rights/key_set.h"
 
@@ -22,7 +22,9 @@ namespace raftkv::store {
 // The apply thread owns this object. Its functions abort on a RocksDB error or a damaged record.
 class LeaseTable {
  public:
-  LeaseTable(rocksdb::DB* db, FamilyHandle kv) : db_(db), kv_(std::move(kv)) {}
+  // `index` is as in unversioned_records.h; Flush keeps it up to date.
+  LeaseTable(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index)
+      : db_(db), kv_(std::move(kv)), index_(index) {}
 
   std::optional<Lease> Find(int64_t id) const;
   // Returns whether keys may be attached to the lease: it exists, and is not ending.
@@ -44,18 +46,16 @@ class LeaseTable {
   // ranges in `keys`, not on how many keys the lease has.
   bool HasKeyOutside(int64_t id, const KeySet& keys) const;
 
-  // Adds the changes to `batch`, and forgets them.
-  void Flush(rocksdb::WriteBatch* batch);
+  // Adds the changes to `batch`, which ends with the entry `applied`, and forgets them.
+  void Flush(Index applied, rocksdb::WriteBatch* batch);
 
  private:
   using Attachment = std::pair<int64_t, std::string_view>;  // lease and key
 
   rocksdb::DB* db_;
   FamilyHandle kv_;
+  LiveIndex* index_;
 
-  // Leases that were read lately, as they are on disk. Kubernetes puts a thousand keys in a row on
-  // one lease, and each read of it would search every table of level 0.
-  mutable std::unordered_map<int64_t, Lease> recent_;
   // Changes in the current batch: leases (none: removed), and attachments (false: removed).
   std::map<int64_t, std::optional<Lease>> changed_;
   std::map<Attachment, bool> changed_keys_;

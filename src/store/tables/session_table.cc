@@ -7,7 +7,7 @@
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
-#include "store/tables/bounded_iterator.h"
+#include "store/tables/unversioned_records.h"
 
 namespace raftkv::store {
 namespace {
@@ -65,7 +65,7 @@ void SessionTable::Store(const SessionRef& session, const std::string& user, uin
   changed_[session.client] = std::move(answer);
 }
 
-void SessionTable::Flush(rocksdb::WriteBatch* batch) {
+void SessionTable::Flush(Index applied, rocksdb::WriteBatch* batch) {
   if (Mutated(Mutation::kSessionsLocal)) changed_.clear();
   for (const auto& [client, record] : changed_) {
     const std::string key = SessionKey(client);
@@ -75,6 +75,8 @@ void SessionTable::Flush(rocksdb::WriteBatch* batch) {
   for (const auto& [key, exists] : changed_times_) {
     CheckOk(exists ? batch->Put(kv_.get(), key, EncodeEmptyRecord(key))
                    : batch->Delete(kv_.get(), key));
+    index_->Store(
+        {.key = key, .mod = {static_cast<int64_t>(applied.value())}, .tombstone = !exists});
   }
   changed_.clear();
   changed_times_.clear();
@@ -129,15 +131,14 @@ std::string SessionTable::OldestTimeKey() {
     oldest = it->first;
     break;
   }
-  const BoundedIterator it(db_, kv_.get(), std::string(1, kSessionTimeKind + 1));
-  for (it->Seek(floor_); it->Valid(); it->Next()) {
-    const std::string key = it->key().ToString();
-    auto change = changed_times_.find(key);
-    if (change != changed_times_.end() && !change->second) continue;  // removed by this batch
-    CheckOk(DecodeEmptyRecord(key, {it->value().data(), it->value().size()}));
-    return oldest.empty() || key < oldest ? key : oldest;
-  }
-  CheckOk(it->status());
+  const auto look = [&](std::string_view key, std::string_view) {
+    const auto change = changed_times_.find(std::string(key));
+    if (change != changed_times_.end() && !change->second) return true;  // removed by this batch
+    if (oldest.empty() || key < oldest) oldest = key;
+    return false;
+  };
+  CheckOk(UnversionedRecords(db_, kv_, index_)
+              .Walk(floor_, std::string(1, kSessionTimeKind + 1), look));
   return oldest;
 }
 

@@ -15,6 +15,7 @@
 
 #include "common/status.h"
 #include "store/engine/engine.h"
+#include "store/live/live_index.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
@@ -35,7 +36,9 @@ inline constexpr int kSessionsExpiredMax = 8;
 // its clock is the highest time that a leader has stamped, never this node's own.
 class SessionTable {
  public:
-  SessionTable(rocksdb::DB* db, FamilyHandle kv) : db_(db), kv_(std::move(kv)) {}
+  // `index` is as in unversioned_records.h; Flush keeps it up to date.
+  SessionTable(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index)
+      : db_(db), kv_(std::move(kv)), index_(index) {}
 
   // Says what to do with a command.
   struct Verdict {
@@ -58,7 +61,7 @@ class SessionTable {
              SessionRecord answer, uint64_t* sessions);
 
   // Adds the changes to `batch`, and forgets them.
-  void Flush(rocksdb::WriteBatch* batch);
+  void Flush(Index applied, rocksdb::WriteBatch* batch);
 
  private:
   std::optional<SessionRecord> Find(const std::string& client);
@@ -70,6 +73,7 @@ class SessionTable {
 
   rocksdb::DB* db_;
   FamilyHandle kv_;
+  LiveIndex* index_;
 
   // Changes in the current batch: sessions (none: removed), and time keys (false: removed).
   std::map<std::string, std::optional<SessionRecord>> changed_;

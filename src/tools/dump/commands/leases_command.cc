@@ -73,7 +73,7 @@ Status LeasesCommand::Show(store::Engine* engine, const store::Lease& lease, Rep
   std::vector<std::string> keys;
   if (keys_) {
     RAFTKV_ASSIGN_OR_RETURN(store::LeaseKeysRead read,
-                            store::ReadLeaseKeys(engine->db(), engine->kv(), lease.id,
+                            store::ReadLeaseKeys({engine->db(), engine->kv()}, lease.id,
                                                  std::numeric_limits<size_t>::max()));
     keys = std::move(read.keys);
   }

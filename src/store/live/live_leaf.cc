@@ -1,0 +1,197 @@
+#include "store/live/live_leaf.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+namespace raftkv::store {
+namespace {
+
+// The factors allow for the spare room in vectors, and for the allocator's rounding.
+size_t MemoryOfElement(size_t element_bytes, size_t heap_bytes) {
+  return element_bytes * 3 / 2 + heap_bytes * 9 / 8;
+}
+
+size_t MemoryOfDeletion(const LiveLeaf::Deletion& deletion) {
+  return MemoryOfElement(sizeof(deletion), deletion.key.size());
+}
+
+}  // namespace
+
+LiveEntry::LiveEntry(const KeyVersion& version, bool keeps_value)
+    : key_size_(static_cast<uint32_t>(version.key.size())),
+      value_size_(static_cast<uint32_t>(version.value_bytes())),
+      kept_value_size_(keeps_value && value_size_ <= kValueBytesMax
+                           ? static_cast<uint32_t>(version.value.size())
+                           : 0),
+      sub_(version.mod.sub),
+      mod_revision_(version.mod.main),
+      create_revision_(version.create_revision),
+      version_(version.version),
+      lease_(version.lease) {
+  bytes_ = std::make_unique_for_overwrite<char[]>(size_t{key_size_} + kept_value_size_);
+  version.key.copy(bytes_.get(), key_size_);
+  version.value.copy(bytes_.get() + key_size_, kept_value_size_);
+}
+
+KeyVersion LiveEntry::version() const {
+  return {.key = key(),
+          .mod = {mod_revision_, sub_},
+          .create_revision = create_revision_,
+          .version = version_,
+          .lease = lease_,
+          .value = {bytes_.get() + key_size_, kept_value_size_},
+          .apart_bytes = value_size_ - kept_value_size_};
+}
+
+size_t LiveEntry::memory() const {
+  return MemoryOfElement(sizeof(*this), size_t{key_size_} + kept_value_size_);
+}
+
+size_t LiveLeaf::PositionOf(std::string_view key) const {
+  return static_cast<size_t>(std::ranges::lower_bound(entries_, key, {}, &LiveEntry::key) -
+                             entries_.begin());
+}
+
+const LiveEntry* LiveLeaf::Find(std::string_view key) const {
+  const size_t found = PositionOf(key);
+  return found < size() && entries_[found].key() == key ? &entries_[found] : nullptr;
+}
+
+std::span<const LiveEntry> LiveLeaf::Between(std::string_view begin, std::string_view end) const {
+  const size_t first = begin.empty() ? 0 : PositionOf(begin);
+  return std::span(entries_).subspan(first, (end.empty() ? size() : PositionOf(end)) - first);
+}
+
+void LiveLeaf::Store(const KeyVersion& version, size_t deletions_max) {
+  const auto entry = std::ranges::lower_bound(entries_, version.key, {}, &LiveEntry::key);
+  const bool is_known = entry != entries_.end() && entry->key() == version.key;
+  if (is_known && !version.tombstone) {
+    ++dead_records_;
+    Replace(&*entry, LiveEntry(version, keeps_values_));
+    return;
+  }
+  keys_changed_at_ = std::max(keys_changed_at_, version.mod.main);
+  if (!version.tombstone) {
+    memory_ += entries_.emplace(entry, version, keeps_values_)->memory();
+    return;
+  }
+  if (is_known) {
+    memory_ -= entry->memory();
+    entries_.erase(entry);
+    if (size() < entries_.capacity() / 4) entries_.shrink_to_fit();
+  }
+  dead_records_ += 2;
+  deletions_.push_back({std::string(version.key), version.mod.main});
+  memory_ += MemoryOfDeletion(deletions_.back());
+  LimitDeletions(deletions_max);
+}
+
+void LiveLeaf::LimitDeletions(size_t deletions_max) {
+  if (deletions_.size() <= deletions_max) return;
+  const auto last_dropped = deletions_.end() - static_cast<ptrdiff_t>(deletions_max / 2 + 1);
+  std::ranges::nth_element(deletions_, last_dropped, {}, &Deletion::revision);
+  since_ = std::max(since_, last_dropped->revision);
+  std::erase_if(deletions_, [this](const Deletion& one) { return one.revision <= since_; });
+  deletions_.shrink_to_fit();
+  CountMemory();
+}
+
+void LiveLeaf::Complete(std::span<const KeyVersion> scanned, int64_t at, uint64_t dead_records,
+                        bool keeps_values) {
+  std::set<std::string_view> deleted_since;
+  for (const Deletion& deletion : deletions_) {
+    if (deletion.revision > at) deleted_since.insert(deletion.key);
+  }
+  std::vector<LiveEntry> merged;
+  merged.reserve(scanned.size());
+  auto known = entries_.begin();
+  for (const KeyVersion& version : scanned) {
+    while (known != entries_.end() && known->key() <= version.key) {
+      merged.push_back(std::move(*known++));
+    }
+    const bool is_known = !merged.empty() && merged.back().key() == version.key;
+    if (!is_known && !deleted_since.contains(version.key)) {
+      merged.emplace_back(version, keeps_values);
+    }
+  }
+  std::move(known, entries_.end(), std::back_inserter(merged));
+  entries_ = std::move(merged);
+  is_complete_ = true;
+  keeps_values_ = keeps_values || entries_.empty();
+  dead_records_ = std::max(dead_records_, dead_records);
+  CountMemory();
+}
+
+void LiveLeaf::KeepValue(const KeyVersion& version, int64_t at) {
+  const size_t found = PositionOf(version.key);
+  if (found == size() || version.value.empty()) return;
+  LiveEntry& entry = entries_[found];
+  if (entry.key() != version.key || entry.mod_revision() > at || entry.has_value()) return;
+  KeyVersion whole = entry.version();
+  whole.value = version.value;
+  whole.apart_bytes = 0;
+  Replace(&entry, LiveEntry(whole, /*keeps_value=*/true));
+  keeps_values_ = true;
+}
+
+void LiveLeaf::DropValues() {
+  for (LiveEntry& entry : entries_) {
+    if (entry.has_value()) Replace(&entry, LiveEntry(entry.version(), /*keeps_value=*/false));
+  }
+  keeps_values_ = false;
+}
+
+void LiveLeaf::Forget(int64_t revision) {
+  LiveLeaf empty(revision);
+  empty.position = position;
+  *this = std::move(empty);
+}
+
+void LiveLeaf::Replace(LiveEntry* entry, LiveEntry by) {
+  memory_ = memory_ - entry->memory() + by.memory();
+  *entry = std::move(by);
+}
+
+LiveLeaf LiveLeaf::Split(std::string_view key) {
+  LiveLeaf next(since_);
+  next.keys_changed_at_ = keys_changed_at_;
+  next.is_complete_ = is_complete_;
+  next.keeps_values_ = keeps_values_;
+  next.used_at = used_at;
+  const auto deleted = std::partition(deletions_.begin(), deletions_.end(),
+                                      [key](const Deletion& one) { return one.key < key; });
+  next.deletions_.assign(std::move_iterator(deleted), std::move_iterator(deletions_.end()));
+  deletions_.erase(deleted, deletions_.end());
+  deletions_.shrink_to_fit();
+  const auto first = entries_.begin() + static_cast<ptrdiff_t>(PositionOf(key));
+  next.entries_.assign(std::move_iterator(first), std::move_iterator(entries_.end()));
+  next.dead_records_ = dead_records_ * (next.size() + 1) / (size() + 2);
+  dead_records_ -= next.dead_records_;
+  entries_.erase(first, entries_.end());
+  entries_.shrink_to_fit();
+  next.CountMemory();
+  memory_ -= next.memory_;
+  return next;
+}
+
+void LiveLeaf::Join(LiveLeaf next, size_t deletions_max) {
+  std::ranges::move(next.entries_, std::back_inserter(entries_));
+  std::ranges::move(next.deletions_, std::back_inserter(deletions_));
+  since_ = std::max(since_, next.since_);
+  keys_changed_at_ = std::max(keys_changed_at_, next.keys_changed_at_);
+  dead_records_ += next.dead_records_;
+  memory_ += next.memory_;
+  keeps_values_ = keeps_values_ || next.keeps_values_;
+  used_at = std::max(used_at, next.used_at);
+  LimitDeletions(deletions_max);
+}
+
+void LiveLeaf::CountMemory() {
+  memory_ = 0;
+  for (const LiveEntry& entry : entries_) memory_ += entry.memory();
+  for (const Deletion& deletion : deletions_) memory_ += MemoryOfDeletion(deletion);
+}
+
+}  // namespace raftkv::store

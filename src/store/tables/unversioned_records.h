@@ -1,0 +1,53 @@
+// Walks the records of leases, of their keys and of sessions' times, without stepping over those
+// that were removed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
+
+#include "common/status.h"
+#include "store/engine/engine.h"
+#include "store/live/live_index.h"
+
+namespace raftkv::store {
+
+// These records have an index of their own (live/live_index.h). Its keys are theirs in RocksDB, and
+// its revisions are positions in the log.
+class UnversionedRecords {
+ public:
+  // Returns whether to go on. Only a lease has a `record`.
+  using Visitor = std::function<StatusOr<bool>(std::string_view key, std::string_view record)>;
+
+  // This is for the apply thread, or for a database that does not change. `index` may be null.
+  UnversionedRecords(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index = nullptr)
+      : db_(db), kv_(std::move(kv)), index_(index) {}
+  // Returns the records as they are now, for any thread.
+  static StatusOr<UnversionedRecords> Snapshot(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index);
+
+  // Returns kCancelled once it has passed `disk_records_max` records on disk.
+  Status Walk(std::string_view begin, std::string_view end, const Visitor& visit,
+              size_t disk_records_max = SIZE_MAX) const;
+  // Calls `take` with the user keys of a lease, from `first` on, until it returns false.
+  Status ForEachLeaseKey(int64_t id, std::string_view first,
+                         const std::function<StatusOr<bool>(std::string_view)>& take) const;
+
+ private:
+  class Walker;
+
+  rocksdb::ReadOptions Options() const;
+
+  rocksdb::DB* db_;
+  FamilyHandle kv_;
+  LiveIndex* index_;
+  std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
+  int64_t at_ = INT64_MAX;
+};
+
+}  // namespace raftkv::store
