@@ -81,3 +81,6 @@ raftkv_binary(raftkvd SOURCES main.cc DEPENDS raftkv_server absl::synchronizatio
 if(NOT RAFTKV_SANITIZE)
   target_sources(raftkvd PRIVATE process/allocator.cc)
 endif()
+if(NOT RAFTKV_FAST AND NOT RAFTKV_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  target_sources(raftkvd PRIVATE process/rocksdb_crc.cc)
+endif()
