@@ -280,6 +280,10 @@ class KvStore {
   // Status that `read` returns.
   template <typename Read>
   Status ReadRanges(const MayGoOn& may_go_on, const Read& read) const;
+  KeyCounts::ReadChanges ChangesOf(const Served& served, MvccView* view) const;
+  // Works like WarmUp::Walk.
+  StatusOr<std::optional<std::string>> WarmUpKeys(Served* served, std::string_view begin,
+                                                  size_t records_max) const;
   static void NoteLayout(const MvccView& view, Served* served);
   // Calls `read` with the UnversionedRecords, and returns the StatusOr that it returns.
   template <typename Read>

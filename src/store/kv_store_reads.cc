@@ -36,6 +36,18 @@ std::pair<MvccView, ReadBounds> KvStore::Take(
   return TakeView(served->revision, served->compact_revision, [&] { return make(served->kv); });
 }
 
+KeyCounts::ReadChanges KvStore::ChangesOf(const Served& served, MvccView* view) const {
+  return
+      [this, &served, view](int64_t after, int64_t to) -> std::optional<std::vector<CountChange>> {
+        auto changes = ReadCountChanges(engine_->db(), served.kv, after, to, view);
+        // Check for a compaction after the read, for the reason that take_view.h gives.
+        if (!NoteDamage(changes.status()).ok() || after < served.compact_revision.load()) {
+          return std::nullopt;
+        }
+        return *std::move(changes);
+      };
+}
+
 template <typename Read>
 Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
   const std::shared_ptr<Served> served = Serve();
@@ -44,15 +56,7 @@ Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
                         [&] { return MvccView::ForAll(engine_->db(), served->kv, &served->keys); });
   MvccView* const view = &taken.first;
   view->Supervise(&may_go_on);
-  const KeyCounts::ReadChanges read_changes =
-      [&](int64_t after, int64_t to) -> std::optional<std::vector<CountChange>> {
-    auto changes = ReadCountChanges(engine_->db(), served->kv, after, to, view);
-    // Check for a compaction after the read, for the reason that take_view.h gives.
-    if (!NoteDamage(changes.status()).ok() || after < served->compact_revision.load()) {
-      return std::nullopt;
-    }
-    return *std::move(changes);
-  };
+  const KeyCounts::ReadChanges read_changes = ChangesOf(*served, view);
   RangeShortcuts shortcuts;
   shortcuts.count = [&](const KeyRange& range, int64_t at) {
     return served->counts.Count(view, range, at, read_changes);
@@ -237,27 +241,46 @@ StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const
   });
 }
 
+StatusOr<std::optional<std::string>> KvStore::WarmUpKeys(Served* served, std::string_view begin,
+                                                         size_t records_max) const {
+  auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
+    return MvccView::ForWarmUp(engine_->db(), served->kv, &served->keys);
+  });
+  const MayGoOn may_go_on = [=](const ScanWork& work) { return work.keys < records_max; };
+  view.Supervise(&may_go_on);
+  // Without room, the index takes only aged ranges. Of the others, at least keep the counts.
+  StatusOr<std::optional<std::string>> rest = std::optional<std::string>();
+  if (served->keys.has_room()) {
+    const auto stop_after_step = [&rest,
+                                  left = WarmUp::kKeysPerStep](const KeyVersion& one) mutable {
+      if (left-- == 0) rest->emplace(one.key);
+      return !rest->has_value();
+    };
+    const Status status = view.Scan({.key = begin, .unbounded = true}, bounds.revision,
+                                    Values::kSkip, stop_after_step);
+    if (!status.ok()) rest = status;
+  } else {
+    rest = served->counts.CountAhead(&view, begin, bounds.revision, WarmUp::kKeysPerStep,
+                                     ChangesOf(*served, &view));
+  }
+  NoteLayout(view, served);
+  return rest;
+}
+
 bool KvStore::WarmUpStep() const {
   const std::shared_ptr<Served> served = Serve();
   StopCountingOnThisThread();
   const auto walk_records = [&](std::string_view begin, std::string_view end,
-                                size_t records_max) -> Status {
+                                size_t records_max) -> StatusOr<std::optional<std::string>> {
     RAFTKV_ASSIGN_OR_RETURN(
         const UnversionedRecords records,
         UnversionedRecords::Snapshot(engine_->db(), served->kv, &served->unversioned));
     const auto go_on = [](std::string_view, std::string_view) { return true; };
-    return records.Walk(begin, end, go_on, records_max);
+    RAFTKV_RETURN_IF_ERROR(records.Walk(begin, end, go_on, records_max));
+    return std::optional<std::string>();
   };
   const auto walk_keys = [&](std::string_view begin, std::string_view, size_t records_max) {
-    auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
-      return MvccView::ForWarmUp(engine_->db(), served->kv, &served->keys);
-    });
-    const MayGoOn may_go_on = [=](const ScanWork& work) { return work.keys < records_max; };
-    view.Supervise(&may_go_on);
-    Status status = view.Scan({.key = begin, .unbounded = true}, bounds.revision, Values::kSkip,
-                              [](const KeyVersion&) { return true; });
-    NoteLayout(view, served.get());
-    return status;
+    return WarmUpKeys(served.get(), begin, records_max);
   };
   served->is_warm = !served->sessions_warm_up.Step(&served->unversioned, walk_records) &&
                     !served->leases_warm_up.Step(&served->unversioned, walk_records) &&

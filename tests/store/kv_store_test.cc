@@ -233,11 +233,12 @@ TEST(Damage, ReadsReportARecordThatFailsItsChecksum) {
   count.set_range_end("z");
   count.set_count_only(true);
   EXPECT_EQ(node.store().Range(count).status().code(), Code::kCorruption);
-  EXPECT_EQ(node.store()
-                .ReadOnlyTxn(Proto<etcdserverpb::TxnRequest>("compare { key: \"b\" }"))
-                .status()
-                .code(),
-            Code::kCorruption);
+  EXPECT_EQ(
+      node.store()
+          .ReadOnlyTxn(Proto<etcdserverpb::TxnRequest>("compare { key: \"b\" target: VALUE }"))
+          .status()
+          .code(),
+      Code::kCorruption);
 }
 
 TEST(DamageDeathTest, ApplyingOnTopOfDamageAborts) {

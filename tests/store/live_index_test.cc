@@ -147,11 +147,11 @@ TEST(LiveIndex, YoungKeysDoNotPushOutAnAgedRange) {
   LiveIndex index({.memory_bytes = 1 << 20}, /*revision=*/1);
   index.Learn(LivePiece(), /*at=*/1, /*wants_values=*/true);
   int64_t revision = 1;
-  const auto put = [&](const std::string& key) {
-    index.Store({.key = key, .mod = {++revision}, .value = "value"});
+  const auto put = [&](const std::string& key, int version) {
+    index.Store({.key = key, .mod = {++revision}, .version = version, .value = "value"});
   };
-  for (int i = 0; i < 30'000; ++i) put("aged/" + std::to_string(i % 300));
-  for (int i = 0; i < 50'000; ++i) put("young/" + std::to_string(i));
+  for (int i = 0; i < 30'000; ++i) put("aged/" + std::to_string(i % 300), 1 + i / 300);
+  for (int i = 0; i < 50'000; ++i) put("young/" + std::to_string(i), 1);
   int64_t count = 0;
   EXPECT_FALSE(index.Count("aged/", "aged0", revision, &count));
   EXPECT_EQ(count, 300);

@@ -108,6 +108,16 @@ TEST_F(ReadCostTest, ALaterCountScansAlmostNothing) {
   EXPECT_LT(scanned_, 10);
 }
 
+TEST_F(ReadCostTest, TheWarmUpReachesWhatLiesBehindMoreKeysThanFit) {
+  PutMany("a/", 12'000);
+  PutMany("p/", 9000);
+  node_.Delete(Numbered("p/", 5000), Numbered("p/", 8999));
+  node_.Restart();
+  while (!node_.store().is_warm()) node_.store().WarmUpStep();
+  EXPECT_LT(WorkOf(PageFrom("p/", 1), 5001).keys, 800);
+  EXPECT_LT(WorkOf(PageFrom(Numbered("p/", 4999), 0), 2).keys, 300);
+}
+
 TEST_F(ReadCostTest, AReadStopsWhenItIsToldTo) {
   PutMany("p/", 1000);
   const auto ten_keys = [this](const ScanWork&) { return ++scanned_ < 10; };

@@ -10,7 +10,8 @@
 
 namespace rocksdb::crc32c {
 
-__attribute__((visibility("default"))) uint32_t Extend(uint32_t crc, const char* data, size_t size) {
+__attribute__((visibility("default"))) uint32_t Extend(uint32_t crc, const char* data,
+                                                       size_t size) {
   return raftkv::ExtendCrc32c(crc, {data, size});
 }
 

@@ -116,7 +116,11 @@ bool LiveIndex::FindLocked(std::string_view key, int64_t at, std::optional<KeyVe
   found->reset();
   const LiveLeaf& leaf = LeafOf(key)->second;
   const LiveEntry* const entry = leaf.Find(key);
-  if (entry == nullptr) return leaf.is_complete() && leaf.keys_changed_at() <= at;
+  if (entry == nullptr) {
+    const auto is_of_key = [key](const LiveLeaf::Deletion& one) { return one.key == key; };
+    return leaf.keys_changed_at() <= at &&
+           (leaf.is_complete() || std::ranges::any_of(leaf.deletions(), is_of_key));
+  }
   if (entry->mod_revision() > at) return false;
   KeyVersion version = entry->version();
   version.key = key;
@@ -175,12 +179,11 @@ std::optional<std::string> LiveIndex::Count(std::string_view begin, std::string_
   }
 }
 
-void LiveIndex::Learn(const LivePiece& piece, int64_t at, bool wants_values) {
-  // The values of a young range are read quickly enough, so they must not push anything out. Its
-  // keys alone would not spare this reader the scan.
-  const bool keeps_values =
-      IsAged(piece.versions.size(), piece.dead_records) || (wants_values && has_room());
-  if ((wants_values && !keeps_values) || !IsBelowEnd(piece.begin, piece.end)) return;
+void LiveIndex::Learn(const LivePiece& piece, int64_t at, bool wants_values, bool insists) {
+  // A young range is read quickly enough, so it must not push anything out.
+  const bool is_aged = IsAged(piece.versions.size(), piece.dead_records);
+  if ((!is_aged && !insists && !has_room()) || !IsBelowEnd(piece.begin, piece.end)) return;
+  const bool keeps_values = is_aged || wants_values;
   std::span<const KeyVersion> rest = piece.versions;
   const std::lock_guard lock(mutex_);
   for (std::string from = piece.begin;;) {

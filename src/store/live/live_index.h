@@ -60,8 +60,8 @@ class LiveIndex {
   std::optional<std::string> Count(std::string_view begin, std::string_view end, int64_t at,
                                    int64_t* count);
 
-  // Offers what a scan of the disk has found at `at`.
-  void Learn(const LivePiece& piece, int64_t at, bool wants_values);
+  // Offers what a scan of the disk has found at `at`. If `insists`, it is kept even if it is young.
+  void Learn(const LivePiece& piece, int64_t at, bool wants_values, bool insists = false);
   // Offers the value of a version that is live at `at`.
   void LearnValue(const KeyVersion& version, int64_t at);
 
@@ -69,6 +69,7 @@ class LiveIndex {
   size_t memory() const;
   // Returns whether at least half of the memory is free.
   bool has_room() const { return memory() < limits_.memory_bytes / 2; }
+  bool is_nearly_full() const { return memory() >= limits_.memory_bytes / 8 * 7; }
 
  private:
   // By their first keys. Each ends where the next begins, and the first begins at "".

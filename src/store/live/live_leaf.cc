@@ -154,6 +154,15 @@ void LiveLeaf::Replace(LiveEntry* entry, LiveEntry by) {
   *entry = std::move(by);
 }
 
+// Tells on which side of a split the dead records probably are. Never 0.
+double LiveLeaf::SignsOfAge() const {
+  double signs = 1 + static_cast<double>(deletions_.size());
+  for (const LiveEntry& entry : entries_) {
+    signs += static_cast<double>(std::max<int64_t>(entry.version().version, 1) - 1);
+  }
+  return signs;
+}
+
 LiveLeaf LiveLeaf::Split(std::string_view key) {
   LiveLeaf next(since_);
   next.keys_changed_at_ = keys_changed_at_;
@@ -167,9 +176,10 @@ LiveLeaf LiveLeaf::Split(std::string_view key) {
   deletions_.shrink_to_fit();
   const auto first = entries_.begin() + static_cast<ptrdiff_t>(PositionOf(key));
   next.entries_.assign(std::move_iterator(first), std::move_iterator(entries_.end()));
-  next.dead_records_ = dead_records_ * (next.size() + 1) / (size() + 2);
-  dead_records_ -= next.dead_records_;
   entries_.erase(first, entries_.end());
+  const double share = next.SignsOfAge() / (SignsOfAge() + next.SignsOfAge());
+  next.dead_records_ = static_cast<uint64_t>(static_cast<double>(dead_records_) * share);
+  dead_records_ -= next.dead_records_;
   entries_.shrink_to_fit();
   next.CountMemory();
   memory_ -= next.memory_;

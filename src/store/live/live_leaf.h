@@ -92,6 +92,7 @@ class LiveLeaf {
   size_t PositionOf(std::string_view key) const;
   void Replace(LiveEntry* entry, LiveEntry by);
   void LimitDeletions(size_t deletions_max);
+  double SignsOfAge() const;
   void CountMemory();
 
   std::vector<LiveEntry> entries_;  // in key order

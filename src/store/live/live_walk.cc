@@ -53,7 +53,7 @@ void LiveWalk::Reached(std::string_view key) {
 
 void LiveWalk::LearnUpTo(std::string_view end) {
   piece_.end = end;
-  index_->Learn(piece_, at_, wants_values_);
+  index_->Learn(piece_, at_, wants_values_, insists_);
   piece_.MoveOn();
 }
 

@@ -44,6 +44,8 @@ class LiveWalk {
   // records has not been in vain.
   void Reached(std::string_view key);
 
+  // Has the index keep all that this walk finds on disk.
+  void Insist() { insists_ = true; }
   int64_t at() const { return at_; }
 
  private:
@@ -55,6 +57,7 @@ class LiveWalk {
   const bool wants_values_;
   const VersionVisitor& visit_;
   LivePiece piece_;
+  bool insists_ = false;
   bool goes_on_ = true;
 };
 

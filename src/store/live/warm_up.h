@@ -1,4 +1,4 @@
-// Fills an index of live keys after a start, so that the first requests need not.
+// Walks one kind of record after a start, so that the first requests find the index of live keys filled.
 #pragma once
 
 #include <cstddef>
@@ -15,12 +15,16 @@
 namespace raftkv::store {
 
 // It works in short steps, each on the newest state, because the index can't learn from a scan that
-// is far behind the writes. It ends once the index is half full, so its time and memory are bounded.
+// is far behind the writes. However large the store, it ends after a fixed number of steps, or when
+// the index is nearly full.
 class WarmUp {
  public:
-  // Walks from `begin` to `end`. It may return kCancelled after `records_max` records.
-  using Walk =
-      std::function<Status(std::string_view begin, std::string_view end, size_t records_max)>;
+  static constexpr size_t kKeysPerStep = 2048;
+
+  // Walks from `begin` towards `end`, and returns where to go on, if anywhere. It may return
+  // kCancelled after `records_max` records, live or dead.
+  using Walk = std::function<StatusOr<std::optional<std::string>>(
+      std::string_view begin, std::string_view end, size_t records_max)>;
 
   WarmUp(std::string begin, std::string end) : next_(std::move(begin)), end_(std::move(end)) {}
 
@@ -28,21 +32,23 @@ class WarmUp {
   bool Step(LiveIndex* index, const Walk& walk) {
     if (!next_) return false;
     const std::string from = *std::exchange(next_, std::nullopt);
-    if (!index->has_room() || failures_ > kFailuresMax) return false;
-    const Status status = walk(from, end_, kRecordsPerStep << failures_);
-    if (!status.ok() && status.code() != Code::kCancelled) return false;
+    steps_ += size_t{1} << failures_;
+    if (steps_ > kStepsMax || index->is_nearly_full()) return false;
+    const auto rest = walk(from, end_, (4 * kKeysPerStep) << failures_);
     int64_t unused = 0;
-    next_ = index->Count(from, end_, INT64_MAX, &unused);
+    if (rest.ok()) next_ = *rest;
+    if (rest.status().code() == Code::kCancelled)
+      next_ = index->Count(from, end_, INT64_MAX, &unused);
     failures_ = next_ == from ? failures_ + 1 : 0;
     return next_.has_value();
   }
 
  private:
-  static constexpr size_t kRecordsPerStep = 4096;
-  static constexpr int kFailuresMax = 10;
+  static constexpr size_t kStepsMax = 1024;
 
   std::optional<std::string> next_;
   const std::string end_;
+  size_t steps_ = 0;
   int failures_ = 0;  // steps in a row that got no further, as within one key's removed versions
 };
 

@@ -94,6 +94,15 @@ StatusOr<int64_t> KeyCounts::Count(MvccView* view, const KeyRange& range, int64_
   return count;
 }
 
+StatusOr<std::optional<std::string>> KeyCounts::CountAhead(MvccView* view, std::string_view begin,
+                                                           int64_t at, size_t keys_max,
+                                                           const ReadChanges& read_changes) {
+  RAFTKV_ASSIGN_OR_RETURN(Spans scanned, Scan(view, {std::string(begin)}, at, keys_max));
+  const std::string end = scanned.rbegin()->second.end;
+  Learn(std::move(scanned), at, read_changes);
+  return end.empty() ? std::nullopt : std::optional(end);
+}
+
 // Returns the keys of the spans that can stand for their part of the range, and lists the rest.
 int64_t KeyCounts::AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap>* gaps) const {
   const std::string_view end = range.unbounded ? std::string_view() : range.end;
@@ -118,8 +127,10 @@ int64_t KeyCounts::AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap
   return count;
 }
 
-// Returns spans that cover exactly the gap, each with its number of keys at `at`.
-StatusOr<KeyCounts::Spans> KeyCounts::Scan(MvccView* view, const Gap& gap, int64_t at) const {
+// Returns spans that cover exactly the gap, or its first `keys_max` keys, each with its number of
+// keys at `at`.
+StatusOr<KeyCounts::Spans> KeyCounts::Scan(MvccView* view, const Gap& gap, int64_t at,
+                                           size_t keys_max) const {
   Spans spans;
   const auto begin_span = [&](std::string_view key) {
     return &spans.emplace_hint(spans.end(), key, Span{gap.end, {{at, 0}}})->second;
@@ -128,6 +139,10 @@ StatusOr<KeyCounts::Spans> KeyCounts::Scan(MvccView* view, const Gap& gap, int64
   size_t bytes = 0;
   size_t scale = 1;
   const auto add = [&](const KeyVersion& version) {
+    if (keys_max-- == 0) {
+      last->end = version.key;
+      return false;
+    }
     const auto keys = static_cast<size_t>(last->history.front().keys);
     if (keys >= limits_.span_keys * scale || bytes >= limits_.span_bytes * scale) {
       last->end = version.key;

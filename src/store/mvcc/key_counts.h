@@ -66,6 +66,10 @@ class KeyCounts {
   // must not be a single key.
   StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
                           const ReadChanges& read_changes);
+  // Counts up to `keys_max` keys from `begin` on, for later counts. Returns the next key, if any.
+  StatusOr<std::optional<std::string>> CountAhead(MvccView* view, std::string_view begin,
+                                                  int64_t at, size_t keys_max,
+                                                  const ReadChanges& read_changes);
 
  private:
   struct Step {
@@ -93,7 +97,8 @@ class KeyCounts {
   static void JoinPairs(Spans* spans);
 
   int64_t AddUpSpans(const KeyRange& range, int64_t at, std::vector<Gap>* gaps) const;
-  StatusOr<Spans> Scan(MvccView* view, const Gap& gap, int64_t at) const;
+  StatusOr<Spans> Scan(MvccView* view, const Gap& gap, int64_t at,
+                       size_t keys_max = SIZE_MAX) const;
   void Learn(Spans scanned, int64_t at, const ReadChanges& read_changes);
   // These two need the mutex.
   void Insert(Spans::node_type span);

@@ -23,7 +23,10 @@ Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersio
 class MvccView::Cursor final : public LiveWalk {
  public:
   Cursor(MvccView* view, int64_t at, Values values, const Visitor& visit)
-      : LiveWalk(view->live_, at, values != Values::kSkip, visit), view_(view) {}
+      : LiveWalk(view->live_, at, values != Values::kSkip, visit), view_(view) {
+    // All writes wait for a scan on the apply thread.
+    if (view->overlay_ != nullptr) Insist();
+  }
 
  private:
   // How many entries to step over before a seek is the cheaper way: a step costs a fraction of a

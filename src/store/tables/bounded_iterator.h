@@ -29,9 +29,15 @@ class BoundedIterator {
 
   rocksdb::Iterator* operator->() const { return iterator_.get(); }
 
+  // Seek again afterwards.
+  void SetEnd(std::string end) {
+    end_ = std::move(end);
+    bound_ = end_;
+  }
+
  private:
-  const std::string end_;
-  const rocksdb::Slice bound_{end_};
+  std::string end_;
+  rocksdb::Slice bound_{end_};
   std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 

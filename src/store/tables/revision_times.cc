@@ -13,7 +13,7 @@
 namespace raftkv::store {
 
 RevisionTimes::RevisionTimes(rocksdb::DB* db, FamilyHandle kv)
-    : kv_(std::move(kv)), it_(db, kv_.get(), std::string(1, kTimeKind + 1)) {}
+    : kv_(std::move(kv)), it_(db, kv_.get(), CalendarKey() + '\0') {}
 
 StatusOr<std::unique_ptr<RevisionTimes>> RevisionTimes::Open(rocksdb::DB* db,
                                                              const FamilyHandle& kv) {
@@ -32,6 +32,8 @@ StatusOr<std::unique_ptr<RevisionTimes>> RevisionTimes::Open(rocksdb::DB* db,
 }
 
 StatusOr<std::optional<RevisionAtTime>> RevisionTimes::FirstTimedFrom(int64_t revision) {
+  // Only now, or the search for a missing calendar would pass all removed records behind it.
+  it_.SetEnd(std::string(1, kTimeKind + 1));
   it_->Seek(TimesKey(revision));
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it_->status(), "kv: read the times of revisions"));
   if (!it_->Valid()) return std::optional<RevisionAtTime>();

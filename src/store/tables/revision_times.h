@@ -41,7 +41,7 @@ class RevisionTimes {
   StatusOr<std::optional<RevisionAtTime>> FirstTimedFrom(int64_t revision);
 
   const FamilyHandle kv_;
-  const BoundedIterator it_;
+  BoundedIterator it_;
   AppliedRecord applied_;
   Calendar calendar_;
 };
