@@ -292,6 +292,15 @@ def test_growth_measures_and_reports(tmp_path):
     assert "| raftkv, 1,000 |" in (tmp_path / "growth-benchmarks.md").read_text()
 
 
+@pytest.mark.deadline(200)
+def test_shapes_measures_every_row_in_every_state(tmp_path):
+    out = script("shapes", "--age=0.01", "--rounds=1", "--without-etcd", "--dir", tmp_path, timeout_s=190)
+    rows = {cells[0]: cells[1:] for cells in (line[2:-2].split(" | ") for line in out.splitlines()[2:])}
+    assert len(rows) == 52 and all(any(cells) for cells in rows.values()), out
+    assert all(float(cell.strip("*")) > 0 for cell in rows["Lock and Unlock"][:5]), out
+    assert not list(tmp_path.iterdir())
+
+
 @pytest.mark.usefixtures("etcd_installed")
 def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     out = script("kubernetes", "--scale=0.001", "--dir", tmp_path)
