@@ -188,6 +188,26 @@ def test_an_election(client, elections, name):
     fails("election: no leader", elections.Leader, name=name)
 
 
+@pytest.mark.raftkv_only
+@pytest.mark.parametrize("padding", [0, 300_000])
+def test_an_observer_gets_every_value_in_order_even_if_it_lags(client, elections, name, padding):
+    lease = grant(client)
+    leader = elections.Campaign(name=name, lease=lease, value=b"first").leader
+    answers = elections.stream("Observe", name=name)
+    assert next(answers).kv.value == b"first"
+    values = [b"%d" % n for n in range(60)]
+    for n, value in enumerate(values):
+        if n % 7 == 6:
+            elections.Resign(leader=leader)
+            leader = elections.Campaign(name=name, lease=lease, value=value).leader
+        else:
+            elections.Proclaim(leader=leader, value=value + bytes(padding))
+    elections.Resign(leader=leader)
+    for value in values:
+        assert next(answers).kv.value.rstrip(b"\0") == value
+    answers.cancel()
+
+
 def test_observing_an_election(cluster, client, elections, name):
     seen = queue.Queue()
     answers = elections.stream("Observe", name=name)

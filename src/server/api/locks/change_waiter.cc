@@ -51,9 +51,8 @@ void ChangeWaiter::OnAnswer(const std::string& message) {
     stream = stream_;
   }
   // A watch is cancelled when revisions that it has not seen are compacted.
-  if (valid && response.events().empty() && !response.canceled()) {
-    stream->Next();
-    return;
+  if (valid && !response.canceled()) {
+    return response.events().empty() ? stream->Next() : Tell(Status::Ok(), std::move(response));
   }
   // A refused watch is an error, because trying again would spin.
   const bool refused = response.created() && response.canceled();
@@ -61,13 +60,30 @@ void ChangeWaiter::OnAnswer(const std::string& message) {
   stream->Cancel();
 }
 
+void ChangeWaiter::WaitAgain(Done done) {
+  std::unique_lock lock(mutex_);
+  done_ = std::move(done);
+  const std::optional<Status> ended = ended_;
+  const std::shared_ptr<LocalStream> stream = stream_;
+  lock.unlock();
+  return ended ? Tell(*ended, {}) : stream->Next();
+}
+
 void ChangeWaiter::End(const Status& status) {
+  {
+    std::lock_guard lock(mutex_);
+    ended_ = status;
+  }
+  Tell(status, {});
+}
+
+void ChangeWaiter::Tell(const Status& status, etcdserverpb::WatchResponse&& response) {
   Done done;
   {
     std::lock_guard lock(mutex_);
     done = std::exchange(done_, nullptr);
   }
-  if (done) done(status);
+  if (done) done(status, std::move(response));
 }
 
 }  // namespace raftkv::server

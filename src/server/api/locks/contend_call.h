@@ -43,7 +43,10 @@ class ContendCall : public WaitingCall {
 
  private:
   void OnRequest() final;
-  void OnChanged() final { Look(); }
+  void OnChanged(etcdserverpb::WatchResponse&&) final {
+    StopWatching();
+    Look();
+  }
   void OnLeft() final;
 
   void Enter();

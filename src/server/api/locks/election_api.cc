@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "server/api/locks/contend_call.h"
 
 namespace raftkv::server {
@@ -56,6 +57,8 @@ class CampaignCall final : public ContendCall {
   std::string name_;
 };
 
+// Follows the leader's key with a watch. When the leader changes, it reads the queue as it was at that
+// revision, so that an observer that lags still gets every value.
 class ObserveCall final : public WaitingCall {
   using WaitingCall::WaitingCall;
 
@@ -66,47 +69,69 @@ class ObserveCall final : public WaitingCall {
       return;
     }
     name_ = std::move(*request.mutable_name());
-    OnChanged();
+    FindLeader(/*revision=*/0);
   }
-  void OnChanged() override {
+
+  void FindLeader(int64_t revision) {
+    StopWatching();
+    change_.Clear();
+    etcdserverpb::RangeRequest request = OldestIn(name_);
+    request.set_revision(revision);
+    request.set_serializable(revision != 0);  // this member has told of that revision
     parts_->Range(
-        OldestIn(name_), Context(),
-        [this, self = shared_from_this()](const Status& status, RangeResponse&& response) {
-          OnLooked(status, response);
+        std::move(request), Context(),
+        [this, self = shared_from_this(), revision](const Status& status, RangeResponse&& found) {
+          if (revision != 0 && status.reason() == Reason::kCompacted) return FindLeader(0);
+          if (!status.ok()) return call()->Finish(AsQueueError(status));
+          OnFound(revision != 0 ? revision : found.header().revision(), found);
         });
   }
-  void OnLooked(const Status& status, const RangeResponse& response) {
-    if (!status.ok()) {
-      call()->Finish(AsQueueError(status));
-      return;
-    }
+
+  void OnFound(int64_t revision, const RangeResponse& found) {
     watch_.Clear();
-    watch_.set_start_revision(response.header().revision() + 1);
-    if (response.kvs().empty()) {
+    watch_.set_start_revision(revision + 1);
+    if (found.kvs().empty()) {
       watch_.set_key(name_ + "/");
       watch_.set_range_end(name_ + "0");
-      watch_.add_filters(WatchCreateRequest::NODELETE);
-      WaitFor({watch_});
-      return;
+      return WaitFor({watch_});
     }
-    const mvccpb::KeyValue& leader = response.kvs(0);
+    const mvccpb::KeyValue& leader = found.kvs(0);
     watch_.set_key(leader.key());
-    if (leader.mod_revision() == sent_) {
-      WaitFor({watch_});
-      return;
-    }
-    sent_ = leader.mod_revision();
+    if (sent_ == std::pair(leader.key(), leader.mod_revision())) return WaitFor({watch_});
+    Send(found.header(), leader);
+  }
+
+  void OnChanged(etcdserverpb::WatchResponse&& change) override {
+    if (change.events().empty()) return FindLeader(0);
+    change_ = std::move(change);
+    next_event_ = 0;
+    OnWritten();
+  }
+
+  void OnWritten() override {
+    if (change_.events().empty()) return WaitFor({watch_});
+    if (next_event_ == change_.events_size()) return WaitAgain();
+    const mvccpb::Event& event = change_.events(next_event_++);
+    const bool is_new_value = event.type() == mvccpb::Event::PUT && watch_.range_end().empty();
+    return is_new_value ? Send(change_.header(), event.kv())
+                        : FindLeader(event.kv().mod_revision());
+  }
+
+  void Send(const etcdserverpb::ResponseHeader& header, const mvccpb::KeyValue& leader) {
+    sent_ = {leader.key(), leader.mod_revision()};
     v3electionpb::LeaderResponse message;
-    *message.mutable_header() = response.header();
+    *message.mutable_header() = header;
     *message.mutable_kv() = leader;
     call()->StartWrite(Encode(message));
   }
-  void OnWritten() override { WaitFor({watch_}); }
+
   void OnLeft() override { call()->Finish({Code::kCancelled, "the client has gone"}); }
 
   std::string name_;
-  WatchCreateRequest watch_;  // for what would change the last answer
-  int64_t sent_ = 0;          // the revision of the value that was sent last
+  WatchCreateRequest watch_;            // for what would change the last answer
+  etcdserverpb::WatchResponse change_;  // its latest events; none if it has not begun
+  int next_event_ = 0;
+  std::pair<std::string, int64_t> sent_;  // the key and revision of the value that was sent last
 };
 
 }  // namespace

@@ -23,13 +23,29 @@ void WaitingCall::OnRead(bool ok) {
 }
 
 void WaitingCall::OnCancelled() {
-  std::shared_ptr<ChangeWaiter> waiter;
   {
     std::lock_guard lock(mutex_);
     left_ = true;
-    waiter = waiter_;
   }
-  if (waiter != nullptr) waiter->Cancel();
+  StopWatching();
+}
+
+void WaitingCall::OnDone() {
+  StopWatching();
+  self_.reset();
+}
+
+std::shared_ptr<ChangeWaiter> WaitingCall::Waiter() {
+  std::lock_guard lock(mutex_);
+  return waiter_;
+}
+
+void WaitingCall::StopWatching() {
+  if (const std::shared_ptr<ChangeWaiter> waiter = Waiter()) waiter->Cancel();
+}
+
+ChangeWaiter::Done WaitingCall::Continuation() {
+  return std::bind_front(&WaitingCall::OnWaited, shared_from_this());
 }
 
 bool WaitingCall::HasLeft() {
@@ -43,11 +59,11 @@ RequestContext WaitingCall::Context() const {
   return ContextOnBehalfOf(call_->context);
 }
 
-void WaitingCall::OnWaited(const Status& status) {
+void WaitingCall::OnWaited(const Status& status, etcdserverpb::WatchResponse&& change) {
   if (HasLeft()) {
     OnLeft();
   } else if (status.ok()) {
-    OnChanged();
+    OnChanged(std::move(change));
   } else {
     // The client may ask another member: its place in the queue, if it has one, stays.
     call_->Finish(status);
@@ -55,9 +71,7 @@ void WaitingCall::OnWaited(const Status& status) {
 }
 
 void WaitingCall::WaitFor(std::vector<etcdserverpb::WatchCreateRequest> watches) {
-  auto waiter = std::make_shared<ChangeWaiter>(
-      std::move(watches),
-      [self = shared_from_this()](const Status& status) { self->OnWaited(status); });
+  auto waiter = std::make_shared<ChangeWaiter>(std::move(watches), Continuation());
   bool left = false;
   {
     std::lock_guard lock(mutex_);

@@ -45,13 +45,16 @@ class WaitingCall : public StreamCall::Handler, public std::enable_shared_from_t
   // Handles the request, which StreamCall::Parse decodes.
   virtual void OnRequest() = 0;
   // Continues after the change that WaitFor waited for has happened, or may have happened.
-  virtual void OnChanged() = 0;
+  // `change` is as in ChangeWaiter::Done. The step must call WaitAgain or StopWatching in the end.
+  virtual void OnChanged(etcdserverpb::WatchResponse&& change) = 0;
   // Ends the call after the client has gone away during a wait.
   virtual void OnLeft() = 0;
   void OnWritten() override {}
 
   // --- For steps to use. ---
   void WaitFor(std::vector<etcdserverpb::WatchCreateRequest> watches);
+  void WaitAgain() { Waiter()->WaitAgain(Continuation()); }
+  void StopWatching();
   bool HasLeft();
   StreamCall* call() const { return call_; }
   // Returns the context for requests in the client's name. It has no session.
@@ -62,8 +65,10 @@ class WaitingCall : public StreamCall::Handler, public std::enable_shared_from_t
  private:
   void OnRead(bool ok) final;
   void OnCancelled() final;
-  void OnDone() final { self_.reset(); }
-  void OnWaited(const Status& status);
+  void OnDone() final;
+  void OnWaited(const Status& status, etcdserverpb::WatchResponse&& change);
+  ChangeWaiter::Done Continuation();
+  std::shared_ptr<ChangeWaiter> Waiter();
 
   StreamCall* const call_;
   std::shared_ptr<WaitingCall> self_;  // until OnDone
