@@ -17,15 +17,6 @@ using etcdserverpb::RangeRequest;
 constexpr size_t kHttpFirstPageBytes = ReadLanes::kSmallBytesMax;
 constexpr size_t kHttpPageBytes = 1 << 20;
 
-bool CanBeReadInPages(const RangeRequest& request) {
-  return !request.range_end().empty() && !request.count_only() && store::IsInKeyOrder(request);
-}
-
-// Returns whether the answer holds all keys of the range, so that they need not be counted apart.
-bool ReturnsEveryKey(const RangeRequest& request) {
-  return request.limit() <= 0 && !store::HasRevisionFilter(request);
-}
-
 // A call of KV.Range that, unlike Ask, also tells whom the gate has identified. Deletes itself.
 class PageCall final : public ServerCall {
  public:
@@ -62,11 +53,7 @@ RangePages::RangePages(const Methods* methods, RangeRequest request, RequestCont
     : methods_(methods), request_(std::move(request)), context_(std::move(context)) {}
 
 StatusOr<RangePages::Page> RangePages::First() {
-  if (!CanBeReadInPages(request_)) {
-    next_ = request_;
-    is_done_ = true;
-    return AskFor(/*page_bytes=*/0);
-  }
+  if (!pager_.has_pages()) return AskFor(/*page_bytes=*/0);
   // Nothing is sent yet. So if a compaction has overtaken the newest revision, take a newer one.
   constexpr int kTries = 3;
   for (int tries = 1;; ++tries) {
@@ -77,35 +64,21 @@ StatusOr<RangePages::Page> RangePages::First() {
 }
 
 StatusOr<RangePages::Page> RangePages::ReadBeginning() {
-  next_ = request_;
-  keys_read_ = 0;
-  if (ReturnsEveryKey(request_)) next_.set_skip_count(true);
+  pager_ = RangePager(request_);
   RAFTKV_ASSIGN_OR_RETURN(Page page, AskFor(kHttpFirstPageBytes));
-  header_ = page.header();
-  count_ = next_.skip_count() ? 0 : page.count();
-  RAFTKV_RETURN_IF_ERROR(Advance(&page));
-  if (is_done_) return page;
-
-  // This member has that revision now, so the other pages need not ask the leader.
-  if (next_.revision() <= 0) next_.set_revision(header_.revision());
-  next_.set_serializable(true);
-  next_.set_skip_count(true);
-  next_.clear_sort_order();  // with an explicit order, the last page would scan beyond the limit
-  RAFTKV_ASSIGN_OR_RETURN(Page second, AskFor(kHttpPageBytes));
-  RAFTKV_RETURN_IF_ERROR(Advance(&second));
+  if (is_done()) return page;
+  RAFTKV_ASSIGN_OR_RETURN(const Page second, AskFor(kHttpPageBytes));
   page.MergeFrom(second);
   return page;
 }
 
 StatusOr<RangePages::Page> RangePages::Next() {
   context_.continues_scan = true;  // a client can't retry a part of an answer
-  RAFTKV_ASSIGN_OR_RETURN(Page page, AskFor(kHttpPageBytes));
-  RAFTKV_RETURN_IF_ERROR(Advance(&page));
-  return page;
+  return AskFor(kHttpPageBytes);
 }
 
 StatusOr<RangePages::Page> RangePages::AskFor(size_t page_bytes) {
-  auto* call = new PageCall(&next_);
+  auto* call = new PageCall(&pager_.next());
   call->context = context_;
   call->context.page_bytes = page_bytes;
   std::future<PageCall::Result> future = call->result();
@@ -114,26 +87,10 @@ StatusOr<RangePages::Page> RangePages::AskFor(size_t page_bytes) {
   RAFTKV_RETURN_IF_ERROR(result.status);
   // The answer may take longer than the client's token is valid.
   context_.caller = std::move(result.caller);
+  const auto& kvs = result.page.kvs();
+  RAFTKV_RETURN_IF_ERROR(
+      pager_.Advance(&result.page, kvs.size(), kvs.empty() ? "" : kvs.rbegin()->key()));
   return std::move(result.page);
-}
-
-Status RangePages::Advance(Page* page) {
-  const int keys = page->kvs_size();
-  if (keys == 0 && (page->more() || keys_read_ > 0)) {
-    return {Code::kInternal, "raftkv: a page in the middle of a range is empty"};
-  }
-  *page->mutable_header() = header_;
-  is_done_ = !page->more() || next_.limit() == keys;
-  if (is_done_) {
-    page->set_count(count_ > 0 ? count_ : keys_read_ + page->count());
-    return Status::Ok();
-  }
-  page->clear_more();
-  page->clear_count();
-  keys_read_ += keys;
-  next_.set_key(page->kvs(keys - 1).key() + '\0');
-  if (next_.limit() > 0) next_.set_limit(next_.limit() - keys);
-  return Status::Ok();
 }
 
 }  // namespace raftkv::server

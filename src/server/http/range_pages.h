@@ -7,6 +7,7 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/api/methods.h"
+#include "server/api/range_pager.h"
 
 namespace raftkv::server {
 
@@ -25,23 +26,17 @@ class RangePages {
   // Returns the next page. All pages have keys and the same header. Only the last has `more` and
   // `count`.
   StatusOr<Page> Next();
-  bool is_done() const { return is_done_; }
+  bool is_done() const { return pager_.is_done(); }
 
  private:
   StatusOr<Page> ReadBeginning();
-  // Calls KV.Range with `next_`.
+  // Reads the next page.
   StatusOr<Page> AskFor(size_t page_bytes);
-  // Moves `next_` behind a page that was read, and sets the page's fields other than its keys.
-  Status Advance(Page* page);
 
   const Methods* const methods_;
   const etcdserverpb::RangeRequest request_;
   RequestContext context_;
-  etcdserverpb::RangeRequest next_;      // for the part that is not read yet
-  etcdserverpb::ResponseHeader header_;  // of the first page
-  int64_t keys_read_ = 0;
-  int64_t count_ = 0;  // of the whole range, if the first page has counted it
-  bool is_done_ = false;
+  RangePager pager_{request_};
 };
 
 }  // namespace raftkv::server

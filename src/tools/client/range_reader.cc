@@ -12,6 +12,7 @@
 
 #include "common/errors/wire_texts.h"
 #include "rpc.grpc.pb.h"
+#include "tools/client/key_pager.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -19,16 +20,9 @@ namespace {
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 
-// Few, because nothing is known yet about the size of the values.
-constexpr int64_t kFirstPartKeys = 16;
-// Pages are large, because etcd counts the rest of the range for each.
-constexpr int64_t kRangePageBytes = 8 << 20;
-constexpr int64_t kRangePageKeysMax = 10'000;
-constexpr int64_t kRangePageGrowthMax = 8;
-
 bool MayComeInParts(const RangeRequest& request) {
   const bool is_short = request.range_end().empty() || request.count_only() ||
-                        (request.limit() > 0 && request.limit() <= kFirstPartKeys);
+                        (request.limit() > 0 && request.limit() <= KeyPager::kFirstPageKeys);
   const bool is_sorted =
       request.sort_order() == RangeRequest::DESCEND || request.sort_target() != RangeRequest::KEY;
   const bool is_filtered = request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
@@ -99,7 +93,7 @@ class RangeMessages {
 class RangeReader {
  public:
   RangeReader(Client* client, const RangeRequest* request, const OnRangePart* on_part)
-      : client_(client), request_(*request), on_part_(*on_part), rest_(*request) {}
+      : client_(client), request_(*request), on_part_(*on_part), pager_(*request) {}
 
   RangeResult Run() {
     CallResult result = ReadFirst();
@@ -110,7 +104,7 @@ class RangeReader {
       result = client_->ReadAtLength(endpoint, std::bind_front(&RangeReader::ReadMore, this));
     }
     if (is_unwanted_) result = {Verdict::kFailed, "cancelled", "", grpc::StatusCode::CANCELLED};
-    return {result, first_ ? 0 : keys_};
+    return {result, first_ ? 0 : pager_.keys_read()};
   }
 
  private:
@@ -118,30 +112,20 @@ class RangeReader {
 
   CallResult ReadFirst() {
     const bool in_parts = MayComeInParts(request_);
-    RangeRequest request = request_;
-    if (in_parts) {
-      // With an explicit order, a server reads the whole range for each page.
-      rest_.clear_sort_order();
-      request = rest_;
-      request.set_limit(kFirstPartKeys);
-      request.set_skip_count(true);
-    }
+    const RangeRequest request = in_parts ? pager_.NextPage() : request_;
     RangeResponse page;
     CallResult result = client_->Read([&](const auto& channel, grpc::ClientContext* context) {
       page.Clear();
       return etcdserverpb::KV::Stub(channel).Range(context, request, &page);
     });
     if (result.verdict != Verdict::kDone) return result;
+    pager_.OnPage(page);
     if (!in_parts || !page.more()) {
       is_complete_ = true;
-      keys_ = page.kvs_size();
       on_part_(page, /*is_first=*/true, /*is_last=*/true);
       return result;
     }
-    if (rest_.revision() <= 0) rest_.set_revision(page.header().revision());
     cluster_ = page.header().cluster_id();
-    MoveBehind(page);
-    SizeNextPage(page);
     page.clear_more();
     page.clear_count();
     first_ = std::move(page);
@@ -151,7 +135,7 @@ class RangeReader {
   // Makes one attempt. Returns OK if it got any further, so that the next one has the full time.
   grpc::Status ReadMore(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
                         Deadline deadline) {
-    const int64_t before = keys_;
+    const int64_t before = pager_.keys_read();
     const grpc::Status status = uses_stream_ ? ReadStream(channel, context, deadline)
                                              : ReadPage(channel, context, deadline);
     if (status.ok() || is_unwanted_) return grpc::Status::OK;
@@ -160,7 +144,7 @@ class RangeReader {
       return grpc::Status::OK;
     }
     // If the error is final, the next attempt gets it again.
-    was_interrupted_ = keys_ > before;
+    was_interrupted_ = pager_.keys_read() > before;
     if (was_interrupted_) return grpc::Status::OK;
     // A serializable read has come to a member that lags behind the first one.
     if (ReasonOfText(status.error_message()) == Reason::kFutureRevision) {
@@ -171,12 +155,13 @@ class RangeReader {
 
   grpc::Status ReadStream(const std::shared_ptr<grpc::Channel>& channel,
                           grpc::ClientContext* context, Deadline deadline) {
-    const int64_t before = keys_;
-    RangeMessages messages(channel, context, rest_, deadline);
+    const int64_t before = pager_.keys_read();
+    RangeMessages messages(channel, context, pager_.rest(), deadline);
     etcdserverpb::RangeStreamResponse message;
     RangeResponse last;  // without its keys
     while (!is_unwanted_ && messages.Read(&message, deadline)) {
       last.Swap(message.mutable_range_response());
+      pager_.OnKeys(last);
       GiveKeysOf(&last);
       // The time that the reader of the output takes does not count.
       deadline = client_->clock()->Now() + client_->options().command_timeout;
@@ -192,39 +177,15 @@ class RangeReader {
 
   grpc::Status ReadPage(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
                         Deadline deadline) {
-    RangeRequest request = rest_;
-    const bool reaches_limit =
-        rest_.count_only() || (rest_.limit() > 0 && rest_.limit() <= page_keys_);
-    if (!reaches_limit) {
-      request.set_limit(page_keys_);
-      request.set_skip_count(true);
-    }
     context->set_deadline(deadline);
     RangeResponse page;
-    grpc::Status status = etcdserverpb::KV::Stub(channel).Range(context, request, &page);
+    grpc::Status status = etcdserverpb::KV::Stub(channel).Range(context, pager_.NextPage(), &page);
     if (!status.ok()) return status;
-    const int64_t before = keys_;
-    SizeNextPage(page);
+    const int64_t before = pager_.keys_read();
+    pager_.OnPage(page);
     GiveKeysOf(&page);
-    if (is_unwanted_ || (page.more() && !reaches_limit)) return status;
+    if (is_unwanted_ || !pager_.is_done()) return status;
     return Complete(page.header(), before + page.count());
-  }
-
-  void SizeNextPage(const RangeResponse& page) {
-    const int64_t keys = page.kvs_size();
-    const auto bytes = static_cast<int64_t>(page.ByteSizeLong()) + 1;
-    page_keys_ = std::clamp<int64_t>(std::min(kRangePageBytes / bytes, kRangePageGrowthMax) * keys,
-                                     kFirstPartKeys, kRangePageKeysMax);
-  }
-
-  void MoveBehind(const RangeResponse& part) {
-    if (part.kvs().empty()) return;
-    keys_ += part.kvs_size();
-    rest_.set_key(part.kvs(part.kvs_size() - 1).key() + '\0');
-    if (request_.limit() <= 0) return;
-    rest_.set_limit(request_.limit() - keys_);
-    // A limit of 0 would mean all keys. Only the count is missing now.
-    rest_.set_count_only(rest_.limit() == 0);
   }
 
   // Takes the keys out of an answer, and passes them on.
@@ -232,7 +193,6 @@ class RangeReader {
     if (answer->kvs().empty()) return;
     RangeResponse part;
     part.mutable_kvs()->Swap(answer->mutable_kvs());
-    MoveBehind(part);
     Give(part, /*is_last=*/false);
   }
 
@@ -243,7 +203,7 @@ class RangeReader {
     }
     RangeResponse end;
     end.set_count(count);
-    end.set_more(count > keys_);
+    end.set_more(count > pager_.keys_read());
     Give(end, /*is_last=*/true);
     is_complete_ = true;
     return grpc::Status::OK;
@@ -258,12 +218,10 @@ class RangeReader {
   Client* const client_;
   const RangeRequest& request_;
   const OnRangePart& on_part_;
-  RangeRequest rest_;  // for what is not read yet
+  KeyPager pager_;
   // The first part is held until there is a second, so that an early failure leaves no output.
   std::optional<RangeResponse> first_;
   uint64_t cluster_ = 0;
-  int64_t keys_ = 0;  // read so far
-  int64_t page_keys_ = kFirstPartKeys;
   bool uses_stream_ = true;
   bool was_interrupted_ = false;  // the last attempt has failed after it had read some keys
   bool is_complete_ = false;

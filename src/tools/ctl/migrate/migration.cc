@@ -52,7 +52,7 @@ StatusOr<Beginning> CheckClusters(const MigrationOptions& options) {
   Side source("source", options.source);
   Side target("target", options.target);
   RAFTKV_ASSIGN_OR_RETURN(const auto from, source.Header());
-  RAFTKV_ASSIGN_OR_RETURN(const auto first, target.Page(kAllKeys, 0, 1));
+  RAFTKV_ASSIGN_OR_RETURN(const auto first, target.Range(AllKeysAt(/*revision=*/0, /*limit=*/1)));
   if (from.cluster_id() == first.header().cluster_id()) {
     return InvalidArgument(
         "--from and --to have the same cluster id; if they are two clusters, create the target "

@@ -56,14 +56,17 @@ StatusOr<etcdserverpb::ResponseHeader> Side::Header() {
   return response.header();
 }
 
-StatusOr<etcdserverpb::RangeResponse> Side::Page(const std::string& begin, int64_t revision,
-                                                 int64_t limit) {
+etcdserverpb::RangeRequest AllKeysAt(int64_t revision, int64_t limit) {
   etcdserverpb::RangeRequest request;
-  request.set_key(begin);
+  request.set_key(kAllKeys);
   request.set_range_end(kAllKeys);
   request.set_revision(revision);
   request.set_limit(limit);
   request.set_skip_count(true);
+  return request;
+}
+
+StatusOr<etcdserverpb::RangeResponse> Side::Range(const etcdserverpb::RangeRequest& request) {
   return Call(&etcdserverpb::KV::Stub::Range, request);
 }
 

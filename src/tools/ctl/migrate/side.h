@@ -52,9 +52,7 @@ class Side {
   // Returns the TTL with which a lease was granted, in seconds; 0 if there is no such lease.
   StatusOr<int64_t> GrantedTtl(int64_t id);
 
-  // Returns up to `limit` keys from `begin` on, as of `revision`; 0 is the newest.
-  StatusOr<etcdserverpb::RangeResponse> Page(const std::string& begin, int64_t revision,
-                                             int64_t limit);
+  StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request);
 
   Client* client() { return client_.get(); }
   const ClientOptions& options() const { return client_->options(); }
@@ -76,5 +74,8 @@ class Side {
   const std::string name_;
   std::unique_ptr<Client> client_;
 };
+
+// Returns a request for all keys, which need not be counted.
+etcdserverpb::RangeRequest AllKeysAt(int64_t revision, int64_t limit = 0);
 
 }  // namespace raftkv::tools::ctl

@@ -9,6 +9,7 @@
 #include "backup/survey.h"
 #include "common/errors/wire_texts.h"
 #include "monitor.grpc.pb.h"
+#include "tools/client/key_pager.h"
 #include "tools/client/range_reader.h"
 #include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
@@ -156,15 +157,13 @@ Status KeepOwnPast(const OwnSeries& own, const backup::Target& target, bool is_n
 }
 
 Status CopyRange(const store::KvStore& state, etcdserverpb::RangeRequest range, StepFile* file) {
-  range.set_limit(1000);
-  range.set_skip_count(true);
-  for (;;) {
+  for (KeyPager pager(std::move(range)); !pager.is_done();) {
     RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse page,
-                            state.Range(range, {.page_bytes = 1 << 20}));
+                            state.Range(pager.NextPage(), {.page_bytes = 1 << 20}));
     RAFTKV_RETURN_IF_ERROR(AppendKeys(page, file));
-    if (!page.more()) return file->Rewind();
-    range.set_key(page.kvs(page.kvs_size() - 1).key() + '\0');
+    pager.OnPage(page);
   }
+  return file->Rewind();
 }
 
 StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
