@@ -1,6 +1,6 @@
 #include "etcd/bolt_writer.h"
 
-#include <iterator>
+#include <span>
 
 #include "common/coding.h"
 #include "etcd/bolt_format.h"
@@ -21,38 +21,41 @@ void AppendNodeHeader(std::string* out, uint64_t page, uint16_t type, size_t cou
 
 }  // namespace
 
+void BoltWriter::Level::Add(std::string_view key, std::string_view value, uint64_t child) {
+  waiting.push_back(
+      {static_cast<uint32_t>(key.size()), static_cast<uint32_t>(value.size()), child});
+  contents.append(key).append(value);
+}
+
+uint64_t BoltWriter::Level::bytes() const {
+  return waiting.size() * bolt::kElementBytes + contents.size();
+}
+
 Status BoltWriter::Add(std::string_view key, std::string_view value) {
   const uint64_t bytes = bolt::kElementBytes + key.size() + value.size();
-  const uint64_t held = levels_[0].bytes;
+  const uint64_t held = levels_[0].bytes();
   const uint64_t room = PagesFor(held) * kPageBytes;
   // A leaf grows by further pages until they are well filled. With one page for each leaf, values of
   // just over 2 KB would double the size of the file.
   if (PagesFor(held + bytes) > PagesFor(held) && held >= room / 8 * 7) {
     RAFTKV_RETURN_IF_ERROR(Emit(0, levels_[0].waiting.size()));
   }
-  levels_[0].waiting.push_back({std::string(key), std::string(value)});
-  levels_[0].bytes += bytes;
+  levels_[0].Add(key, value);
   return Status::Ok();
 }
 
 Status BoltWriter::Emit(size_t level, size_t count) {
-  std::vector<Element>& waiting = levels_[level].waiting;
-  const auto end = waiting.begin() + static_cast<ptrdiff_t>(count);
-  const std::vector<Element> node(std::make_move_iterator(waiting.begin()),
-                                  std::make_move_iterator(end));
-  waiting.erase(waiting.begin(), end);
-  for (const Element& element : node) {
-    levels_[level].bytes -= bolt::kElementBytes + element.key.size() + element.value.size();
-  }
+  Level& own = levels_[level];
+  const std::string first_key = own.contents.substr(0, count == 0 ? 0 : own.waiting[0].key_bytes);
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t page,
-                          WriteNode(level == 0 ? bolt::kLeaf : bolt::kBranch, node, 0));
+                          WriteNode(level == 0 ? bolt::kLeaf : bolt::kBranch, &own, count, 0));
   if (levels_.size() == level + 1) levels_.emplace_back();
   Level& parent = levels_[level + 1];
-  parent.waiting.push_back({node.empty() ? "" : node.front().key, "", page});
-  parent.bytes += bolt::kElementBytes + parent.waiting.back().key.size();
+  parent.Add(first_key, "", page);
   // bbolt wants two children in every branch, so two are left over for the last one.
   constexpr size_t kChildrenMin = 2;
-  if (PagesFor(parent.bytes) == 1 || parent.waiting.size() < 2 * kChildrenMin) return Status::Ok();
+  if (PagesFor(parent.bytes()) == 1 || parent.waiting.size() < 2 * kChildrenMin)
+    return Status::Ok();
   return Emit(level + 1, parent.waiting.size() - kChildrenMin);
 }
 
@@ -64,38 +67,40 @@ Status BoltWriter::EndBucket(std::string_view name) {
   std::string bucket;
   AppendLittleEndian64(&bucket, levels_[level].waiting.front().child);
   AppendLittleEndian64(&bucket, 0);
-  buckets_.push_back({std::string(name), bucket});
+  buckets_.Add(name, bucket);
   levels_.assign(1, Level());
   return Status::Ok();
 }
 
 StatusOr<BoltWriter::Layout> BoltWriter::Finish() {
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t root, WriteNode(bolt::kLeaf, buckets_, bolt::kBucketFlag));
+  RAFTKV_ASSIGN_OR_RETURN(
+      const uint64_t root,
+      WriteNode(bolt::kLeaf, &buckets_, buckets_.waiting.size(), bolt::kBucketFlag));
   return Layout{root, next_page_};
 }
 
-StatusOr<uint64_t> BoltWriter::WriteNode(uint16_t type, const std::vector<Element>& elements,
+StatusOr<uint64_t> BoltWriter::WriteNode(uint16_t type, Level* level, size_t count,
                                          uint32_t flags) {
-  uint64_t bytes = elements.size() * bolt::kElementBytes;
+  const std::span elements = std::span(level->waiting).first(count);
+  uint64_t bytes = 0;
+  for (const Element& element : elements) bytes += element.key_bytes + element.value_bytes;
   // From the next element to its key.
-  uint64_t distance = bytes;
-  for (const Element& element : elements) bytes += element.key.size() + element.value.size();
-  const uint64_t pages = PagesFor(bytes);
-  node_.clear();
-  AppendNodeHeader(&node_, next_page_, type, elements.size(), pages);
-  for (const Element& element : elements) {
-    if (type == bolt::kLeaf) AppendLittleEndian32(&node_, flags);
-    AppendLittleEndian32(&node_, static_cast<uint32_t>(distance));
-    AppendLittleEndian32(&node_, static_cast<uint32_t>(element.key.size()));
-    if (type == bolt::kLeaf) {
-      AppendLittleEndian32(&node_, static_cast<uint32_t>(element.value.size()));
-    } else {
-      AppendLittleEndian64(&node_, element.child);
+  uint64_t distance = count * bolt::kElementBytes;
+  const uint64_t pages = PagesFor(distance + bytes);
+  if (!only_measures_) {
+    node_.clear();
+    AppendNodeHeader(&node_, next_page_, type, count, pages);
+    for (const auto [key_bytes, value_bytes, child] : elements) {
+      const bool is_leaf = type == bolt::kLeaf;
+      AppendLittleEndian64(&node_,
+                           is_leaf ? flags | distance << 32 : distance | uint64_t{key_bytes} << 32);
+      AppendLittleEndian64(&node_, is_leaf ? key_bytes | uint64_t{value_bytes} << 32 : child);
+      distance = distance + key_bytes + value_bytes - bolt::kElementBytes;
     }
-    distance = distance + element.key.size() + element.value.size() - bolt::kElementBytes;
+    node_.append(level->contents, 0, bytes).resize(pages * kPageBytes);
   }
-  for (const Element& element : elements) node_.append(element.key).append(element.value);
-  node_.resize(pages * kPageBytes);
+  level->waiting.erase(level->waiting.begin(), level->waiting.begin() + std::ssize(elements));
+  level->contents.erase(0, bytes);
   RAFTKV_RETURN_IF_ERROR(write_(node_));
   return std::exchange(next_page_, next_page_ + pages);
 }

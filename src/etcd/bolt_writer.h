@@ -25,7 +25,9 @@ class BoltWriter {
     bool operator==(const Layout&) const = default;
   };
 
-  explicit BoltWriter(std::function<Status(std::string_view)> write) : write_(std::move(write)) {}
+  // If `only_measures`, `write` gets an empty piece for each node.
+  explicit BoltWriter(std::function<Status(std::string_view)> write, bool only_measures = false)
+      : write_(std::move(write)), only_measures_(only_measures) {}
 
   // Adds a record to the current bucket. Keys must ascend.
   Status Add(std::string_view key, std::string_view value);
@@ -38,23 +40,28 @@ class BoltWriter {
 
  private:
   struct Element {
-    std::string key;
-    std::string value;
+    uint32_t key_bytes = 0;
+    uint32_t value_bytes = 0;
     uint64_t child = 0;
   };
   // Level 0 has leaves.
   struct Level {
     std::vector<Element> waiting;
-    uint64_t bytes = 0;
+    std::string contents;  // their keys and values
+
+    void Add(std::string_view key, std::string_view value, uint64_t child = 0);
+    uint64_t bytes() const;
   };
 
   // Writes the first `count` elements of a level as one node, and adds that to the next level.
   Status Emit(size_t level, size_t count);
-  StatusOr<uint64_t> WriteNode(uint16_t type, const std::vector<Element>& elements, uint32_t flags);
+  // Takes the first `count` elements out of `level`.
+  StatusOr<uint64_t> WriteNode(uint16_t type, Level* level, size_t count, uint32_t flags);
 
   const std::function<Status(std::string_view)> write_;
+  const bool only_measures_;
   std::vector<Level> levels_{1};
-  std::vector<Element> buckets_;
+  Level buckets_;
   uint64_t next_page_ = 2;
   std::string node_;  // scratch
 };

@@ -48,9 +48,17 @@ inline std::string BigEndian(uint64_t number) {
   return bytes;
 }
 
-// Returns the key of a record in kKeyBucket, without kDeletionMark.
+// Appends the key of a record in kKeyBucket, without kDeletionMark.
+inline void AppendRevision(std::string* out, int64_t main, uint64_t sub) {
+  AppendBigEndian64(out, static_cast<uint64_t>(main));
+  out->push_back('_');
+  AppendBigEndian64(out, sub);
+}
+
 inline std::string EncodeRevision(int64_t main, uint64_t sub) {
-  return BigEndian(static_cast<uint64_t>(main)) + '_' + BigEndian(sub);
+  std::string key;
+  AppendRevision(&key, main, sub);
+  return key;
 }
 
 }  // namespace raftkv::etcd

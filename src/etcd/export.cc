@@ -6,12 +6,10 @@
 
 #include "etcd/bolt_writer.h"
 #include "etcd/buckets.h"
-#include "etcd/version_sizes.h"
+#include "etcd/history_export.h"
 #include "etcd_files.pb.h"
-#include "kv.pb.h"
 #include "store/engine/iterator.h"
 #include "store/kv_store.h"
-#include "store/records/value_record.h"
 #include "store/snapshot/record_tally.h"
 
 namespace raftkv::etcd {
@@ -23,45 +21,39 @@ constexpr size_t kExportPieceBytes = 256 << 10;
 
 std::string Letter(int kind) { return {static_cast<char>(kind)}; }
 
-// Sets all but the key. A value that is kept apart is replaced by as many zeros.
-void FillKeyValue(store::Revision revision, const store::DataRecord& record, size_t apart_bytes,
-                  mvccpb::KeyValue* kv) {
-  kv->set_create_revision(record.create_revision);
-  kv->set_mod_revision(revision.main);
-  kv->set_version(record.version);
-  kv->set_lease(record.lease);
-  kv->mutable_value()->assign(record.value).append(apart_bytes, '\0');
-}
-
 class Exporter {
  public:
-  Exporter(store::Engine* engine, const store::KvStore& state)
-      : engine_(engine), kv_(engine->kv()), applied_(state.applied()), auth_(state.auth()) {}
+  Exporter(store::Engine* engine, const store::KvStore& state, const SortRoom& room)
+      : engine_(engine),
+        kv_(engine->kv()),
+        applied_(state.applied()),
+        auth_(state.auth()),
+        history_(engine, room) {}
 
-  // Checks that no record is missing, and notes the sizes of the versions.
+  // Checks that no record is missing, and sorts the versions.
   Status Survey(const store::WritePiece& write) {
     store::RecordTally tally;
     uint64_t count = 0;
-    mvccpb::KeyValue kv;
     const auto survey = [&](std::string_view key, std::string_view record) {
       tally.Add(key);
-      if (key.front() == store::kDataKind) RAFTKV_RETURN_IF_ERROR(NoteSize(key, record, &kv));
+      if (key.front() == store::kDataKind) RAFTKV_RETURN_IF_ERROR(history_.AddVersion(key, record));
+      if (key.front() == store::kRevisionKind)
+        RAFTKV_RETURN_IF_ERROR(history_.AddChange(key, record));
       return ++count % 1024 == 0 ? write("") : Status::Ok();
     };
     RAFTKV_RETURN_IF_ERROR(ForEachButValues(survey));
-    sizes_.Sort();
     return tally.Check(applied_);
   }
 
   // Without `reads_values`, only the sizes of the records are right.
-  StatusOr<BoltWriter::Layout> WriteTree(bool reads_values, const store::WritePiece& write) const {
-    BoltWriter out(write);
+  StatusOr<BoltWriter::Layout> WriteTree(bool reads_values, const store::WritePiece& write) {
+    BoltWriter out(write, /*only_measures=*/!reads_values);
     RAFTKV_RETURN_IF_ERROR(out.EndBucket(kAlarmBucket));
     RAFTKV_RETURN_IF_ERROR(WriteAuth(&out));
     RAFTKV_RETURN_IF_ERROR(WriteRoles(&out));
     RAFTKV_RETURN_IF_ERROR(WriteUsers(&out));
     RAFTKV_RETURN_IF_ERROR(out.EndBucket(kClusterBucket));
-    RAFTKV_RETURN_IF_ERROR(WriteHistory(reads_values, &out));
+    RAFTKV_RETURN_IF_ERROR(history_.Write(reads_values, &out));
     RAFTKV_RETURN_IF_ERROR(WriteLeases(&out));
     RAFTKV_RETURN_IF_ERROR(out.EndBucket(kMembersBucket));
     RAFTKV_RETURN_IF_ERROR(out.EndBucket(kRemovedBucket));
@@ -127,74 +119,6 @@ class Exporter {
     return out->EndBucket(kUsersBucket);
   }
 
-  Status WriteHistory(bool reads_values, BoltWriter* out) const {
-    mvccpb::KeyValue kv;
-    std::string value;
-    const auto write = [&](std::string_view key, std::string_view record) {
-      store::Revision revision;
-      store::RevisionRecord change;
-      RAFTKV_RETURN_IF_ERROR(store::DecodeRevisionKey(key, &revision));
-      RAFTKV_RETURN_IF_ERROR(store::DecodeRevisionRecord(key, record, &change));
-      std::string bolt_key = EncodeRevision(revision.main, revision.sub);
-      const VersionSizes::Entry* const size = sizes_.Find(revision);
-      if (size != nullptr && !reads_values) {
-        value.resize(size->bytes);
-        return out->Add(bolt_key, value);
-      }
-      kv.Clear();
-      kv.mutable_key()->assign(change.user_key);
-      if (change.tombstone) {
-        bolt_key.push_back(kDeletionMark);
-      } else {
-        RAFTKV_RETURN_IF_ERROR(
-            ReadVersion(revision, size != nullptr && size->is_apart, reads_values, &kv));
-      }
-      kv.SerializeToString(&value);
-      return out->Add(bolt_key, value);
-    };
-    RAFTKV_RETURN_IF_ERROR(ForEachOfKind(store::kRevisionKind, write));
-    return out->EndBucket(kKeyBucket);
-  }
-
-  Status NoteSize(std::string_view data_key, std::string_view bytes, mvccpb::KeyValue* kv) {
-    store::Revision revision;
-    store::DataRecord record;
-    size_t apart_bytes = 0;
-    RAFTKV_RETURN_IF_ERROR(store::DecodeDataKey(data_key, kv->mutable_key(), &revision));
-    RAFTKV_RETURN_IF_ERROR(store::DecodeVersionOrStub(data_key, bytes, &record, &apart_bytes));
-    if (record.tombstone) return Status::Ok();
-    FillKeyValue(revision, record, apart_bytes, kv);
-    sizes_.Add(
-        {revision.main, revision.sub, static_cast<uint32_t>(kv->ByteSizeLong()), apart_bytes != 0});
-    return Status::Ok();
-  }
-
-  // The record of a value that is kept apart has the whole version.
-  Status ReadVersion(store::Revision revision, bool is_apart, bool reads_values,
-                     mvccpb::KeyValue* kv) const {
-    const std::string data_key = store::DataKey(kv->key(), revision);
-    RAFTKV_ASSIGN_OR_RETURN(const std::string bytes,
-                            GetRecord(is_apart ? store::ValueKeyOf(data_key) : data_key));
-    store::DataRecord record;
-    size_t apart_bytes = 0;
-    RAFTKV_RETURN_IF_ERROR(store::DecodeVersionOrStub(data_key, bytes, &record, &apart_bytes));
-    if (apart_bytes != 0 && is_apart) return store::ErrValueMissing(data_key);
-    if (apart_bytes != 0 && reads_values) return ReadVersion(revision, true, reads_values, kv);
-    FillKeyValue(revision, record, apart_bytes, kv);
-    return Status::Ok();
-  }
-
-  StatusOr<std::string> GetRecord(const std::string& key) const {
-    std::string record;
-    const rocksdb::Status status = engine_->db()->Get({}, kv_.get(), key, &record);
-    if (status.IsNotFound()) {
-      return Status(Code::kCorruption,
-                    "snapshot: records are missing: \"" + store::Printable(key) + "\" is one");
-    }
-    RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(status, "reading a snapshot"));
-    return record;
-  }
-
   Status WriteLeases(BoltWriter* out) const {
     const auto write = [out](std::string_view key, std::string_view record) -> Status {
       RAFTKV_ASSIGN_OR_RETURN(const store::Lease stored, store::DecodeLeaseRecord(key, record));
@@ -240,19 +164,20 @@ class Exporter {
   const store::FamilyHandle kv_;
   const store::AppliedRecord applied_;
   const std::shared_ptr<const store::AuthState> auth_;
-  VersionSizes sizes_;
+  HistoryExport history_;
 };
 
 }  // namespace
 
 Status Export(store::Engine* checkpoint, const store::WritePiece& write,
-              const std::function<void(uint64_t)>& on_size) {
+              const std::function<void(uint64_t)>& on_size, const SortRoom& room) {
+  store::StopCountingOnThisThread();
   RAFTKV_ASSIGN_OR_RETURN(const auto state, store::KvStore::Open(checkpoint));
   if (state->applied().position.index == Index()) {
     return {Code::kFailedPrecondition,
             "there is nothing to take a snapshot of: no entry was ever applied"};
   }
-  Exporter exporter(checkpoint, *state);
+  Exporter exporter(checkpoint, *state, room);
   RAFTKV_RETURN_IF_ERROR(exporter.Survey(write));
   RAFTKV_ASSIGN_OR_RETURN(
       const BoltWriter::Layout layout,

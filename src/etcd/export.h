@@ -5,17 +5,18 @@
 #include <functional>
 
 #include "common/status.h"
+#include "etcd/version_sorter.h"
 #include "store/engine/engine.h"
 #include "store/snapshot/snapshot_file.h"
 
 namespace raftkv::etcd {
 
 // Gives the file to `write` piece by piece; the last piece is its SHA-256. Nobody may write to
-// `checkpoint` meanwhile. Needs no disk space, but reads the state twice, because the file begins
-// with its size. During the first reading `write` gets empty pieces, so that it can end the work.
+// `checkpoint` meanwhile. The file begins with its size, so all keys are read first. Meanwhile
+// `write` gets empty pieces, so that it can end the work. It is quicker with `room` on the disk.
 // `on_size` then gets the size without the SHA-256. Returns kCorruption if records are damaged or
 // missing.
 Status Export(store::Engine* checkpoint, const store::WritePiece& write,
-              const std::function<void(uint64_t)>& on_size = nullptr);
+              const std::function<void(uint64_t)>& on_size = nullptr, const SortRoom& room = {});
 
 }  // namespace raftkv::etcd

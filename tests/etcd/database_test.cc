@@ -2,6 +2,8 @@
 #include "etcd/database.h"
 
 #include <gtest/gtest.h>
+#include <rocksdb/perf_context.h>
+#include <rocksdb/perf_level.h>
 
 #include <fstream>
 #include <iterator>
@@ -105,11 +107,11 @@ class ExportTest : public ::testing::Test {
     node_.Put("k", "again");
   }
 
-  StatusOr<std::string> Exported() {
+  StatusOr<std::string> Exported(const SortRoom& room = {}) {
     const auto checkpoint =
         store::CheckpointOf(&node_, dir_.path() + "/checkpoint" + std::to_string(++checkpoints_));
     std::string bytes;
-    RAFTKV_RETURN_IF_ERROR(Export(checkpoint.get(), AppendTo(&bytes)));
+    RAFTKV_RETURN_IF_ERROR(Export(checkpoint.get(), AppendTo(&bytes), nullptr, room));
     return bytes;
   }
 
@@ -128,6 +130,31 @@ TEST_F(ExportTest, RaftkvGetsBackEveryRecord) {
   ASSERT_EQ(ReadOwnBackup(dir_.path() + "/file", &sink).status(), Status::Ok());
   EXPECT_TRUE(sink.Finish().ok());
   EXPECT_EQ(read, node_.LogicalContent());
+}
+
+TEST_F(ExportTest, SortingNeedsNoLookupsAndChangesNoByte) {
+  for (size_t i = 0; i < 3000; ++i) {
+    const std::string key = std::to_string(i % 70);
+    node_.Append(CommandType::kPut, store::PutOf(key, std::string(i % 700, 'v')));
+    if (i % 9 == 0) node_.Append(CommandType::kDeleteRange, store::DeleteOf(key));
+  }
+  node_.ApplyPending();
+  const std::string in_memory = *Exported();
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  for (const int runs_max : {1000, 3, 0}) {
+    int runs = 0;
+    rocksdb::get_perf_context()->Reset();
+    EXPECT_TRUE(*Exported({100'000, [&](uint64_t) { return ++runs <= runs_max; }}) == in_memory);
+    const bool had_room = runs <= runs_max;
+    EXPECT_EQ(had_room, runs_max == 1000);
+    EXPECT_EQ(rocksdb::get_perf_context()->bloom_sst_hit_count < 30, had_room);
+  }
+}
+
+TEST_F(ExportTest, AMissingVersionAndAMissingChangeDoNotCancelOut) {
+  node_.WriteRaw(store::RevisionKey({4, 0}), std::nullopt);
+  node_.WriteRaw(store::DataKey("k", {node_.store().revision(), 0}), std::nullopt);
+  EXPECT_EQ(Exported().status().code(), Code::kCorruption);
 }
 
 TEST_F(ExportTest, AStateThatLacksARecordIsNotExported) {

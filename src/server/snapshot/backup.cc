@@ -45,12 +45,9 @@ StatusOr<uint64_t> CheckUnappliedEntries(const store::EngineOptions& checkpoint)
   return bytes;
 }
 
-Status CheckRoomToApply(store::Engine* engine, const std::string& path, uint64_t entry_bytes) {
+Status CheckRoomToApply(store::Engine* engine, uint64_t entry_bytes) {
   const uint64_t needed = 4 * entry_bytes + (16 << 20);
-  uint64_t free_bytes = 0;
-  if (!engine->db()->GetEnv()->GetFreeSpace(path, &free_bytes).ok() || free_bytes >= needed) {
-    return Status::Ok();
-  }
+  if (const auto free = engine->FreeBytes(); !free.ok() || *free >= needed) return Status::Ok();
   return {Code::kResourceExhausted,
           "raftkv: this member reaches no majority, and needs " + std::to_string(needed >> 20) +
               " MiB of free disk space to back up the end of its log; make room"};
@@ -81,7 +78,7 @@ StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
                                             const store::EngineOptions& checkpoint) {
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t entry_bytes, CheckUnappliedEntries(checkpoint));
   if (entry_bytes == 0) return checkpoint;
-  RAFTKV_RETURN_IF_ERROR(CheckRoomToApply(engine, checkpoint.path, entry_bytes));
+  RAFTKV_RETURN_IF_ERROR(CheckRoomToApply(engine, entry_bytes));
   // Applying an entry to damaged data would end the process, so read all of the data first. A
   // member that has never applied anything has none.
   Status intact = ReadAllData(checkpoint);
@@ -106,7 +103,12 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
     RAFTKV_ASSIGN_OR_RETURN(database, WithWholeLog(engine, database));
   }
   if (format == BackupFormat::kEtcd) {
-    database.block_cache_bytes = 64 << 20;  // keys are read in the order of their revisions
+    database.block_cache_bytes = 32 << 20;  // large values are read in the order of their revisions
+    // Far from the alarm, because clients go on writing.
+    backup->sort_room_.has_disk_for = [engine](uint64_t bytes) {
+      const StatusOr<uint64_t> free = engine->FreeBytes();
+      return free.ok() && *free >= bytes + 2 * engine->reserve_bytes() + (uint64_t{1} << 30);
+    };
     RAFTKV_ASSIGN_OR_RETURN(backup->exported_, store::Engine::OpenReadOnly(database));
     return backup;
   }
@@ -119,7 +121,7 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
 
 Status Backup::WriteFrom(uint64_t chunk, const WriteBackupPiece& write,
                          const std::function<void(uint64_t)>& on_size) {
-  if (exported_ != nullptr) return etcd::Export(exported_.get(), write, on_size);
+  if (exported_ != nullptr) return etcd::Export(exported_.get(), write, on_size, sort_room_);
   return writer_->WriteFrom(chunk, write);
 }
 

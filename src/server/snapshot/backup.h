@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/status.h"
+#include "etcd/version_sorter.h"
 #include "store/engine/engine.h"
 #include "store/snapshot/snapshot_file.h"
 
@@ -58,6 +59,7 @@ class Backup {
 
   const uint64_t id_;
   const std::string path_;
+  etcd::SortRoom sort_room_;
   std::unique_ptr<store::Engine> exported_;  // for etcd's format, in place of the next two
   std::unique_ptr<store::SnapshotSource> source_;
   std::optional<store::SnapshotFileWriter> writer_;

@@ -200,6 +200,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   engine->path_ = options.path;
   engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
+  engine->reserve_bytes_ = options.reserve_bytes;
   if (options.reserve_bytes != 0) {
     engine->merge_guard_ = std::make_shared<MergeGuard>(options.reserve_bytes);
     db_options.listeners.push_back(engine->merge_guard_);
@@ -370,6 +371,13 @@ Status Engine::FlushLog() {
 }
 
 Status Engine::MergeSmallLogTables() { return MergeSmallTables(db_.get(), raft_log_); }
+
+StatusOr<uint64_t> Engine::FreeBytes() const {
+  uint64_t bytes = 0;
+  RAFTKV_RETURN_IF_ERROR(
+      FromRocksDb(db_->GetEnv()->GetFreeSpace(path_, &bytes), "can't see the free space"));
+  return bytes;
+}
 
 Status Engine::FlushAll() {
   rocksdb::FlushOptions flush;

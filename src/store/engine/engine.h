@@ -172,6 +172,9 @@ class Engine {
 
   // Returns a RocksDB integer property of one column family, or 0 if it can't be read.
   uint64_t IntProperty(rocksdb::ColumnFamilyHandle* family, const std::string& name) const;
+  // Returns how much of the database's disk is free.
+  StatusOr<uint64_t> FreeBytes() const;
+  uint64_t reserve_bytes() const { return reserve_bytes_; }
   // Returns the size in bytes of all SST, blob and WAL files.
   uint64_t DiskBytes() const;
   // Returns the size of the unflushed memtables of the log and of kv. Flushes write at most about
@@ -200,6 +203,7 @@ class Engine {
 
   std::string path_;
   uint64_t live_index_bytes_ = 0;
+  uint64_t reserve_bytes_ = 0;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve

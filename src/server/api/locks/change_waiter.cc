@@ -36,7 +36,7 @@ void ChangeWaiter::Cancel() {
   std::shared_ptr<LocalStream> stream;
   {
     std::lock_guard lock(mutex_);
-    cancelled_ = true;
+    if (std::exchange(cancelled_, true)) return;
     stream = stream_;
   }
   if (stream != nullptr) stream->Cancel();
