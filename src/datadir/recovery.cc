@@ -115,8 +115,7 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
         "until it is whole",
         verdict.lost);
   }
-  // Upkeep does that too, but a node may be killed again and again before it gets there.
-  return engine->MergeSmallLogTables();
+  return Status::Ok();
 }
 
 }  // namespace raftkv::datadir

@@ -21,7 +21,7 @@ raftkv_library(raftkv_server_decoders
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
-  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
+  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc space/space_watch.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
           replica/replica_forwards.cc replica/succession.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc
@@ -40,7 +40,7 @@ raftkv_library(raftkv_server
     auth/audit_log.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
-    api/field_checks.cc api/range_stream.cc api/read_lanes.cc
+    api/field_checks.cc api/ranges/range_stream.cc api/read_lanes.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
@@ -57,9 +57,9 @@ raftkv_library(raftkv_server
     process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/backup_transfers.cc snapshot/token_bucket.cc
-    upkeep/auto_compactor.cc upkeep/defragmenter.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
+    upkeep/auto_compactor.cc upkeep/merges.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
-    upkeep/periodic_jobs.cc upkeep/reclaim_plan.cc upkeep/space_watch.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
+    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc

@@ -126,7 +126,7 @@ void App::Assemble(wal::CommitNote commit_note) {
 MaintenanceWork App::MakeMaintenanceWork() {
   MaintenanceWork work;
   work.defragment = [this](const std::function<bool()>& give_up) {
-    return housekeeping_->defragmenter().Run(give_up);
+    return housekeeping_->merges().Defragment(give_up);
   };
   work.backup = [this](const BackupRequest& request, const WriteBackupPiece& write) {
     if (stopping_) return ErrStopped();

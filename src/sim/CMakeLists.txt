@@ -10,6 +10,7 @@ raftkv_library(raftkv_sim
           node/lease_service.cc node/node.cc node/node_services.cc node/node_survivor.cc node/scan_service.cc node/watch_service.cc
           recovery/backups.cc recovery/lost_majority.cc recovery/memory_place.cc
           sickness/availability_judge.cc sickness/illness.cc sickness/sick_cluster.cc
+          filling/filling_cluster.cc filling/filling_member.cc
           timed/scenario.cc timed/timed_cluster.cc
   DEPENDS raftkv_backup raftkv_replica raftkv_start raftkv_wal raftkv_store nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)

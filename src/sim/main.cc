@@ -97,6 +97,10 @@ std::string DescribeBadDays(const RunSummary& total) {
 
 std::string Describe(const RunSummary& total, const PlanLimits& limits) {
   if (limits.is_bad_day) return DescribeBadDays(total);
+  if (limits.has_filling_disks) {
+    return "entries " + std::to_string(total.committed) + ", restarts " +
+           std::to_string(total.restarts);
+  }
   if (!limits.has_sick_members) return ToString(total);
   return "simulated seconds " + std::to_string(total.micros / 1'000'000) + ", answers checked " +
          std::to_string(total.acknowledged) + ", leaders " + std::to_string(total.leaders);
@@ -183,6 +187,10 @@ int Main(int argc, char** argv) {
   app.add_flag("--sick-members", line.limits.has_sick_members,
                "Simulate slow and hanging disks and bad links, and judge availability")
       ->excludes("--steps", "--clients", "--without", "--shrink", "--timed", "--bad-days");
+  app.add_flag("--filling-disks", line.limits.has_filling_disks,
+               "Simulate merges on disks that fill up, one of them sooner than the others")
+      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed", "--bad-days",
+                 "--sick-members");
   if (const auto code = cli::Parse(&app, argc, argv)) return *code == 0 ? 0 : 2;
   if (is_timed) {
     const Status status = PrintSpeed();

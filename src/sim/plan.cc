@@ -83,6 +83,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   plan.seed = seed;
   plan.is_bad_day = limits.is_bad_day;
   plan.has_sick_members = limits.has_sick_members;
+  plan.has_filling_disks = limits.has_filling_disks;
   const uint64_t size = rng.Below(10);
   plan.nodes = size == 0 ? 1 : size < 7 ? 3 : 5;
   plan.readers = rng.Below(3);
@@ -171,6 +172,8 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   if (plan.has_lists) {
     node.scans = ChooseScanLimits(&rng, plan.value_bytes);
     node.counts = ChooseCountLimits(&rng);
+    // With equally tiny limits, the index of live keys splits, joins and forgets its leaves.
+    node.live = {node.counts->memory_bytes, node.counts->span_keys + 1};
   }
   sometimes(Fault::kBackup, 20, 200 * kMillisecond, 2 * kSecond);
   sometimes(Fault::kHeal, 50, 200 * kMillisecond, 2 * kSecond);
@@ -191,6 +194,7 @@ uint64_t ListSeed(const Plan& plan) { return GeneratorSeed(plan, kListNumbers); 
 
 std::string ToString(const Plan& plan) {
   if (plan.is_bad_day) return "a bad day; --trace tells its story";
+  if (plan.has_filling_disks) return "filling disks; --trace shows how full they are";
   if (plan.has_sick_members) return "sick members; --trace lists their illnesses";
   std::string text = fmt::format(
       "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "

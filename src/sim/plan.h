@@ -54,8 +54,9 @@ std::optional<Fault> ParseFault(std::string_view name);
 
 struct Plan {
   uint64_t seed = 0;
-  bool is_bad_day = false;        // if so, sim/bad_days draws all the rest by itself
-  bool has_sick_members = false;  // the same for sim/sickness
+  bool is_bad_day = false;         // if so, sim/bad_days draws all the rest by itself
+  bool has_sick_members = false;   // the same for sim/sickness
+  bool has_filling_disks = false;  // and for sim/filling
   uint64_t steps = 20000;
   size_t nodes = 3;
   size_t spares = 0;  // nodes that are not members at first
@@ -89,6 +90,7 @@ struct PlanLimits {
   std::set<Fault> without;
   bool is_bad_day = false;
   bool has_sick_members = false;
+  bool has_filling_disks = false;
 };
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);

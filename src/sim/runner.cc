@@ -17,6 +17,7 @@
 
 #include "common/files/new_file.h"
 #include "sim/bad_days/story.h"
+#include "sim/filling/filling_cluster.h"
 #include "sim/sickness/sick_cluster.h"
 
 namespace raftkv::sim {
@@ -62,9 +63,10 @@ RunResult RunHere(const Plan& plan, bool trace) {
   itimerval limit{};
   limit.it_value.tv_sec = kSecondsMax;
   setitimer(ITIMER_PROF, &limit, nullptr);
-  const RunResult result = plan.is_bad_day         ? RunHere<bad_days::Story>(plan, trace)
-                           : plan.has_sick_members ? RunHere<sickness::SickCluster>(plan, trace)
-                                                   : RunHere<Cluster>(plan, trace);
+  const RunResult result = plan.is_bad_day          ? RunHere<bad_days::Story>(plan, trace)
+                           : plan.has_sick_members  ? RunHere<sickness::SickCluster>(plan, trace)
+                           : plan.has_filling_disks ? RunHere<filling::FillingCluster>(plan, trace)
+                                                    : RunHere<Cluster>(plan, trace);
   std::fflush(stdout);
   WriteAll(fd, {reinterpret_cast<const char*>(&result.summary), sizeof(result.summary)});
   WriteAll(fd, result.message);
@@ -208,6 +210,7 @@ std::string ReplayArguments(uint64_t seed, const PlanLimits& limits) {
   std::string command = "--seed " + std::to_string(seed);
   if (limits.is_bad_day) command += " --bad-days";
   if (limits.has_sick_members) command += " --sick-members";
+  if (limits.has_filling_disks) command += " --filling-disks";
   if (limits.steps) command += " --steps " + std::to_string(*limits.steps);
   if (limits.clients) command += " --clients " + std::to_string(*limits.clients);
   for (const Fault fault : limits.without) {

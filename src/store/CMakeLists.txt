@@ -5,10 +5,10 @@ raftkv_library(raftkv_engine
     files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
     files/wal_presence.cc files/wal_scanner.cc
-    engine/blob_collector.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
-    engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc engine/small_tables.cc
-    engine/merge_guard.cc engine/merge_limiter.cc engine/state_size.cc engine/stepwise_merge.cc
-    engine/table_merge.cc engine/tier_merger.cc engine/tier_plan.cc files/reserve_file_system.cc
+    engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
+    engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc
+    engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc
+    merges/rewrite.cc merges/tier_plan.cc files/reserve_file_system.cc
     files/scan_file_system.cc files/metered_file_system.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 

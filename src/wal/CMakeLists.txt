@@ -1,4 +1,4 @@
 raftkv_library(raftkv_wal
-  SOURCES cut_entries.cc entry_codec.cc fence.cc first_start.cc keys.cc log_store.cc log_write.cc log_writer.cc
+  SOURCES entry_codec.cc fence.cc first_start.cc keys.cc log_store.cc log_write.cc log_writer.cc
           start_check.cc commit_note.cc
   DEPENDS raftkv_raft raftkv_engine)

@@ -68,10 +68,10 @@ class Layer:
 
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
-STORE = [*ENGINE, "store/records", "store/rights", "store/live", "store/tables", "store/mvcc",
+STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/tables", "store/mvcc",
          "store/snapshot", "store"]
 MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
-          "server/replica", "server/watch", "server/lease", "server/scan"]
+          "server/space", "server/replica", "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
@@ -106,6 +106,7 @@ LAYERS = {
     "server/replica": Layer(MEMBER[:-3], r"(?!)"),
     "server/health": Layer(["common", "raft", "server/health"], r"(?!)", std=STD - IMPURE_STD | {"chrono"},
                            not_own=IMPURE_COMMON),
+    "server/space": Layer(["common", "server/space"], r"(?!)"),
     "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
     "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
@@ -114,7 +115,7 @@ LAYERS = {
     # Serves every protocol alike, so it knows none.
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
-       for folder in ("server/api", "server/api/locks")},
+       for folder in ("server/api", "server/api/locks", "server/api/ranges")},
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/http/*"], ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
     "sim": Layer(["sim/*", "backup/*", *MEMBER], ANYTHING, ANYTHING),
@@ -145,7 +146,6 @@ MESSAGE_READERS = {
     "src/server/config/options.cc": "adds the config file's line to a message that names a flag",
     "src/server/peer/first_start_wait.cc": "gRPC tells only in words why it refuses a certificate",
     "src/sim/machine/seams.cc": "a failed check has no Status",
-    "src/store/files/reserve_file_system.cc": "RocksDB's status has no room for a reason",
     "src/tls/certificate_files.cc": "does not log the same line twice",
     "src/tools/client/watch_client.cc": "shortens a message for people",
     "src/tools/dump/rebuild/timeline.cc": "shortens a message for people",

@@ -3,9 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "server/upkeep/reclaim_plan.h"
-#include "server/upkeep/space_watch.h"
-#include "store/engine/merge_limiter.h"
+#include "server/space/space_watch.h"
+#include "store/merges/merge_planner.h"
 
 namespace raftkv::server {
 namespace {
@@ -133,11 +132,38 @@ TEST(ReclaimPlanTest, WaitsTheLongerTheLessThereIsToGain) {
   EXPECT_EQ(ReclaimDelay(size, false), at_once);
 }
 
-TEST(MergeLimiterTest, AMergeTakesHalfOfTheFreeSpaceAtMost) {
-  EXPECT_EQ(store::MergeHalvings(uint64_t{3200} << 20), 0);
-  EXPECT_EQ(store::MergeHalvings(uint64_t{3199} << 20), 1);
-  EXPECT_EQ(store::MergeHalvings(256 << 20), 4);
-  EXPECT_EQ(store::MergeHalvings(0), 6);
+store::MergeFacts FactsOfAnEmptyStore() {
+  store::MergeFacts facts;
+  for (int level = 0; level < 7; ++level) {
+    facts.kv.levels.emplace_back(level, 0, std::vector<rocksdb::SstFileMetaData>());
+  }
+  facts.measure = [] { return store::StateSize(); };
+  return facts;
+}
+
+TEST(MergePlannerTest, AMergeTakesHalfOfTheFreeSpaceAtMost) {
+  store::MergePlanner planner({});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  const auto merge_mib = [&](uint64_t free_mib) {
+    facts.free_bytes = free_mib << 20;
+    return planner.Step(facts).settings.merge_bytes >> 20;
+  };
+  EXPECT_EQ(merge_mib(3200), 1600);
+  EXPECT_EQ(merge_mib(3199), 800);
+  EXPECT_EQ(merge_mib(3300), 800) << "the size does not flap";
+  EXPECT_EQ(merge_mib(256), 100);
+  EXPECT_EQ(merge_mib(0), 25);
+  EXPECT_EQ(merge_mib(4800), 1600);
+}
+
+TEST(MergePlannerTest, TheOldCopiesOfMovedValuesAreFreedWhenMovingPauses) {
+  store::MergePlanner planner({});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  for (const uint64_t moved : {100, 100, 0}) {
+    facts.now += std::chrono::seconds(1);
+    facts.moved_bytes += moved;
+    EXPECT_EQ(planner.Step(facts).jobs.size(), moved == 0 ? 1 : 0);
+  }
 }
 
 }  // namespace

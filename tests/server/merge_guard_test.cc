@@ -1,5 +1,5 @@
 // A merge that does not fit the disk is stopped, and the database goes on. This runs RocksDB's
-// threads and the guard's, as a node does.
+// threads, as a node does.
 #include "store/engine/merge_guard.h"
 
 #include <atomic>
@@ -13,9 +13,9 @@
 
 #include "common/rng.h"
 #include "store/engine/engine.h"
-#include "store/engine/stepwise_merge.h"
 #include "store/files/reserve_file_system.h"
 #include "wal/hooked_fs.h"
+#include "wal/merge_driver.h"
 #include "wal/wal_testing.h"
 
 namespace raftkv::wal {
@@ -78,9 +78,15 @@ class MergeGuardTest : public ::testing::Test {
     options.env = env_.get();
     options.kv_memtable_bytes = 8 << 20;
     options.reserve_bytes = kGuardReserveBytes;
+    options.has_merge_planner = true;
     auto engine = store::Engine::Open(options);
     ASSERT_TRUE(engine.ok()) << engine.status();
     engine_ = std::move(*engine);
+    // The planner's sizes are so small that it takes this disk for a large one.
+    merges_.emplace(engine_.get(),
+                    store::MergeOptions{.reserve_bytes = kGuardReserveBytes, .mebibyte = 512});
+    merges_->wait = [] { std::this_thread::sleep_for(std::chrono::milliseconds(10)); };
+    merges_->Step();
   }
 
   // The tables' keys overlap, and their values do not compress.
@@ -128,8 +134,9 @@ class MergeGuardTest : public ::testing::Test {
   }
 
   // RocksDB merges on threads of its own.
-  static bool Eventually(const std::function<bool()>& condition) {
+  bool Eventually(const std::function<bool()>& condition) {
     for (int looks = 0; looks < 3000 && !condition(); ++looks) {
+      merges_->Step();
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     return condition();
@@ -141,6 +148,7 @@ class MergeGuardTest : public ::testing::Test {
   const std::unique_ptr<rocksdb::Env> env_ =
       rocksdb::NewCompositeEnv(store::NewReserveFileSystem(disk_));
   std::unique_ptr<store::Engine> engine_;
+  std::optional<MergeDriver> merges_;
   Rng rng_{1};
   int keys_ = 0;
 };
@@ -182,8 +190,7 @@ TEST_F(MergeGuardTest, WritesDoNotWaitWhileAResumedMergeCatchesUp) {
 TEST_F(MergeGuardTest, ADefragmentationMayUseTheReserveAndEndsThePause) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
   disk_->size = 2 * disk_->used() + kGuardReserveBytes / 2;
-  const rocksdb::Status merged =
-      engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr);
+  const Status merged = merges_->Defragment();
   ASSERT_TRUE(merged.ok()) << merged.ToString();
   EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
   EXPECT_EQ(KeysFound(), keys_);
@@ -191,19 +198,19 @@ TEST_F(MergeGuardTest, ADefragmentationMayUseTheReserveAndEndsThePause) {
 
 TEST_F(MergeGuardTest, AMergeThatDoesNotFitIsMadeInSteps) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
-  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  const Status merged = merges_->Defragment();
   ASSERT_TRUE(merged.ok()) << merged;
-  EXPECT_FALSE(store::HasUnmergedTables(engine_.get()));
+  EXPECT_EQ(Level0Tables(), 0);
   EXPECT_TRUE(Eventually([&] { return !IsPaused(); }));
   EXPECT_EQ(KeysFound(), keys_);
 }
 
 TEST_F(MergeGuardTest, StepsFreeDeletedKeysThatAreSpreadOverAllTables) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
-  ASSERT_TRUE(store::MergeStepwise(engine_.get(), kGuardReserveBytes, false).ok());
+  ASSERT_TRUE(merges_->Defragment().ok());
   DeleteEveryOtherKey();
   const uint64_t before = disk_->used();
-  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  const Status merged = merges_->Defragment();
   ASSERT_TRUE(merged.ok()) << merged;
   EXPECT_LT(disk_->used(), before * 6 / 10);
   EXPECT_EQ(KeysFound(), keys_ / 2);
@@ -212,7 +219,7 @@ TEST_F(MergeGuardTest, StepsFreeDeletedKeysThatAreSpreadOverAllTables) {
 TEST_F(MergeGuardTest, StepsDoNotLetOlderTablesOvertakeDeletions) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
   DeleteEveryOtherKey();
-  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  const Status merged = merges_->Defragment();
   ASSERT_TRUE(merged.ok()) << merged;
   EXPECT_EQ(KeysFound(), keys_ / 2);
 }
@@ -220,9 +227,8 @@ TEST_F(MergeGuardTest, StepsDoNotLetOlderTablesOvertakeDeletions) {
 TEST_F(MergeGuardTest, AStepThatDoesNotFitFailsAndEndsNothing) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
   const uint64_t before = disk_->used();
-  const uint64_t floor_bytes = disk_->size - before - 1000;
-  EXPECT_EQ(store::MergeStepwise(engine_.get(), floor_bytes, false).code(),
-            Code::kResourceExhausted);
+  disk_->size = before + 100'000;
+  EXPECT_EQ(merges_->Defragment().code(), Code::kResourceExhausted);
   EXPECT_TRUE(Eventually([&] { return disk_->used() == before; }));
   AddTable(1);
   EXPECT_EQ(KeysFound(), keys_);
@@ -233,7 +239,7 @@ TEST_F(MergeGuardTest, AStepThatMeetsDamageFailsAndEndsNothing) {
   rocksdb::ColumnFamilyMetaData data;
   engine_->db()->GetColumnFamilyMetaData(engine_->kv().get(), &data);
   std::fstream(path_ + data.levels[0].files.back().name).seekp(100'000) << "damage";
-  const Status merged = store::MergeStepwise(engine_.get(), kGuardReserveBytes, false);
+  const Status merged = merges_->Defragment();
   EXPECT_EQ(merged.code(), Code::kCorruption) << merged;
   AddTable(1);
 }

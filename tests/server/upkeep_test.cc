@@ -97,7 +97,6 @@ struct Fake {
   size_t cuts_at_log_flush = 0;
   std::vector<Index> cuts;
   DiskSpace space = DiskSpace::kPlenty;
-  std::vector<Index> merged_away;
   std::vector<UpkeepTask> took;
 
   UpkeepHooks Hooks() {
@@ -123,8 +122,6 @@ struct Fake {
     hooks.hold_cut = [this] { return hold; };
     hooks.space = [this] { return space; };
     hooks.needs_small_flushes = [this] { return space != DiskSpace::kPlenty; };
-    hooks.fit_merges = [] { return Status::Ok(); };
-    hooks.merge_away_cut = [this](Index index) { merged_away.push_back(index); };
     hooks.took = [this](UpkeepTask task, double) { took.push_back(task); };
     return hooks;
   }
@@ -333,7 +330,7 @@ TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(27)});
   EXPECT_EQ(node.log_flushes, 1) << "nothing was applied since the first";
-  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(28)});
+  EXPECT_EQ(maintenance.stats().tidied_to, Index(28));
 }
 
 TEST(UpkeepTest, TidyingStartsOverWhenTheDiskFillsUp) {
@@ -347,7 +344,7 @@ TEST(UpkeepTest, TidyingStartsOverWhenTheDiskFillsUp) {
   node.space = DiskSpace::kFull;
   for (int i = 0; i < 5; ++i) maintenance.Step(now);
   EXPECT_EQ(node.log_flushes, 1);
-  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(91)}) << "no entry is written again";
+  EXPECT_EQ(maintenance.stats().tidied_to, Index(91)) << "no entry is written again";
 }
 
 TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {
@@ -359,7 +356,7 @@ TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {
   maintenance.Tidy();
   for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(i));
   EXPECT_EQ(node.log_flushes, 1);
-  EXPECT_EQ(node.merged_away, std::vector<Index>{Index(51)});
+  EXPECT_EQ(maintenance.stats().tidied_to, Index(51));
 }
 
 }  // namespace

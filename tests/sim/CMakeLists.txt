@@ -1,6 +1,6 @@
 raftkv_test(sim_test
   SOURCES bad_days_test.cc checker_test.cc cluster_test.cc disk_test.cc env_test.cc failover_test.cc manifest_failure_test.cc timed_test.cc watcher_test.cc
-          sick_members_test.cc ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
+          filling_disks_test.cc sick_members_test.cc ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
   DEPENDS raftkv_sim
   PERF SimClusterTest.RandomSeeds  # It differs from run to run, so CI must not depend on it.
   TIMEOUT 900)

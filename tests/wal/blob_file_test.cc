@@ -7,9 +7,9 @@
 
 #include "common/rng.h"
 #include "server/eventually.h"
-#include "store/engine/blob_collector.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
+#include "wal/merge_driver.h"
 #include "wal/wal_testing.h"
 
 namespace raftkv::wal {
@@ -153,8 +153,7 @@ TEST_F(BlobFileTest, CollectionFreesWhatIsNotInUse) {
   constexpr uint64_t kRounds = 40;
   constexpr uint64_t kValues = 20;
   constexpr uint64_t kGrowthMin = 300'000;
-  store::BlobCollector collector(engine_.get(), {.growth_min = kGrowthMin});
-  std::atomic<bool> canceled{false};
+  MergeDriver merges(engine_.get(), {.mebibyte = kGrowthMin / 128});
   const auto key = [](uint64_t round, uint64_t i) {
     return "d" + std::to_string(i) + "/" + std::to_string(1000 + round);
   };
@@ -166,12 +165,8 @@ TEST_F(BlobFileTest, CollectionFreesWhatIsNotInUse) {
       if (round > 0 && i > 0) Delete(key(round - 1, i));
     }
     ASSERT_TRUE(engine_->FlushKv().ok());
-    if (collector.IsDue()) {
-      ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
-      ASSERT_TRUE(collector.Collect(0.5, &canceled).ok());
-      EXPECT_FALSE(collector.IsDue());
-      ++collections;
-    }
+    if (merges.Settle()) ++collections;
+    merges.facts.now += std::chrono::hours(1);
     most = std::max(most, BlobBytes());
   }
   EXPECT_GT(collections, 1);
@@ -186,25 +181,25 @@ TEST_F(BlobFileTest, CollectionFreesWhatIsNotInUse) {
 TEST_F(BlobFileTest, MovingAllLeavesOnlyWhatIsInUse) {
   for (int i = 0; i < 10; ++i) Put(std::to_string(i), LargeValue(i));
   ASSERT_TRUE(engine_->FlushKv().ok());
-  std::atomic<bool> canceled{false};
-  store::BlobCollector collector(engine_.get());
+  MergeDriver merges(engine_.get());
   const std::string file = BlobFiles().at(0);
-  ASSERT_TRUE(collector.Collect(0.1, &canceled).ok());
+  ASSERT_TRUE(merges.Defragment().ok());
   EXPECT_TRUE(fs::exists(file)) << "nothing would be freed";
   for (int i = 0; i < 3; ++i) Delete(std::to_string(i));
   ASSERT_TRUE(engine_->FlushKv().ok());
   ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
-  store::BlobCollector without_room(engine_.get(), {.floor_bytes = fs::space(file).capacity});
-  EXPECT_EQ(without_room.Collect(0.1, &canceled).code(), Code::kResourceExhausted);
+  merges.free_bytes = 5 * store::kLargeValueBytes;
+  EXPECT_EQ(merges.Defragment().code(), Code::kResourceExhausted);
+  merges.free_bytes = 0;
   EXPECT_GT(BlobBytes(), 10 * store::kLargeValueBytes) << "moving would fill the disk";
-  ASSERT_TRUE(collector.Collect(0.1, &canceled).ok());
+  ASSERT_TRUE(merges.Defragment().ok());
   EXPECT_LT(BlobBytes(), 8 * store::kLargeValueBytes);
   EXPECT_EQ(Get("9"), LargeValue(9));
 }
 
 TEST_F(BlobFileTest, GarbageAboveTheLimitIsCollectedFromTheOldestFiles) {
-  // Four files, with 40%, 40%, 30% and 10% of garbage.
-  const int deleted[] = {4, 4, 3, 1};
+  // Four files, with 40%, 40%, 30% and 20% of garbage.
+  const int deleted[] = {4, 4, 3, 2};
   for (int file = 0; file < 4; ++file) {
     for (int i = 0; i < 10; ++i) Put(std::to_string(4 * i + file), LargeValue(4 * i + file));
     ASSERT_TRUE(engine_->FlushKv().ok());
@@ -215,12 +210,8 @@ TEST_F(BlobFileTest, GarbageAboveTheLimitIsCollectedFromTheOldestFiles) {
   ASSERT_TRUE(engine_->FlushKv().ok());
   ASSERT_TRUE(engine_->db()->CompactRange({}, engine_->kv().get(), nullptr, nullptr).ok());
   const auto values_on_disk = [this] { return BlobBytes() / (store::kLargeValueBytes + 35); };
-  std::atomic<bool> canceled{false};
-  store::BlobCollector below(engine_.get(), {.garbage_share_max = 0.35});
-  ASSERT_TRUE(below.Collect(0.5, &canceled).ok());
   EXPECT_EQ(values_on_disk(), 40u);
-  store::BlobCollector above(engine_.get(), {.garbage_share_max = 0.25});
-  ASSERT_TRUE(above.Collect(0.5, &canceled).ok());
+  EXPECT_TRUE(MergeDriver(engine_.get(), {.mebibyte = 10'000}).Settle());
   EXPECT_EQ(values_on_disk(), 32u) << "the two oldest files are enough";
   EXPECT_EQ(Get("36"), LargeValue(36));
 }

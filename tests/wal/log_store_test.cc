@@ -11,6 +11,7 @@
 #include "server/eventually.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
+#include "wal/merge_driver.h"
 #include "wal/wal_testing.h"
 
 namespace raftkv::wal {
@@ -467,7 +468,7 @@ TEST(LogFilesTest, ManyStartsAndKillsLeaveFewFiles) {
     const auto recovered = log.Recover();
     ASSERT_TRUE(recovered.ok()) << recovered.status();
     EXPECT_EQ(recovered->last, Index(start - 1));
-    ASSERT_TRUE((*engine)->MergeSmallLogTables().ok());
+    MergeDriver(engine->get()).Step();
     ASSERT_TRUE(server::Eventually(
         [&] { return std::distance(std::filesystem::directory_iterator(db), {}) <= kFilesMax; }));
 

@@ -1,5 +1,5 @@
 // When tables are joined and merged, and how much that writes.
-#include "store/engine/tier_plan.h"
+#include "store/merges/tier_plan.h"
 
 #include <numeric>
 

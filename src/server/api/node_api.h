@@ -16,7 +16,7 @@
 #include "server/api/maintenance_api.h"
 #include "server/api/methods.h"
 #include "server/api/monitor_api.h"
-#include "server/api/range_stream.h"
+#include "server/api/ranges/range_stream.h"
 #include "server/api/request_path.h"
 #include "server/api/revision_api.h"
 #include "server/api/watch_api.h"

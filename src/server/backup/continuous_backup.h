@@ -25,7 +25,7 @@
 #include "server/peer/transport.h"
 #include "server/snapshot/backup.h"
 #include "server/snapshot/token_bucket.h"
-#include "server/upkeep/space_watch.h"
+#include "server/space/space_watch.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {

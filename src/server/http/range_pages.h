@@ -7,7 +7,7 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/api/methods.h"
-#include "server/api/range_pager.h"
+#include "server/api/ranges/range_pager.h"
 
 namespace raftkv::server {
 

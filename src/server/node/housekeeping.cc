@@ -13,9 +13,7 @@
 #include "server/metrics/part_metrics.h"
 #include "server/peer/peer_hash.h"
 #include "server/upkeep/catch_up_hold.h"
-#include "store/engine/merge_limiter.h"
 #include "store/records/shared_calendar.h"
-#include "wal/cut_entries.h"
 
 namespace raftkv::server {
 namespace {
@@ -56,14 +54,9 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       backups_(member->engine(), options.data_dir),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
       timekeeper_(options.id, HooksForTimekeeper()),
-      tier_merger_(member->engine(), options.free_space_reserve_bytes,
-                   [member](const Status& failure) {
-                     LogWarning("{}", member->state()->NoteDamage(failure).message());
-                   }),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
-      defragmenter_(member->engine(), member->state(),
-                    {options.defrag_rate_bytes, options.free_space_reserve_bytes},
-                    HooksForDefragmenter()),
+      merges_({options.free_space_reserve_bytes, options.defrag_rate_bytes, options.memtable_bytes},
+              member->engine(), member->state(), &space_, &upkeep_),
       migration_(options.free_space_reserve_bytes, HooksForMigration()),
       replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),
@@ -89,6 +82,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
 }
 
 void Housekeeping::Start() {
+  merges_.Start();
   upkeep_.Start();
   if (!options_.auth.jwt) token_use_sync_.Start();
   if (continuous_backup_) continuous_backup_->Start();
@@ -106,8 +100,7 @@ void Housekeeping::FinishBackup() {
 void Housekeeping::Stop() {
   BeginStop();
   periodic_.Stop();
-  tier_merger_.Stop();
-  defragmenter_.Stop();
+  merges_.Stop();
   upkeep_.Stop();
 }
 
@@ -215,7 +208,6 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
   periodic_.Add([this](Time now) { replica_check_.Step(now); });
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
-  periodic_.Add([this](Time now) { StartMerges(now); });
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
@@ -236,16 +228,6 @@ void Housekeeping::WatchSpace(PeriodicJobs::Clock::time_point now) {
   member_->raft_loop().LimitWrites(space_.WriteBytesLimit(voters));
 }
 
-// Both would merge the same tables, so they take turns.
-void Housekeeping::StartMerges(PeriodicJobs::Clock::time_point now) {
-  if (!tier_merger_.is_merging()) defragmenter_.Step(now);
-  if (defragmenter_.IsBusy() || member_->state()->damaged_reads() > 0) {
-    tier_merger_.GiveWay();
-  } else {
-    tier_merger_.Step(space_.free_bytes(), now);
-  }
-}
-
 // A backup keeps old files from being deleted, so none is kept while the disk is nearly full.
 void Housekeeping::RemoveBrokenBackups(PeriodicJobs::Clock::time_point now) {
   const auto time = space_.level() == DiskSpace::kPlenty ? now - BackupTransfers::kKeepTime : now;
@@ -255,21 +237,13 @@ void Housekeeping::RemoveBrokenBackups(PeriodicJobs::Clock::time_point now) {
 
 SpaceWatchHooks Housekeeping::HooksForSpace() {
   SpaceWatchHooks hooks;
-  hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
+  hooks.free_bytes = [this] { return member_->engine()->FreeBytes(); };
   hooks.unflushed_bytes = [this] { return member_->engine()->MemtableBytes(); };
   hooks.bytes_applied = [this] { return member_->raft_loop().bytes_applied(); };
   hooks.alarm_is_raised = [this] { return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE); };
   hooks.change_alarm = [this](bool raise) {
     api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
   };
-  return hooks;
-}
-
-DefragmenterHooks Housekeeping::HooksForDefragmenter() {
-  DefragmenterHooks hooks;
-  hooks.free_bytes = [this] { return FreeBytes(options_.data_dir); };
-  hooks.disk_is_full = [this] { return space_.level() == DiskSpace::kFull; };
-  hooks.on_rewritten = [this] { upkeep_.Tidy(); };
   return hooks;
 }
 
@@ -282,7 +256,6 @@ LayoutMigrationHooks Housekeeping::HooksForMigration() {
   };
   hooks.free_bytes = [this] { return space_.free_bytes(); };
   hooks.move = [this](size_t bytes) { member_->apply_loop().MoveValues(bytes); };
-  hooks.free_old_copies = [this] { defragmenter_.RunSoon(); };
   return hooks;
 }
 
@@ -370,18 +343,6 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
   };
   hooks.space = [this] { return space_.level(); };
   hooks.needs_small_flushes = [this] { return space_.needs_small_flushes(); };
-  hooks.fit_merges = [this, limiter = store::MergeLimiter(member_->engine())]() mutable {
-    return limiter.FitTo(space_.free_bytes(), tier_merger_.level0_bytes_max());
-  };
-  hooks.merge_away_cut = [this](Index first) {
-    // The merge may have to wait for others, and flushes must not wait with it.
-    member_->background().Post([this, first] {
-      if (stopping_) return;
-      const Status merged =
-          wal::MergeAwayCutEntries(member_->engine(), first, space_.free_bytes_after_flush());
-      if (!merged.ok()) LogError("{}", merged.message());
-    });
-  };
   std::map<UpkeepTask, prometheus::Histogram*> durations;
   for (const UpkeepTask task : {UpkeepTask::kFlush, UpkeepTask::kFlushLog}) {
     durations[task] = UpkeepDurations(metrics_, task);

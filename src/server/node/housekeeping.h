@@ -14,17 +14,16 @@
 #include "server/net/dialer.h"
 #include "server/node/member.h"
 #include "server/snapshot/backup_transfers.h"
+#include "server/space/space_watch.h"
 #include "server/upkeep/auto_compactor.h"
-#include "server/upkeep/defragmenter.h"
 #include "server/upkeep/layout_migration.h"
+#include "server/upkeep/merges.h"
 #include "server/upkeep/periodic_jobs.h"
 #include "server/upkeep/replica_check.h"
 #include "server/upkeep/session_limits_request.h"
-#include "server/upkeep/space_watch.h"
 #include "server/upkeep/timekeeper.h"
 #include "server/upkeep/token_use_sync.h"
 #include "server/upkeep/upkeep.h"
-#include "store/engine/tier_merger.h"
 
 namespace raftkv::server {
 
@@ -55,12 +54,11 @@ class Housekeeping {
   void AddToReport(raftkvpb::ReportResponse* report) const;
 
   BackupTransfers& backups() { return backups_; }
-  Defragmenter& defragmenter() { return defragmenter_; }
+  Merges& merges() { return merges_; }
   const SpaceWatch& space() const { return space_; }
 
  private:
   SpaceWatchHooks HooksForSpace();
-  DefragmenterHooks HooksForDefragmenter();
   LayoutMigrationHooks HooksForMigration();
   ReplicaCheckHooks HooksForReplicaCheck();
   AutoCompactorHooks HooksForAutoCompactor();
@@ -72,7 +70,6 @@ class Housekeeping {
   TokenUseSync::Options OptionsForTokenUses();
   void AddPeriodicJobs();
   void WatchSpace(PeriodicJobs::Clock::time_point now);
-  void StartMerges(PeriodicJobs::Clock::time_point now);
   void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
 
   const ServerOptions& options_;
@@ -87,9 +84,8 @@ class Housekeeping {
   SpaceWatch space_;
   std::optional<ContinuousBackup> continuous_backup_;
   Timekeeper timekeeper_;
-  store::TierMerger tier_merger_;
   Upkeep upkeep_;
-  Defragmenter defragmenter_;
+  Merges merges_;
   LayoutMigration migration_;
   ReplicaCheck replica_check_;
   AutoCompactor auto_compactor_;

@@ -33,6 +33,7 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_
   engine.wal_bytes_max = options.wal_bytes_max;
   engine.open_tables_max = tables_max;
   engine.reserve_bytes = options.free_space_reserve_bytes;
+  engine.has_merge_planner = true;
   return engine;
 }
 

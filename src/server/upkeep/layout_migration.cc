@@ -9,10 +9,9 @@ namespace raftkv::server {
 void LayoutMigration::Step() {
   // What is moved waits in memtables at first, so the disk must have room for those.
   constexpr uint64_t kFreeBytesMin = 256 << 20;
-  constexpr uint64_t kOldCopiesBytesMax = uint64_t{1} << 30;
   const bool has_more = hooks_.has_values_to_move();
   const uint64_t moved = hooks_.moved_bytes();
-  if (moved > freed_bytes_ && !std::exchange(is_moving_, true)) {
+  if (moved > std::exchange(moved_bytes_, moved) && !std::exchange(is_moving_, true)) {
     LogInfo("migrating to format 2, which keeps large values apart from their keys");
   }
   // Looking for values takes no space, and a store that was never of format 1 has none to move.
@@ -21,12 +20,7 @@ void LayoutMigration::Step() {
   if (!std::exchange(lacks_space_, lacks_space) && lacks_space) {
     LogWarning("the migration to format 2 waits until {} MiB of the disk are free", needed >> 20);
   }
-  const bool goes_on = has_more && !lacks_space;
-  if (goes_on) hooks_.move(kStepBytes);
-  if (moved > freed_bytes_ + (goes_on ? kOldCopiesBytesMax : 0)) {
-    freed_bytes_ = moved;
-    hooks_.free_old_copies();
-  }
+  if (has_more && !lacks_space) hooks_.move(kStepBytes);
   if (!has_more && std::exchange(is_moving_, false) && hooks_.is_complete()) {
     LogInfo("the migration to format 2 has ended, moved_bytes={}", moved);
   }

@@ -16,7 +16,6 @@ struct LayoutMigrationHooks {
   std::function<uint64_t()> moved_bytes;  // since the start
   std::function<uint64_t()> free_bytes;
   std::function<void(size_t bytes)> move;  // does not wait
-  std::function<void()> free_old_copies;   // does not wait
 };
 
 // Not thread-safe.
@@ -34,7 +33,7 @@ class LayoutMigration {
  private:
   const uint64_t reserve_bytes_;
   const LayoutMigrationHooks hooks_;
-  uint64_t freed_bytes_ = 0;  // how much had been moved when the old copies were last freed
+  uint64_t moved_bytes_ = 0;  // at the last step
   bool is_moving_ = false;
   bool lacks_space_ = false;
 };

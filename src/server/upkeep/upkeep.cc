@@ -47,7 +47,6 @@ void Upkeep::Step(Clock::time_point now) {
     tidied_when_full_ = Index();
     next_tidy_ = now;
   }
-  if (const Status fitted = hooks_.fit_merges(); !fitted.ok()) LogError("{}", fitted.message());
   durable_before_ = durable_;
   const StatusOr<Index> durable = hooks_.durable_applied();
   if (durable.ok()) durable_ = *durable;
@@ -144,12 +143,14 @@ void Upkeep::FlushLogIfDue() {
     LogError("can't flush the log: {}", flushed.message());
     return;
   }
-  if (std::exchange(is_tidying_, false)) hooks_.merge_away_cut(hooks_.deleted_to());
   log_flushed_at_ = durable_;
   log_flushed_up_to_ = applied;
   hooks_.took(UpkeepTask::kFlushLog, Seconds(begin));
   std::lock_guard lock(mutex_);
   ++stats_.log_flushes;
+  if (!std::exchange(is_tidying_, false)) return;
+  ++stats_.tidyings;
+  stats_.tidied_to = hooks_.deleted_to();
 }
 
 bool Upkeep::LogFlushIsDue() {

@@ -12,7 +12,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
-#include "server/upkeep/space_watch.h"
+#include "server/space/space_watch.h"
 #include "server/upkeep/upkeep_plan.h"
 
 namespace raftkv::server {
@@ -55,15 +55,15 @@ struct UpkeepHooks {
   // Returns true while the log's oldest entries are still needed. Called in every step.
   std::function<bool()> hold_cut;
   std::function<DiskSpace()> space;
-  std::function<bool()> needs_small_flushes;        // as SpaceWatch says
-  std::function<Status()> fit_merges;               // store::MergeLimiter::FitTo
-  std::function<void(Index first)> merge_away_cut;  // starts wal::MergeAwayCutEntries
+  std::function<bool()> needs_small_flushes;  // as SpaceWatch says
   std::function<void(UpkeepTask, double seconds)> took;
 };
 
 struct UpkeepStats {
   uint64_t flushes = 0;
   uint64_t log_flushes = 0;
+  uint64_t tidyings = 0;
+  Index tidied_to;           // the last tidying has deleted and flushed the entries before this
   double flush_seconds = 0;  // time in flushes, during which no other upkeep runs
 };
 

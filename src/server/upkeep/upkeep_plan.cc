@@ -57,10 +57,4 @@ Index CutTarget(const CutState& state) {
   return Index(target);
 }
 
-std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t reserve_bytes) {
-  if (!raised && free_bytes < reserve_bytes) return true;
-  if (raised && free_bytes >= reserve_bytes + reserve_bytes / 4) return false;
-  return std::nullopt;
-}
-
 }  // namespace raftkv::server

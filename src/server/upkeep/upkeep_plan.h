@@ -67,8 +67,4 @@ struct CutState {
 // deletes.
 Index CutTarget(const CutState& state);
 
-// Returns whether to raise (true) or lower (false) the NOSPACE alarm, or none to leave it as it is.
-// It is lowered only at 1.25 times the reserve, so that it does not flap.
-std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t reserve_bytes);
-
 }  // namespace raftkv::server

@@ -2,10 +2,12 @@
 // kept.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -112,6 +114,12 @@ class SimDisk {
   void SetUnreadable(std::string path) { unreadable_ = std::move(path); }
   // Sets the size of the disk in bytes; 0 means no limit.
   void SetCapacity(uint64_t bytes) { capacity_ = bytes; }
+  // Only after this call does the disk say how much is free. It must have a size.
+  void TellFreeSpace() { tells_free_space_ = true; }
+  std::optional<uint64_t> free_bytes() const {
+    if (!tells_free_space_) return std::nullopt;
+    return capacity_ - std::min(capacity_, bytes());
+  }
   // Returns whether a write failed for lack of space since the last Restart.
   bool was_full() const { return was_full_; }
   // Flips one bit of a file, in both versions. Does nothing if the file is empty.
@@ -164,6 +172,7 @@ class SimDisk {
   bool dead_ = false;
   bool power_failed_ = false;
   bool was_full_ = false;
+  bool tells_free_space_ = false;
   uint64_t changes_left_ = UINT64_MAX;
   uint64_t capacity_ = 0;
   FaultHook fault_hook_;

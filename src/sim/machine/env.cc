@@ -8,6 +8,7 @@
 #include "common/check.h"
 #include "sim/machine/file_system.h"
 #include "store/files/manifest_file_system.h"
+#include "store/files/reserve_file_system.h"
 #include "store/files/table_file_system.h"
 #include "store/files/wal_file_system.h"
 
@@ -37,9 +38,9 @@ class EnvClock : public rocksdb::SystemClock {
 }  // namespace
 
 SimEnv::SimEnv(SimDisk* disk, SimClock* clock, uint64_t seed, uint64_t wal_fill_bytes)
-    : SimEnv(rocksdb::NewCompositeEnv(
-                 store::NewManifestFileSystem(store::NewTableFileSystem(store::NewWalFileSystem(
-                     NewSimFileSystem(disk, clock), wal_fill_bytes, store::WalReading::kAtRest)))),
+    : SimEnv(rocksdb::NewCompositeEnv(store::NewManifestFileSystem(
+                 store::NewReserveFileSystem(store::NewTableFileSystem(store::NewWalFileSystem(
+                     NewSimFileSystem(disk, clock), wal_fill_bytes, store::WalReading::kAtRest))))),
              clock, seed) {}
 
 SimEnv::SimEnv(std::unique_ptr<rocksdb::Env> files, SimClock* clock, uint64_t seed)

@@ -312,8 +312,12 @@ class SimFileSystem : public rocksdb::FileSystem {
     return ToStatus(result, path);
   }
   // Without it RocksDB does not start a thread that tries again when the disk was full.
-  IOStatus GetFreeSpace(const std::string&, const IOOptions&, uint64_t*, IODebugContext*) override {
-    return IOStatus::NotSupported("simulated");
+  IOStatus GetFreeSpace(const std::string&, const IOOptions&, uint64_t* bytes,
+                        IODebugContext*) override {
+    const std::optional<uint64_t> free = disk_->free_bytes();
+    if (!free) return IOStatus::NotSupported("simulated");
+    *bytes = *free;
+    return IOStatus::OK();
   }
 
  private:

@@ -124,11 +124,9 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
   process->recovered = std::move(opened.recovered);
   if (options_.counts) {
     process->recovered.kv_store.reset();
-    // With equally tiny limits, the index splits, joins and forgets its leaves.
-    const store::LiveIndexLimits live{options_.counts->memory_bytes,
-                                      options_.counts->span_keys + 1};
-    RAFTKV_ASSIGN_OR_RETURN(process->recovered.kv_store,
-                            store::KvStore::Open(process->engine.get(), *options_.counts, live));
+    RAFTKV_ASSIGN_OR_RETURN(
+        process->recovered.kv_store,
+        store::KvStore::Open(process->engine.get(), *options_.counts, options_.live));
   }
   return Status::Ok();
 }
@@ -525,16 +523,8 @@ void SimNode::FlushKv() {
   store::Engine* const engine = process_->engine.get();
   OrFail(engine->FlushKv());
   // As Defragmenter::Step, for the little that a run writes.
-  constexpr uint64_t kGrowthMin = 100'000;
-  if (!process_->collector) {
-    process_->collector = std::make_unique<store::BlobCollector>(
-        engine, store::BlobCollectorOptions{.growth_min = kGrowthMin});
-  }
-  std::atomic<bool> canceled{false};
-  if (!process_->collector->IsDue()) return;
-  OrFail(store::FromRocksDb(engine->db()->CompactRange({}, engine->kv().get(), nullptr, nullptr),
-                            "merging all tables"));
-  OrFail(process_->collector->Collect(/*garbage_share=*/1.0 / 3, &canceled));
+  if (!process_->merges) process_->merges.emplace(engine);
+  OrFail(process_->merges->Run());
 }
 
 void SimNode::CutLog(Index first_needed) {

@@ -22,9 +22,9 @@
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
 #include "sim/node/lease_service.h"
+#include "sim/node/merge_service.h"
 #include "sim/node/scan_service.h"
 #include "sim/node/watch_service.h"
-#include "store/engine/blob_collector.h"
 #include "store/kv_store.h"
 #include "wal/commit_note.h"
 #include "wal/first_start.h"
@@ -40,6 +40,7 @@ struct NodeOptions {
   server::LeaseMemberOptions lease;
   server::ScanLimits scans;
   std::optional<store::KeyCountLimits> counts;  // none: the product's
+  store::LiveIndexLimits live;                  // used only with `counts`
   uint64_t request_timeout_us = 2'500'000;
   uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
   uint32_t page_bytes = 4096;
@@ -256,7 +257,7 @@ class SimNode : private server::ReplicaIo {
   struct Process {
     std::shared_ptr<datadir::Directory> directory = std::make_shared<datadir::Directory>();
     std::unique_ptr<store::Engine>& engine = directory->engine;
-    std::unique_ptr<store::BlobCollector> collector;
+    std::optional<MergeService> merges;
     datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
     std::unique_ptr<server::Replica> replica;

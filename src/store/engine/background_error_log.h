@@ -6,7 +6,6 @@
 #include <rocksdb/listener.h>
 
 #include "common/log.h"
-#include "store/files/reserve_file_system.h"
 
 namespace raftkv::store {
 
@@ -23,11 +22,12 @@ class BackgroundErrorLog : public rocksdb::EventListener {
                          info.compaction_reason == rocksdb::CompactionReason::kManualCompaction;
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
-    if (std::exchange(caller_gets_error_, false) && status->IsCorruption()) {
+    // A merge that was stopped for lack of room has changed nothing either.
+    if ((std::exchange(caller_gets_error_, false) && status->IsCorruption()) ||
+        status->IsCompactionTooLarge()) {
       *status = rocksdb::Status::OK();
       return;
     }
-    if (status->ok()) return;  // MergeGuard has dealt with it
     LogCritical("RocksDB stopped writing after an error in the background, reason={} error={}",
                 static_cast<int>(reason), status->ToString());
   }
@@ -36,7 +36,7 @@ class BackgroundErrorLog : public rocksdb::EventListener {
   void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
     const rocksdb::Status& status = info.status;
     if (status.ok() || status.IsShutdownInProgress() || status.IsColumnFamilyDropped()) return;
-    if (status.IsManualCompactionPaused() || IsReserveReached(status)) return;
+    if (status.IsManualCompactionPaused() || status.IsCompactionTooLarge()) return;
     LogError("a compaction failed, family={} error={}", info.cf_name, status.ToString());
   }
 

@@ -15,7 +15,6 @@
 #include "store/engine/identity_codec.h"
 #include "store/engine/info_log.h"
 #include "store/engine/merge_guard.h"
-#include "store/engine/small_tables.h"
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
@@ -201,13 +200,11 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
   engine->reserve_bytes_ = options.reserve_bytes;
-  if (options.reserve_bytes != 0) {
+  if (options.has_merge_planner) {
     engine->merge_guard_ = std::make_shared<MergeGuard>(options.reserve_bytes);
     db_options.listeners.push_back(engine->merge_guard_);
   }
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, Access::kWrite));
-  // Before the first write, which could wait for a merge that has no room.
-  if (engine->merge_guard_) engine->merge_guard_->Start(engine.get());
   RAFTKV_ASSIGN_OR_RETURN(engine->identity_,
                           ReadIdentity(engine->db(), engine->raft_meta(), options.path));
   RAFTKV_RETURN_IF_ERROR(engine->DropUnusedKv());
@@ -344,7 +341,6 @@ Engine::~Engine() {
 
 Status Engine::Close() {
   if (!db_) return Status::Ok();
-  if (merge_guard_) merge_guard_->Stop();
   kv_.reset();
   staged_.clear();
   for (rocksdb::ColumnFamilyHandle** handle : {&raft_meta_, &raft_log_}) {
@@ -365,12 +361,8 @@ FamilyHandle Engine::Own(rocksdb::ColumnFamilyHandle* handle) {
 Status Engine::FlushLog() {
   rocksdb::FlushOptions flush;
   flush.wait = true;
-  RAFTKV_RETURN_IF_ERROR(
-      FromRocksDb(db_->Flush(flush, {raft_meta_, raft_log_}), "flushing the log"));
-  return MergeSmallLogTables();
+  return FromRocksDb(db_->Flush(flush, {raft_meta_, raft_log_}), "flushing the log");
 }
-
-Status Engine::MergeSmallLogTables() { return MergeSmallTables(db_.get(), raft_log_); }
 
 StatusOr<uint64_t> Engine::FreeBytes() const {
   uint64_t bytes = 0;

@@ -65,6 +65,8 @@ struct EngineOptions {
   bool is_scanned = false;
   // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
   uint64_t reserve_bytes = 0;
+  // If set, they also wait until the planner allows them (merges/merge_planner.h).
+  bool has_merge_planner = false;
   bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
   // The place where OpenReadOnly may write its own info log while a node runs on the database.
@@ -110,7 +112,7 @@ class Engine {
   Engine& operator=(const Engine&) = delete;
 
   rocksdb::DB* db() { return db_.get(); }
-  MergeGuard* merge_guard() const { return merge_guard_.get(); }  // null without a reserve
+  MergeGuard* merge_guard() const { return merge_guard_.get(); }  // null without a planner
   rocksdb::ColumnFamilyHandle* raft_meta() { return raft_meta_; }
   rocksdb::ColumnFamilyHandle* raft_log() { return raft_log_; }
   // Returns the column family that holds the applied state now. Installing a snapshot replaces it,
@@ -125,12 +127,8 @@ class Engine {
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
   Status FlushKv();
   // Writes the memtables of raft_meta and raft_log to disk and waits. If kv was flushed too, older
-  // WAL files are then no longer needed and are deleted. Merges small tables afterwards.
+  // WAL files are then no longer needed and are deleted.
   Status FlushLog();
-  // Merges neighbouring small tables of raft_log where many have gathered. Each start and each
-  // flush leaves one, and RocksDB by itself never merges tables whose keys do not overlap. Called
-  // at the start, once the log is verified. Reads and writes go on meanwhile.
-  Status MergeSmallLogTables();
   // Flushes every column family and syncs the WAL, so that the next start has nothing to replay.
   // This is the last step of a clean stop.
   Status FlushAll();
@@ -206,7 +204,7 @@ class Engine {
   uint64_t reserve_bytes_ = 0;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
-  std::shared_ptr<MergeGuard> merge_guard_;  // null without a reserve
+  std::shared_ptr<MergeGuard> merge_guard_;  // null without a planner
   std::unique_ptr<rocksdb::Env> scan_env_;   // null unless it is scanned; must outlive db_
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* raft_meta_ = nullptr;

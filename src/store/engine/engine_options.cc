@@ -7,7 +7,6 @@
 #include <rocksdb/table.h>
 
 #include "store/engine/kv_prefix.h"
-#include "store/engine/tier_plan.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -66,7 +65,7 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // An unflushed kv memtable pins every WAL file since its first write though none of its data is
   // in them; past this size RocksDB flushes what pins the oldest.
   db->max_total_wal_size = options.wal_bytes_max;
-  // Three at least: one for flushes, and two for compactions. A long one, such as BlobCollector's,
+  // Three at least: one for flushes, and two for compactions. A long one, such as a rewrite's,
   // would else keep level 0 from being merged, until writes stop. Seven at most: with eight,
   // two flushes run at once, and before RocksDB 7.9 a failed one can then be repeated out of order.
   db->max_background_jobs =
@@ -128,13 +127,13 @@ void SetBlobFiles(const std::shared_ptr<rocksdb::Cache>& cache,
   family->enable_blob_files = true;
   family->min_blob_size = kLargeValueBytes;
   // A file is removed once nothing in it is in use: small ones go sooner.
-  family->blob_file_size = 64 << 20;
+  family->blob_file_size = kKvFileMebibytes << 20;
   // Skips over what does not compress.
   family->blob_compression_type = rocksdb::kLZ4Compression;
   // RocksDB would keep a buffer of this size for each file that a compaction reads values from.
   family->blob_compaction_readahead_size = 0;
   // Would move the oldest values in each compaction, whether that frees anything or not.
-  // BlobCollector moves them where it does.
+  // merges/rewrite.h moves them where it does.
   family->enable_blob_garbage_collection = false;
   // So one number bounds the memory of all that is cached.
   family->blob_cache = cache;
@@ -180,19 +179,19 @@ rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
 rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
                                              const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::ColumnFamilyOptions family;
-  family.disable_auto_compactions = !options.merges_tables;
+  family.disable_auto_compactions = !options.merges_tables || options.has_merge_planner;
   family.write_buffer_size = options.kv_memtable_bytes;
   family.max_write_buffer_number = 3;
   // Levels sized from the bottom up keep the space overhead near 10% whatever the data's size.
   family.level_compaction_dynamic_level_bytes = true;
-  family.max_bytes_for_level_base = 4 * options.kv_memtable_bytes;
+  family.max_bytes_for_level_base = kLevelBaseMemtables * options.kv_memtable_bytes;
   // Flushes that bound the replay make small tables: the level below is rewritten once for several
   // of them. With 20 instead of 10 half as much is written (docs/operate/sizing.md). A read asks the
   // filters of all of them, which are pinned.
-  family.level0_file_num_compaction_trigger = 20;
-  family.level0_slowdown_writes_trigger = 2 * kTierLevel0Trigger;
-  family.level0_stop_writes_trigger = 60;
-  family.target_file_size_base = 64 << 20;
+  family.level0_file_num_compaction_trigger = kLevel0Trigger;
+  family.level0_slowdown_writes_trigger = kLevel0SlowsWrites;
+  family.level0_stop_writes_trigger = kLevel0StopsWrites;
+  family.target_file_size_base = kKvFileMebibytes << 20;
   // None where tables live for seconds, cheap on the way down, tight at the bottom where most of
   // the data rests. With dynamic levels the second one is that of every level below 0.
   family.compression_per_level = {rocksdb::kNoCompression, rocksdb::kLZ4Compression};

@@ -16,6 +16,13 @@
 
 namespace raftkv::store {
 
+// The usual settings of merges in kv, which merges/merge_planner.h changes as needed.
+inline constexpr int kLevel0Trigger = 20;
+inline constexpr int kLevel0SlowsWrites = 48;
+inline constexpr int kLevel0StopsWrites = 60;
+inline constexpr uint64_t kLevelBaseMemtables = 4;
+inline constexpr uint64_t kKvFileMebibytes = 64;
+
 // Names of the column families. They are stored on disk, so never change them.
 inline constexpr char kRaftMetaFamily[] = "raft_meta";
 inline constexpr char kRaftLogFamily[] = "raft_log";

@@ -1,61 +1,62 @@
-// Keeps RocksDB's automatic merges of the applied state out of the disk's reserve.
+// Stops a merge of the applied state that RocksDB runs on its own threads before it fills the disk.
 //
-// A merge writes its output before it deletes its input. The NOSPACE alarm stops only puts, so a
-// merge that runs meanwhile could fill the disk and end the node. Such a merge is stopped instead,
-// and what it wrote is deleted. Automatic merges then pause until there is room. The defragmenter's
-// merges may use the reserve, because they are how a full disk gets its space back.
+// A merge writes its output before it deletes its input, and clients go on writing meanwhile. So no
+// check at its beginning can tell whether it fits. What happens after a stop is up to
+// merges/merge_planner.h.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
-#include <mutex>
-#include <optional>
-#include <string>
-#include <thread>
+#include <utility>
 
 #include <rocksdb/listener.h>
 
+#include "store/engine/engine_options.h"
+#include "store/files/reserve_file_system.h"
+
 namespace raftkv::store {
 
-class Engine;
-
-// Works only on a file system of reserve_file_system.h.
+// Works only on a file system of reserve_file_system.h. Thread-safe.
 class MergeGuard : public rocksdb::EventListener {
  public:
-  explicit MergeGuard(uint64_t reserve_bytes) : reserve_bytes_(reserve_bytes) {}
+  // Automatic merges leave `reserve_bytes` free.
+  explicit MergeGuard(uint64_t reserve_bytes)
+      : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)) {}
 
-  // Starts the thread that pauses and resumes merges. `engine` must stay open until Stop.
-  void Start(Engine* engine);
-  void Stop();
+  // Sets how much the merges of CompactRange leave free.
+  void SetFloor(uint64_t bytes) { floor_bytes_ = bytes; }
+  // Returns the size of the input of an automatic merge that was stopped since the last call, or 0.
+  uint64_t TakeStoppedBytes() { return stopped_bytes_.exchange(0); }
 
-  // While this is set, the guard keeps automatic merges paused. The pause begins a moment later.
-  void SetHeld(bool is_held);
-
-  // RocksDB calls these on the merge's thread.
-  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
-  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& info) override;
-  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override;
-  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
-  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
+  // RocksDB calls these on the merge's thread. 7.8 leaves out the reason when a subcompaction begins.
+  void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
+    if (ParseKvFamilyName(info.cf_name))
+      keep_free_ = IsAutomatic(info) ? reserve_bytes_ : floor_bytes_.load();
+  }
+  // Only the subcompaction writes tables. The thread may write the MANIFEST too, which must not fail.
+  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& /*info*/) override {
+    if (keep_free_ != 0) SetReserveOfThread(keep_free_);
+  }
+  void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& /*info*/) override {
+    SetReserveOfThread(0);
+  }
+  void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
+    keep_free_ = 0;
+    if (info.status.IsCompactionTooLarge() && IsAutomatic(info)) {
+      stopped_bytes_ = std::max<uint64_t>(info.stats.total_input_bytes, 1);
+    }
+  }
 
  private:
-  struct StoppedMerge {
-    std::string family;
-    uint64_t input_bytes = 0;  // its output is at most about as large
-  };
+  static bool IsAutomatic(const rocksdb::CompactionJobInfo& info) {
+    return info.compaction_reason != rocksdb::CompactionReason::kManualCompaction;
+  }
 
-  // While merges are held, this returns an empty merge if no real one was stopped.
-  std::optional<StoppedMerge> TakeStopped(Engine* engine);
-  // Pauses and resumes merges, as often as it takes, until they have caught up.
-  void Recover(Engine* engine, StoppedMerge merge, const std::stop_token& stop);
-
+  static inline thread_local uint64_t keep_free_ = 0;
   const uint64_t reserve_bytes_;
-  std::mutex mutex_;  // guards stopped_, and changes of is_held_
-  std::condition_variable_any changed_;
-  std::optional<StoppedMerge> stopped_;  // the thread has not seen it yet
-  std::atomic<bool> is_held_{false};
-  std::jthread thread_;
+  std::atomic<uint64_t> floor_bytes_{0};
+  std::atomic<uint64_t> stopped_bytes_{0};
 };
 
 }  // namespace raftkv::store

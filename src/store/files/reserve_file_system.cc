@@ -1,5 +1,9 @@
 #include "store/files/reserve_file_system.h"
 
+#include <sys/statvfs.h>
+
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <string>
 #include <string_view>
@@ -7,8 +11,6 @@
 
 namespace raftkv::store {
 namespace {
-
-constexpr char kReserveReached[] = "the rest of the disk is reserved";
 
 thread_local uint64_t reserve_of_thread = 0;
 thread_local const std::atomic<bool>* canceled_of_thread = nullptr;
@@ -24,7 +26,9 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
     const bool is_canceled = canceled_ != nullptr && *canceled_;
-    if (is_canceled || !Fits(data.size())) return rocksdb::IOStatus::NoSpace(kReserveReached);
+    if (is_canceled || !Fits(data.size())) {
+      return rocksdb::status_to_io_status(rocksdb::Status::CompactionTooLarge());
+    }
     return FSWritableFileOwnerWrapper::Append(data, options, debug);
   }
 
@@ -46,6 +50,21 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   const std::string directory_;
   const uint64_t reserve_bytes_ = reserve_of_thread;
   const std::atomic<bool>* const canceled_ = canceled_of_thread;
+};
+
+class SystemFileSystem : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "raftkv.SystemFileSystem"; }
+
+  rocksdb::IOStatus GetFreeSpace(const std::string& path, const rocksdb::IOOptions& /*options*/,
+                                 uint64_t* bytes, rocksdb::IODebugContext* /*debug*/) override {
+    struct statvfs info{};
+    if (statvfs(path.c_str(), &info) != 0)
+      return rocksdb::IOStatus::IOError(path, std::strerror(errno));
+    *bytes = uint64_t{info.f_bavail} * info.f_frsize;
+    return rocksdb::IOStatus::OK();
+  }
 };
 
 class ReserveFileSystem : public rocksdb::FileSystemWrapper {
@@ -71,9 +90,8 @@ void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled) {
   canceled_of_thread = canceled;
 }
 
-bool IsReserveReached(const rocksdb::Status& status) {
-  return status.IsNoSpace() && status.getState() != nullptr &&
-         std::string_view(status.getState()) == kReserveReached;
+std::shared_ptr<rocksdb::FileSystem> NewSystemFileSystem() {
+  return std::make_shared<SystemFileSystem>(rocksdb::FileSystem::Default());
 }
 
 std::shared_ptr<rocksdb::FileSystem> NewReserveFileSystem(

@@ -11,11 +11,11 @@ namespace raftkv::store {
 
 // Writes to the files that this thread creates from now on fail if they would leave less than
 // `bytes` of the disk free. 0 ends that. They fail in the same way once `canceled` is set, which
-// must outlive the files.
+// must outlive the files. The error is CompactionTooLarge, which RocksDB has for that.
 void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled = nullptr);
 
-// Returns whether `status` is the error of such a write.
-bool IsReserveReached(const rocksdb::Status& status);
+// Returns RocksDB's default, except that the blocks kept for root never count as free.
+std::shared_ptr<rocksdb::FileSystem> NewSystemFileSystem();
 
 std::shared_ptr<rocksdb::FileSystem> NewReserveFileSystem(
     std::shared_ptr<rocksdb::FileSystem> base);

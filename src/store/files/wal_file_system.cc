@@ -297,7 +297,7 @@ std::shared_ptr<rocksdb::FileSystem> NewWalFileSystem(std::shared_ptr<rocksdb::F
 rocksdb::Env* DefaultEnv(WalReading reading) {
   const auto make = [](WalReading wanted) {
     // RocksDB's own is never destroyed either: background threads outlive main.
-    const auto wal = NewWalFileSystem(rocksdb::FileSystem::Default(), kWalFillBytes, wanted);
+    const auto wal = NewWalFileSystem(NewSystemFileSystem(), kWalFillBytes, wanted);
     const auto files =
         NewReserveFileSystem(NewBlobFileSystem(NewTableFileSystem(NewMeteredFileSystem(wal))));
     return rocksdb::NewCompositeEnv(NewManifestFileSystem(files)).release();

@@ -1,19 +1,19 @@
 // Merges in tiers on a real database, whose contents are compared with a map. Time is by hand.
-#include "store/engine/tier_merger.h"
-
 #include <atomic>
 #include <filesystem>
 #include <functional>
+#include <future>
 #include <map>
 #include <thread>
 
 #include <gtest/gtest.h>
 
 #include "common/rng.h"
-#include "store/engine/merge_limiter.h"
-#include "store/engine/tier_plan.h"
+#include "store/engine/engine_options.h"
 #include "store/files/reserve_file_system.h"
+#include "store/merges/tier_plan.h"
 #include "wal/hooked_fs.h"
+#include "wal/merge_driver.h"
 #include "wal/wal_testing.h"
 
 namespace raftkv::wal {
@@ -47,18 +47,14 @@ class TierMergerTest : public ::testing::Test {
   }
 
   void Open() {
-    merger_.reset();
-    limiter_.reset();
     engine_.reset();
     store::EngineOptions options = TestOptions(path_);
     options.env = env_.get();
     options.kv_memtable_bytes = 128 << 10;
-    options.reserve_bytes = 1;
+    options.has_merge_planner = true;
     engine_ = store::Engine::Open(options).value();
-    limiter_ = std::make_unique<store::MergeLimiter>(engine_.get());
-    merger_ = std::make_unique<store::TierMerger>(
-        engine_.get(), options.reserve_bytes,
-        [](const Status& failure) { ADD_FAILURE() << failure; });
+    merges_.emplace(engine_.get(),
+                    store::MergeOptions{.memtable_bytes = options.kv_memtable_bytes});
   }
 
   void Put(uint64_t key) {
@@ -77,26 +73,24 @@ class TierMergerTest : public ::testing::Test {
     ASSERT_TRUE(engine_->FlushKv().ok());
   }
 
-  void Step(uint64_t free_bytes = kPlenty) {
-    merger_->Step(free_bytes, now_ += std::chrono::seconds(5));
-    ASSERT_TRUE(limiter_->FitTo(kPlenty, merger_->level0_bytes_max()).ok());
+  store::MergeOrders Step(uint64_t free_bytes = kPlenty) {
+    merges_->free_bytes = free_bytes;
+    return merges_->Step();
   }
 
   void HoldAMergeOfAll() {
     for (int i = 0; i < 15; ++i) AddTable(80);
     holds_next_table_ = true;
-    Step();
+    held_ = std::async(std::launch::async, [this, job = merges_->Plan().jobs.at(0)] {
+      return merges_->executor.Run(job, &canceled_);
+    });
     WaitUntil([this] { return is_held_.load(); });
   }
 
   void Release() {
     is_held_ = false;
     is_held_.notify_all();
-    WaitForMerges();
-  }
-
-  void WaitForMerges() {
-    WaitUntil([this] { return !merger_->is_merging(); });
+    if (held_.valid()) merges_->results.emplace_back(store::MergeJob::kMain, held_.get());
   }
 
   static void WaitUntil(const std::function<bool()>& condition) {
@@ -138,9 +132,9 @@ class TierMergerTest : public ::testing::Test {
   const std::unique_ptr<rocksdb::Env> env_ =
       rocksdb::NewCompositeEnv(store::NewReserveFileSystem(disk_));
   std::unique_ptr<store::Engine> engine_;
-  std::unique_ptr<store::MergeLimiter> limiter_;
-  std::unique_ptr<store::TierMerger> merger_;
-  store::TierMerger::Clock::time_point now_;
+  std::optional<MergeDriver> merges_;
+  std::atomic<bool> canceled_{false};
+  std::future<store::MergeResult> held_;
   std::map<std::string, std::string> expected_;
   Rng rng_{1};
 };
@@ -150,7 +144,6 @@ TEST_F(TierMergerTest, NewTablesStayInLevel0UntilAllAreMerged) {
   for (int i = 0; i < 160; ++i) {
     AddTable(1 + static_cast<int>(rng_.Below(30)));
     Step();
-    WaitForMerges();
     const rocksdb::ColumnFamilyMetaData tables = Tables();
     ASSERT_EQ(tables.size, tables.levels.front().size + tables.levels.back().size);
     ASSERT_LT(Level0Tables(), store::kTierTablesMax);
@@ -174,27 +167,25 @@ TEST_F(TierMergerTest, TablesAreJoinedWhileAllOthersAreBeingMerged) {
 TEST_F(TierMergerTest, AnInterruptedMergeLeavesNothingBehindAndIsRepeated) {
   HoldAMergeOfAll();
   const size_t files = TableFiles();
-  merger_->GiveWay();
+  canceled_ = true;
   Release();
   EXPECT_EQ(Level0Tables(), 15);
   WaitUntil([&] { return TableFiles() <= files; });
   AddTable(1);
   Step();
-  WaitForMerges();
   EXPECT_EQ(Level0Tables(), 0);
 }
 
 TEST_F(TierMergerTest, ADiskThatFillsUpHandsMergingBackToRocksDbForAWhile) {
   HoldAMergeOfAll();
-  Step(/*free_bytes=*/1 << 30);
+  canceled_ = Step(/*free_bytes=*/1 << 30).cancels;
+  EXPECT_TRUE(canceled_);
   Release();
-  Step();
-  EXPECT_EQ(merger_->level0_bytes_max(), 0);
+  EXPECT_EQ(Step().settings.level0_trigger, store::kLevel0Trigger);
   AddTable(1);  // RocksDB looks for merges after each flush
   WaitUntil([&] { return Level0Tables() <= 1; });
-  now_ += std::chrono::minutes(10);
-  Step();
-  EXPECT_GT(merger_->level0_bytes_max(), 0);
+  merges_->facts.now += std::chrono::minutes(10);
+  EXPECT_EQ(Step().settings.level0_trigger, store::kTierLevel0Trigger);
 }
 
 }  // namespace

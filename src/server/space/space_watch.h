@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
-#include <string>
+#include <optional>
 
 #include "common/status.h"
 
@@ -67,7 +67,8 @@ class SpaceWatch {
   std::atomic<uint64_t> urgent_at_bytes_{UINT64_MAX};
 };
 
-// Returns the bytes that this user may still write to the file system that contains `path`.
-StatusOr<uint64_t> FreeBytes(const std::string& path);
+// Returns whether to raise (true) or lower (false) the NOSPACE alarm, or none to leave it as it is.
+// It is lowered only at 1.25 times the reserve, so that it does not flap.
+std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t reserve_bytes);
 
 }  // namespace raftkv::server

@@ -1,4 +1,4 @@
-#include "store/engine/tier_plan.h"
+#include "store/merges/tier_plan.h"
 
 #include <algorithm>
 #include <limits>
@@ -15,7 +15,7 @@ constexpr uint64_t kLastLevelUnitsMin = 16;
 constexpr uint64_t kLastLevelUnitsMax = 128;
 // A joined table's filter must fit the cache, and a nearly full disk must have room to copy the table.
 constexpr uint64_t kJoinedUnitsMax = 2;
-// Must stay free even during a merge of everything. With less, merge_limiter.h makes merges small.
+// Must stay free even during a merge of everything. With less, merge_planner.h makes merges small.
 constexpr uint64_t kTierSpareBytesMin = uint64_t{5} << 30;
 
 uint64_t TierUnit(const TierSizes& sizes) {

@@ -1,13 +1,10 @@
-#include "server/upkeep/space_watch.h"
-
-#include <sys/statvfs.h>
+#include "server/space/space_watch.h"
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "common/log.h"
-#include "server/upkeep/upkeep_plan.h"
 
 namespace raftkv::server {
 namespace {
@@ -16,10 +13,10 @@ uint64_t Excess(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes,
 
 }  // namespace
 
-StatusOr<uint64_t> FreeBytes(const std::string& path) {
-  struct statvfs info{};
-  if (statvfs(path.c_str(), &info) != 0) return SystemError("see the free space of " + path);
-  return static_cast<uint64_t>(info.f_bavail) * info.f_frsize;
+std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t reserve_bytes) {
+  if (!raised && free_bytes < reserve_bytes) return true;
+  if (raised && free_bytes >= reserve_bytes + reserve_bytes / 4) return false;
+  return std::nullopt;
 }
 
 SpaceWatch::SpaceWatch(uint64_t reserve_bytes, SpaceWatchHooks hooks)

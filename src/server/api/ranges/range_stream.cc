@@ -1,4 +1,4 @@
-#include "server/api/range_stream.h"
+#include "server/api/ranges/range_stream.h"
 
 #include <atomic>
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 #include "common/coding.h"
 #include "rpc.pb.h"
-#include "server/api/range_pager.h"
+#include "server/api/ranges/range_pager.h"
 #include "server/api/read_lanes.h"
 #include "store/mvcc/encoded_keys.h"
 

@@ -1,0 +1,70 @@
+// Runs the planner and the executor of merges (store/merges) in a node.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <condition_variable>
+#include <functional>
+#include <future>
+#include <mutex>
+#include <optional>
+#include <thread>
+
+#include "common/status.h"
+#include "server/space/space_watch.h"
+#include "server/upkeep/upkeep.h"
+#include "store/kv_store.h"
+#include "store/merges/merge_executor.h"
+#include "store/merges/merge_planner.h"
+
+namespace raftkv::server {
+
+// One thread plans, and each job has a thread while it runs.
+class Merges {
+ public:
+  // All pointers must outlive this object.
+  Merges(const store::MergeOptions& options, store::Engine* engine, const store::KvStore* state,
+         const SpaceWatch* space, Upkeep* upkeep)
+      : state_(state), space_(space), upkeep_(upkeep), planner_(options), executor_(engine) {}
+  ~Merges() { Stop(); }
+
+  void Start();
+  // Stops all jobs, even in the middle of a table. Idempotent.
+  void Stop();
+
+  // Waits for the defragmentation that was requested before, or starts one, and returns its result:
+  // kResourceExhausted if the disk is too full. `give_up` is called regularly; if it returns true, this
+  // returns kCancelled, but the work goes on. Thread-safe.
+  Status Defragment(const std::function<bool()>& give_up);
+
+ private:
+  using Results = std::array<std::optional<store::MergeResult>, store::MergeJob::kLanes>;
+  struct Lane {
+    std::atomic<bool> canceled{false};
+    std::jthread thread;
+  };
+
+  void Step(const Results& results, bool is_requested);
+  void Begin(store::MergeJob job);
+  void Answer(const Status& status);
+
+  const store::KvStore* const state_;
+  const SpaceWatch* const space_;
+  Upkeep* const upkeep_;
+  store::MergePlanner planner_;
+  store::MergeExecutor executor_;
+  store::MergeFacts facts_;
+
+  std::mutex mutex_;  // guards the next six
+  std::condition_variable changed_;
+  bool has_news_ = true;
+  bool is_stopped_ = false;
+  Results results_;
+  std::optional<std::promise<Status>> request_;
+  std::shared_future<Status> answer_;
+
+  std::array<Lane, store::MergeJob::kLanes> lanes_;
+  std::jthread thread_;
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,123 @@
+#include "store/merges/merge_executor.h"
+
+#include <utility>
+#include <vector>
+
+#include "store/engine/background_error_log.h"
+#include "store/engine/merge_guard.h"
+
+namespace raftkv::store {
+namespace {
+
+rocksdb::Status MergeTables(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
+                            const MergeJob& job, std::atomic<bool>* canceled,
+                            std::vector<std::string>* outputs) {
+  rocksdb::CompactionOptions options;
+  options.output_file_size_limit = job.table_bytes_max;
+  // kv sets no compression for level 0, nor for the levels that RocksDB would leave empty.
+  const bool is_as_usual = job.lane == MergeJob::kLog || job.level == db->NumberLevels(family) - 1;
+  options.compression = is_as_usual ? rocksdb::kDisableCompressionOption : rocksdb::kLZ4Compression;
+  SetReserveOfThread(std::max<uint64_t>(job.keep_free_bytes, 1), canceled);
+  BackgroundErrorLog::SetCallerGetsError(true);
+  rocksdb::Status status =
+      db->CompactFiles(options, family, job.tables, job.level, /*output_path_id=*/-1, outputs);
+  BackgroundErrorLog::SetCallerGetsError(false);
+  SetReserveOfThread(0);
+  return status;
+}
+
+rocksdb::Status MergeRange(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
+                           const MergeJob& job, std::atomic<bool>* canceled) {
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.canceled = canceled;
+  if (job.rewrites_last_level) {
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  }
+  if (job.blob_share > 0) {
+    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+    options.blob_garbage_collection_age_cutoff = job.blob_share;
+  }
+  const rocksdb::Slice first(job.first_key);
+  const rocksdb::Slice last(job.last_key);
+  return db->CompactRange(options, family, first.empty() ? nullptr : &first,
+                          last.empty() ? nullptr : &last);
+}
+
+}  // namespace
+
+void MergeExecutor::Look(MergeFacts* facts) {
+  const FamilyHandle kv = engine_->kv();
+  const StatusOr<uint64_t> free = engine_->FreeBytes();
+  facts->free_bytes = free.ok() ? *free : UINT64_MAX;
+  facts->sequence = engine_->db()->GetLatestSequenceNumber();
+  if (MergeGuard* const guard = engine_->merge_guard())
+    facts->stopped_merge_bytes = guard->TakeStoppedBytes();
+  facts->is_merge_pending = engine_->IntProperty(kv.get(), "rocksdb.compaction-pending") != 0;
+  facts->measure = [this] { return MeasureState(engine_); };
+  facts->measure_log = [this, facts] {
+    const rocksdb::Range kept(facts->log_start, "\xff");
+    uint64_t bytes = 0;
+    const bool is_known =
+        engine_->db()->GetApproximateSizes(engine_->raft_log(), &kept, 1, &bytes).ok();
+    return is_known ? bytes + engine_->MemtableBytes() / 2 : UINT64_MAX;
+  };
+  // Listing thousands of files ten times a second would keep an idle node busy.
+  const std::string version = "rocksdb.current-super-version-number";
+  const std::tuple current(kv->GetName(), engine_->IntProperty(kv.get(), version),
+                           engine_->IntProperty(engine_->raft_log(), version));
+  if (std::exchange(listed_, current) == current && facts->now < list_again_at_) return;
+  list_again_at_ = facts->now + std::chrono::seconds(3);
+  facts->kv = {};
+  facts->log = {};
+  engine_->db()->GetColumnFamilyMetaData(kv.get(), &facts->kv);
+  engine_->db()->GetColumnFamilyMetaData(engine_->raft_log(), &facts->log);
+  // RocksDB deletes a stopped merge's output only if no older flush or merge still runs.
+  if (std::get<MergeSettings>(applied_).is_paused) (void)engine_->DeleteUnusedFiles();
+}
+
+Status MergeExecutor::Apply(const MergeSettings& settings) {
+  const FamilyHandle kv = engine_->kv();
+  const std::tuple wanted(kv->GetName(), settings);
+  if (std::exchange(applied_, wanted) == wanted) return Status::Ok();
+  const auto limit = [&](int usual) {
+    return std::to_string(settings.may_stall_writes ? usual : 1'000'000);
+  };
+  const rocksdb::Status status = engine_->db()->SetOptions(
+      kv.get(), {{"disable_auto_compactions", settings.is_paused ? "true" : "false"},
+                 {"level0_slowdown_writes_trigger", limit(kLevel0SlowsWrites)},
+                 {"level0_stop_writes_trigger", limit(kLevel0StopsWrites)},
+                 {"level0_file_num_compaction_trigger", std::to_string(settings.level0_trigger)},
+                 {"max_bytes_for_level_base", std::to_string(settings.level_base_bytes)},
+                 {"max_compaction_bytes", std::to_string(settings.merge_bytes)},
+                 {"target_file_size_base", std::to_string(settings.file_bytes)},
+                 {"blob_file_size", std::to_string(settings.file_bytes)}});
+  return FromRocksDb(status, "changing the settings of merges");
+}
+
+MergeResult MergeExecutor::Run(const MergeJob& job, std::atomic<bool>* canceled) const {
+  std::vector<std::string> outputs;
+  if (job.kind == MergeJob::Kind::kFlush) {
+    RAFTKV_RETURN_IF_ERROR(engine_->FlushKv());
+    return outputs.size();
+  }
+  const FamilyHandle kv = engine_->kv();
+  auto* const family = job.lane == MergeJob::kLog ? engine_->raft_log() : kv.get();
+  MergeGuard* const guard = engine_->merge_guard();
+  if (guard != nullptr && job.lane == MergeJob::kMain) guard->SetFloor(job.keep_free_bytes);
+  const rocksdb::Status status = job.kind == MergeJob::Kind::kTables
+                                     ? MergeTables(engine_->db(), family, job, canceled, &outputs)
+                                     : MergeRange(engine_->db(), family, job, canceled);
+  if (status.ok()) return outputs.size();
+  if (status.IsAborted() || status.IsInvalidArgument())
+    return Status(Code::kUnavailable, status.ToString());
+  // RocksDB would leave what the merge has written for up to six hours.
+  RAFTKV_RETURN_IF_ERROR(engine_->DeleteUnusedFiles());
+  if (*canceled || status.IsColumnFamilyDropped())
+    return Status(Code::kCancelled, "the merge was stopped");
+  if (status.IsCompactionTooLarge())
+    return Status(Code::kResourceExhausted, "a merge does not fit the disk");
+  return FromRocksDb(status, "merging tables");
+}
+
+}  // namespace raftkv::store

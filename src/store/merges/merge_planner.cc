@@ -1,0 +1,274 @@
+#include "store/merges/merge_planner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/log.h"
+#include "store/engine/engine_options.h"
+#include "store/merges/tier_plan.h"
+
+namespace raftkv::store {
+namespace {
+
+using std::chrono::minutes;
+using std::chrono::seconds;
+
+constexpr seconds kRewriteRestMin(5);
+
+bool HasMuchGarbage(const StateSize& size) {
+  return static_cast<double>(size.Bytes() - size.BytesInUse()) >
+         kGarbageShareMax * static_cast<double>(size.Bytes());
+}
+
+}  // namespace
+
+std::optional<std::chrono::milliseconds> ReclaimDelay(const StateSize& size, bool disk_is_full,
+                                                      uint64_t mebibyte) {
+  constexpr uint64_t kWaitMsPerMebibyte = 3200;
+  constexpr std::chrono::milliseconds kAtOnce(0);
+  if (size.deletions == 0 && size.blob_garbage_bytes == 0) return std::nullopt;
+  if (disk_is_full) return kAtOnce;
+  if (size.Bytes() < 4 * mebibyte) return std::nullopt;
+  if (HasMuchGarbage(size)) return kAtOnce;
+  if (size.deletions == 0) return std::nullopt;
+  // A few deletions may hide most of the large values, and the merge that shows it is cheap.
+  if (size.blob_bytes >= size.table_bytes) return kAtOnce;
+  return std::chrono::milliseconds(kWaitMsPerMebibyte * size.table_bytes / mebibyte);
+}
+
+MergeOrders MergePlanner::Step(const MergeFacts& facts) {
+  MergeOrders orders;
+  const bool is_merging = is_running_[MergeJob::kMain] || is_running_[MergeJob::kJoin];
+  if (!is_merging) {
+    if (!rewrite_) LookForGarbage(facts);
+    // A request takes the place of an automatic rewrite.
+    if (rewrite_ ? facts.is_requested && !rewrite_->is_requested()
+                 : facts.is_requested || IsRewriteDue(facts)) {
+      rewrite_.emplace(options_, facts);
+      due_at_.reset();
+      began_at_ = facts.now;
+      bytes_before_ = facts.kv.size + facts.kv.blob_file_size;
+    }
+    if (rewrite_) StepRewrite(facts, &orders);
+  } else if (rewrite_) {
+    orders.cancels = facts.is_requested && !rewrite_->is_requested();
+  } else {
+    // If something else fills the disk, a merge in tiers must make room before clients are refused.
+    const bool lacks_room = facts.free_bytes < options_.reserve_bytes + 2048 * options_.mebibyte;
+    if (lacks_room) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
+    orders.cancels = lacks_room || facts.is_requested || facts.is_damaged;
+  }
+  if (!rewrite_ && !orders.cancels) Begin(NextTierJob(facts), &orders);
+  Begin(NextLogJob(facts), &orders);
+  orders.settings = ChooseSettings(facts);
+  return orders;
+}
+
+void MergePlanner::Begin(std::optional<MergeJob> job, MergeOrders* orders) {
+  if (!job) return;
+  is_running_[job->lane] = true;
+  orders->jobs.push_back(*std::move(job));
+}
+
+void MergePlanner::OnDone(MergeJob::Lane lane, const MergeResult& result, const MergeFacts& facts) {
+  is_running_[lane] = false;
+  if (lane == MergeJob::kMain && rewrite_) return rewrite_->OnDone(result, facts);
+  if (lane == MergeJob::kMain) {
+    if (result.ok()) LogInfo("merged all tables, tables={}", merged_.size());
+    merged_.clear();
+  }
+  const Code code = result.status().code();
+  if (result.ok() || code == Code::kCancelled) return;
+  if (code != Code::kUnavailable) LogWarning("{}", result.status().message());
+  const bool gives_up_tiers = code != Code::kUnavailable && lane != MergeJob::kLog;
+  if (gives_up_tiers) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
+  rests_until_[lane == MergeJob::kLog ? lane : MergeJob::kJoin] =
+      facts.now + seconds(code == Code::kUnavailable ? 1 : 10);
+}
+
+void MergePlanner::LookForGarbage(const MergeFacts& facts) {
+  if (facts.now < next_look_at_ || facts.is_damaged) return;
+  next_look_at_ = facts.now + seconds(1);
+  const auto make_due = [this](Time at) { due_at_ = std::min(due_at_.value_or(at), at); };
+  const Situation before =
+      std::exchange(situation_, {facts.kv.name, facts.compacted_to, facts.is_disk_full});
+  if (before != situation_) {
+    const StateSize size = facts.measure();
+    if (std::get<std::string>(before) != facts.kv.name) {
+      blob_bytes_in_use_ = BytesAbove(size.blob_bytes, size.blob_garbage_bytes);
+    }
+    // Shorten the rest, which can last an hour in a large store while its garbage keeps growing.
+    if (HasMuchGarbage(size))
+      rewrites_rest_until_ = std::min(rewrites_rest_until_, facts.now + kRewriteRestMin);
+    if (const auto delay = ReclaimDelay(size, facts.is_disk_full, options_.mebibyte))
+      make_due(facts.now + *delay);
+  }
+  // Garbage in blob files shows only when tables are merged, so look once they have doubled.
+  blob_bytes_in_use_ = std::min(blob_bytes_in_use_, facts.kv.blob_file_size);
+  const uint64_t growth = facts.kv.blob_file_size - blob_bytes_in_use_;
+  if (growth >=
+      std::max(128 * options_.mebibyte, blob_bytes_in_use_ + BytesOfReferringTables(facts.kv))) {
+    make_due(facts.now);
+  }
+  const bool is_moving = std::exchange(moved_bytes_, facts.moved_bytes) != facts.moved_bytes;
+  if (moved_bytes_ > moved_bytes_freed_ + (is_moving ? 1024 * options_.mebibyte : 0)) {
+    moved_bytes_freed_ = moved_bytes_;
+    make_due(facts.now);
+  }
+}
+
+bool MergePlanner::IsRewriteDue(const MergeFacts& facts) const {
+  if (facts.is_damaged || !due_at_ || facts.now < *due_at_) return false;
+  if (facts.now < rewrites_rest_until_ && !facts.is_disk_full) return false;
+  if (!failure_ || facts.now >= failure_->time + minutes(30)) return true;
+  // One that lacked room is repeated once more was compacted, or clearly more of the disk is free.
+  return facts.now >= failure_->time + kRewriteRestMin &&
+         (situation_ != failure_->situation ||
+          BytesAbove(facts.free_bytes, failure_->free_bytes) >= 16 * options_.mebibyte);
+}
+
+void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
+  constexpr int kRestFactor = 10;
+  Begin(rewrite_->Next(facts), orders);
+  if (!rewrite_->result()) return;
+  const Status status = *rewrite_->result();
+  const Time::duration took = facts.now - began_at_;
+  orders->has_rewritten = status.ok();
+  if (status.ok()) {
+    LogInfo("{} pieces={} disk_bytes={}..{} seconds={:.3f}",
+            rewrite_->is_requested() ? "defragmented" : "freed the space of deleted data",
+            rewrite_->pieces(), bytes_before_, facts.kv.size + facts.kv.blob_file_size,
+            std::chrono::duration<double>(took).count());
+    blob_bytes_in_use_ = facts.kv.blob_file_size;
+    failure_.reset();
+  } else {
+    LogWarning("the space of deleted data was not freed: {}", status.message());
+    failure_ = {situation_, facts.free_bytes, facts.now};
+    due_at_ = facts.now;
+  }
+  if (rewrite_->is_requested()) {
+    orders->answer = status;
+  } else {
+    rewrites_rest_until_ =
+        facts.now + std::max<Time::duration>(kRewriteRestMin, kRestFactor * took);
+  }
+  rewrite_.reset();
+}
+
+// RocksDB's own merges stay on, and take over whenever these are left out or fall behind.
+std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
+  if (facts.is_damaged || facts.now < rests_until_[MergeJob::kMain]) {
+    tier_bytes_ = 0;
+    return std::nullopt;
+  }
+  if (is_running_[MergeJob::kJoin] || facts.now < rests_until_[MergeJob::kJoin])
+    return std::nullopt;
+  const rocksdb::LevelMetaData& level0 = facts.kv.levels.front();
+  const rocksdb::LevelMetaData& last = facts.kv.levels.back();
+  TierSizes sizes{.middle_bytes = facts.kv.size - level0.size - last.size,
+                  .last_bytes = last.size,
+                  .blob_bytes = facts.kv.blob_file_size,
+                  .memtable_bytes = options_.memtable_bytes,
+                  .spare_bytes = BytesAbove(facts.free_bytes, options_.reserve_bytes)};
+  for (const auto& table : level0.files) {
+    if (table.being_compacted || std::ranges::count(merged_, table.name) > 0) break;
+    sizes.level0.push_back(table.size);
+  }
+  const TierPlan plan = merged_.empty() ? PlanTiers(sizes) : PlanJoin(sizes);
+  if (merged_.empty()) tier_bytes_ = plan.level0_bytes_max;
+  if (plan.action == TierPlan::Action::kWait) return std::nullopt;
+  MergeJob job{.keep_free_bytes = options_.reserve_bytes};
+  if (plan.action == TierPlan::Action::kJoin) {
+    job.lane = MergeJob::kJoin;
+    for (size_t i = 0; i < plan.count; ++i) job.tables.push_back(level0.files[plan.first + i].name);
+    return job;
+  }
+  for (const rocksdb::LevelMetaData& level : facts.kv.levels) {
+    for (const auto& table : level.files) {
+      if (table.being_compacted) return std::nullopt;
+      job.tables.push_back(table.name);
+    }
+  }
+  job.level = last.level;
+  job.table_bytes_max = kKvFileMebibytes * options_.mebibyte;
+  merged_ = job.tables;
+  return job;
+}
+
+std::optional<MergeJob> MergePlanner::NextLogJob(const MergeFacts& facts) {
+  constexpr size_t kSmallTablesMax = 16;
+  if (is_running_[MergeJob::kLog] || facts.now < rests_until_[MergeJob::kLog]) return std::nullopt;
+  MergeJob job{.lane = MergeJob::kLog};
+  // RocksDB would drop deleted entries only once eight tables have gathered. Those that stay are copied.
+  if (std::exchange(log_tidyings_, facts.log_tidyings) != facts.log_tidyings &&
+      facts.measure_log() <= facts.free_bytes / 2) {
+    job.kind = MergeJob::Kind::kRange;
+    job.last_key = facts.log_start;
+    return job;
+  }
+  // Each start and each flush leaves a table, and RocksDB never merges tables that don't overlap.
+  for (const rocksdb::LevelMetaData& level : facts.log.levels) {
+    job.level = level.level;
+    job.tables.clear();
+    for (const auto& table : level.files) {
+      job.tables.push_back(table.name);
+      if (level.level == 0 || table.being_compacted || table.size >= options_.mebibyte)
+        job.tables.clear();
+      if (job.tables.size() == kSmallTablesMax) return job;
+    }
+  }
+  return std::nullopt;
+}
+
+MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
+  const rocksdb::LevelMetaData& level0 = facts.kv.levels.front();
+  // Without a pause, RocksDB would try the stopped merge again and again.
+  if (stopped_bytes_ == 0 && facts.stopped_merge_bytes != 0) {
+    stopped_bytes_ = facts.stopped_merge_bytes;
+    level0_bytes_at_stop_ = level0.size;
+    LogWarning("pausing merges of tables until the disk has room, free_bytes_needed={}",
+               options_.reserve_bytes + stopped_bytes_);
+  } else if (stopped_bytes_ != 0) {
+    const uint64_t needed =
+        std::min(facts.kv.size, stopped_bytes_ + BytesAbove(level0.size, level0_bytes_at_stop_));
+    if (!facts.is_merge_pending || facts.free_bytes >= options_.reserve_bytes + needed) {
+      stopped_bytes_ = 0;
+      LogInfo("resuming merges of tables");
+    }
+  }
+  const bool is_paused = stopped_bytes_ != 0 || (rewrite_ && rewrite_->needs_all_room());
+  // A stall would also stop the deletes that could make room. So there is none until merges have caught up.
+  may_stall_writes_ = !is_paused && (may_stall_writes_ || level0.files.size() < kLevel0SlowsWrites);
+
+  // A merge may take half of the free space. Smaller merges write more in total, so they grow again, but
+  // only once there is clearly room.
+  const uint64_t file_bytes = kKvFileMebibytes * options_.mebibyte;
+  const uint64_t merge_bytes = 25 * file_bytes;
+  const auto halvings_for = [merge_bytes](uint64_t room) {
+    constexpr int kHalvingsMax = 6;
+    int halvings = 0;
+    while (halvings < kHalvingsMax && merge_bytes >> halvings > room) ++halvings;
+    return halvings;
+  };
+  const int halvings =
+      std::clamp(halvings_, halvings_for(facts.free_bytes / 2), halvings_for(facts.free_bytes / 3));
+  if (std::exchange(halvings_, halvings) != halvings) {
+    LogInfo("sizing merges for the free space, free_bytes={} share=1/{}", facts.free_bytes,
+            1 << halvings);
+  }
+  const auto halved = [halvings](uint64_t usual, uint64_t least) {
+    return std::min(usual, std::max(usual >> halvings, least));
+  };
+  // With smaller files than this, a large store would have too many of them.
+  const uint64_t least = 8 * options_.mebibyte;
+  const uint64_t tier_bytes = halvings == 0 ? tier_bytes_ : 0;
+  return {.is_paused = is_paused,
+          .may_stall_writes = may_stall_writes_,
+          .level0_trigger = halved(tier_bytes > 0 ? kTierLevel0Trigger : kLevel0Trigger, 2),
+          .level_base_bytes =
+              halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, tier_bytes), least),
+          .merge_bytes = halved(merge_bytes, least),
+          .file_bytes = halved(file_bytes, least)};
+}
+
+}  // namespace raftkv::store

@@ -1,0 +1,270 @@
+#include "store/merges/rewrite.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "common/log.h"
+
+namespace raftkv::store {
+namespace {
+
+using Tables = rocksdb::ColumnFamilyMetaData;
+using Kind = MergeJob::Kind;
+
+// RocksDB deletes a merge's old files after the merge has returned, so room may come a moment later.
+constexpr auto kRetryPause = std::chrono::milliseconds(200);
+constexpr int kTriesWithoutRoom = 5;
+
+uint64_t FloorBytes(const MergeOptions& options) {
+  return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
+}
+
+auto AllTables(const Tables& kv) {
+  return kv.levels | std::views::transform(&rocksdb::LevelMetaData::files) | std::views::join;
+}
+
+// Returns the next level below `level` that has tables, or else the last one.
+const rocksdb::LevelMetaData& LevelBelow(const Tables& kv, int level) {
+  return *std::find_if(kv.levels.begin() + level + 1, kv.levels.end() - 1,
+                       [](const rocksdb::LevelMetaData& below) { return !below.files.empty(); });
+}
+
+// Returns the number of the newest blob file that is worth emptying together with all older ones, or
+// 0. At least `share` of their bytes must be garbage, and of the tables that refer to them, which are
+// rewritten too. Beyond kGarbageShareMax in all, files are emptied whatever that costs.
+uint64_t LastFileToEmpty(const Tables& kv, double share) {
+  const auto exceeds = [](uint64_t garbage, double limit, uint64_t blobs, uint64_t tables) {
+    return garbage > 0 &&
+           static_cast<double>(garbage) >= limit * static_cast<double>(std::max(blobs, tables));
+  };
+  std::map<uint64_t, uint64_t> tables;  // by the oldest blob file that they refer to: bytes
+  for (const auto& table : AllTables(kv)) tables[table.oldest_blob_file_number] += table.size;
+  uint64_t chosen = 0;
+  uint64_t garbage = 0;
+  uint64_t blobs = 0;
+  uint64_t table_bytes = 0;
+  for (const rocksdb::BlobMetaData& file : kv.blob_files) {
+    garbage += file.garbage_blob_bytes;
+    blobs += file.total_blob_bytes;
+    table_bytes += tables[file.blob_file_number];
+    if (file.garbage_blob_bytes > 0 && exceeds(garbage, share, blobs, table_bytes))
+      chosen = file.blob_file_number;
+  }
+  if (!exceeds(garbage, kGarbageShareMax, blobs, table_bytes)) return chosen;
+  for (const rocksdb::BlobMetaData& file : kv.blob_files) {
+    garbage -= file.garbage_blob_bytes;
+    blobs -= file.garbage_blob_bytes;
+    if (!exceeds(garbage, 0.8 * kGarbageShareMax, blobs, table_bytes))
+      return std::max(chosen, file.blob_file_number);
+  }
+  return chosen;
+}
+
+}  // namespace
+
+uint64_t BytesOfReferringTables(const Tables& kv) {
+  uint64_t bytes = 0;
+  for (const auto& table : AllTables(kv))
+    bytes += table.oldest_blob_file_number != 0 ? table.size : 0;
+  return bytes;
+}
+
+Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts)
+    : options_(options),
+      family_(facts.kv.name),
+      is_requested_(facts.is_requested),
+      is_thorough_(facts.is_requested || facts.is_disk_full),
+      compact_revision_(facts.compact_revision),
+      floor_bytes_(std::min(FloorBytes(options), facts.free_bytes / 2 + 1)) {}
+
+std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
+  // A snapshot that has replaced the state has freed all of the old one.
+  if (facts.kv.name != family_) result_ = Status::Ok();
+  // A compaction is answered before the old versions are deleted.
+  if (result_ || facts.now < retry_at_ || facts.compacted_to < compact_revision_)
+    return std::nullopt;
+  std::optional<MergeJob> job;
+  if (phase_ == Phase::kSmallSteps) {
+    job = NextSmallStep(facts);
+    if (!job) phase_ = Phase::kFlush;
+  }
+  if (phase_ == Phase::kFlush) {
+    flushed_revision_ = facts.revision;
+    job = {.kind = Kind::kFlush};
+  }
+  if (phase_ == Phase::kPieces && (facts.now >= next_piece_at_ || facts.is_disk_full)) {
+    if (next_key_) {
+      job = NextPiece(facts);
+    } else {
+      // At a half, freeing a byte costs at most one written byte.
+      last_blob_file_ = LastFileToEmpty(facts.kv, is_thorough_ ? 0.02 : 0.5);
+      phase_ = Phase::kBlobs;
+    }
+  }
+  if (phase_ == Phase::kBlobs) job = NextBlobs(facts);
+  if (job) job->keep_free_bytes = floor_bytes_;
+  return job;
+}
+
+void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
+  constexpr int kTriesWhileBusy = 3000;
+  const Code code = result.status().code();
+  if (code == Code::kResourceExhausted) return OnNoRoom(FloorBytes(options_), facts);
+  if (code == Code::kUnavailable && needs_all_room() && ++tries_ < kTriesWhileBusy) {
+    retry_at_ = facts.now + kRetryPause;  // a merge from before the pause still runs
+  } else if (!result.ok()) {
+    result_ = result.status();
+  } else if (phase_ == Phase::kBlobs && !facts.kv.blob_files.empty() &&
+             facts.kv.blob_files.front().blob_file_number == oldest_blob_file_) {
+    // RocksDB moves a table that overlaps nothing to the next level without reading it, so a job may
+    // leave its files. The next one then finds the table where it is rewritten.
+    if (++tries_ > kTriesWithoutRoom)
+      result_ = {Code::kInternal, "RocksDB did not empty the oldest blob file"};
+  } else {
+    tries_ = 0;
+    may_split_ = !std::exchange(is_splitting_, false) || *result > 1;
+    if (phase_ == Phase::kFlush) BeginPieces(facts);
+  }
+}
+
+void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
+  retry_at_ = facts.now + kRetryPause;
+  if (phase_ != Phase::kPieces && ++tries_ < kTriesWithoutRoom) return;
+  if (!small_steps_up_to_ && facts.kv.size > facts.kv.levels.back().size) {
+    LogInfo("merging tables in small steps, because the disk has little room");
+    // Tables that hold only later writes stay where they are. Otherwise this might never end.
+    small_steps_up_to_ = facts.sequence;
+    phase_ = Phase::kSmallSteps;
+    tries_ = 0;
+    return;
+  }
+  result_ = {Code::kResourceExhausted,
+             "raftkv: the disk is too full to defragment, because data in use is copied before its "
+             "old place is freed; free at least " +
+                 std::to_string(bytes_missing / options_.mebibyte + 1) +
+                 " MiB more, or delete and compact more keys, and try again"};
+}
+
+void Rewrite::BeginPieces(const MergeFacts& facts) {
+  phase_ = Phase::kPieces;
+  next_key_ = "";
+  next_piece_at_ = facts.now;
+  unmerged_.clear();
+  // Under load, each piece merges level 0 anew, which delays the collection of large values by minutes.
+  // Where those are most of the data, the tables are few enough to be merged at once.
+  if (!is_thorough_ && facts.kv.size <= std::min(facts.kv.blob_file_size / 8, facts.free_bytes / 4))
+    return;
+  for (const rocksdb::LevelMetaData& level : facts.kv.levels) {
+    if (level.level == 0 || level.files.empty()) continue;
+    unmerged_.clear();
+    for (const auto& table : level.files) unmerged_[table.largestkey] = table.size;
+  }
+}
+
+// A piece ends where a table of the lowest level ends, so that little room is needed at a time.
+MergeJob Rewrite::NextPiece(const MergeFacts& facts) {
+  // Each piece also merges the writes since the previous one. These are spread over all keys, so RocksDB
+  // rewrites up to 1.6 GiB of other tables with them. Only a large piece is worth that.
+  const bool is_under_load = facts.revision != flushed_revision_ && !facts.is_disk_full;
+  const uint64_t piece_bytes =
+      is_under_load ? std::min(4096 * options_.mebibyte, facts.free_bytes / 4) : 0;
+  MergeJob job{.kind = Kind::kRange, .first_key = *next_key_, .rewrites_last_level = is_thorough_};
+  next_key_.reset();
+  uint64_t bytes = 0;
+  while (!unmerged_.empty() && !next_key_) {
+    const auto table = unmerged_.extract(unmerged_.begin());
+    bytes += table.mapped();
+    if (bytes < piece_bytes) continue;
+    job.last_key = table.key();
+    next_key_ = job.last_key + '\0';  // the next piece leaves this one's tables alone
+  }
+  if (options_.rate_bytes > 0)
+    next_piece_at_ += std::chrono::milliseconds(bytes * 1000 / options_.rate_bytes);
+  ++pieces_;
+  return job;
+}
+
+// A single value in use keeps its whole blob file. So those of the oldest files are moved, in steps that
+// fit on the disk, each of which frees room for the next.
+std::optional<MergeJob> Rewrite::NextBlobs(const MergeFacts& facts) {
+  const std::vector<rocksdb::BlobMetaData>& files = facts.kv.blob_files;
+  if (files.empty() || files.front().blob_file_number > last_blob_file_) {
+    result_ = Status::Ok();
+    return std::nullopt;
+  }
+  const auto in_use = [&](size_t i) {
+    return BytesAbove(files[i].total_blob_bytes, files[i].garbage_blob_bytes);
+  };
+  if (const uint64_t missing = BytesAbove(floor_bytes_ + in_use(0), facts.free_bytes)) {
+    OnNoRoom(missing, facts);
+    return std::nullopt;
+  }
+  // With plenty of room, stay out of the reserve, so as not to raise the alarm.
+  const uint64_t plenty = 256 * options_.mebibyte;
+  const bool is_plenty = BytesAbove(facts.free_bytes, options_.reserve_bytes) >= plenty;
+  // Half, because tables are rewritten too, and clients go on writing.
+  uint64_t room = (facts.free_bytes - (is_plenty ? options_.reserve_bytes : floor_bytes_)) / 2;
+  // Nothing is freed before a step ends, so take small ones. But each rewrites the tables too.
+  room = std::min(room, std::max(plenty, 4 * BytesOfReferringTables(facts.kv)));
+  size_t count = 1;
+  for (uint64_t bytes = in_use(0); count < files.size(); ++count) {
+    bytes += in_use(count);
+    if (bytes > room || files[count].blob_file_number > last_blob_file_) break;
+  }
+  oldest_blob_file_ = files.front().blob_file_number;
+  // RocksDB multiplies the share by the number of files, and rounds down.
+  const double share = (static_cast<double>(count) + 0.5) / static_cast<double>(files.size());
+  MergeJob job{
+      .kind = Kind::kRange, .rewrites_last_level = true, .blob_share = std::min(share, 1.0)};
+  // With a range for each table, the same values would be moved again and again.
+  for (const auto& table : AllTables(facts.kv)) {
+    const uint64_t oldest = table.oldest_blob_file_number;
+    if (oldest == 0 || oldest > files[count - 1].blob_file_number) continue;
+    if (job.first_key.empty() || table.smallestkey < job.first_key)
+      job.first_key = table.smallestkey;
+    job.last_key = std::max(job.last_key, table.largestkey);
+  }
+  return job;
+}
+
+// RocksDB merges all tables of level 0 at once, together with the level below. If merges fell behind
+// while the disk filled up, that is most of the data. Here, a few tables at a time move to an empty level,
+// and from there down one by one. The upper levels come first, so that the last is rewritten once.
+std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
+  const Tables& kv = facts.kv;
+  // Half of the room, because the log and flushes go on writing.
+  const uint64_t step_bytes = std::clamp(BytesAbove(facts.free_bytes, floor_bytes_) / 2,
+                                         options_.mebibyte / 4, 256 * options_.mebibyte);
+  MergeJob job{.level = LevelBelow(kv, 0).level - 1, .table_bytes_max = step_bytes / 4};
+  uint64_t bytes = 0;
+  for (const auto& oldest : kv.levels.front().files | std::views::reverse) {
+    bytes += oldest.size;
+    const bool is_enough = bytes > step_bytes && !job.tables.empty();
+    if (job.level == 0 || oldest.smallest_seqno > small_steps_up_to_ || is_enough) break;
+    job.tables.push_back(oldest.name);
+  }
+  if (!job.tables.empty()) return job;
+  for (auto level = kv.levels.begin() + 1; level != kv.levels.end() - 1; ++level) {
+    for (const auto& table : level->files) {
+      if (table.smallest_seqno > small_steps_up_to_) continue;
+      const rocksdb::LevelMetaData& below = LevelBelow(kv, level->level);
+      bytes = table.size;
+      int overlapped = 0;
+      for (const auto& other : below.files) {
+        if (other.largestkey < table.smallestkey || table.largestkey < other.smallestkey) continue;
+        bytes += other.size;
+        ++overlapped;
+      }
+      // Splitting does not help below three, because even a tiny table may overlap two.
+      is_splitting_ = may_split_ && bytes > step_bytes && overlapped > 2;
+      job.tables = {table.name};
+      job.level = is_splitting_ ? level->level : below.level;
+      if (is_splitting_) job.table_bytes_max = table.size / 4;
+      return job;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace raftkv::store

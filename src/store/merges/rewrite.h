@@ -1,0 +1,74 @@
+// Plans one rewrite of the applied state, which frees the space of deleted and overwritten data. It
+// flushes, merges all tables piece by piece, and then empties the blob files that have much garbage.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "common/status.h"
+#include "store/merges/merge_job.h"
+
+namespace raftkv::store {
+
+// With more garbage than this share, the applied state would take over 1.5 times the size of its
+// keys and values, because their records have some overhead too.
+inline constexpr double kGarbageShareMax = 0.28;
+
+// Returns the size of the tables that refer to blob files.
+uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
+
+// A rewrite may use the reserve, because it is how a full disk gets its space back.
+class Rewrite {
+ public:
+  Rewrite(const MergeOptions& options, const MergeFacts& facts);
+
+  // Returns nothing if it waits, or has ended.
+  std::optional<MergeJob> Next(const MergeFacts& facts);
+  // Takes the result of that job. `facts` are from after it.
+  void OnDone(const MergeResult& result, const MergeFacts& facts);
+
+  // Is set once it has ended; kResourceExhausted if the disk is too full.
+  const std::optional<Status>& result() const { return result_; }
+  bool is_requested() const { return is_requested_; }
+  // Returns whether RocksDB's own merges must pause, because they would take the room.
+  bool needs_all_room() const { return phase_ == Phase::kSmallSteps; }
+  size_t pieces() const { return pieces_; }
+
+ private:
+  enum class Phase : uint8_t { kFlush, kPieces, kBlobs, kSmallSteps };
+
+  void BeginPieces(const MergeFacts& facts);
+  MergeJob NextPiece(const MergeFacts& facts);
+  std::optional<MergeJob> NextBlobs(const MergeFacts& facts);
+  std::optional<MergeJob> NextSmallStep(const MergeFacts& facts);
+  void OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts);
+
+  const MergeOptions options_;
+  const std::string family_;
+  const bool is_requested_;
+  const bool is_thorough_;
+  const int64_t compact_revision_;
+  const uint64_t floor_bytes_;  // stay free, for the log and for flushes
+  Phase phase_ = Phase::kFlush;
+  std::optional<Status> result_;
+  MergeFacts::Time retry_at_;
+  int tries_ = 0;  // in a row that got no further
+
+  int64_t flushed_revision_ = 0;
+  std::map<std::string, uint64_t> unmerged_;  // the sizes of the lowest tables, by their last keys
+  std::optional<std::string> next_key_;       // empty after the last piece
+  MergeFacts::Time next_piece_at_;
+  size_t pieces_ = 0;
+
+  uint64_t last_blob_file_ = 0;  // to be emptied
+  uint64_t oldest_blob_file_ = 0;
+
+  std::optional<uint64_t> small_steps_up_to_;  // a sequence number; set once they have begun
+  bool is_splitting_ = false;
+  bool may_split_ = true;
+};
+
+}  // namespace raftkv::store
