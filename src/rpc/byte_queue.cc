@@ -36,6 +36,15 @@ std::string_view ByteQueue::Front() const {
   return pieces_.empty() ? std::string_view() : pieces_.front().rest();
 }
 
+size_t ByteQueue::Fronts(std::span<iovec> pieces) const {
+  const size_t count = std::min(pieces.size(), pieces_.size());
+  for (size_t i = 0; i < count; ++i) {
+    const std::string_view bytes = pieces_[i].rest();
+    pieces[i] = {const_cast<char*>(bytes.data()), bytes.size()};
+  }
+  return count;
+}
+
 void ByteQueue::Pop(size_t size) {
   size_ -= size;
   while (size > 0) {
@@ -53,14 +62,14 @@ void ByteQueue::Pop(size_t size) {
   }
 }
 
-void ByteQueue::MoveTo(size_t size, ByteQueue* other) {
+void ByteQueue::MoveTo(size_t size, ByteQueue* other, bool is_gathered) {
   // Go's clients take frames of 16 KiB. Copying one costs less than the two system calls that it and
   // its header would need as pieces of their own.
   constexpr size_t kFrameCopiedMax = 16 << 10;
   while (size > 0) {
     const Piece& first = pieces_.front();
     const size_t moved = std::min(size, first.end - first.begin);
-    if (first.shared != nullptr && moved > kFrameCopiedMax) {
+    if (first.shared != nullptr && (is_gathered || moved > kFrameCopiedMax)) {
       other->AddShared(first.shared, first.begin, first.begin + moved);
     } else {
       other->Add(first.rest().substr(0, moved));

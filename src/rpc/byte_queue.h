@@ -1,9 +1,12 @@
 // Queues bytes that wait to be sent.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -20,10 +23,12 @@ class ByteQueue {
   bool empty() const { return size_ == 0; }
   // Returns the first bytes: at least one if the queue is not empty.
   std::string_view Front() const;
+  // Fills `pieces` with the first ones, and returns how many there are.
+  size_t Fronts(std::span<iovec> pieces) const;
   // Removes the first `size` bytes.
   void Pop(size_t size);
-  // Moves the first `size` bytes to the end of `other`.
-  void MoveTo(size_t size, ByteQueue* other);
+  // Moves the first `size` bytes to the end of `other`, which `is_gathered` if one call sends many pieces.
+  void MoveTo(size_t size, ByteQueue* other, bool is_gathered = false);
 
  private:
   // The size of the longest shared piece that is copied.

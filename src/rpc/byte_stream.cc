@@ -33,6 +33,14 @@ class PlainStream final : public ByteStream {
     return Count(send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
   }
 
+  std::optional<size_t> WriteFrom(const ByteQueue& queue) override {
+    if (queue.Front().size() == queue.size()) return Write(queue.Front());
+    std::array<iovec, 64> pieces;
+    const msghdr message{.msg_iov = pieces.data(), .msg_iovlen = queue.Fronts(pieces)};
+    return Count(sendmsg(socket_, &message, MSG_NOSIGNAL));
+  }
+  bool gathers() const override { return true; }
+
   void EndWriting() override { shutdown(socket_, SHUT_WR); }
   short EventsToRead() const override { return POLLIN; }
   short EventsToWrite() const override { return POLLOUT; }

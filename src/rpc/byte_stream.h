@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "rpc/byte_queue.h"
 #include "tls/certificate_files.h"
 #include "tls/credentials.h"
 
@@ -44,6 +45,9 @@ class ByteStream {
   // Returns the number of bytes sent: 0 if none can be sent now, and std::nullopt if none can be
   // sent any more. After an incomplete write, the next call must start with the remaining bytes.
   virtual std::optional<size_t> Write(std::string_view bytes) = 0;
+  // Works like Write. If gathers(), it takes many pieces of `queue` at once, and else the first.
+  virtual std::optional<size_t> WriteFrom(const ByteQueue& queue) { return Write(queue.Front()); }
+  virtual bool gathers() const { return false; }
   // Tells the client that nothing more will be sent. Then call Read until it returns std::nullopt.
   virtual void EndWriting() = 0;
   // Return the poll events of the socket to wait for before the next Read or Write.

@@ -181,7 +181,7 @@ struct Connection::Callbacks {
     if (connection->output_.size() >= kOutputMax) return NGHTTP2_ERR_WOULDBLOCK;
     connection->output_.Add({reinterpret_cast<const char*>(frame_header), kFrameHeaderBytes});
     auto* const stream = static_cast<Stream*>(source->ptr);
-    stream->unsent_.MoveTo(size, &connection->output_);
+    stream->unsent_.MoveTo(size, &connection->output_, connection->bytes_->gathers());
     if (!stream->is_exempt_) connection->unsent_bytes_ -= size;
     const size_t others_share = std::min(size, stream->others_share_);
     stream->others_share_ -= others_share;
@@ -324,7 +324,7 @@ bool Connection::Send() {
     is_blocked_ = sent_bytes >= kSentAtOnceMax;
     sent_bytes += output_.size();
     while (is_open && !is_blocked_ && !output_.empty()) {
-      const std::optional<size_t> sent = bytes_->Write(output_.Front());
+      const std::optional<size_t> sent = bytes_->WriteFrom(output_);
       is_open = sent.has_value();
       is_blocked_ = sent == 0;
       if (is_open) output_.Pop(*sent);
