@@ -29,15 +29,22 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
     }
     RAFTKV_CHECK(status.ok(), status.ToString());
     if (revision.main > applied->compacted_to && !record.previous.none()) {
-      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline, batch);
+      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline);
     }
     if (record.tombstone && revision.main < target_) {
-      Remove(record.user_key, revision, /*may_be_apart=*/false, batch);
+      Remove(record.user_key, revision, /*may_be_apart=*/false);
     }
     next_ = revision.sub < UINT32_MAX ? Revision{revision.main, revision.sub + 1}
                                       : Revision{revision.main + 1, 0};
   }
   RAFTKV_CHECK(it->status().ok(), it->status().ToString());
+  // In order, each insertion into the memtable begins its search where the last one ended.
+  std::ranges::sort(removed_);
+  for (const std::string& key : removed_) {
+    const rocksdb::Status status = batch->Delete(kv_.get(), key);
+    RAFTKV_CHECK(status.ok(), status.ToString());
+  }
+  removed_.clear();
   // Revisions before the next one are done, whatever their number of changes.
   const int64_t done_to = it->Valid() ? std::max(applied->compacted_to, next_.main - 1) : target_;
   RemoveTimes(applied->compacted_to, done_to, batch);
@@ -55,16 +62,12 @@ void Compactor::RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* ba
   RAFTKV_CHECK(it->status().ok(), it->status().ToString());
 }
 
-void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart,
-                       rocksdb::WriteBatch* batch) {
-  const std::string data_key = DataKey(user_key, revision);
-  rocksdb::Status status = batch->Delete(kv_.get(), data_key);
-  if (status.ok()) status = batch->Delete(kv_.get(), RevisionKey(revision));
-  if (status.ok() && may_be_apart) {
-    const std::string value_key = ValueKeyOf(data_key);
-    if (MayExist(value_key)) status = batch->Delete(kv_.get(), value_key);
-  }
-  RAFTKV_CHECK(status.ok(), status.ToString());
+void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart) {
+  removed_.push_back(RevisionKey(revision));
+  removed_.push_back(DataKey(user_key, revision));
+  if (!may_be_apart) return;
+  std::string value_key = ValueKeyOf(removed_.back());
+  if (MayExist(value_key)) removed_.push_back(std::move(value_key));
 }
 
 // Asks only what is in memory. For a key with small values, that is usually the Bloom filters.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
@@ -41,8 +42,7 @@ class Compactor {
   bool Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteBatch* batch);
 
  private:
-  void Remove(std::string_view user_key, Revision revision, bool may_be_apart,
-              rocksdb::WriteBatch* batch);
+  void Remove(std::string_view user_key, Revision revision, bool may_be_apart);
   void RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch);
   bool MayExist(const std::string& key) const;
 
@@ -52,6 +52,7 @@ class Compactor {
   // starts at compacted_to again, and removing versions twice does no harm.
   int64_t target_ = 0;  // 0: no walk under way
   Revision next_;
+  std::vector<std::string> removed_;  // in the current step
 };
 
 }  // namespace raftkv::store
