@@ -321,6 +321,7 @@ void KvStore::Write(rocksdb::WriteBatch* batch) {
 void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {
   std::lock_guard lock(mutex_);
   if (cluster_changed) published_cluster_ = cluster_;
+  served_->index.store(applied.position.index);
   served_->revision.store(applied.revision);
   served_->compact_revision.store(applied.compact_revision);
   published_ = applied;

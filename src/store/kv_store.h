@@ -243,6 +243,7 @@ class KvStore {
           unversioned({live.memory_bytes / 8, live.leaf_keys},
                       static_cast<int64_t>(applied.position.index.value())),
           counts(limits, applied.revision),
+          index(applied.position.index),
           revision(applied.revision),
           compact_revision(applied.compact_revision) {}
 
@@ -254,6 +255,7 @@ class KvStore {
     WarmUp sessions_warm_up{std::string(1, kSessionTimeKind), std::string(1, kSessionTimeKind + 1)};
     std::atomic<bool> is_warm{false};
     KeyCounts counts;
+    std::atomic<Index> index;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
     std::atomic<bool> may_keep_values_apart{false};

@@ -208,9 +208,7 @@ StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bo
 template <typename Read>
 auto KvStore::WithLeases(const Read& read) const {
   const std::shared_ptr<Served> served = Serve();
-  const auto records =
-      UnversionedRecords::Snapshot(engine_->db(), served->kv, &served->unversioned);
-  return records.ok() ? read(*records) : records.status();
+  return read(UnversionedRecords(engine_->db(), served->kv, &served->unversioned, served->index));
 }
 
 StatusOr<std::optional<Lease>> KvStore::FindLease(int64_t id) const {
@@ -272,9 +270,8 @@ bool KvStore::WarmUpStep() const {
   StopCountingOnThisThread();
   const auto walk_records = [&](std::string_view begin, std::string_view end,
                                 size_t records_max) -> StatusOr<std::optional<std::string>> {
-    RAFTKV_ASSIGN_OR_RETURN(
-        const UnversionedRecords records,
-        UnversionedRecords::Snapshot(engine_->db(), served->kv, &served->unversioned));
+    const UnversionedRecords records(engine_->db(), served->kv, &served->unversioned,
+                                     served->index);
     const auto go_on = [](std::string_view, std::string_view) { return true; };
     RAFTKV_RETURN_IF_ERROR(records.Walk(begin, end, go_on, records_max));
     return std::optional<std::string>();

@@ -116,7 +116,7 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
        for folder in ("server/api", "server/api/locks", "server/api/ranges")},
-    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/http/*"], ANYTHING, ANYTHING)
+    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*"], ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
     "sim": Layer(["sim/*", "backup/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.

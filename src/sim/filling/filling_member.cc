@@ -22,7 +22,9 @@ FillingMember::FillingMember(uint64_t seed, uint64_t disk_bytes)
   disk_.SetCapacity(disk_bytes);
   disk_.TellFreeSpace();
   disk_.SetFaultHook([this](DiskOp op, const std::string& path) {
-    if (op == DiskOp::kSync && (path.ends_with(".sst") || path.ends_with(".blob"))) {
+    // The few records of raft_meta may be merged at any time.
+    if (op == DiskOp::kSync && (path.ends_with(".sst") || path.ends_with(".blob")) &&
+        disk_.Find(path)->data.size() > 4096) {
       least_free_bytes_ = std::min(least_free_bytes_, *disk_.free_bytes());
     }
     return DiskResult::kOk;

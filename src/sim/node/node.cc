@@ -522,7 +522,6 @@ void SimNode::FlushKv() {
   const SimEnv::Scope scope(&env_);
   store::Engine* const engine = process_->engine.get();
   OrFail(engine->FlushKv());
-  // As Defragmenter::Step, for the little that a run writes.
   if (!process_->merges) process_->merges.emplace(engine);
   OrFail(process_->merges->Run());
 }

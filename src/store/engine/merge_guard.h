@@ -1,4 +1,4 @@
-// Stops a merge of the applied state that RocksDB runs on its own threads before it fills the disk.
+// Stops a merge that RocksDB runs on its own threads before it fills the disk.
 //
 // A merge writes its output before it deletes its input, and clients go on writing meanwhile. So no
 // check at its beginning can tell whether it fits. What happens after a stop is up to
@@ -31,28 +31,33 @@ class MergeGuard : public rocksdb::EventListener {
 
   // RocksDB calls these on the merge's thread. 7.8 leaves out the reason when a subcompaction begins.
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
-    if (ParseKvFamilyName(info.cf_name))
-      keep_free_ = IsAutomatic(info) ? reserve_bytes_ : floor_bytes_.load();
+    is_automatic_ = info.compaction_reason != rocksdb::CompactionReason::kManualCompaction;
+    if (ParseKvFamilyName(info.cf_name)) {
+      keep_free_ = is_automatic_ ? reserve_bytes_ : floor_bytes_.load();
+    } else if (info.cf_name == kRaftLogFamily) {
+      // Most merges of the log free space. But after a snapshot is released, as by any range, RocksDB
+      // copies tables only to clear their sequence numbers.
+      const bool is_needless =
+          info.compaction_reason == rocksdb::CompactionReason::kBottommostFiles;
+      keep_free_ = is_needless ? reserve_bytes_ : 1 << 20;
+    }
   }
   // Only the subcompaction writes tables. The thread may write the MANIFEST too, which must not fail.
   void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& /*info*/) override {
-    if (keep_free_ != 0) SetReserveOfThread(keep_free_);
+    if (keep_free_ != 0) SetReserveOfThread(keep_free_, /*canceled=*/nullptr, is_automatic_);
   }
   void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& /*info*/) override {
     SetReserveOfThread(0);
   }
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
     keep_free_ = 0;
-    if (info.status.IsCompactionTooLarge() && IsAutomatic(info)) {
+    if (info.status.IsCompactionTooLarge() && ParseKvFamilyName(info.cf_name)) {
       stopped_bytes_ = std::max<uint64_t>(info.stats.total_input_bytes, 1);
     }
   }
 
  private:
-  static bool IsAutomatic(const rocksdb::CompactionJobInfo& info) {
-    return info.compaction_reason != rocksdb::CompactionReason::kManualCompaction;
-  }
-
+  static inline thread_local bool is_automatic_ = false;
   static inline thread_local uint64_t keep_free_ = 0;
   const uint64_t reserve_bytes_;
   std::atomic<uint64_t> floor_bytes_{0};

@@ -13,6 +13,7 @@ namespace raftkv::store {
 namespace {
 
 thread_local uint64_t reserve_of_thread = 0;
+thread_local bool merge_of_thread_is_automatic = false;
 thread_local const std::atomic<bool>* canceled_of_thread = nullptr;
 
 class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
@@ -27,7 +28,9 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
                            rocksdb::IODebugContext* debug) override {
     const bool is_canceled = canceled_ != nullptr && *canceled_;
     if (is_canceled || !Fits(data.size())) {
-      return rocksdb::status_to_io_status(rocksdb::Status::CompactionTooLarge());
+      return rocksdb::status_to_io_status(
+          is_automatic_ ? rocksdb::Status::CompactionTooLarge()
+                        : rocksdb::Status::Incomplete(rocksdb::Status::kManualCompactionPaused));
     }
     return FSWritableFileOwnerWrapper::Append(data, options, debug);
   }
@@ -49,6 +52,7 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::FileSystem* const system_;
   const std::string directory_;
   const uint64_t reserve_bytes_ = reserve_of_thread;
+  const bool is_automatic_ = merge_of_thread_is_automatic;
   const std::atomic<bool>* const canceled_ = canceled_of_thread;
 };
 
@@ -85,7 +89,8 @@ class ReserveFileSystem : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled) {
+void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled, bool is_automatic) {
+  merge_of_thread_is_automatic = is_automatic;
   reserve_of_thread = bytes;
   canceled_of_thread = canceled;
 }

@@ -11,8 +11,10 @@ namespace raftkv::store {
 
 // Writes to the files that this thread creates from now on fail if they would leave less than
 // `bytes` of the disk free. 0 ends that. They fail in the same way once `canceled` is set, which
-// must outlive the files. The error is CompactionTooLarge, which RocksDB has for that.
-void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled = nullptr);
+// must outlive the files. The error is RocksDB's own for a merge that was cancelled or, as it can't
+// cancel one that `is_automatic`, CompactionTooLarge.
+void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled = nullptr,
+                        bool is_automatic = false);
 
 // Returns RocksDB's default, except that the blocks kept for root never count as free.
 std::shared_ptr<rocksdb::FileSystem> NewSystemFileSystem();

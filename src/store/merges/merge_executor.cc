@@ -115,7 +115,7 @@ MergeResult MergeExecutor::Run(const MergeJob& job, std::atomic<bool>* canceled)
   RAFTKV_RETURN_IF_ERROR(engine_->DeleteUnusedFiles());
   if (*canceled || status.IsColumnFamilyDropped())
     return Status(Code::kCancelled, "the merge was stopped");
-  if (status.IsCompactionTooLarge())
+  if (status.IsManualCompactionPaused())
     return Status(Code::kResourceExhausted, "a merge does not fit the disk");
   return FromRocksDb(status, "merging tables");
 }

@@ -14,7 +14,7 @@ using Kind = MergeJob::Kind;
 
 // RocksDB deletes a merge's old files after the merge has returned, so room may come a moment later.
 constexpr auto kRetryPause = std::chrono::milliseconds(200);
-constexpr int kTriesWithoutRoom = 5;
+constexpr int kTriesWithoutRoom = 8;
 
 uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);

@@ -61,8 +61,11 @@ MvccView MvccView::ForAll(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live) {
 }
 
 MvccView MvccView::ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live) {
-  MvccView view = ForAll(db, std::move(kv), live);
+  MvccView view(db, std::move(kv), /*overlay=*/nullptr, live);
   view.caches_blocks_ = false;
+  // Releasing a snapshot makes RocksDB rewrite tables, which a mere start should not cause.
+  view.PointIterator();
+  view.ScanIterator();
   return view;
 }
 
@@ -107,7 +110,7 @@ rocksdb::Iterator* MvccView::PointIterator() {
 
 rocksdb::Iterator* MvccView::ScanIterator() {
   if (!scan_) {
-    RAFTKV_CHECK(snapshot_ || overlay_ != nullptr, "a view for one key was asked for a range");
+    RAFTKV_CHECK(snapshot_ || live_ != nullptr, "a view for one key was asked for a range");
     rocksdb::ReadOptions options = ScanOptions();
     bound_ = std::make_unique<Bound>();
     BoundScans(std::string(1, kDataKind + 1));

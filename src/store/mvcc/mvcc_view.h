@@ -59,7 +59,7 @@ class MvccView {
   // Makes a view for any reads. With `live`, the view reads only revisions that were published
   // before it was made.
   static MvccView ForAll(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live = nullptr);
-  // Makes a view like ForAll, which does not fill the block cache.
+  // Makes a view like ForAll, which reads no values and does not fill the block cache.
   static MvccView ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live);
   // Makes a view for one pass over everything. The view reads ahead, and does not fill the block
   // cache.

@@ -4,6 +4,8 @@
 #include <optional>
 #include <string>
 
+#include <rocksdb/version.h>
+
 #include "store/engine/iterator.h"
 #include "store/live/live_walk.h"
 #include "store/records/lease.h"
@@ -14,6 +16,8 @@ namespace raftkv::store {
 
 class UnversionedRecords::Walker final : public LiveWalk {
  public:
+  static constexpr size_t kRemovedRun = 128;
+
   Walker(const UnversionedRecords& records, const VersionVisitor& visit, size_t disk_records_max)
       : LiveWalk(records.index_, records.at_, /*wants_values=*/true, visit),
         records_(records),
@@ -29,14 +33,13 @@ class UnversionedRecords::Walker final : public LiveWalk {
     return KeyVersion{.key = key};
   }
 
+  rocksdb::Iterator* IteratorUpTo(std::string_view end) const {
+    records_.bound_ = records_.end_.assign(end);
+    return records_.Iterator();
+  }
+
   Status ScanDisk(std::string_view begin, std::string_view end) override {
-    constexpr size_t kRemovedRun = 128;
-    const rocksdb::Slice bound(end);
-    rocksdb::ReadOptions options = records_.Options();
-    options.total_order_seek = true;
-    options.iterate_upper_bound = &bound;
-    options.max_skippable_internal_keys = kRemovedRun;
-    const auto it = OpenIterator(records_.db_, records_.kv_.get(), options);
+    rocksdb::Iterator* const it = IteratorUpTo(end);
     std::string next(begin);
     for (it->Seek(next); disk_records_ < disk_records_max_; ++disk_records_) {
       if (it->Valid()) {
@@ -64,11 +67,10 @@ class UnversionedRecords::Walker final : public LiveWalk {
   }
 
   Status FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) override {
-    const rocksdb::Status status =
-        records_.db_->Get(records_.Options(), records_.kv_.get(), key, &record_);
-    if (status.IsNotFound()) return Status::Ok();
-    RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a lease or session"));
-    RAFTKV_ASSIGN_OR_RETURN(*found, Checked(key, record_));
+    rocksdb::Iterator* const it = IteratorUpTo(std::string(key) + '\0');
+    it->Seek(key);
+    if (!it->Valid()) return FromRocksDb(it->status(), "kv: read a lease or session");
+    RAFTKV_ASSIGN_OR_RETURN(*found, Checked(key, it->value().ToStringView()));
     return Status::Ok();
   }
 
@@ -85,29 +87,20 @@ class UnversionedRecords::Walker final : public LiveWalk {
   const UnversionedRecords& records_;
   const size_t disk_records_max_;
   size_t disk_records_ = 0;
-  std::string record_;
 };
 
-// The index gets each batch before RocksDB does, so it is never behind the snapshot.
-StatusOr<UnversionedRecords> UnversionedRecords::Snapshot(rocksdb::DB* db, FamilyHandle kv,
-                                                          LiveIndex* index) {
-  UnversionedRecords records(db, std::move(kv), index);
-  records.snapshot_ = std::make_unique<rocksdb::ManagedSnapshot>(db);
-  records.at_ = 0;
-  std::string bytes;
-  const rocksdb::Status status =
-      db->Get(records.Options(), records.kv_.get(), AppliedKey(), &bytes);
-  if (status.IsNotFound()) return records;
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read the applied record"));
-  RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord applied, DecodeAppliedRecord(bytes));
-  records.at_ = static_cast<int64_t>(applied.position.index.value());
-  return records;
-}
-
-rocksdb::ReadOptions UnversionedRecords::Options() const {
-  rocksdb::ReadOptions options;
-  if (snapshot_) options.snapshot = snapshot_->snapshot();
-  return options;
+rocksdb::Iterator* UnversionedRecords::Iterator() const {
+  if (!iterator_) {
+    rocksdb::ReadOptions options;
+    options.total_order_seek = true;
+#if ROCKSDB_MAJOR >= 9
+    options.auto_readahead_size = false;  // it would plan by the bound, which changes
+#endif
+    options.iterate_upper_bound = &bound_;
+    options.max_skippable_internal_keys = Walker::kRemovedRun;
+    iterator_ = OpenIterator(db_, kv_.get(), options);
+  }
+  return iterator_.get();
 }
 
 Status UnversionedRecords::Walk(std::string_view begin, std::string_view end, const Visitor& visit,

@@ -6,11 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include <rocksdb/db.h>
-#include <rocksdb/snapshot.h>
 
 #include "common/status.h"
 #include "store/engine/engine.h"
@@ -28,8 +28,12 @@ class UnversionedRecords {
   // This is for the apply thread, or for a database that does not change. `index` may be null.
   UnversionedRecords(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index = nullptr)
       : db_(db), kv_(std::move(kv)), index_(index) {}
-  // Returns the records as they are now, for any thread.
-  static StatusOr<UnversionedRecords> Snapshot(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index);
+  // This is for any thread, and shows the records as they are now. `applied` must have been published.
+  UnversionedRecords(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index, Index applied)
+      : db_(db), kv_(std::move(kv)), index_(index), at_(static_cast<int64_t>(applied.value())) {
+    Iterator();
+  }
+  UnversionedRecords(const UnversionedRecords&) = delete;
 
   // Returns kCancelled once it has passed `disk_records_max` records on disk.
   Status Walk(std::string_view begin, std::string_view end, const Visitor& visit,
@@ -41,13 +45,18 @@ class UnversionedRecords {
  private:
   class Walker;
 
-  rocksdb::ReadOptions Options() const;
+  // Ends at `bound_`, and gives up after a run of removed records.
+  rocksdb::Iterator* Iterator() const;
 
   rocksdb::DB* db_;
   FamilyHandle kv_;
   LiveIndex* index_;
-  std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
+  // The iterator may show a later state. The index gets each batch before RocksDB does, so it then has
+  // all that differs read from the iterator.
   int64_t at_ = INT64_MAX;
+  mutable std::string end_;
+  mutable rocksdb::Slice bound_;
+  mutable std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 
 }  // namespace raftkv::store

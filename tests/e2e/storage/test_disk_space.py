@@ -147,6 +147,7 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
 
     leave_little()
     node.start().wait_ready()
+    last_group(node)  # after a range, RocksDB wants to copy the log's tables
     # A slow run has already cut the log down to its tail of 16 MiB.
     wait_until(lambda: free_bytes(node.data_dir) > 24 * _MIB, "the log is freed under the alarm", 30)
     leave_little()
