@@ -11,8 +11,9 @@ bool ConsumeByte(std::string_view* in, uint8_t* v) {
 
 bool ConsumeBigEndian64(std::string_view* in, uint64_t* v) {
   if (in->size() < 8) return false;
-  *v = 0;
-  for (int i = 0; i < 8; ++i) *v = (*v << 8) | static_cast<uint8_t>((*in)[i]);
+  uint64_t number = 0;
+  for (int i = 0; i < 8; ++i) number = (number << 8) | static_cast<uint8_t>((*in)[i]);
+  *v = number;
   in->remove_prefix(8);
   return true;
 }

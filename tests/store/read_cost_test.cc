@@ -118,6 +118,25 @@ TEST_F(ReadCostTest, TheWarmUpReachesWhatLiesBehindMoreKeysThanFit) {
   EXPECT_LT(WorkOf(PageFrom(Numbered("p/", 4999), 0), 2).keys, 300);
 }
 
+TEST_F(ReadCostTest, AReaderThatLagsPaysOnlyForWhatWasDeletedSince) {
+  node_.store().WarmUpStep();
+  PutMany("p/", 9000);
+  for (int i = 0; i < 8990; ++i)
+    node_.Append(CommandType::kDeleteRange, DeleteOf(Numbered("p/", i)));
+  node_.ApplyPending(/*batch=*/50);
+  etcdserverpb::RangeRequest request = PageFrom("p/", 0);
+  request.set_revision(node_.store().revision() - 500);
+  EXPECT_LT(WorkOf(request, 510).keys, 1500);
+}
+
+TEST_F(ReadCostTest, ARangeThatIsReadOftenGetsIntoAFullIndex) {
+  PutMany("p/", 100);
+  node_.Restart();
+  PutMany("q/", 25'000);
+  for (int reads = 0; reads < 200; ++reads) Read(PageFrom("p/", 0));
+  EXPECT_EQ(RecordsSkippedBy([&](MvccView*) { Read(PageFrom("p/", 0)); }), 0);
+}
+
 TEST_F(ReadCostTest, AReadStopsWhenItIsToldTo) {
   PutMany("p/", 1000);
   const auto ten_keys = [this](const ScanWork&) { return ++scanned_ < 10; };

@@ -21,7 +21,7 @@ double WorthOf(const LiveLeaf& leaf) {
 }
 
 bool KnowsKeysAt(const LiveLeaf& leaf, int64_t at) {
-  return leaf.is_complete() && leaf.since() <= at;
+  return leaf.is_complete() && leaf.gaps_since() <= at;
 }
 
 void AddKeysDeletedAfter(const LiveLeaf& leaf, int64_t at, LivePiece* piece) {
@@ -38,7 +38,7 @@ void AddKeysDeletedAfter(const LiveLeaf& leaf, int64_t at, LivePiece* piece) {
 }
 
 // Returns false if scanning the piece on disk is cheaper than looking up what the leaf lacks.
-bool CopyPiece(const LiveLeaf& leaf, int64_t at, bool wants_values, LivePiece* piece) {
+bool CopyPiece(LiveLeaf& leaf, int64_t at, bool wants_values, LivePiece* piece) {
   const std::span<const LiveEntry> entries = leaf.Between(piece->begin, piece->end);
   piece->versions.reserve(entries.size());
   size_t lookups = 0;
@@ -53,7 +53,11 @@ bool CopyPiece(const LiveLeaf& leaf, int64_t at, bool wants_values, LivePiece* p
     piece->Add(wants_values ? version : version.WithoutValue());
   }
   const size_t keys = piece->versions.size();
-  if (lookups > 2 + keys / 3 && !IsAged(leaf.size(), leaf.dead_records())) return false;
+  if (lookups > 2 + keys / 3) {
+    if (!IsAged(leaf.size(), leaf.dead_records())) return false;
+    // Merges may have dropped them. In the end a scan is tried, and counts them anew.
+    leaf.set_dead_records(leaf.dead_records() - leaf.dead_records() / 8);
+  }
   piece->dead_records = leaf.dead_records() * (keys + 1) / (leaf.size() + 1);
   if (leaf.keys_changed_at() > at) AddKeysDeletedAfter(leaf, at, piece);
   return true;
@@ -134,6 +138,11 @@ bool LiveIndex::mostly_finds() const {
   return misses_ < kMissesMax / 4;
 }
 
+bool LiveIndex::DrawLot() {
+  const std::lock_guard lock(mutex_);
+  return random_() % 16 == 0;
+}
+
 size_t LiveIndex::memory() const {
   const std::lock_guard lock(mutex_);
   return memory_;
@@ -143,8 +152,16 @@ bool LiveIndex::Read(std::string_view end, int64_t at, bool wants_values, LivePi
   const std::lock_guard lock(mutex_);
   auto leaf = LeafOf(piece->begin);
   piece->end = EndOf(leaf, end);
-  if (KnowsKeysAt(leaf->second, at) && CopyPiece(leaf->second, at, wants_values, piece))
-    return true;
+  if (KnowsKeysAt(leaf->second, at)) {
+    const LiveLeaf::Gap gap = leaf->second.GapAfter(at);
+    if (piece->begin < gap.end) {
+      const bool is_in_gap = piece->begin >= gap.begin;
+      const std::string& edge = is_in_gap ? gap.end : gap.begin;
+      if (IsBelowEnd(edge, piece->end)) piece->end = edge;
+      if (is_in_gap) return false;
+    }
+    if (CopyPiece(leaf->second, at, wants_values, piece)) return true;
+  }
   piece->Clear();
   // Each scan of the disk begins with a seek, so it takes in the next leaves if they need one too.
   constexpr int kLeavesMax = 16;
@@ -201,7 +218,8 @@ void LiveIndex::Learn(const LivePiece& piece, int64_t at, bool wants_values, boo
         const bool may_lack_values = keeps_values && changed.size() > 0;
         const uint64_t dead =
             piece.dead_records * (scanned.size() + 1) / (piece.versions.size() + 1);
-        if (!changed.is_complete()) changed.Complete(scanned, at, dead, keeps_values);
+        if (!changed.is_complete()) changed.Complete(scanned, at, keeps_values);
+        changed.set_dead_records(std::max(changed.dead_records(), dead));
         if (!may_lack_values) return;
         for (const KeyVersion& version : scanned) changed.KeepValue(version, at);
       });
@@ -226,8 +244,9 @@ void LiveIndex::LearnValue(const KeyVersion& version, int64_t at) {
 
 // Returns the new leaf, which begins at `key`.
 LiveIndex::Leaf LiveIndex::Split(Leaf leaf, std::string key) {
-  memory_ += kLeafNodeBytes + key.size();
+  memory_ -= leaf->second.memory();
   LiveLeaf next = leaf->second.Split(key);
+  memory_ += leaf->second.memory() + next.memory() + kLeafNodeBytes + key.size();
   next.position = list_.size();
   return list_.emplace_back(leaves_.emplace_hint(std::next(leaf), std::move(key), std::move(next)));
 }

@@ -65,6 +65,9 @@ class LiveIndex {
   // Offers the value of a version that is live at `at`.
   void LearnValue(const KeyVersion& version, int64_t at);
 
+  // Now and then returns true. A walk then insists, so that ranges that are read often get in.
+  bool DrawLot();
+
   size_t leaf_keys() const { return limits_.leaf_keys; }
   size_t memory() const;
   // Returns whether at least half of the memory is free.
@@ -90,8 +93,8 @@ class LiveIndex {
   void Balance(Leaf leaf);
   Leaf ChooseVictim();
   void KeepWithinMemory();
-  // Readers that are further behind than this many deletions in a leaf go to the disk.
-  size_t deletions_max() const { return 2 * limits_.leaf_keys; }
+  // Readers that are further behind than this many deletions in a leaf read those keys from disk.
+  size_t deletions_max() const { return limits_.leaf_keys; }
 
   const LiveIndexLimits limits_;
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -80,7 +81,7 @@ void LiveLeaf::Store(const KeyVersion& version, size_t deletions_max) {
   if (is_known) {
     memory_ -= entry->memory();
     entries_.erase(entry);
-    if (size() < entries_.capacity() / 4) entries_.shrink_to_fit();
+    if (size() < entries_.capacity() * 2 / 5) entries_.shrink_to_fit();
   }
   dead_records_ += 2;
   deletions_.push_back({std::string(version.key), version.mod.main});
@@ -93,13 +94,48 @@ void LiveLeaf::LimitDeletions(size_t deletions_max) {
   const auto last_dropped = deletions_.end() - static_cast<ptrdiff_t>(deletions_max / 2 + 1);
   std::ranges::nth_element(deletions_, last_dropped, {}, &Deletion::revision);
   since_ = std::max(since_, last_dropped->revision);
+  Gap& gap = gaps_.emplace_back();
+  for (const auto& [key, revision] : deletions_) {
+    if (revision <= since_) gap.Include({revision, key, key + '\0'});
+  }
+  LimitGaps();
   std::erase_if(deletions_, [this](const Deletion& one) { return one.revision <= since_; });
   deletions_.shrink_to_fit();
   CountMemory();
 }
 
-void LiveLeaf::Complete(std::span<const KeyVersion> scanned, int64_t at, uint64_t dead_records,
-                        bool keeps_values) {
+void LiveLeaf::Gap::Include(const Gap& other) {
+  revision = std::max(revision, other.revision);
+  if (end.empty() || other.begin < begin) begin = other.begin;
+  if (other.end > end) end = other.end;
+}
+
+// Joins the neighbours that are closest in time for their age, so that recent gaps stay narrow.
+void LiveLeaf::LimitGaps() {
+  constexpr size_t kGapsMax = 12;
+  std::ranges::sort(gaps_, {}, &Gap::revision);
+  const auto span_for_age = [this](size_t i) {
+    const int64_t after = i == 0 ? gaps_since_ : gaps_[i - 1].revision;
+    return static_cast<double>(gaps_[i + 1].revision - after) /
+           static_cast<double>(gaps_.back().revision - gaps_[i + 1].revision + 1);
+  };
+  while (gaps_.size() > kGapsMax) {
+    const size_t first =
+        std::ranges::min(std::views::iota(size_t{0}, gaps_.size() - 1), {}, span_for_age);
+    gaps_[first + 1].Include(gaps_[first]);
+    gaps_.erase(gaps_.begin() + static_cast<ptrdiff_t>(first));
+  }
+}
+
+LiveLeaf::Gap LiveLeaf::GapAfter(int64_t at) const {
+  Gap all;
+  for (const Gap& gap : gaps_) {
+    if (gap.revision > at) all.Include(gap);
+  }
+  return all;
+}
+
+void LiveLeaf::Complete(std::span<const KeyVersion> scanned, int64_t at, bool keeps_values) {
   std::set<std::string_view> deleted_since;
   for (const Deletion& deletion : deletions_) {
     if (deletion.revision > at) deleted_since.insert(deletion.key);
@@ -120,7 +156,6 @@ void LiveLeaf::Complete(std::span<const KeyVersion> scanned, int64_t at, uint64_
   entries_ = std::move(merged);
   is_complete_ = true;
   keeps_values_ = keeps_values || entries_.empty();
-  dead_records_ = std::max(dead_records_, dead_records);
   CountMemory();
 }
 
@@ -169,6 +204,10 @@ LiveLeaf LiveLeaf::Split(std::string_view key) {
   next.is_complete_ = is_complete_;
   next.keeps_values_ = keeps_values_;
   next.used_at = used_at;
+  next.gaps_since_ = gaps_since_;
+  std::ranges::copy_if(gaps_, std::back_inserter(next.gaps_),
+                       [key](const Gap& gap) { return gap.end > key; });
+  std::erase_if(gaps_, [key](const Gap& gap) { return gap.begin >= key; });
   const auto deleted = std::partition(deletions_.begin(), deletions_.end(),
                                       [key](const Deletion& one) { return one.key < key; });
   next.deletions_.assign(std::move_iterator(deleted), std::move_iterator(deletions_.end()));
@@ -182,7 +221,7 @@ LiveLeaf LiveLeaf::Split(std::string_view key) {
   dead_records_ -= next.dead_records_;
   entries_.shrink_to_fit();
   next.CountMemory();
-  memory_ -= next.memory_;
+  CountMemory();
   return next;
 }
 
@@ -192,16 +231,21 @@ void LiveLeaf::Join(LiveLeaf next, size_t deletions_max) {
   since_ = std::max(since_, next.since_);
   keys_changed_at_ = std::max(keys_changed_at_, next.keys_changed_at_);
   dead_records_ += next.dead_records_;
-  memory_ += next.memory_;
+  std::ranges::move(next.gaps_, std::back_inserter(gaps_));
+  gaps_since_ = std::max(gaps_since_, next.gaps_since_);
   keeps_values_ = keeps_values_ || next.keeps_values_;
   used_at = std::max(used_at, next.used_at);
   LimitDeletions(deletions_max);
+  LimitGaps();
+  CountMemory();
 }
 
 void LiveLeaf::CountMemory() {
   memory_ = 0;
   for (const LiveEntry& entry : entries_) memory_ += entry.memory();
   for (const Deletion& deletion : deletions_) memory_ += MemoryOfDeletion(deletion);
+  for (const Gap& gap : gaps_)
+    memory_ += MemoryOfElement(sizeof(gap), gap.begin.size() + gap.end.size());
 }
 
 }  // namespace raftkv::store

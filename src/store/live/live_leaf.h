@@ -50,9 +50,22 @@ class LiveLeaf {
     int64_t revision = 0;
   };
 
-  explicit LiveLeaf(int64_t since) : since_(since), keys_changed_at_(since) {}
+  // Stands for deletions that were dropped: up to `revision`, of keys from `begin` to before `end`.
+  struct Gap {
+    int64_t revision = 0;
+    std::string begin;
+    std::string end;
+
+    void Include(const Gap& other);
+  };
+
+  explicit LiveLeaf(int64_t since) : since_(since), gaps_since_(since), keys_changed_at_(since) {}
 
   int64_t since() const { return since_; }
+  // From this revision on, it knows the same outside GapAfter.
+  int64_t gaps_since() const { return gaps_since_; }
+  // Returns where the dropped deletions after revision `at` lie; its `end` is empty if there are none.
+  Gap GapAfter(int64_t at) const;
   // Returns a revision after which no key was created or deleted.
   int64_t keys_changed_at() const { return keys_changed_at_; }
   bool is_complete() const { return is_complete_; }
@@ -63,6 +76,8 @@ class LiveLeaf {
   // Returns about how many overwritten or deleted records a scan of the disk would have to pass.
   uint64_t dead_records() const { return dead_records_; }
 
+  void set_dead_records(uint64_t records) { dead_records_ = records; }
+
   const LiveEntry* Find(std::string_view key) const;
   // An empty `end` means that there is none.
   std::span<const LiveEntry> Between(std::string_view begin, std::string_view end) const;
@@ -71,8 +86,7 @@ class LiveLeaf {
   // Records a put or a delete. Beyond `deletions_max`, it forgets the older half of the deletions.
   void Store(const KeyVersion& version, size_t deletions_max);
   // Makes the leaf complete. `scanned` are all its keys at revision `at`, which is at least since().
-  void Complete(std::span<const KeyVersion> scanned, int64_t at, uint64_t dead_records,
-                bool keeps_values);
+  void Complete(std::span<const KeyVersion> scanned, int64_t at, bool keeps_values);
   // Adds the value of a version that was live at `at`, which is at least since(), if it still is.
   void KeepValue(const KeyVersion& version, int64_t at);
   void DropValues();
@@ -93,11 +107,14 @@ class LiveLeaf {
   void Replace(LiveEntry* entry, LiveEntry by);
   void LimitDeletions(size_t deletions_max);
   double SignsOfAge() const;
+  void LimitGaps();
   void CountMemory();
 
   std::vector<LiveEntry> entries_;  // in key order
   std::vector<Deletion> deletions_;
+  std::vector<Gap> gaps_;  // oldest first
   int64_t since_;
+  int64_t gaps_since_;
   int64_t keys_changed_at_;
   uint64_t dead_records_ = 0;
   size_t memory_ = 0;

@@ -53,7 +53,12 @@ void LiveWalk::Reached(std::string_view key) {
 
 void LiveWalk::LearnUpTo(std::string_view end) {
   piece_.end = end;
-  index_->Learn(piece_, at_, wants_values_, insists_);
+  constexpr size_t kLuckyPieces = 32;
+  if (!pieces_to_insist_on_)
+    pieces_to_insist_on_ = wants_values_ && index_->DrawLot() ? kLuckyPieces : 0;
+  const bool insists = *pieces_to_insist_on_ > 0;
+  if (insists) --*pieces_to_insist_on_;
+  index_->Learn(piece_, at_, wants_values_, insists);
   piece_.MoveOn();
 }
 

@@ -45,7 +45,7 @@ class LiveWalk {
   void Reached(std::string_view key);
 
   // Has the index keep all that this walk finds on disk.
-  void Insist() { insists_ = true; }
+  void Insist() { pieces_to_insist_on_ = SIZE_MAX; }
   int64_t at() const { return at_; }
 
  private:
@@ -57,7 +57,7 @@ class LiveWalk {
   const bool wants_values_;
   const VersionVisitor& visit_;
   LivePiece piece_;
-  bool insists_ = false;
+  std::optional<size_t> pieces_to_insist_on_;
   bool goes_on_ = true;
 };
 

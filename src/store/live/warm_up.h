@@ -15,8 +15,8 @@
 namespace raftkv::store {
 
 // It works in short steps, each on the newest state, because the index can't learn from a scan that
-// is far behind the writes. However large the store, it ends after a fixed number of steps, or when
-// the index is nearly full.
+// is far behind the writes. However large the store, it ends after a fixed number of steps, and sooner
+// if the index is nearly full.
 class WarmUp {
  public:
   static constexpr size_t kKeysPerStep = 2048;
@@ -32,8 +32,8 @@ class WarmUp {
   bool Step(LiveIndex* index, const Walk& walk) {
     if (!next_) return false;
     const std::string from = *std::exchange(next_, std::nullopt);
-    steps_ += size_t{1} << failures_;
-    if (steps_ > kStepsMax || index->is_nearly_full()) return false;
+    steps_ += (index->is_nearly_full() ? size_t{8} : 1) << failures_;
+    if (steps_ > kStepsMax) return false;
     const auto rest = walk(from, end_, (4 * kKeysPerStep) << failures_);
     int64_t unused = 0;
     if (rest.ok()) next_ = *rest;

@@ -170,7 +170,8 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
 Status MvccView::LoadValue(KeyVersion* version) {
   if (version->apart_bytes == 0) return Status::Ok();
   bool is_loaded = false;
-  if (version->apart_bytes >= kApartValueBytes) {
+  if (version->apart_bytes >= kApartValueBytes &&
+      (live_ == nullptr || !has_met_large_inline_value_)) {
     RAFTKV_ASSIGN_OR_RETURN(is_loaded, SeekValue(version));
   }
   if (!is_loaded) RAFTKV_RETURN_IF_ERROR(GetValue(version));
