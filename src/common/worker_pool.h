@@ -2,9 +2,11 @@
 // hold up the raft thread, the apply thread, or the threads that take requests off the network.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -14,7 +16,9 @@ namespace raftkv {
 class WorkerPool {
  public:
   // `name` names the threads for top and debuggers; it is a literal of at most 15 characters.
-  WorkerPool(size_t threads, const char* name);
+  // Up to `threads` are started as work comes, and each ends after `idle_max` without any.
+  WorkerPool(size_t threads, const char* name,
+             std::chrono::milliseconds idle_max = std::chrono::seconds(3));
   ~WorkerPool();
 
   // Runs `work` on one of the threads. If the pool has stopped, runs it at once on the caller's
@@ -26,15 +30,28 @@ class WorkerPool {
   void Stop();
 
   size_t queue_depth() const;
+  size_t threads() const;
 
  private:
-  void Run();
+  struct Worker {
+    std::condition_variable wake;
+    std::thread thread;
+  };
+
+  void AddWorker();  // needs the mutex
+  void Run(std::list<Worker>::iterator self);
+
+  const size_t threads_max_;
+  const char* const name_;
+  const std::chrono::milliseconds idle_max_;
 
   mutable std::mutex mutex_;
-  std::condition_variable ready_;
+  std::condition_variable worker_ended_;
   std::deque<std::function<void()>> queue_;
   bool stopped_ = false;
-  std::vector<std::thread> threads_;
+  std::list<Worker> workers_;
+  std::vector<Worker*> idle_;
+  std::thread last_ended_;
 };
 
 }  // namespace raftkv

@@ -163,6 +163,8 @@ class Connection {
     std::function<Stream*()> accept;
     // Asks the owner to call Send soon, when there is output outside Receive. May be null.
     std::function<void()> wants_to_send;
+    // Says whether the process can spare so much more memory for a large message. May be null.
+    std::function<bool(size_t bytes)> has_room_for;
   };
 
   Connection(std::unique_ptr<ByteStream> bytes, Options options);
@@ -194,6 +196,9 @@ class Connection {
   // Returns whether the other side has begun to speak HTTP/2.
   bool has_begun() const { return has_begun_; }
   const ByteStream& bytes() const { return *bytes_; }
+  bool HasRoomFor(size_t bytes) const {
+    return !options_.has_room_for || options_.has_room_for(bytes);
+  }
   size_t streams() const { return streams_; }
   // Returns the memory that headers and messages take. A buffer that N calls send counts 1/N.
   size_t buffered_bytes() const { return received_bytes_ + unsent_bytes_ - others_share_; }

@@ -34,8 +34,9 @@ EventLoop::~EventLoop() {
   close(epoll_);
 }
 
-void EventLoop::Start(const char* name) {
-  thread_ = std::thread([this, name] {
+void EventLoop::Start(const char* name, bool is_for_clients) {
+  thread_ = std::thread([this, name, is_for_clients] {
+    if (is_for_clients) of_clients_ = this;
     pthread_setname_np(pthread_self(), name);
     Run();
   });

@@ -4,7 +4,8 @@
 // threads have posted, let Raft take its turn, and send what all of this has left to be sent. So
 // one system call sends the answers to many requests.
 //
-// The threads that accept connections and serve HTTP are such loops too, without a turn.
+// The threads that accept connections and serve HTTP are such loops too, without a turn. So are those
+// that serve gRPC clients on a machine with more than two processors.
 #pragma once
 
 #include <poll.h>
@@ -58,7 +59,9 @@ class EventLoop {
   EventLoop& operator=(const EventLoop&) = delete;
 
   // `name` names the thread for top and debuggers; it is a literal of at most 15 characters.
-  void Start(const char* name = "event-loop");
+  void Start(const char* name = "event-loop", bool is_for_clients = false);
+  // Returns the loop of the calling thread if it was started for clients alone, or else null.
+  static EventLoop* OfClients() { return of_clients_; }
   // Runs what was posted until now, and ends the thread. All sockets must have been removed.
   // Idempotent.
   void Stop();
@@ -114,6 +117,8 @@ class EventLoop {
   void RunTimers();
   Clock::time_point TakeTurn();
   void FlushAll();
+
+  static inline thread_local EventLoop* of_clients_ = nullptr;
 
   const int epoll_;
   const int wake_;  // an eventfd

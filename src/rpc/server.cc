@@ -34,7 +34,8 @@ class Server::Client final : public EventLoop::Socket {
                      .stream_window = server->options_.stream_window,
                      .settings = {},
                      .accept = [this] { return Accept(); },
-                     .wants_to_send = [this] { FlushSoon(); }}) {
+                     .wants_to_send = [this] { FlushSoon(); },
+                     .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); }}) {
     NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {
       if (!connection_.has_begun()) server_->Remove(this);
@@ -42,7 +43,7 @@ class Server::Client final : public EventLoop::Socket {
     FlushSoon();  // the settings
   }
   ~Client() override {
-    server_->buffered_bytes_ -= buffered_bytes_;
+    server_->CountBuffered(buffered_bytes_, 0);
     server_->loop_->CancelTimer(begin_timer_);
     server_->loop_->Remove(socket_, this);
     // Closing a socket with unread bytes would reset the connection, and answers on their way
@@ -79,12 +80,25 @@ class Server::Client final : public EventLoop::Socket {
     const uint32_t events = connection_.events();
     if (events != std::exchange(events_, events))
       server_->loop_->ChangeEvents(socket_, events, this);
-    server_->buffered_bytes_ -= std::exchange(buffered_bytes_, connection_.buffered_bytes());
-    server_->buffered_bytes_ += buffered_bytes_;
+    CountBuffered();
     server_->RemoveLargestIfFull();  // last, because it may delete this client
   }
 
  private:
+  void CountBuffered() {
+    const size_t before = std::exchange(buffered_bytes_, connection_.buffered_bytes());
+    server_->CountBuffered(before, buffered_bytes_);
+  }
+
+  bool HasRoomFor(size_t bytes) {
+    const MemoryBudget& memory = *server_->group_->memory;
+    if (!memory.is_limited()) return true;
+    CountBuffered();
+    // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
+    return memory.used(MemoryBudget::kConnections) + bytes <=
+           memory.RoomFor(MemoryBudget::kConnections) / 2;
+  }
+
   void FlushSoon() {
     if (!std::exchange(is_to_flush_, true)) server_->loop_->FlushSoon(this);
   }
@@ -96,7 +110,8 @@ class Server::Client final : public EventLoop::Socket {
   const std::shared_ptr<const Caller>& ReadCaller() {
     if (caller_ == nullptr) {
       auto caller = std::make_shared<Caller>();
-      caller->connection = ++server_->last_connection_;
+      static std::atomic<uint64_t> last_connection{0};
+      caller->connection = ++last_connection;
       caller->address = AddressOf(socket_);
       caller->is_tls = is_tls_;
       if (X509* certificate = connection_.bytes().PeerCertificate()) {
@@ -170,8 +185,23 @@ void Server::Remove(Client* client) {
   CountDown();
 }
 
+size_t Server::connections() {
+  std::lock_guard lock(mutex_);
+  return open_;
+}
+
+void Server::CountBuffered(size_t before, size_t after) {
+  if (before == after) return;
+  buffered_bytes_ += after - before;
+  group_->buffered_bytes.fetch_add(after - before, std::memory_order_relaxed);
+  group_->memory->Add(MemoryBudget::kConnections, static_cast<int64_t>(after - before));
+}
+
+// Only a server that has more than its part acts, so that no modest client pays for another loop's.
 void Server::RemoveLargestIfFull() {
-  if (buffered_bytes_ <= options_.buffered_bytes_max) return;
+  const size_t max =
+      std::min<size_t>(options_.buffered_bytes_max, group_->memory->pool_bytes() / 3 * 2);
+  if (buffered_bytes_ <= max / group_->servers || group_->buffered_bytes <= max) return;
   Client* const largest = std::ranges::max(clients_, {}, &Client::buffered_bytes);
   LogWarning(
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "

@@ -1,6 +1,7 @@
 // Serves gRPC calls on a server's connections, using an event loop.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -11,6 +12,7 @@
 #include <string>
 #include <unordered_set>
 
+#include "common/machine/memory_budget.h"
 #include "rpc/byte_stream.h"
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"
@@ -21,11 +23,18 @@ namespace raftkv::rpc {
 // Identifies the client of a connection. Calls may keep this object longer than the connection
 // lives.
 struct Caller {
-  uint64_t connection = 0;       // numbers the server's connections, from 1
+  uint64_t connection = 0;       // numbers the process's connections, from 1
   std::string address;           // such as 127.0.0.1:50712
   std::string certificate_name;  // the common name in its certificate, or ""
   tls::X509Ptr certificate;      // null: it has shown none
   bool is_tls = false;
+};
+
+// Holds what the servers of one port share, each of which has its own loop.
+struct ServerGroup {
+  size_t servers = 1;
+  MemoryBudget* memory = NoMemoryLimit();
+  std::atomic<size_t> buffered_bytes{0};
 };
 
 class Server {
@@ -35,13 +44,14 @@ class Server {
 
   struct Options {
     size_t message_bytes_max = 0;  // the limit for one message from a client
-    // When all connections together buffer more than this, the one that buffers most is closed.
+    // When all connections of the group buffer more than this, those that buffer most are closed.
     size_t buffered_bytes_max = size_t{2} << 30;
     // If true, connections that have made a call go first when the loop is overloaded.
     bool is_urgent = false;
     // If not 0, a new connection replaces an idle one beyond this many, and at a crowded port.
     size_t connections_max = 0;
     int32_t stream_window = kStreamWindow;  // see Connection::Options
+    ServerGroup* group = nullptr;           // must outlive the server; null: it is alone
   };
 
   // Serves calls on `loop`, which must outlive this object.
@@ -52,6 +62,9 @@ class Server {
   // Serves a connection that was accepted elsewhere. Thread-safe.
   void Take(Accepted accepted);
 
+  // Returns about how many connections it has. Thread-safe.
+  size_t connections();
+
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
   // The loop must be running. Do not call this on the loop's thread. Idempotent.
   void Shutdown(std::chrono::system_clock::time_point deadline);
@@ -61,6 +74,7 @@ class Server {
 
   void Add(Accepted accepted);
   void Remove(Client* client);
+  void CountBuffered(size_t before, size_t after);
   void RemoveLargestIfFull();
   bool MakeRoomFor(const Accepted& accepted);
   void CountDown();  // Decrements open_ and wakes Shutdown.
@@ -68,11 +82,12 @@ class Server {
   EventLoop* const loop_;
   const Options options_;
   const Accept accept_;
+  ServerGroup own_group_;
+  ServerGroup* const group_ = options_.group != nullptr ? options_.group : &own_group_;
 
   // Used by the loop's thread only.
   std::unordered_set<Client*> clients_;
   size_t buffered_bytes_ = 0;  // the sum over all clients, as of their last Flush
-  uint64_t last_connection_ = 0;
   bool refuses_ = false;
 
   std::mutex mutex_;

@@ -3,6 +3,8 @@
 #include <cstring>
 #include <utility>
 
+#include "common/etcd_errors.h"
+#include "common/machine/memory_budget.h"
 #include "rpc/connection.h"
 #include "rpc/unpack.h"
 
@@ -67,6 +69,11 @@ void Stream::Read(std::string_view data) {
       return;
     }
     const size_t taken = std::min(message_bytes_ - arriving_.size(), data.size());
+    if (message_bytes_ > MemoryBudget::kSmallBytes && !connection_->HasRoomFor(taken)) {
+      connection_->received_bytes_ -= std::exchange(arriving_, std::string()).size();
+      Refuse(kResourceExhaustedCode, ErrTooManyRequests().message());
+      return;
+    }
     if (const size_t arrived = arriving_.size() + taken; arrived > arriving_.capacity()) {
       arriving_.reserve(std::min<size_t>(message_bytes_, arrived * kReserveFactor));
     }

@@ -39,9 +39,15 @@ Status App::Start() {
   Assemble(std::move(commit_note));
   // Start the event loop before anything can fail, because stopping the other parts needs it.
   event_loop_->Start();
+  std::vector<rpc::EventLoop*> for_clients;
+  while (for_clients.size() < options_.threads.client_loops()) {
+    for_clients.emplace_back(&client_loops_.emplace_back())
+        ->Start("client-loop", /*is_for_clients=*/true);
+  }
+  if (for_clients.empty()) for_clients = {event_loop_.get()};
   RAFTKV_RETURN_IF_ERROR(member_->Start());
   RAFTKV_RETURN_IF_ERROR(
-      front_ends_->Start(certificates_, event_loop_.get(),
+      front_ends_->Start(certificates_, event_loop_.get(), for_clients,
                          std::bind_front(&Housekeeping::OnNotes, housekeeping_.get())));
   member_->StartRaft();
   housekeeping_->Start();
@@ -90,7 +96,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.apply_loop = &member_->apply_loop();
   parts.raft_loop = &member_->raft_loop();
   parts.lease_loop = &member_->lease_loop();
-  parts.event_loop = event_loop_.get();
+  if (options_.threads.client_loops() == 0) parts.event_loop = event_loop_.get();
   parts.readers = &member_->readers();
   parts.lanes = &member_->lanes();
   parts.background = &member_->background();
@@ -106,6 +112,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   api_ = std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
   AddMetrics(&metrics_, [this] { return api_->watch().stats(); });
+  AddMetrics(&metrics_, options_.memory.get());
   metrics_.Add(&api_->calls());
   api_->cluster().SetForeignNodes(
       [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
@@ -257,6 +264,7 @@ Status App::Stop() {
     member_->Stop();
     front_ends_->StopServingMembers();
     api_->Stop();
+    for (rpc::EventLoop& loop : client_loops_) loop.Stop();
     event_loop_->Stop();
   }
   // Flush, so that the next start replays nothing.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -94,6 +95,7 @@ class App final : private MemberListener {
   Authentication authentication_;
   NodeDirectory directory_;
   // Assemble creates these six together; before that all are null.
+  std::deque<rpc::EventLoop> client_loops_;  // none: clients share event_loop_
   std::unique_ptr<rpc::EventLoop> event_loop_;
   std::unique_ptr<Member> member_;
   std::unique_ptr<RecoveryWatch> recovery_watch_;

@@ -39,7 +39,8 @@ void StartAgain(char** argv) {
 }
 
 int Main(int argc, char** argv, StopSignals* signals) {
-  const StatusOr<ParsedOptions> parsed = ParseOptions(argc, argv, environ, MemoryLimitBytes());
+  const StatusOr<ParsedOptions> parsed =
+      ParseOptions(argc, argv, environ, MemoryLimitBytes(), UsableProcessors());
   if (!parsed.ok()) {
     std::fprintf(stderr, "raftkvd: %s\n", EscapeControls(parsed.status().message()).c_str());
     return 2;
@@ -55,6 +56,8 @@ int Main(int argc, char** argv, StopSignals* signals) {
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
   for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);
   for (const std::string& note : parsed->notes) LogInfo("{}", note);
+  if (parsed->options.memory->is_limited())
+    ReturnFreeMemorySoon(parsed->options.memory->limit_bytes());
   return RunNode(parsed->options, signals);
 }
 

@@ -103,8 +103,11 @@ StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountL
   FamilyHandle kv = engine->kv();
   RAFTKV_ASSIGN_OR_RETURN(Contents contents, ReadContents(engine, kv));
   if (!live) live = LiveIndexLimits{engine->live_index_bytes()};
+  KeyCountLimits fitted = counts;
+  fitted.memory_bytes = std::min<size_t>(counts.memory_bytes,
+                                         std::max<size_t>(engine->live_index_bytes() / 2, 2 << 20));
   return std::unique_ptr<KvStore>(
-      new KvStore(engine, counts, *live, std::move(kv), std::move(contents)));
+      new KvStore(engine, fitted, *live, std::move(kv), std::move(contents)));
 }
 
 KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,

@@ -26,6 +26,7 @@
 #include "store/mvcc/answer_room.h"
 #include "store/mvcc/changes.h"
 #include "store/mvcc/compactor.h"
+#include "store/mvcc/delete_count.h"
 #include "store/mvcc/history.h"
 #include "store/mvcc/key_counts.h"
 #include "store/mvcc/mvcc_view.h"
@@ -208,7 +209,8 @@ class KvStore {
   // Checks that one write may delete as much as `request`, a DeleteRangeRequest or a TxnRequest,
   // would delete now (delete_count.h). Reads the keys that it would delete, up to the limit.
   template <typename Request>
-  Status CheckDeletes(const Request& request, const MayGoOn& may_go_on = nullptr) const;
+  Status CheckDeletes(const Request& request, const MayGoOn& may_go_on = nullptr,
+                      const DeleteLimits& limits = {}) const;
 
   // The next four functions read leases as of the last Apply that returned. Any thread may call
   // them, and they may wait for the disk. They fail with kCorruption or with the disk's error.

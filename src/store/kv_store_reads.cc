@@ -148,16 +148,18 @@ StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::Txn
 }
 
 template <typename Request>
-Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on) const {
+Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on,
+                             const DeleteLimits& limits) const {
   return ReadRanges(may_go_on,
                     [&](MvccView* view, const ReadBounds& bounds, const RangeShortcuts&) {
-                      return store::CheckDeletes(view, bounds.revision, request);
+                      return store::CheckDeletes(view, bounds.revision, request, limits);
                     });
 }
 
-template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&,
-                                      const MayGoOn&) const;
-template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&, const MayGoOn&) const;
+template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&, const MayGoOn&,
+                                      const DeleteLimits&) const;
+template Status KvStore::CheckDeletes(const etcdserverpb::TxnRequest&, const MayGoOn&,
+                                      const DeleteLimits&) const;
 
 StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) const {
   const std::shared_ptr<Served> served = Serve();

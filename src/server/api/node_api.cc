@@ -20,6 +20,9 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
+  watch.limits.events_bytes_max = options.memory->ForWatchEvents(watch.limits.events_bytes_max);
+  watch.recent_bytes_max = options.memory->ForBuffer(watch.recent_bytes_max);
+  watch.waiting_bytes_max = options.memory->ForBuffer(watch.waiting_bytes_max);
   return watch;
 }
 

@@ -34,7 +34,7 @@ class NodeApi {
     store::ApplyLoop* apply_loop = nullptr;
     RaftLoop* raft_loop = nullptr;
     LeaseLoop* lease_loop = nullptr;
-    const rpc::EventLoop* event_loop = nullptr;  // null: nothing is read on it
+    const rpc::EventLoop* event_loop = nullptr;  // null: clients have loops of their own
     WorkerPool* readers = nullptr;               // for small work that may wait for the disk
     ReadLanes* lanes = nullptr;                  // for reads that may be large
     WorkerPool* background = nullptr;            // one thread, for what takes long and can wait

@@ -1,13 +1,21 @@
 #include "server/api/read_lanes.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <string>
 
 #include "common/etcd_errors.h"
 
 namespace raftkv::server {
+namespace {
+
+Status ErrBeyondMemory(uint64_t limit_bytes) {
+  return {Code::kResourceExhausted,
+          "raftkv: the answer does not fit this member's memory limit of " +
+              std::to_string(limit_bytes >> 20) +
+              " MiB; read in parts, with a limit, or give it more memory"};
+}
+
+}  // namespace
 
 Status ReadLanes::CheckWanted(const Job& job) const {
   if (is_stopping_.load(std::memory_order_relaxed)) return ErrStopped();
@@ -88,50 +96,48 @@ void ReadLanes::CancelUnwanted() {
 }
 
 void ReadLanes::GiveTurns() {
+  const auto held =
+      static_cast<int64_t>(scheduler_.stats().gathered_bytes + scheduler_.stats().unsent_bytes);
+  memory_->Add(MemoryBudget::kScans, held - std::exchange(counted_bytes_, held));
+  // The others can always have a part of the pool, so a scan must not wait for that part.
+  const size_t room = memory_->RoomFor(MemoryBudget::kScans) + memory_->pool_bytes() / 4;
+  scheduler_.SetLent(memory_->pool_bytes() - std::min<size_t>(memory_->pool_bytes(), room));
   while (const std::optional<ScanId> id = scheduler_.NextTurn()) {
-    Scan& scan = scans_.at(*id);
-    if (scan.thread == nullptr) scan.thread = TakeThread();
-    scan.thread->turn = id;
-    scan.thread->wake.notify_one();
+    Scan* const scan = &scans_.at(*id);
     last_turn_at_ = Clock::now();
-  }
-}
-
-ReadLanes::ScanThread* ReadLanes::TakeThread() {
-  if (!idle_threads_.empty()) {
-    ScanThread* const idle = idle_threads_.back();
-    idle_threads_.pop_back();
-    return idle;
-  }
-  ScanThread* const added = &threads_.emplace_back();
-  added->thread = std::thread(&ReadLanes::Work, this, added);
-  pthread_setname_np(added->thread.native_handle(), "scanner");
-  return added;
-}
-
-void ReadLanes::Work(ScanThread* self) {
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    self->wake.wait(lock, [&] { return self->turn || ends_threads_; });
-    if (!self->turn) return;
-    const ScanId id = *self->turn;
-    Scan& scan = scans_.at(id);
-    lock.unlock();
-    const bool is_done = RunScan(self, id, &scan);
-    lock.lock();
-    self->turn.reset();
-    idle_threads_.push_back(self);
-    if (is_done) {
-      scheduler_.End(id);
-      scans_.erase(id);
+    if (scan->thread == nullptr) {
+      scan->thread = std::make_unique<ScanThread>();
+      threads_.Post([this, id, scan] { Work(*id, scan); });
     } else {
-      scan.thread = nullptr;
-      scheduler_.Requeue(id);
+      scan->thread->turn = id;
+      scan->thread->wake.notify_one();
     }
-    scan_ended_.notify_all();
-    CancelUnwanted();
-    GiveTurns();
   }
+}
+
+void ReadLanes::Work(ScanId id, Scan* scan) {
+  const bool is_done = RunScan(scan->thread.get(), id, scan);
+  const std::lock_guard lock(mutex_);
+  if (is_done) {
+    scheduler_.End(id);
+    scans_.erase(id);
+  } else {
+    scan->thread = nullptr;
+    scheduler_.Requeue(id);
+  }
+  scan_ended_.notify_all();
+  CancelUnwanted();
+  GiveTurns();
+}
+
+// Under a memory limit, this counts the copies that the answer will need.
+size_t ReadLanes::MemoryOf(const Job& job, const store::ScanWork& work) const {
+  constexpr size_t kCopiesForGrpc = 2;
+  constexpr size_t kCopiesForJson = 5;
+  if (!memory_->is_limited()) return work.kept;
+  const store::EncodedKeys* const encoded = job.origin.encoded_keys;
+  if (encoded != nullptr && encoded->keys() > 0) return encoded->bytes();
+  return work.kept * (job.origin.unsent_answer != nullptr ? kCopiesForGrpc : kCopiesForJson);
 }
 
 // Returns false if the scan has to begin again later. It has the turn before and after.
@@ -142,8 +148,10 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   bool has_place = true;
   const auto may_go_on = [&](const store::ScanWork& work) {
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
-      has_place = Pause(self, id, work.kept);
-      wanted = CheckWanted(job);
+      const size_t bytes = MemoryOf(job, work);
+      const bool fits = bytes <= limits_.answer_bytes_max;
+      if (fits) has_place = Pause(self, id, bytes);
+      wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
     }
     return has_place && wanted.ok();
   };
@@ -237,12 +245,8 @@ void ReadLanes::Stop() {
     for (const Job& job : waiting) job.done(ErrStopped());
     lock.lock();
   }
-  ends_threads_ = true;
   lock.unlock();
-  for (ScanThread& each : threads_) {
-    each.wake.notify_one();
-    each.thread.join();
-  }
+  threads_.Stop();
 }
 
 }  // namespace raftkv::server

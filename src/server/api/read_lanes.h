@@ -14,12 +14,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <thread>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -27,6 +25,7 @@
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "server/api/request_context.h"
+#include "server/scan/scan_memory.h"
 #include "server/scan/scan_scheduler.h"
 #include "store/mvcc/encoded_keys.h"
 
@@ -71,8 +70,9 @@ class ReadLanes {
   };
 
   // `tries` must be stopped after Stop, and before this object is destroyed.
-  explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {})
-      : tries_(tries), limits_(limits), scheduler_(limits) {}
+  explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {},
+                     MemoryBudget* memory = NoMemoryLimit())
+      : tries_(tries), memory_(memory), limits_(FitScansTo(*memory, limits)), scheduler_(limits_) {}
   ~ReadLanes() { Stop(); }
 
   void Run(Job job);
@@ -88,6 +88,7 @@ class ReadLanes {
   // Returns an error if scans are stuck, for example in the disk.
   Status CheckProgress(Clock::time_point now) const;
   ScanStats stats() const;
+  const MemoryBudget& memory() const { return *memory_; }
 
   // Ends all reads, also later ones, with ErrStopped, and waits for the scans. Idempotent.
   void Stop();
@@ -98,27 +99,27 @@ class ReadLanes {
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
-    std::thread thread;
   };
   struct Scan {
     Job job;
-    ScanThread* thread = nullptr;  // null: it has not begun
+    std::unique_ptr<ScanThread> thread;  // null: it has not begun
   };
 
   Status CheckWanted(const Job& job) const;
   Job TakeNextTry();
   void Try(Job job);
   void AddScan(Job job);
-  void Work(ScanThread* self);
+  void Work(ScanId id, Scan* scan);
+  size_t MemoryOf(const Job& job, const store::ScanWork& work) const;
   bool RunScan(ScanThread* self, ScanId id, Scan* scan);
   bool Pause(ScanThread* self, ScanId id, size_t gathered_bytes);
-  // These four need the mutex.
+  // These three need the mutex.
   std::shared_ptr<UnsentAnswer> CountAnswer(ScanId id, uint64_t connection, size_t bytes);
   void CancelUnwanted();
   void GiveTurns();
-  ScanThread* TakeThread();
 
   WorkerPool* const tries_;
+  MemoryBudget* const memory_;
   const ScanLimits limits_;
   std::atomic<bool> is_stopping_{false};
 
@@ -130,10 +131,9 @@ class ReadLanes {
   ScanScheduler scheduler_;
   std::map<ScanId, Scan> scans_;
   std::condition_variable scan_ended_;  // or has given up its place
-  std::list<ScanThread> threads_;       // made when needed; at most one for each place
-  std::vector<ScanThread*> idle_threads_;
-  bool ends_threads_ = false;
   Clock::time_point last_turn_at_;
+  int64_t counted_bytes_ = 0;  // in `memory_`
+  WorkerPool threads_{limits_.short_places + limits_.long_places, "scanner"};
 };
 
 template <typename Read, typename Then>

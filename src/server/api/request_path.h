@@ -35,7 +35,7 @@ class RequestPath {
   };
 
   // Keeps the pointers, which must outlive this object. `store` is the one that requests are
-  // applied to. Reads of one key run on the thread of `event_loop` (null: there is none) if they
+  // applied to. Reads of one key run on the thread of `event_loop` (null: the client's own) if they
   // need not wait. Reads that may be large run in `lanes`, and all others on `readers`.
   RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
               RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers,
@@ -172,7 +172,9 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
     return;
   }
   // Even a read from memory takes RocksDB's mutex, whose holder may be waiting for the disk.
-  if (reading->read_at_once && event_loop_ != nullptr && event_loop_->HasTime() &&
+  const rpc::EventLoop* const loop =
+      event_loop_ != nullptr ? event_loop_ : rpc::EventLoop::OfClients();
+  if (reading->read_at_once && loop != nullptr && loop->HasTime() &&
       health().cause != HealthCause::kLogHangs) {
     if (std::optional<StatusOr<Response>> response = reading->read_at_once()) {
       Answer(*reading, *std::move(response));
@@ -195,13 +197,18 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
     ReadNow(std::move(shared));
     return;
   }
-  raft_loop_->ReadBarrier([this, shared = std::move(shared)](Status confirmed) {
+  auto ready = [this, shared = std::move(shared)](Status confirmed) {
     if (confirmed.ok()) {
       ReadNow(shared);
     } else {
       shared->done(std::move(confirmed), {});
     }
-  });
+  };
+  if (rpc::EventLoop* const loop = rpc::EventLoop::OfClients()) {
+    raft_loop_->ReadBarrierOn(loop, std::move(ready));
+  } else {
+    raft_loop_->ReadBarrier(std::move(ready));
+  }
 }
 
 }  // namespace raftkv::server

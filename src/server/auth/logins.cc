@@ -11,10 +11,6 @@
 namespace raftkv::server {
 namespace {
 
-// One comparison takes a core for 65 ms. With a second thread, a slow one (a high cost) does not
-// hold up all others. This number is also what protects Raft from a flood of logins. A lower priority
-// would give their time to other programs as well.
-constexpr size_t kWorkers = 2;
 // About a minute of work: clients that wait longer have given up.
 constexpr size_t kPasswordsWaitingMax = 2000;
 // Logins with the same password share a comparison, but each takes memory.
@@ -35,7 +31,7 @@ Logins::Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt)
       // Tokens does not see the uses that RecentLogins answers, so the last one may be that late.
       tokens_(options_.token_ttl + RecentLogins::Period(1)),
       own_key_(RandomKey()),
-      workers_(kWorkers, "logins") {}
+      workers_(options_.bcrypt_threads, "logins") {}
 
 Logins::~Logins() { Stop(); }
 

@@ -35,6 +35,7 @@ ContinuousBackup::ContinuousBackup(const ServerOptions& options, const Parts& pa
       seen_(options.data_dir, place_.name()),
       shipper_({.cluster = options.cluster_id,
                 .full_every_ms = options.backup.full_every_ms,
+                .file_bytes = options.memory->ForBuffer(backup::kChangesFileBytes),
                 .quiet_ms = pace_.quiet_ms,
                 .has_old_keys = place_.has_old_keys()},
                &place_, this),

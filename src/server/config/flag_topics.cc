@@ -4,7 +4,9 @@ namespace raftkv::server {
 
 std::vector<cli::Topic> FlagTopics() {
   return {
-      {"General", {"--name", "--data-dir", "--wal-dir", "--config-file", "--help", "--version"}},
+      {"General",
+       {"--name", "--data-dir", "--wal-dir", "--config-file", "--processors", "--help",
+        "--version"}},
       {"Addresses",
        {"--listen-client-urls", "--advertise-client-urls", "--listen-peer-urls",
         "--initial-advertise-peer-urls", "--listen-*", "--advertise-*"}},
@@ -20,7 +22,7 @@ std::vector<cli::Topic> FlagTopics() {
       {"Logins and audit", {"--auth-*", "--bcrypt-cost", "--audit-*"}},
       {"History, disk and memory",
        {"--auto-compaction-*", "--free-space-reserve-bytes", "--defrag-rate-bytes",
-        "--block-cache-bytes", "--memtable-bytes"}},
+        "--block-cache-bytes", "--memtable-bytes", "--memory-limit-bytes"}},
       {"Restarts and late members", {"--wal-bytes-max", "--replay-*", "--snapshot-*"}},
       {"Backups", {"--backup-*", "--restore-*", "--snapshot-format"}},
       {"Damage and recovery", {"--corrupt-check-*", "--heal", "--force-new-cluster"}},

@@ -4,8 +4,9 @@
 #include <string>
 
 namespace raftkv::server {
+namespace {
 
-void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
+void ShrinkCaches(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
   // The usual sizes take half of this. The rest is for requests, watches and the kernel's cache.
   constexpr uint64_t kUsualLimitMib = 1536;
   // Smaller memtables would be flushed all the time, and save little beside the program itself.
@@ -18,11 +19,21 @@ void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOption
   ServerOptions& options = parsed->options;
   if (app.count("--block-cache-bytes") == 0) shrink(&options.block_cache_bytes);
   if (app.count("--memtable-bytes") == 0) shrink(&options.memtable_bytes);
+  options.log_memtable_bytes = 48 << 20;  // the rest of it is worth more as room for requests
   shrink(&options.log_memtable_bytes);
   parsed->notes.push_back("the memory limit is " + std::to_string(limit_mib) +
                           " MiB, so the defaults are smaller; using --block-cache-bytes=" +
                           std::to_string(options.block_cache_bytes) +
                           " --memtable-bytes=" + std::to_string(options.memtable_bytes));
+}
+
+}  // namespace
+
+void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
+  ShrinkCaches(limit_bytes, app, parsed);
+  ServerOptions& o = parsed->options;
+  o.memory = std::make_shared<MemoryBudget>(
+      limit_bytes, o.block_cache_bytes + 3 * o.memtable_bytes + 2 * o.log_memtable_bytes);
 }
 
 }  // namespace raftkv::server

@@ -77,8 +77,19 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   app->add_flag("--enable-grpc-gateway", o->serves_gateway,
                 "Serve etcd's JSON gateway, /v3/, which the web page needs too (default: true)");
-  app->add_option("--block-cache-bytes", o->block_cache_bytes,
-                  "Memory for cached blocks, indexes and filters of the database")
+  app->add_option(
+         "--processors", o->processors,
+         "Start event loops and threads for so many processors; 0: those that the node may use")
+      ->check(CLI::Range(0, 4096))
+      ->capture_default_str();
+  app->add_option(
+         "--memory-limit-bytes", o->memory_limit_bytes,
+         "Fit caches and requests into so much memory; 0: the limit of the container, if any")
+      ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 50))
+      ->capture_default_str();
+  app->add_option(
+         "--block-cache-bytes", o->block_cache_bytes,
+         "Memory for live keys, and for cached blocks, indexes and filters of the database")
       ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 44))
       ->capture_default_str();
   app->add_option("--memtable-bytes", o->memtable_bytes,
@@ -400,7 +411,8 @@ KnownFlags AllFlags() {
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables,
-                                     std::optional<uint64_t> memory_limit_bytes) {
+                                     std::optional<uint64_t> memory_limit_bytes,
+                                     size_t processors) {
   ParsedOptions parsed;
   RawOptions raw;
   CLI::App app{"raftkvd: one node of a raftkv cluster", "raftkvd"};
@@ -436,13 +448,17 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
     return InvalidArgument(PlaceInFile(status.message(), settings) + status.message() +
                            SaidBy(environment));
   }
+  ServerOptions& options = parsed.options;
+  options.threads = {options.processors != 0 ? options.processors : processors};
+  options.auth.bcrypt_threads = options.threads.pool();
+  if (options.memory_limit_bytes != 0) memory_limit_bytes = options.memory_limit_bytes;
   if (memory_limit_bytes) FitDefaultsToMemory(*memory_limit_bytes, app, &parsed);
   if (app.count("--listen-http-urls") == 0) {
     parsed.options.default_http_url = DefaultHttpUrl(parsed.options);
   }
   if (app.count("--client-threads") > 0) {
     parsed.warnings.emplace_back(
-        "--client-threads has no effect: one thread takes all requests off the network; you can "
+        "--client-threads has no effect: threads follow --processors; you can "
         "leave it out");
   }
   if (!environment.used.empty()) {

@@ -12,6 +12,8 @@
 #include "common/formats/moment.h"
 #include "common/identity.h"
 #include "common/ids/shared_history.h"
+#include "common/machine/memory_budget.h"
+#include "common/machine/thread_counts.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "common/url.h"
@@ -106,6 +108,10 @@ struct ServerOptions {
   uint32_t max_watches = 2'000'000;
   uint32_t max_http_requests = 20'000;
   uint32_t max_http_watches = 200'000;
+  uint32_t processors = 0;  // these two are the flags; 0: as the machine has it
+  uint64_t memory_limit_bytes = 0;
+  ThreadCounts threads;
+  std::shared_ptr<MemoryBudget> memory = std::make_shared<MemoryBudget>();
   uint64_t block_cache_bytes = 256ull << 20;
   uint64_t memtable_bytes = 64ull << 20;
   uint64_t log_memtable_bytes = 128ull << 20;  // has no flag
@@ -170,7 +176,8 @@ struct ParsedOptions {
 // Some defaults follow `memory_limit_bytes` (memory_defaults.h).
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables = nullptr,
-                                     std::optional<uint64_t> memory_limit_bytes = std::nullopt);
+                                     std::optional<uint64_t> memory_limit_bytes = std::nullopt,
+                                     size_t processors = 2);
 
 // Returns all flags that ParseOptions takes.
 KnownFlags AllFlags();

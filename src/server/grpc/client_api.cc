@@ -1,5 +1,8 @@
 #include "server/grpc/client_api.h"
 
+#include <algorithm>
+#include <thread>
+
 namespace raftkv::server {
 namespace {
 
@@ -19,20 +22,26 @@ ClientApi::ClientApi(const Methods& methods)
   reflection_.AddTo(&methods_);
 }
 
-StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(const ServerOptions& options,
-                                                      const tls::CertificateFiles* certificates,
-                                                      const Methods& methods, rpc::EventLoop* loop,
-                                                      ConnectionLimit* connections,
-                                                      ConnectionAcceptor::Take take_http1,
-                                                      TakePlainRequest take_plain) {
+StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
+    const ServerOptions& options, const tls::CertificateFiles* certificates, const Methods& methods,
+    const std::vector<rpc::EventLoop*>& loops, ConnectionLimit* connections,
+    ConnectionAcceptor::Take take_http1, TakePlainRequest take_plain) {
   std::unique_ptr<ClientApi> api(new ClientApi(methods));
   RAFTKV_ASSIGN_OR_RETURN(api->acceptor_, ConnectionAcceptor::Listen(options.listen_client_urls,
                                                                      connections, {certificates}));
-  api->server_ = std::make_unique<MethodServer>(api->methods_, loop,
-                                                options.max_request_bytes + kReceiveOverheadBytes,
-                                                std::move(take_plain));
+  api->group_.servers = loops.size();
+  api->group_.memory = options.memory.get();
+  for (rpc::EventLoop* const loop : loops) {
+    api->servers_.push_back(std::make_unique<MethodServer>(
+        api->methods_, loop, options.max_request_bytes + kReceiveOverheadBytes, take_plain,
+        MethodServer::kStallMax, /*connections_max=*/0, &api->group_));
+  }
+  if (loops.size() > 1) api->acceptor_->SpreadHandshakes(options.threads.pool());
   api->acceptor_->SetHttp1(std::move(take_http1));
-  api->acceptor_->SetHttp2(std::bind_front(&MethodServer::Take, api->server_.get()));
+  api->acceptor_->SetHttp2([servers = &api->servers_](rpc::Accepted accepted) {
+    (*std::ranges::min_element(*servers, {}, &MethodServer::connections))
+        ->Take(std::move(accepted));
+  });
   api->acceptor_->Start();
   return api;
 }
@@ -40,7 +49,10 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(const ServerOptions& optio
 void ClientApi::Shutdown(std::chrono::system_clock::time_point deadline) {
   acceptor_->Stop();
   health_.End();
-  server_->Shutdown(deadline);
+  // Side by side, so that none takes new calls while another waits.
+  std::vector<std::jthread> shutdowns;
+  for (const auto& server : servers_)
+    shutdowns.emplace_back([&server, deadline] { server->Shutdown(deadline); });
 }
 
 }  // namespace raftkv::server

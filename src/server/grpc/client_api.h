@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <memory>
+#include <vector>
 
 #include "common/status.h"
 #include "rpc/event_loop.h"
@@ -18,13 +19,14 @@ namespace raftkv::server {
 
 class ClientApi {
  public:
-  // Binds the addresses and serves on `loop`. Returns kUnavailable if an address can't be bound,
+  // Binds the addresses and serves on `loops`. Returns kUnavailable if an address can't be bound,
   // and names it. `certificates` may be null if no URL is https. `take_http1` gets the clients that
   // speak HTTP/1, and `take_plain` the other requests that are not gRPC. `connections` limits the connections.
-  // `methods`, `loop`, `certificates` and `connections` must outlive the result.
+  // `methods`, `loops`, `certificates` and `connections` must outlive the result.
   static StatusOr<std::unique_ptr<ClientApi>> Start(const ServerOptions& options,
                                                     const tls::CertificateFiles* certificates,
-                                                    const Methods& methods, rpc::EventLoop* loop,
+                                                    const Methods& methods,
+                                                    const std::vector<rpc::EventLoop*>& loops,
                                                     ConnectionLimit* connections,
                                                     ConnectionAcceptor::Take take_http1,
                                                     TakePlainRequest take_plain);
@@ -33,7 +35,7 @@ class ClientApi {
   void SetServing(bool serving) { health_.SetServing(serving); }
 
   // Refuses new calls and waits for those under way until `deadline`, then cancels them. The event
-  // loop must be running.
+  // loops must be running.
   void Shutdown(std::chrono::system_clock::time_point deadline);
 
  private:
@@ -42,8 +44,9 @@ class ClientApi {
   HealthService health_;
   ReflectionService reflection_;
   Methods methods_;
-  std::unique_ptr<MethodServer> server_;
-  std::unique_ptr<ConnectionAcceptor> acceptor_;  // last: it uses the server
+  rpc::ServerGroup group_;
+  std::vector<std::unique_ptr<MethodServer>> servers_;  // one for each loop
+  std::unique_ptr<ConnectionAcceptor> acceptor_;        // last: it uses the server
 };
 
 }  // namespace raftkv::server

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/etcd_errors.h"
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
@@ -289,7 +290,19 @@ class MethodServer::UnaryCall final : public RequestCall {
   }
 
  private:
+  // A scan's answer is counted already, and that of a write can't be asked for again.
+  bool LacksMemory() const {
+    if (scan_token_ != nullptr || context.encoded_keys == nullptr) return false;
+    size_t bytes = 0;
+    for (const auto& piece : answer_.rest) bytes += piece->size();
+    return bytes > MemoryBudget::kSmallBytes && !stream_->connection()->HasRoomFor(bytes);
+  }
+
   void Answer() {
+    if (stream_ != nullptr && LacksMemory()) {
+      answer_ = {};
+      status_ = ErrTooManyRequests();
+    }
     if (stream_ != nullptr && status_.ok()) {
       if (scan_token_ != nullptr) {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
@@ -537,11 +550,14 @@ void MethodServer::Incoming::OnHeaders() {
 
 MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
                            TakePlainRequest take_plain, std::chrono::milliseconds stall_max,
-                           size_t connections_max)
+                           size_t connections_max, rpc::ServerGroup* group)
     : loop_(loop),
       take_plain_(std::move(take_plain)),
       stall_max_(stall_max),
-      server_(loop, {.message_bytes_max = message_bytes_max, .connections_max = connections_max},
+      server_(loop,
+              {.message_bytes_max = message_bytes_max,
+               .connections_max = connections_max,
+               .group = group},
               [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
                 return new Incoming(this, caller);
               }) {

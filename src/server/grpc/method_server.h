@@ -21,14 +21,17 @@ class MethodServer {
 
   // Serves `methods` on `loop`. Messages from clients may have up to `message_bytes_max` bytes.
   // A backup, or the answer of a scan, ends if its client takes nothing of it for `stall_max`.
-  // Requests that are not gRPC go to `take_plain`, or get 415 if that is null. For `connections_max`,
+  // Requests that are not gRPC go to `take_plain`, or get 415 if that is null. For `connections_max`
+  // and `group`,
   // see rpc::Server::Options. `methods` and `loop` must outlive this object.
   MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
                TakePlainRequest take_plain = nullptr,
-               std::chrono::milliseconds stall_max = kStallMax, size_t connections_max = 0);
+               std::chrono::milliseconds stall_max = kStallMax, size_t connections_max = 0,
+               rpc::ServerGroup* group = nullptr);
 
   // Forward to the functions of the same name in rpc::Server.
   void Take(rpc::Accepted accepted) { server_.Take(std::move(accepted)); }
+  size_t connections() { return server_.connections(); }
   void Shutdown(std::chrono::system_clock::time_point deadline) { server_.Shutdown(deadline); }
 
  private:

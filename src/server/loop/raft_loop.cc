@@ -17,6 +17,8 @@ using Refused = peer::v1::ForwardRefused;
 
 // The maximum size of the commands of all client requests in progress. More are refused.
 constexpr size_t kInflightBytesMax = 256u << 20;
+// A command is also in the log writer's batch, and then in that of the apply thread.
+constexpr int64_t kCopiesOfACommand = 3;
 // The maximum number of unread batches from peers. More are dropped.
 constexpr size_t kPeerBatchesMax = 4096;
 
@@ -99,13 +101,20 @@ void RaftLoop::PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited) 
 bool RaftLoop::Admit(size_t bytes, bool internal) {
   const size_t requests = inflight_.fetch_add(1, std::memory_order_relaxed);
   const size_t total = inflight_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  MemoryBudget* const memory = options_.memory;
+  memory->Add(MemoryBudget::kWrites, kCopiesOfACommand * static_cast<int64_t>(bytes));
   if (internal) return true;
-  if (requests < options_.inflight_max && total < kInflightBytesMax) return true;
+  // Small ones get some more, so that large ones can't crowd them out.
+  const size_t spare = bytes <= MemoryBudget::kSmallBytes ? memory->pool_bytes() / 12 : 0;
+  const bool fits =
+      bytes == 0 || kCopiesOfACommand * total < memory->RoomFor(MemoryBudget::kWrites) + spare;
+  if (requests < options_.inflight_max && total < kInflightBytesMax && fits) return true;
   Depart(bytes);
   return false;
 }
 
 void RaftLoop::Depart(size_t bytes) {
+  options_.memory->Add(MemoryBudget::kWrites, -kCopiesOfACommand * static_cast<int64_t>(bytes));
   inflight_.fetch_sub(1, std::memory_order_relaxed);
   inflight_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
@@ -151,6 +160,26 @@ void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout
   read.deadline = Clock::now() + (timeout.count() > 0 ? timeout : options_.request_timeout);
   Mail mail(std::move(read));
   if (!Post(std::move(mail))) std::get<ReplicaRead>(mail).ready(ErrStopped());
+}
+
+void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready) {
+  if (const Health now = health(); now.is_stuck()) return ready(ErrorFor(now));
+  if (!Admit(0, /*internal=*/false)) return ready(ErrTooManyRequests());
+  thread_local std::vector<ReadCallback> gathered;
+  gathered.push_back(std::move(ready));
+  if (gathered.size() > 1) return;
+  // The barrier begins after the last of them has arrived, so it holds for each.
+  loop->Post([this, loop] {
+    const auto reads = std::make_shared<std::vector<ReadCallback>>(std::exchange(gathered, {}));
+    const auto go_back = [this, loop, reads](Status status) {
+      inflight_.fetch_sub(reads->size(), std::memory_order_relaxed);
+      loop->Post([reads, status = std::move(status)] {
+        for (const ReadCallback& read : std::exchange(*reads, {})) read(status);
+      });
+    };
+    if (!Post(ReplicaRead{go_back, Clock::now() + options_.request_timeout, reads->size()}))
+      go_back(ErrStopped());
+  });
 }
 
 void RaftLoop::AwaitReplay(ReadCallback ready) {

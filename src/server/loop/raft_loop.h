@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "common/machine/memory_budget.h"
 #include "common/mailbox.h"
 #include "common/progress/work_meter.h"
 #include "common/status.h"
@@ -45,6 +46,7 @@ struct RaftLoopOptions {
   // The maximum number of client requests in progress. More are refused with ErrTooManyRequests.
   size_t inflight_max = 20000;
   uint32_t election_ticks = 10;  // as in raft::Options
+  MemoryBudget* memory = NoMemoryLimit();
 };
 
 // Holds functions that the loop calls on the raft thread. They must not block, and any may be
@@ -102,6 +104,10 @@ class RaftLoop final : private ReplicaIo {
   // `internal` is as for Write.
   void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
                    bool internal = false);
+
+  // Does the same for a call on the thread of `loop`, and calls `ready` there. All such calls of one
+  // round cost the raft thread as much as one.
+  void ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready);
 
   // These two are as in Replica. `ready` is called as by ReadBarrier.
   bool has_replayed() const { return has_replayed_; }

@@ -9,17 +9,11 @@
 #include "common/random_id.h"
 
 namespace raftkv::server {
-namespace {
-
-// While more changes than this wait for the watch thread, it gets only their revisions, and reads
-// the rest from the store.
-constexpr size_t kWaitingBytesMax = 64 << 20;
-
-}  // namespace
 
 WatchLoop::WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds election_timeout,
                      store::KvStore* store, WorkerPool* readers, WatchLoopHooks hooks)
     : election_timeout_(election_timeout),
+      waiting_bytes_max_(options.waiting_bytes_max),
       store_(store),
       readers_(readers),
       hooks_(std::move(hooks)),
@@ -43,7 +37,7 @@ WatchStats WatchLoop::stats() const {
 }
 
 void WatchLoop::OnChanges(std::shared_ptr<const store::Changes> changes) {
-  if (waiting_bytes_.load() > kWaitingBytesMax) {
+  if (waiting_bytes_.load() > waiting_bytes_max_) {
     auto revisions = std::make_shared<store::Changes>(changes->first, changes->last, 0);
     revisions->complete = false;
     changes = std::move(revisions);

@@ -88,6 +88,7 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
   void ReadHistory(uint64_t read, store::HistoryRequest request) override;
 
   const std::chrono::milliseconds election_timeout_;
+  const size_t waiting_bytes_max_;
   const store::KvStore* const store_;
   WorkerPool* const readers_;
   const WatchLoopHooks hooks_;

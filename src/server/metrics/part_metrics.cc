@@ -377,6 +377,22 @@ void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats)
   });
 }
 
+void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
+  metrics->Add([memory](Metrics* out) {
+    out->SetGauge("raftkv_memory_limit_bytes", "The memory limit that the node keeps to; 0: none",
+                  memory->limit_bytes());
+    out->SetGauge("raftkv_memory_pool_bytes",
+                  "What scans, writes and connections may take of that limit",
+                  memory->is_limited() ? memory->pool_bytes() : 0);
+    for (const auto& [use, name] :
+         {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
+          std::pair(MemoryBudget::kConnections, "connections")}) {
+      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it", memory->used(use),
+                    {{"by", name}});
+    }
+  });
+}
+
 void AddMetrics(Metrics* metrics, const Logins* logins) {
   metrics->Add([logins](Metrics* out) {
     out->SetCounter("raftkv_password_checks_total",

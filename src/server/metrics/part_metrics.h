@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 
+#include "common/machine/memory_budget.h"
 #include "common/worker_pool.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
@@ -43,6 +44,7 @@ void AddMetrics(Metrics* metrics, const ReplicaCheck* check);
 void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, const BackupOptions& options);
 void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats);
 void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats);
+void AddMetrics(Metrics* metrics, const MemoryBudget* memory);
 void AddMetrics(Metrics* metrics, const Logins* logins);
 void AddMetrics(Metrics* metrics, const AuditLog* audit);
 void AddMetrics(Metrics* metrics, const std::string& from, const ConnectionLimit* limit);

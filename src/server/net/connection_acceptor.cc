@@ -109,11 +109,14 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   }
 
   void OnReady(uint32_t events) override {
-    if (Advance() || (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) End();
+    has_hung_up_ = has_hung_up_ || (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+    has_news_ = is_away_;
+    if (!is_away_ && (Advance() || (has_hung_up_ && !is_away_))) End();
   }
 
   // Ends the connection if its client is silent. Returns whether it has freed its descriptor.
   bool GiveWay() {
+    if (is_away_) return false;
     char byte = 0;
     const bool waits_for_us =
         (tls_ != nullptr || bytes_seen_ == 0) && recv(socket_, &byte, 1, MSG_PEEK) > 0;
@@ -139,9 +142,12 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   }
 
   void OnTimeout() {
+    if (is_away_) return WaitForClient();  // it waits for us
+    is_late_ = true;
     // The client may have spoken long ago, while this thread made the handshakes of others.
     const auto since = since_;
     const bool is_over = Advance();
+    is_late_ = false;
     if (!is_over && since_ != since) return;
     const bool is_silent = !is_over && listener_->takes_plain && bytes_seen_ == 0;
     if ((!is_over && tls_ != nullptr && tls_->is_open()) ||
@@ -206,7 +212,23 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   }
 
   bool ShakeHands() {
-    if (!tls_->Handshake()) return true;
+    if (!acceptor_->handshakes_ || is_late_ || tls_->is_open())
+      return !tls_->Handshake() || SortOpenTls();
+    is_away_ = true;
+    acceptor_->handshakes_->Post([this] {
+      acceptor_->loop_.Post(
+          [this, goes_on = !acceptor_->is_stopped_ && tls_->Handshake()] { OnBack(goes_on); });
+    });
+    return false;
+  }
+
+  void OnBack(bool goes_on) {
+    is_away_ = false;
+    if (!goes_on || SortOpenTls() || (has_hung_up_ && !has_news_)) return End();
+    if (has_news_) OnReady(0);
+  }
+
+  bool SortOpenTls() {
     if (!tls_->is_open()) return false;
     if (is_raft_stream_) return HandOver(acceptor_->take_raft_streams_);
     const std::optional<bool> is_http2 = tls_->SpeaksHttp2();
@@ -242,6 +264,10 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   size_t bytes_seen_ = 0;
   std::unique_ptr<rpc::ByteStream> tls_;  // once the handshake has begun
   bool is_raft_stream_ = false;
+  bool is_away_ = false;   // another thread uses `tls_`
+  bool has_news_ = false;  // an event has come meanwhile
+  bool has_hung_up_ = false;
+  bool is_late_ = false;  // this is its last chance, whose result is needed at once
 };
 
 ConnectionAcceptor::ConnectionAcceptor(ConnectionLimit* limit, const AcceptorTls& tls)
@@ -279,6 +305,8 @@ void ConnectionAcceptor::Start() { loop_.Start("accept"); }
 
 void ConnectionAcceptor::Stop() {
   loop_.Stop();
+  is_stopped_ = true;
+  if (handshakes_) handshakes_->Stop();
   newcomers_.clear();
   listeners_.clear();
 }

@@ -1,7 +1,7 @@
 // Accepts connections, limits their number, and gives each to the server for its protocol. The
 // first bytes tell HTTP/1, HTTP/2, the streams of other members, and TLS apart.
 //
-// TLS handshakes are made here, on a thread of their own, one after the other. So thousands of
+// TLS handshakes are made here, on threads of their own. So thousands of
 // clients that connect at once wait, and hold up neither Raft nor those that are connected.
 //
 // Left to itself, gRPC 1.51 accepts every connection. If it once fails to accept one for lack of
@@ -10,14 +10,17 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "common/status.h"
 #include "common/url.h"
+#include "common/worker_pool.h"
 #include "rpc/byte_stream.h"
 #include "rpc/event_loop.h"
 #include "server/net/descriptors.h"
@@ -65,6 +68,8 @@ class ConnectionAcceptor {
   void SetRaftStreams(Take take) { take_raft_streams_ = std::move(take); }
   // Gives a client that stays silent to the server of HTTP/1. Otherwise it is taken for one of gRPC.
   void ExpectNoGrpc() { expects_grpc_ = false; }
+  // Computes TLS handshakes on up to so many threads, instead of the one that accepts.
+  void SpreadHandshakes(size_t threads) { handshakes_.emplace(threads, "handshake"); }
   // Starts to accept connections, on a thread of its own. Call it after BuildAndStart.
   void Start();
   // Closes the ports; open connections stay. Call it before the server is shut down, because the
@@ -93,6 +98,8 @@ class ConnectionAcceptor {
   GrpcAcceptor plain_grpc_;
   GrpcAcceptor tls_grpc_;
   rpc::EventLoop loop_;
+  std::atomic<bool> is_stopped_{false};
+  std::optional<WorkerPool> handshakes_;
   // Used by the loop's thread while it runs.
   rpc::ByteStreams streams_;
   std::list<Listener> listeners_;

@@ -40,7 +40,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
 }
 
 Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
-                        OnNotes on_notes) {
+                        const std::vector<rpc::EventLoop*>& client_loops, OnNotes on_notes) {
   PeerHandlers handlers = HandlersForPeers(std::move(on_notes));
   handlers.caller_rules = certificates.caller_rules;
   handlers.caller_rules.on_other_history = [this] {
@@ -56,7 +56,7 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
   RAFTKV_ASSIGN_OR_RETURN(
       client_api_,
       ClientApi::Start(
-          options_, for_clients, api_->methods(), event_loop, &client_connections_,
+          options_, for_clients, api_->methods(), client_loops, &client_connections_,
           std::bind_front(&HttpServer::Take, http_api_->server(), /*at_client_port=*/true),
           http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
   peer_service_->Start();

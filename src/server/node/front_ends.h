@@ -27,11 +27,13 @@ class FrontEnds {
   FrontEnds(const ServerOptions& options, const DescriptorShares& descriptors, Member* member,
             NodeApi* api, RecoveryWatch* recovery, Tokens* tokens, Metrics* metrics);
 
-  // Binds the addresses, and serves on `event_loop`. Call it after Member::Start.
+  // Binds the addresses, and serves members on `event_loop` and gRPC clients on `client_loops`.
+  // Call it after Member::Start.
   // The servers must be stopped even if this fails.
   // `on_notes` gets what other members tell this one outside Raft, and must not block.
   using OnNotes = std::function<void(NodeId from, const peer::v1::Notes&)>;
-  Status Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop, OnNotes on_notes);
+  Status Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
+               const std::vector<rpc::EventLoop*>& client_loops, OnNotes on_notes);
 
   // These two are thread-safe, and may be called once Start has succeeded.
   // Sets what gRPC's health service answers.

@@ -51,7 +51,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       api_(api),
       peers_(peers),
       metrics_(metrics),
-      backups_(member->engine(), options.data_dir),
+      backups_(member->engine(), options.data_dir, options.memory.get()),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
       timekeeper_(options.id, HooksForTimekeeper()),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),

@@ -1,7 +1,5 @@
 #include "server/node/member.h"
 
-#include <sched.h>
-
 #include <algorithm>
 #include <functional>
 #include <future>
@@ -19,17 +17,6 @@
 namespace raftkv::server {
 namespace {
 
-constexpr size_t kReaderThreads = 2;
-
-// Scans get half of the processors, so that Raft and small work always find a free one.
-ScanLimits LimitsForScans() {
-  cpu_set_t allowed;
-  const int processors = sched_getaffinity(0, sizeof(allowed), &allowed) == 0
-                             ? CPU_COUNT(&allowed)
-                             : static_cast<int>(std::thread::hardware_concurrency());
-  return {.turns = static_cast<size_t>(std::clamp(processors / 2, 1, 8))};
-}
-
 std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
                                      const datadir::Recovered& recovered, Index commit) {
   raft::Options raft_options;
@@ -39,6 +26,10 @@ std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
   raft_options.defer_commit = true;
   raft_options.store_idle_commit = true;
   raft_options.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
+  const MemoryBudget& memory = *options.memory;
+  raft_options.pending_bytes_max = memory.ForUncommittedEntries(raft_options.pending_bytes_max);
+  raft_options.inflight_bytes_max = memory.ForBuffer(raft_options.inflight_bytes_max);
+  raft_options.cache_bytes_max = memory.ForBuffer(raft_options.cache_bytes_max);
   raft::PersistentState state = recovered.StartingState();
   state.hard_state.commit = commit;
   return std::make_unique<raft::Core>(raft_options, state, *recovered.log_store, Rng(RandomId()));
@@ -51,6 +42,7 @@ RaftLoopOptions OptionsForRaft(const ServerOptions& options) {
   loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
   loop.inflight_max = options.max_inflight_requests;
   loop.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
+  loop.memory = options.memory.get();
   return loop;
 }
 
@@ -102,9 +94,9 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
                  event_loop, options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRefused, listener),
                  peer_certificates.to_show.get()),
-      range_readers_(kReaderThreads, "range-reader"),
-      lanes_(&range_readers_, LimitsForScans()),
-      readers_(kReaderThreads, "reader"),
+      range_readers_(options.threads.pool(), "range-reader"),
+      lanes_(&range_readers_, {.turns = options.threads.scans()}, options.memory.get()),
+      readers_(options.threads.pool(), "reader"),
       background_(1, "background"),
       raft_loop_(OptionsForRaft(options), MakeCore(options, recovered(), commit_note_.commit()),
                  &transport_, &apply_loop_, HooksForRaft()),

@@ -1,44 +1,90 @@
 #include "server/process/memory_limit.h"
 
+#include <sched.h>
+#include <sys/types.h>
+
 #include <algorithm>
 #include <fstream>
 #include <string>
+#include <thread>
+
+// Null unless the program has jemalloc.
+extern "C" __attribute__((weak)) int mallctl(const char*, void*, size_t*, void*, size_t) noexcept;
 
 namespace raftkv::server {
 namespace {
 
 // For "no limit", cgroup v1 has a number near 2^63, and v2 has the word "max".
-constexpr uint64_t kNoMemoryLimit = uint64_t{1} << 62;
+constexpr uint64_t kNoGroupLimit = uint64_t{1} << 62;
 
-// A container may see only its own group, at the top of `mount`, under a name that says otherwise.
+// Returns the lowest of what `read` finds in the folders of the process's group and those above it.
+//
+// A container may see only its own group, at the top of the mount, under a name that says otherwise.
 // So groups that are missing are passed over.
-uint64_t LowestLimit(const std::filesystem::path& mount, const std::filesystem::path& group,
-                     const char* file_name) {
-  uint64_t lowest = kNoMemoryLimit;
-  for (std::filesystem::path level = group.relative_path();; level = level.parent_path()) {
-    uint64_t bytes = 0;
-    if (std::ifstream(mount / level / file_name) >> bytes) lowest = std::min(lowest, bytes);
-    if (level.empty()) return lowest;
-  }
-}
-
-}  // namespace
-
-std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
-  const std::filesystem::path mount = root / "sys/fs/cgroup";
-  uint64_t lowest = kNoMemoryLimit;
+std::optional<uint64_t> LowestLimit(const std::filesystem::path& root,
+                                    const std::string& controller,
+                                    uint64_t (*read)(const std::filesystem::path&)) {
+  uint64_t lowest = kNoGroupLimit;
   std::ifstream groups(root / "proc/self/cgroup");
   // Each line is "number:controllers:group". That of v2 names no controllers.
   for (std::string number, controllers, group; std::getline(groups, number, ':') &&
                                                std::getline(groups, controllers, ':') &&
                                                std::getline(groups, group);) {
-    if (controllers.empty()) {
-      lowest = std::min(lowest, LowestLimit(mount, group, "memory.max"));
-    } else if (controllers == "memory") {
-      lowest = std::min(lowest, LowestLimit(mount / "memory", group, "memory.limit_in_bytes"));
+    const bool is_v1 = ("," + controllers + ",").find("," + controller + ",") != std::string::npos;
+    if (!is_v1 && !controllers.empty()) continue;
+    const std::filesystem::path mount = root / "sys/fs/cgroup" / (is_v1 ? controller : "");
+    for (auto level = std::filesystem::path(group).relative_path();; level = level.parent_path()) {
+      lowest = std::min(lowest, read(mount / level));
+      if (level.empty()) break;
     }
   }
-  return lowest < kNoMemoryLimit ? std::optional(lowest) : std::nullopt;
+  return lowest < kNoGroupLimit ? std::optional(lowest) : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
+  return LowestLimit(root, "memory", [](const std::filesystem::path& group) {
+    uint64_t bytes = 0;
+    const bool is_set = std::ifstream(group / "memory.max") >> bytes ||
+                        std::ifstream(group / "memory.limit_in_bytes") >> bytes;
+    return is_set ? bytes : kNoGroupLimit;
+  });
+}
+
+std::optional<size_t> ProcessorQuota(const std::filesystem::path& root) {
+  return LowestLimit(root, "cpu", [](const std::filesystem::path& group) {
+    int64_t quota = 0;
+    int64_t period = 0;
+    if (!(std::ifstream(group / "cpu.max") >> quota >> period)) {
+      std::ifstream(group / "cpu.cfs_quota_us") >> quota;
+      std::ifstream(group / "cpu.cfs_period_us") >> period;
+    }
+    return quota > 0 && period > 0 ? static_cast<uint64_t>((quota + period - 1) / period)
+                                   : kNoGroupLimit;
+  });
+}
+
+size_t UsableProcessors() {
+  cpu_set_t allowed;
+  const size_t processors = sched_getaffinity(0, sizeof(allowed), &allowed) == 0
+                                ? static_cast<size_t>(CPU_COUNT(&allowed))
+                                : std::thread::hardware_concurrency();
+  return std::min(processors, ProcessorQuota().value_or(SIZE_MAX));
+}
+
+void ReturnFreeMemorySoon(uint64_t limit_bytes) {
+  // jemalloc keeps them for ten seconds. A busy node frees about a mebibyte in a millisecond.
+  constexpr uint64_t kUsualMs = 10'000;
+  auto milliseconds = static_cast<ssize_t>(std::min((limit_bytes >> 20) / 8, kUsualMs));
+  unsigned arenas = 0;
+  size_t size = sizeof(arenas);
+  if (mallctl == nullptr || mallctl("opt.narenas", &arenas, &size, nullptr, 0) != 0) return;
+  mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &milliseconds, sizeof(milliseconds));
+  for (unsigned arena = 0; arena < arenas; ++arena) {
+    const std::string name = "arena." + std::to_string(arena) + ".dirty_decay_ms";
+    mallctl(name.c_str(), nullptr, nullptr, &milliseconds, sizeof(milliseconds));
+  }
 }
 
 }  // namespace raftkv::server

@@ -1,4 +1,4 @@
-// Finds the memory limit that a container or systemd has set for this process.
+// Finds the limits of memory and processors that a container or systemd has set for this process.
 #pragma once
 
 #include <cstdint>
@@ -10,5 +10,13 @@ namespace raftkv::server {
 // Returns the lowest limit of the process's control group and those above it, in cgroup v1 or v2.
 // Returns nothing if there is none. `root` holds the folders proc and sys.
 std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root = "/");
+
+// Returns how many processors the quota of those groups is worth, rounded up, if there is one.
+std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
+// Returns that, or the number that the process may run on if it is lower.
+size_t UsableProcessors();
+
+// Keeps the allocator from holding on to more free pages than a small limit allows.
+void ReturnFreeMemorySoon(uint64_t limit_bytes);
 
 }  // namespace raftkv::server

@@ -86,6 +86,7 @@ struct ReplicaWrite {
 struct ReplicaRead {
   std::function<void(Status)> ready;
   std::chrono::steady_clock::time_point deadline;
+  size_t count = 1;  // of the clients' reads that wait for it
 };
 
 struct LeadershipTransfer {

@@ -59,7 +59,7 @@ void Replica::CarryOutReads(const raft::Output& output) {
   for (const raft::ReadReady& ready : output.reads) {
     auto node = reads_.extract(ready.token);
     if (node.empty()) continue;
-    reads_confirmed_ += node.mapped().size();
+    for (const ReplicaRead& read : node.mapped()) reads_confirmed_ += read.count;
     confirmed_reads_.emplace(ready.index, std::move(node.mapped()));
   }
   for (const raft::ReadToken token : output.failed_reads) {

@@ -46,6 +46,8 @@ struct ScanLimits {
   size_t unsent_bytes_max = size_t{1} << 30;
   // From this much in its own unsent answers on, a client gets no more places.
   size_t client_unsent_bytes_max = size_t{128} << 20;
+  // One scan is refused beyond this. Together with unsent answers, it waits there.
+  size_t answer_bytes_max = SIZE_MAX;
 };
 
 struct ScanStats {
@@ -108,6 +110,9 @@ class ScanScheduler {
   // the memory, in which it should end.
   bool Cancel(ScanId id);
 
+  // Says how much of `answer_bytes_max` other work holds for now.
+  void SetLent(size_t bytes) { lent_bytes_ = bytes; }
+
   const ScanStats& stats() const { return stats_; }
 
  private:
@@ -156,6 +161,7 @@ class ScanScheduler {
   std::array<size_t, 2> places_ = {};  // that are taken, by Kind
   ScanId last_scan_ = 0;
   uint64_t last_ticket_ = 0;
+  size_t lent_bytes_ = 0;
   ScanStats stats_;
 };
 

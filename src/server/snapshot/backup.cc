@@ -93,7 +93,8 @@ StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
 }  // namespace
 
 StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std::string& data_dir,
-                                               BackupScope scope, BackupFormat format) {
+                                               BackupScope scope, BackupFormat format,
+                                               const MemoryBudget& memory) {
   const uint64_t id = RandomId() | uint64_t{1} << 62;  // has more than kBackupIdDigitsMin digits
   std::unique_ptr<Backup> backup(
       new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id)));
@@ -103,7 +104,9 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
     RAFTKV_ASSIGN_OR_RETURN(database, WithWholeLog(engine, database));
   }
   if (format == BackupFormat::kEtcd) {
-    database.block_cache_bytes = 32 << 20;  // large values are read in the order of their revisions
+    // Large values are read in the order of their revisions.
+    database.block_cache_bytes = memory.ForBuffer(32 << 20);
+    backup->sort_room_.memory_bytes = memory.ForBuffer(backup->sort_room_.memory_bytes);
     // Far from the alarm, because clients go on writing.
     backup->sort_room_.has_disk_for = [engine](uint64_t bytes) {
       const StatusOr<uint64_t> free = engine->FreeBytes();

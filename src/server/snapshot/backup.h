@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "etcd/version_sorter.h"
 #include "store/engine/engine.h"
@@ -43,7 +44,8 @@ class Backup {
   // Takes a backup, below `data_dir`. Returns kFailedPrecondition if the later entries change users
   // or roles, because the caller's rights were checked without them.
   static StatusOr<std::unique_ptr<Backup>> Take(store::Engine* engine, const std::string& data_dir,
-                                                BackupScope scope, BackupFormat format);
+                                                BackupScope scope, BackupFormat format,
+                                                const MemoryBudget& memory = {});
   ~Backup();
 
   uint64_t id() const { return id_; }

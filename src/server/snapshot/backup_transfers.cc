@@ -6,8 +6,9 @@
 
 namespace raftkv::server {
 
-BackupTransfers::BackupTransfers(store::Engine* engine, std::string data_dir)
-    : engine_(engine), data_dir_(std::move(data_dir)) {}
+BackupTransfers::BackupTransfers(store::Engine* engine, std::string data_dir,
+                                 const MemoryBudget* memory)
+    : engine_(engine), data_dir_(std::move(data_dir)), memory_(memory) {}
 
 Status BackupTransfers::Send(const BackupRequest& request, const WriteBackupPiece& write) {
   const bool is_new = request.resume_id == 0;
@@ -33,7 +34,7 @@ StatusOr<std::unique_ptr<Backup>> BackupTransfers::Begin(const BackupRequest& re
   lock.unlock();
   displaced.reset();
   StatusOr<std::unique_ptr<Backup>> backup =
-      Backup::Take(engine_, data_dir_, request.scope, request.format);
+      Backup::Take(engine_, data_dir_, request.scope, request.format, *memory_);
   lock.lock();
   --beginning_;
   if (backup.ok()) sending_.insert((*backup)->id());

@@ -39,7 +39,8 @@ class BackupTransfers {
   static constexpr std::chrono::seconds kKeepTime{120};
 
   // `engine` must outlive this object.
-  BackupTransfers(store::Engine* engine, std::string data_dir);
+  BackupTransfers(store::Engine* engine, std::string data_dir,
+                  const MemoryBudget* memory = NoMemoryLimit());
 
   // Gives a backup to `write`, which returns kCancelled if the client has gone. The caller runs at
   // most kBackupsMax of these calls at a time. A request to resume gets kUnavailable while the
@@ -61,6 +62,7 @@ class BackupTransfers {
 
   store::Engine* const engine_;
   const std::string data_dir_;
+  const MemoryBudget* const memory_;
   mutable std::mutex mutex_;
   size_t beginning_ = 0;        // backups that are being taken
   std::set<uint64_t> sending_;  // ids

@@ -72,6 +72,9 @@ struct WatchHubOptions {
   std::chrono::milliseconds progress_interval{600'000};
   // How much of the newest changes is kept for watches that fall a little behind.
   size_t recent_bytes_max = 16 << 20;
+  // While more changes than this wait for the watch thread, it gets only their revisions, and reads
+  // the rest from the store.
+  size_t waiting_bytes_max = 64 << 20;
   // The limits of one step through past changes. They keep it short, because a read of the store
   // takes a thread from small requests, and a step through memory delays live events.
   size_t step_changes_max = 1024;

@@ -17,7 +17,6 @@ static_assert(std::size(kTurnsAtOnce) == static_cast<size_t>(HttpWait::kEvents) 
 constexpr HttpWait kKindsWithData[] = {HttpWait::kKeys, HttpWait::kLists, HttpWait::kPages,
                                        HttpWait::kCalls};
 
-constexpr size_t kLargeBodiesBytesMax = 256 << 20;
 constexpr size_t kConnectionsForProbes = 32;
 
 }  // namespace
@@ -27,8 +26,13 @@ HttpResources::HttpResources(const HttpLimits& own_limits, const HttpHandler* ow
       handler(own_handler),
       threads(std::accumulate(kTurnsAtOnce, kTurnsAtOnce + kKindsWithThreads, size_t{0}), "http"),
       piece_threads(2, "http-pieces"),
-      turns_(std::begin(kTurnsAtOnce), std::end(kTurnsAtOnce)),
-      large_bodies_(std::clamp<size_t>(kLargeBodiesBytesMax / limits.body_bytes, 2, 64)) {}
+      large_bodies_(std::clamp<size_t>(limits.large_bodies_bytes / limits.body_bytes, 2, 64)) {
+  for (const size_t usual : kTurnsAtOnce) {
+    const bool has_data =
+        std::ranges::count(kKindsWithData, static_cast<HttpWait>(turns_.size())) > 0;
+    turns_.emplace_back(has_data ? std::min(usual, limits.turns_with_data) : usual);
+  }
+}
 
 HttpResources::Count HttpResources::CountOf(HttpWait wait) {
   if (wait == HttpWait::kEvents) return kStreams;

@@ -1,0 +1,29 @@
+// Fits the limits of scans to a memory budget.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+
+#include "common/machine/memory_budget.h"
+#include "server/scan/scan_scheduler.h"
+
+namespace raftkv::server {
+
+// The oldest large scan may take most of the pool, so all others together must keep to the rest.
+inline ScanLimits FitScansTo(const MemoryBudget& budget, ScanLimits limits) {
+  if (!budget.is_limited()) return limits;
+  const size_t pool = budget.pool_bytes();
+  limits.answer_bytes_max = pool / 8 * 7;
+  limits.bytes_max = std::min(limits.bytes_max, pool);
+  limits.shared_bytes = std::min(limits.shared_bytes, pool / 8);
+  limits.client_unsent_bytes_max = std::min(limits.client_unsent_bytes_max, pool / 4);
+  // A page of 1 MiB must stay short.
+  limits.short_slices = std::clamp<size_t>(pool / 128 / limits.slice_bytes, 3, limits.short_slices);
+  const size_t places = pool / 8 / (limits.short_slices * limits.slice_bytes);
+  limits.short_places = std::clamp<size_t>(places / 2, 2, limits.short_places);
+  limits.long_places = std::clamp<size_t>(places / 2, 2, limits.long_places);
+  limits.client_places = std::min(limits.client_places, limits.short_places - 1);
+  return limits;
+}
+
+}  // namespace raftkv::server
