@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <mutex>
+#include <shared_mutex>
 #include <span>
 #include <utility>
 
@@ -56,7 +58,8 @@ bool CopyPiece(LiveLeaf& leaf, int64_t at, bool wants_values, LivePiece* piece) 
   if (lookups > 2 + keys / 3) {
     if (!IsAged(leaf.size(), leaf.dead_records())) return false;
     // Merges may have dropped them. In the end a scan is tried, and counts them anew.
-    leaf.set_dead_records(leaf.dead_records() - leaf.dead_records() / 8);
+    const uint64_t dead = leaf.dead_records();
+    leaf.set_dead_records(dead - dead / 8);
   }
   piece->dead_records = leaf.dead_records() * (keys + 1) / (leaf.size() + 1);
   if (leaf.keys_changed_at() > at) AddKeysDeletedAfter(leaf, at, piece);
@@ -70,7 +73,7 @@ LiveIndex::LiveIndex(const LiveIndexLimits& limits, int64_t revision)
 
 LiveIndex::Leaf LiveIndex::LeafOf(std::string_view key) {
   const auto leaf = std::prev(leaves_.upper_bound(key));
-  leaf->second.used_at = clock_;
+  leaf->second.NoteUse(clock_);
   return leaf;
 }
 
@@ -98,9 +101,11 @@ void LiveIndex::Store(const KeyVersion& version) {
 bool LiveIndex::Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found,
                      std::string* value) {
   constexpr uint32_t kCallsAveraged = 1024;
-  const std::lock_guard lock(mutex_);
+  const std::shared_lock lock(mutex_);
   const bool is_known = FindLocked(key, at, found, value);
-  misses_ = misses_ - misses_ / kCallsAveraged + (is_known ? 0 : kMissesMax / kCallsAveraged);
+  const uint32_t misses = misses_;
+  misses_.store(misses - misses / kCallsAveraged + (is_known ? 0 : kMissesMax / kCallsAveraged),
+                std::memory_order_relaxed);
   return is_known;
 }
 
@@ -109,7 +114,7 @@ bool LiveIndex::TryFind(std::string_view key, int64_t at, std::optional<KeyVersi
   // These take about as long as a search of RocksDB, which the caller makes otherwise.
   constexpr int kTries = 300;
   for (int tries = 0; tries < kTries; ++tries) {
-    const std::unique_lock lock(mutex_, std::try_to_lock);
+    const std::shared_lock lock(mutex_, std::try_to_lock);
     if (lock.owns_lock()) return FindLocked(key, at, found, value);
   }
   return false;
@@ -133,10 +138,7 @@ bool LiveIndex::FindLocked(std::string_view key, int64_t at, std::optional<KeyVe
   return true;
 }
 
-bool LiveIndex::mostly_finds() const {
-  const std::lock_guard lock(mutex_);
-  return misses_ < kMissesMax / 4;
-}
+bool LiveIndex::mostly_finds() const { return misses_ < kMissesMax / 4; }
 
 bool LiveIndex::DrawLot() {
   const std::lock_guard lock(mutex_);
@@ -144,12 +146,12 @@ bool LiveIndex::DrawLot() {
 }
 
 size_t LiveIndex::memory() const {
-  const std::lock_guard lock(mutex_);
+  const std::shared_lock lock(mutex_);
   return memory_;
 }
 
 bool LiveIndex::Read(std::string_view end, int64_t at, bool wants_values, LivePiece* piece) {
-  const std::lock_guard lock(mutex_);
+  const std::shared_lock lock(mutex_);
   auto leaf = LeafOf(piece->begin);
   piece->end = EndOf(leaf, end);
   if (KnowsKeysAt(leaf->second, at)) {
@@ -179,14 +181,14 @@ std::optional<std::string> LiveIndex::Count(std::string_view begin, std::string_
                                             int64_t at, int64_t* count) {
   constexpr int kLeavesUnderLock = 64;
   for (std::string from(begin);;) {
-    const std::lock_guard lock(mutex_);
+    const std::shared_lock lock(mutex_);
     auto leaf = LeafOf(from);
     for (int leaves = 0; leaves < kLeavesUnderLock; ++leaves, ++leaf) {
       LiveLeaf& counted = leaf->second;
       if (!counted.is_complete() || counted.keys_changed_at() > at) {
         return std::max(from, leaf->first);
       }
-      counted.used_at = clock_;
+      counted.NoteUse(clock_);
       const bool is_last = EndOf(leaf, end) == end;
       const std::string_view whole;
       *count += std::ssize(counted.Between(leaves == 0 ? from : whole, is_last ? end : whole));

@@ -8,11 +8,11 @@
 // Nothing of this is stored, and no answer depends on what the index happens to hold.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <random>
 #include <string>
@@ -21,6 +21,7 @@
 
 #include "store/live/live_leaf.h"
 #include "store/live/live_piece.h"
+#include "store/live/writer_first_mutex.h"
 #include "store/records/key_version.h"
 
 namespace raftkv::store {
@@ -81,7 +82,7 @@ class LiveIndex {
 
   static constexpr uint32_t kMissesMax = 1 << 20;
 
-  // All of these need the mutex.
+  // All of these need the mutex. The first three may share it.
   bool FindLocked(std::string_view key, int64_t at, std::optional<KeyVersion>* found,
                   std::string* value);
   Leaf LeafOf(std::string_view key);
@@ -98,14 +99,14 @@ class LiveIndex {
 
   const LiveIndexLimits limits_;
 
-  mutable std::mutex mutex_;
+  mutable WriterFirstMutex mutex_;
   Leaves leaves_;
   std::vector<Leaf> list_;   // all leaves, to draw samples from
   std::minstd_rand random_;  // with a fixed seed, for the simulator
   double clock_ = 0;         // the worth of the last victim
   int64_t revision_;         // the highest that was stored
   size_t memory_ = 0;
-  uint32_t misses_ = kMissesMax;  // a moving average; kMissesMax if Find always fails
+  std::atomic<uint32_t> misses_{kMissesMax};  // a moving average; kMissesMax if Find always fails
 };
 
 }  // namespace raftkv::store

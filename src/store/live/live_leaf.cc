@@ -14,6 +14,8 @@ size_t MemoryOfElement(size_t element_bytes, size_t heap_bytes) {
   return element_bytes * 3 / 2 + heap_bytes * 9 / 8;
 }
 
+char TagOf(std::string_view key) { return static_cast<char>(std::hash<std::string_view>()(key)); }
+
 size_t MemoryOfDeletion(const LiveLeaf::Deletion& deletion) {
   return MemoryOfElement(sizeof(deletion), deletion.key.size());
 }
@@ -24,8 +26,9 @@ LiveEntry::LiveEntry(const KeyVersion& version, bool keeps_value)
     : key_size_(static_cast<uint32_t>(version.key.size())),
       value_size_(static_cast<uint32_t>(version.value_bytes())),
       kept_value_size_(keeps_value && value_size_ <= kValueBytesMax
-                           ? static_cast<uint32_t>(version.value.size())
+                           ? static_cast<uint16_t>(version.value.size())
                            : 0),
+      tag_(TagOf(version.key)),
       sub_(version.mod.sub),
       mod_revision_(version.mod.main),
       create_revision_(version.create_revision),
@@ -56,8 +59,11 @@ size_t LiveLeaf::PositionOf(std::string_view key) const {
 }
 
 const LiveEntry* LiveLeaf::Find(std::string_view key) const {
-  const size_t found = PositionOf(key);
-  return found < size() && entries_[found].key() == key ? &entries_[found] : nullptr;
+  const char tag = TagOf(key);
+  for (size_t at = tags_.find(tag); at != std::string::npos; at = tags_.find(tag, at + 1)) {
+    if (entries_[at].key() == key) return &entries_[at];
+  }
+  return nullptr;
 }
 
 std::span<const LiveEntry> LiveLeaf::Between(std::string_view begin, std::string_view end) const {
@@ -66,8 +72,11 @@ std::span<const LiveEntry> LiveLeaf::Between(std::string_view begin, std::string
 }
 
 void LiveLeaf::Store(const KeyVersion& version, size_t deletions_max) {
-  const auto entry = std::ranges::lower_bound(entries_, version.key, {}, &LiveEntry::key);
-  const bool is_known = entry != entries_.end() && entry->key() == version.key;
+  const LiveEntry* const known = Find(version.key);
+  const bool is_known = known != nullptr;
+  const size_t at =
+      is_known ? static_cast<size_t>(known - entries_.data()) : PositionOf(version.key);
+  const auto entry = entries_.begin() + static_cast<ptrdiff_t>(at);
   if (is_known && !version.tombstone) {
     ++dead_records_;
     Replace(&*entry, LiveEntry(version, keeps_values_));
@@ -76,11 +85,13 @@ void LiveLeaf::Store(const KeyVersion& version, size_t deletions_max) {
   keys_changed_at_ = std::max(keys_changed_at_, version.mod.main);
   if (!version.tombstone) {
     memory_ += entries_.emplace(entry, version, keeps_values_)->memory();
+    tags_.insert(at, 1, entries_[at].tag());
     return;
   }
   if (is_known) {
     memory_ -= entry->memory();
     entries_.erase(entry);
+    tags_.erase(at, 1);
     if (size() < entries_.capacity() * 2 / 5) entries_.shrink_to_fit();
   }
   dead_records_ += 2;
@@ -101,7 +112,7 @@ void LiveLeaf::LimitDeletions(size_t deletions_max) {
   LimitGaps();
   std::erase_if(deletions_, [this](const Deletion& one) { return one.revision <= since_; });
   deletions_.shrink_to_fit();
-  CountMemory();
+  Recount();
 }
 
 void LiveLeaf::Gap::Include(const Gap& other) {
@@ -156,7 +167,7 @@ void LiveLeaf::Complete(std::span<const KeyVersion> scanned, int64_t at, bool ke
   entries_ = std::move(merged);
   is_complete_ = true;
   keeps_values_ = keeps_values || entries_.empty();
-  CountMemory();
+  Recount();
 }
 
 void LiveLeaf::KeepValue(const KeyVersion& version, int64_t at) {
@@ -220,8 +231,8 @@ LiveLeaf LiveLeaf::Split(std::string_view key) {
   next.dead_records_ = static_cast<uint64_t>(static_cast<double>(dead_records_) * share);
   dead_records_ -= next.dead_records_;
   entries_.shrink_to_fit();
-  next.CountMemory();
-  CountMemory();
+  next.Recount();
+  Recount();
   return next;
 }
 
@@ -237,10 +248,12 @@ void LiveLeaf::Join(LiveLeaf next, size_t deletions_max) {
   used_at = std::max(used_at, next.used_at);
   LimitDeletions(deletions_max);
   LimitGaps();
-  CountMemory();
+  Recount();
 }
 
-void LiveLeaf::CountMemory() {
+void LiveLeaf::Recount() {
+  tags_.resize(size());
+  std::ranges::transform(entries_, tags_.begin(), &LiveEntry::tag);
   memory_ = 0;
   for (const LiveEntry& entry : entries_) memory_ += entry.memory();
   for (const Deletion& deletion : deletions_) memory_ += MemoryOfDeletion(deletion);

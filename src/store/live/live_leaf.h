@@ -1,6 +1,7 @@
 // Holds what the index of live keys (live_index.h) knows about one range of keys.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -22,6 +23,7 @@ class LiveEntry {
   LiveEntry(const KeyVersion& version, bool keeps_value);
 
   std::string_view key() const { return {bytes_.get(), key_size_}; }
+  char tag() const { return tag_; }  // a hash of the key
   int64_t mod_revision() const { return mod_revision_; }
   // The result points into this entry.
   KeyVersion version() const;
@@ -32,7 +34,8 @@ class LiveEntry {
   std::unique_ptr<char[]> bytes_;  // the key, then the value
   uint32_t key_size_;
   uint32_t value_size_;
-  uint32_t kept_value_size_;
+  uint16_t kept_value_size_;
+  char tag_;
   uint32_t sub_;
   int64_t mod_revision_;
   int64_t create_revision_;
@@ -74,9 +77,18 @@ class LiveLeaf {
   size_t size() const { return entries_.size(); }
   size_t memory() const { return memory_; }
   // Returns about how many overwritten or deleted records a scan of the disk would have to pass.
-  uint64_t dead_records() const { return dead_records_; }
+  uint64_t dead_records() const {
+    return std::atomic_ref(dead_records_).load(std::memory_order_relaxed);
+  }
 
-  void set_dead_records(uint64_t records) { dead_records_ = records; }
+  // Several readers may call these two at once.
+  void set_dead_records(uint64_t records) {
+    std::atomic_ref(dead_records_).store(records, std::memory_order_relaxed);
+  }
+  void NoteUse(double clock) {
+    const std::atomic_ref last(used_at);
+    if (last.load(std::memory_order_relaxed) < clock) last.store(clock, std::memory_order_relaxed);
+  }
 
   const LiveEntry* Find(std::string_view key) const;
   // An empty `end` means that there is none.
@@ -108,15 +120,17 @@ class LiveLeaf {
   void LimitDeletions(size_t deletions_max);
   double SignsOfAge() const;
   void LimitGaps();
-  void CountMemory();
+  void Recount();  // the memory and the tags
 
   std::vector<LiveEntry> entries_;  // in key order
+  // One for each entry. A binary search would miss the processor's cache at each step.
+  std::string tags_;
   std::vector<Deletion> deletions_;
   std::vector<Gap> gaps_;  // oldest first
   int64_t since_;
   int64_t gaps_since_;
   int64_t keys_changed_at_;
-  uint64_t dead_records_ = 0;
+  mutable uint64_t dead_records_ = 0;
   size_t memory_ = 0;
   bool is_complete_ = false;
   bool keeps_values_ = false;
