@@ -22,3 +22,9 @@ set_target_properties(raftkv-watch-bench PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 target_compile_options(ceiling PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_options(raftkv-watch-bench PRIVATE ${RAFTKV_TOOL_CODE})
+
+# For bench/cores. Sanitizers replace the same functions.
+if(NOT RAFTKV_SANITIZE)
+  add_library(time_locks SHARED time_locks.cc)
+  target_link_libraries(time_locks PRIVATE raftkv_options ${CMAKE_DL_LIBS})
+endif()
