@@ -22,8 +22,10 @@ void WorkerPool::Post(std::function<void()> work) {
   queue_.push_back(std::move(work));
   if (!idle_.empty()) {
     // The one that worked last, so that the others can end.
-    idle_.back()->wake.notify_one();
+    const auto wake = idle_.back()->wake;
     idle_.pop_back();
+    lock.unlock();
+    wake->notify_one();
   } else if (workers_.size() < threads_max_) {
     AddWorker();
   }
@@ -43,7 +45,7 @@ void WorkerPool::AddWorker() {
 void WorkerPool::Stop() {
   std::unique_lock lock(mutex_);
   stopped_ = true;
-  for (Worker* worker : idle_) worker->wake.notify_one();
+  for (Worker* worker : idle_) worker->wake->notify_one();
   worker_ended_.wait(lock, [this] { return workers_.empty(); });
   std::thread last = std::move(last_ended_);
   lock.unlock();
@@ -66,7 +68,7 @@ void WorkerPool::Run(std::list<Worker>::iterator self) {
   for (bool is_wanted = true; !queue_.empty() || (is_wanted && !stopped_);) {
     if (queue_.empty()) {
       idle_.push_back(&*self);
-      is_wanted = self->wake.wait_for(lock, idle_max_) == std::cv_status::no_timeout;
+      is_wanted = self->wake->wait_for(lock, idle_max_) == std::cv_status::no_timeout;
       std::erase(idle_, &*self);
       continue;
     }

@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -34,7 +35,8 @@ class WorkerPool {
 
  private:
   struct Worker {
-    std::condition_variable wake;
+    // Shared, so that waking it, which takes microseconds, needs no lock.
+    std::shared_ptr<std::condition_variable> wake = std::make_shared<std::condition_variable>();
     std::thread thread;
   };
 

@@ -95,8 +95,9 @@ class Server::Client final : public EventLoop::Socket {
     if (!memory.is_limited()) return true;
     CountBuffered();
     // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
-    return memory.used(MemoryBudget::kConnections) + bytes <=
-           memory.RoomFor(MemoryBudget::kConnections) / 2;
+    const uint64_t wanted = memory.used(MemoryBudget::kConnections) + bytes;
+    return wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 ||
+           wanted <= memory.SpareBytes();
   }
 
   void FlushSoon() {
@@ -202,6 +203,7 @@ void Server::RemoveLargestIfFull() {
   const size_t max =
       std::min<size_t>(options_.buffered_bytes_max, group_->memory->pool_bytes() / 3 * 2);
   if (buffered_bytes_ <= max / group_->servers || group_->buffered_bytes <= max) return;
+  if (group_->buffered_bytes <= options_.buffered_bytes_max && !group_->memory->IsShort()) return;
   Client* const largest = std::ranges::max(clients_, {}, &Client::buffered_bytes);
   LogWarning(
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "

@@ -64,6 +64,7 @@ class Server {
 
   // Returns about how many connections it has. Thread-safe.
   size_t connections();
+  const MemoryBudget& memory() const { return *group_->memory; }
 
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
   // The loop must be running. Do not call this on the loop's thread. Idempotent.

@@ -46,6 +46,23 @@ TEST_F(MemoryLimitTest, FindsTheLimitOfAContainerThatSeesOnlyItsOwnGroupOfVersio
   EXPECT_EQ(MemoryLimitBytes(dir_), 536870912u);
 }
 
+TEST_F(MemoryLimitTest, RoundsAQuotaOfProcessorsUp) {
+  Write("proc/self/cgroup", "0::/pods/node");
+  Write("sys/fs/cgroup/pods/node/cpu.max", "max 100000");
+  EXPECT_EQ(ProcessorQuota(dir_), std::nullopt);
+  Write("sys/fs/cgroup/pods/cpu.max", "250000 100000");
+  EXPECT_EQ(ProcessorQuota(dir_), 3u);
+}
+
+TEST_F(MemoryLimitTest, FindsAQuotaOfVersion1) {
+  Write("proc/self/cgroup", "6:cpuset:/\n5:cpu,cpuacct:/docker/abc");
+  Write("sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000");
+  Write("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1");
+  EXPECT_EQ(ProcessorQuota(dir_), std::nullopt);
+  Write("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "50000");
+  EXPECT_EQ(ProcessorQuota(dir_), 1u);
+}
+
 TEST_F(MemoryLimitTest, CachesAndMemtablesTakeHalfOfItAtMost) {
   for (const uint64_t limit_mib : {96, 100, 256, 512, 1535, 1536, 100'000}) {
     const ServerOptions o = ParseWithin(limit_mib).options;

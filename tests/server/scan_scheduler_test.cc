@@ -225,5 +225,22 @@ TEST(ScanSchedulerTest, EveryScanEndsWhateverTheLimits) {
   }
 }
 
+TEST(ScansInSmallMemory, WaitForUnsentAnswersAndForOtherWork) {
+  ScanDriver driver({.shared_bytes = kScanMiB, .answer_bytes_max = 60 * kScanMiB});
+  driver.deaf_client = 1;
+  driver.AddMany(1, 'a', 1, 50, kScanMiB);
+  driver.Run();
+  driver.AddMany(1, 'b', 2, 50, kScanMiB);
+  driver.Run();
+  EXPECT_EQ(driver.ended, "a");
+  driver.scheduler.SetLent(30 * kScanMiB);
+  driver.SendAnswers();
+  driver.Run();
+  EXPECT_EQ(driver.ended, "a");
+  driver.scheduler.SetLent(0);
+  driver.Run();
+  EXPECT_EQ(driver.ended, "ab");
+}
+
 }  // namespace
 }  // namespace raftkv::server

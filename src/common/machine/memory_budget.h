@@ -9,6 +9,8 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <utility>
 
 namespace raftkv {
 
@@ -21,8 +23,9 @@ class MemoryBudget {
 
   // There is no limit.
   MemoryBudget() = default;
-  // `cache_bytes` is the most that caches and memtables take.
-  MemoryBudget(uint64_t limit_bytes, uint64_t cache_bytes) : limit_bytes_(limit_bytes) {
+  // `cache_bytes` is the most that caches and memtables take. `held_bytes` measures the process.
+  MemoryBudget(uint64_t limit_bytes, uint64_t cache_bytes, std::function<uint64_t()> held_bytes)
+      : limit_bytes_(limit_bytes), held_bytes_(std::move(held_bytes)) {
     // For the program, its threads, the allocator's free pages and the kernel's buffers.
     const uint64_t overhead = (24 << 20) + limit_bytes / 10;
     work_bytes_ =
@@ -54,6 +57,14 @@ class MemoryBudget {
     return std::max(Rest(pool_bytes(), others), pool_bytes() / 12);
   }
 
+  // The budget assumes that all caches and shares are full, which is rare. So work that it would
+  // refuse may borrow this much of the memory that is really free. These two cost a system call.
+  uint64_t SpareBytes() const {
+    return is_limited() ? Rest(limit_bytes_ / 4 * 3, held_bytes_()) : 0;
+  }
+  // Returns whether borrowed memory must be given back.
+  bool IsShort() const { return is_limited() && held_bytes_() > limit_bytes_ / 10 * 9; }
+
  private:
   static uint64_t Rest(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
   uint64_t Share(uint64_t usual, uint64_t parts) const {
@@ -61,6 +72,7 @@ class MemoryBudget {
   }
 
   uint64_t limit_bytes_ = 0;
+  std::function<uint64_t()> held_bytes_;
   uint64_t work_bytes_ = uint64_t{1} << 60;
   std::array<std::atomic<uint64_t>, kUses> used_{};
 };

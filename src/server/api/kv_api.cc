@@ -46,9 +46,10 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       {.connection = context.connection, .client_left = context.client_left}, /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
-        const uint64_t pool = lanes_->memory().pool_bytes();
-        limits.keys_max = std::min(limits.keys_max, pool / store::kVersionBytes);
-        limits.key_bytes_max = std::min(limits.key_bytes_max, pool / 2 / store::kVersionKeys);
+        const uint64_t room =
+            std::max(lanes_->memory().pool_bytes(), lanes_->memory().SpareBytes());
+        limits.keys_max = std::min(limits.keys_max, room / store::kVersionBytes);
+        limits.key_bytes_max = std::min(limits.key_bytes_max, room / 2 / store::kVersionKeys);
         return store_->CheckDeletes(*shared, may_go_on, limits);
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {

@@ -149,7 +149,8 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   const auto may_go_on = [&](const store::ScanWork& work) {
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
       const size_t bytes = MemoryOf(job, work);
-      const bool fits = bytes <= limits_.answer_bytes_max;
+      const bool fits = bytes <= limits_.answer_bytes_max ||
+                        bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes();
       if (fits) has_place = Pause(self, id, bytes);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
     }
@@ -178,7 +179,12 @@ bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
   self->turn.reset();
   CancelUnwanted();
   GiveTurns();
-  self->wake.wait(lock, [self] { return self->turn.has_value(); });
+  // Writes and connections don't tell when they free memory.
+  constexpr std::chrono::milliseconds kLookAgain(100);
+  while (!self->wake.wait_for(lock, kLookAgain, [self] { return self->turn.has_value(); })) {
+    CancelUnwanted();
+    GiveTurns();
+  }
   return true;
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "server/process/memory_limit.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -33,7 +35,8 @@ void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOption
   ShrinkCaches(limit_bytes, app, parsed);
   ServerOptions& o = parsed->options;
   o.memory = std::make_shared<MemoryBudget>(
-      limit_bytes, o.block_cache_bytes + 3 * o.memtable_bytes + 2 * o.log_memtable_bytes);
+      limit_bytes, o.block_cache_bytes + 3 * o.memtable_bytes + 2 * o.log_memtable_bytes,
+      HeldMemoryBytes);
 }
 
 }  // namespace raftkv::server

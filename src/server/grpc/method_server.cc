@@ -96,6 +96,7 @@ class MethodServer::Incoming final : public rpc::Stream {
   const CallFields& fields() const { return fields_; }
   uint64_t connection_number() const { return caller_->connection; }
   std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
+  const MemoryBudget& memory() const { return server_->server_.memory(); }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const {
@@ -273,6 +274,7 @@ class MethodServer::UnaryCall final : public RequestCall {
     context.unsent_answer = &scan_token_;
     if (stream->method()->path == "/etcdserverpb.KV/Range") context.encoded_keys = &keys_;
   }
+  ~UnaryCall() override { loop_->CancelTimer(memory_timer_); }
 
   bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, Message* response) override {
@@ -311,8 +313,19 @@ class MethodServer::UnaryCall final : public RequestCall {
         stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { stream_->Cancel(); });
       }
       stream_->Send(std::exchange(answer_, {}));
+      if (scan_token_ != nullptr) WatchBorrowedMemory();
     }
     End(status_);
+  }
+
+  // An answer that is larger than the pool of memory lives on what the caches don't use yet.
+  void WatchBorrowedMemory() {
+    if (stream_ == nullptr || stream_->unsent_bytes() <= stream_->memory().pool_bytes()) return;
+    memory_timer_ =
+        loop_->SetTimer(rpc::EventLoop::Clock::now() + std::chrono::milliseconds(20), [this] {
+          if (stream_ != nullptr && stream_->memory().IsShort()) return stream_->Cancel();
+          WatchBorrowedMemory();
+        });
   }
 
   void ReleaseEachPieceWhenSent() {
@@ -324,6 +337,7 @@ class MethodServer::UnaryCall final : public RequestCall {
 
   std::shared_ptr<UnsentAnswer> scan_token_;  // see RequestContext::unsent_answer
   store::EncodedKeys keys_;
+  rpc::EventLoop::Timer memory_timer_;
   Status status_;
   EncodedMessage answer_;
 };

@@ -106,8 +106,9 @@ bool RaftLoop::Admit(size_t bytes, bool internal) {
   if (internal) return true;
   // Small ones get some more, so that large ones can't crowd them out.
   const size_t spare = bytes <= MemoryBudget::kSmallBytes ? memory->pool_bytes() / 12 : 0;
-  const bool fits =
-      bytes == 0 || kCopiesOfACommand * total < memory->RoomFor(MemoryBudget::kWrites) + spare;
+  const bool fits = bytes == 0 ||
+                    kCopiesOfACommand * total < memory->RoomFor(MemoryBudget::kWrites) + spare ||
+                    kCopiesOfACommand * total < memory->SpareBytes();
   if (requests < options_.inflight_max && total < kInflightBytesMax && fits) return true;
   Depart(bytes);
   return false;

@@ -2,6 +2,7 @@
 
 #include <sched.h>
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
@@ -71,6 +72,14 @@ size_t UsableProcessors() {
                                 ? static_cast<size_t>(CPU_COUNT(&allowed))
                                 : std::thread::hardware_concurrency();
   return std::min(processors, ProcessorQuota().value_or(SIZE_MAX));
+}
+
+uint64_t HeldMemoryBytes() {
+  uint64_t mapped = 0;
+  uint64_t resident = 0;
+  uint64_t of_files = 0;
+  if (!(std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files)) return UINT64_MAX;
+  return (resident - of_files) * static_cast<uint64_t>(getpagesize());
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {

@@ -63,6 +63,8 @@ std::optional<ScanScheduler::ScanId> ScanScheduler::NextTurn() {
 bool ScanScheduler::MayRun(ScanId id) const {
   const Scan& scan = scans_.at(id);
   if (!scan.is_large || scan.is_cancelled || memory() < limits_.shared_bytes) return true;
+  // It holds borrowed memory, so it must end soon, one way or the other.
+  if (scan.gathered_bytes > limits_.answer_bytes_max) return true;
   const size_t passing = stats_.unsent_bytes + lent_bytes_;
   if (passing > 0 && passing + scan.gathered_bytes > limits_.answer_bytes_max) return false;
   return id == large_.front() && stats_.unsent_bytes < limits_.unsent_bytes_max;

@@ -46,7 +46,7 @@ struct ScanLimits {
   size_t unsent_bytes_max = size_t{1} << 30;
   // From this much in its own unsent answers on, a client gets no more places.
   size_t client_unsent_bytes_max = size_t{128} << 20;
-  // One scan is refused beyond this. Together with unsent answers, it waits there.
+  // Beyond this, one scan has to borrow memory. Together with unsent answers, it waits there.
   size_t answer_bytes_max = SIZE_MAX;
 };
 
