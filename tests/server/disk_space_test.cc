@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "server/space/space_watch.h"
+#include "store/engine/engine_options.h"
 #include "store/merges/merge_planner.h"
 
 namespace raftkv::server {
@@ -164,6 +165,30 @@ TEST(MergePlannerTest, TheOldCopiesOfMovedValuesAreFreedWhenMovingPauses) {
     facts.moved_bytes += moved;
     EXPECT_EQ(planner.Step(facts).jobs.size(), moved == 0 ? 1 : 0);
   }
+}
+
+TEST(MergePlannerTest, WhileWritesAreStoppedOnlySettingsThatLiftTheStopAreOrdered) {
+  constexpr uint64_t kGibibyte = 1 << 30;
+  store::MergePlanner planner({});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  facts.free_bytes = 10 * kGibibyte;
+  const store::MergeSettings before = planner.Step(facts).settings;
+  ASSERT_TRUE(before.may_stall_writes);
+
+  facts.kv.levels.clear();
+  for (int level = 0; level < 7; ++level) {
+    std::vector<rocksdb::SstFileMetaData> tables(level == 0 ? store::kLevel0StopsWrites : 0);
+    for (rocksdb::SstFileMetaData& table : tables) table.being_compacted = true;
+    facts.kv.levels.emplace_back(level, 0, std::move(tables));
+  }
+  facts.free_bytes = kGibibyte;
+  EXPECT_TRUE(planner.Step(facts).settings == before);
+
+  facts.stopped_merge_bytes = 2 * kGibibyte;
+  facts.is_merge_pending = true;
+  const store::MergeSettings paused = planner.Step(facts).settings;
+  EXPECT_TRUE(paused.is_paused && !paused.may_stall_writes);
+  EXPECT_LT(paused.merge_bytes, before.merge_bytes);
 }
 
 }  // namespace

@@ -55,6 +55,7 @@ void MergeExecutor::Look(MergeFacts* facts) {
     facts->stopped_merge_bytes = guard->TakeStoppedBytes();
   facts->is_merge_pending = engine_->IntProperty(kv.get(), "rocksdb.compaction-pending") != 0;
   facts->measure = [this] { return MeasureState(engine_); };
+  facts->measure_disk = [this] { return engine_->DiskBytes(); };
   facts->measure_log = [this, facts] {
     const rocksdb::Range kept(facts->log_start, "\xff");
     uint64_t bytes = 0;

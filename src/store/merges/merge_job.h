@@ -51,6 +51,7 @@ struct MergeFacts {
   bool is_merge_pending = false;     // RocksDB would begin one by itself
   rocksdb::ColumnFamilyMetaData kv;
   rocksdb::ColumnFamilyMetaData log;
+  std::function<uint64_t()> measure_disk = [] { return uint64_t{0}; };  // the whole database
   std::function<uint64_t()> measure_log;  // from `log_start` on
   std::function<StateSize()> measure;     // takes a while
 };

@@ -14,6 +14,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 
 constexpr seconds kRewriteRestMin(5);
+constexpr size_t kFlushesBetweenSteps = 6;  // generously
 
 bool HasMuchGarbage(const StateSize& size) {
   return static_cast<double>(size.Bytes() - size.BytesInUse()) >
@@ -47,7 +48,7 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
       rewrite_.emplace(options_, facts);
       due_at_.reset();
       began_at_ = facts.now;
-      bytes_before_ = facts.kv.size + facts.kv.blob_file_size;
+      bytes_before_ = facts.measure_disk();
     }
     if (rewrite_) StepRewrite(facts, &orders);
   } else if (rewrite_) {
@@ -60,7 +61,13 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
   }
   if (!rewrite_ && !orders.cancels) Begin(NextTierJob(facts), &orders);
   Begin(NextLogJob(facts), &orders);
-  orders.settings = ChooseSettings(facts);
+  // While writes are stopped, RocksDB takes new settings only once they go on. If those settings leave
+  // the stop in force, the caller would be blocked, and could never lift it.
+  const MergeSettings wanted = ChooseSettings(facts);
+  const bool is_stop_near = facts.kv.levels.front().files.size() + kFlushesBetweenSteps >=
+                            static_cast<size_t>(kLevel0StopsWrites);
+  if (!is_stop_near || !wanted.may_stall_writes) settings_ = wanted;
+  orders.settings = settings_;
   return orders;
 }
 
@@ -137,7 +144,7 @@ void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
   if (status.ok()) {
     LogInfo("{} pieces={} disk_bytes={}..{} seconds={:.3f}",
             rewrite_->is_requested() ? "defragmented" : "freed the space of deleted data",
-            rewrite_->pieces(), bytes_before_, facts.kv.size + facts.kv.blob_file_size,
+            rewrite_->pieces(), bytes_before_, facts.measure_disk(),
             std::chrono::duration<double>(took).count());
     blob_bytes_in_use_ = facts.kv.blob_file_size;
     failure_.reset();

@@ -89,6 +89,7 @@ class MergePlanner {
   uint64_t stopped_bytes_ = 0;
   uint64_t level0_bytes_at_stop_ = 0;
   bool may_stall_writes_ = false;
+  MergeSettings settings_;  // the last that were ordered
 };
 
 }  // namespace raftkv::store

@@ -99,6 +99,7 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
     } else {
       // At a half, freeing a byte costs at most one written byte.
       last_blob_file_ = LastFileToEmpty(facts.kv, is_thorough_ ? 0.02 : 0.5);
+      blob_bytes_before_ = facts.kv.blob_file_size;
       phase_ = Phase::kBlobs;
     }
   }
@@ -190,6 +191,10 @@ MergeJob Rewrite::NextPiece(const MergeFacts& facts) {
 std::optional<MergeJob> Rewrite::NextBlobs(const MergeFacts& facts) {
   const std::vector<rocksdb::BlobMetaData>& files = facts.kv.blob_files;
   if (files.empty() || files.front().blob_file_number > last_blob_file_) {
+    if (last_blob_file_ != 0) {
+      LogInfo("collected large values, blob_bytes={}..{}", blob_bytes_before_,
+              facts.kv.blob_file_size);
+    }
     result_ = Status::Ok();
     return std::nullopt;
   }

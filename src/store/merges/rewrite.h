@@ -65,6 +65,7 @@ class Rewrite {
 
   uint64_t last_blob_file_ = 0;  // to be emptied
   uint64_t oldest_blob_file_ = 0;
+  uint64_t blob_bytes_before_ = 0;
 
   std::optional<uint64_t> small_steps_up_to_;  // a sequence number; set once they have begun
   bool is_splitting_ = false;
