@@ -238,6 +238,23 @@ TEST(Failover, ALeaderBehindAFirewallRenewsNoLeaseThatWasRevoked) {
   }
 }
 
+TEST(Failover, ASuccessorThatMissedTheQuickElectionHoldsRevocationsBackToo) {
+  SteppedCluster cluster(5);
+  cluster.Grant(2);
+  cluster.Run(1100);
+  cluster.Await(cluster.Renew(1));
+  cluster.cut_off = {1};
+  for (const int id : {2, 3, 4}) cluster.FindFirstGone(id);
+  EXPECT_LT(cluster.Await(cluster.Put(3)), 100);
+  cluster.node(cluster.Leader()).TransferLeadership(NodeId(5));
+  cluster.Until([&] { return cluster.Leader() == 5; });
+  ASSERT_TRUE(cluster.RenewsAtOnce(1));
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(SteppedCluster::kLease);
+  EXPECT_LT(cluster.Await(cluster.Write(5, store::CommandType::kLeaseRevoke, revoke)), 1200);
+  EXPECT_FALSE(cluster.RenewsAtOnce(1));
+}
+
 TEST(Failover, WhatWaitsForASilentLeaderIsAnsweredRightAfterTheElectionAndAppliedOnce) {
   SteppedCluster cluster(3);
   cluster.Grant(60);

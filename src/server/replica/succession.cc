@@ -71,7 +71,19 @@ bool Succession::Backs(NodeId candidate, const raft::VoteRequest& request) {
   return true;
 }
 
+// A leader that has won early may hand over at once, to a member that took no part in that election.
+void Succession::FollowLeaders(Time now) {
+  if (core_->leader().none() || std::exchange(last_led_term_, core_->term()) == core_->term())
+    return;
+  if (core_->leader() == core_->id()) {
+    overlap_until_ = std::max(overlap_until_, other_leader_settled_at_);
+  } else {
+    other_leader_settled_at_ = now + election_timeout_;
+  }
+}
+
 void Succession::Work(Time now) {
+  FollowLeaders(now);
   if (awaits_successor_ && !core_->leader().none()) {
     awaits_successor_ = false;
     if (core_->term() > term_) overlap_until_ = now + election_timeout_;

@@ -45,6 +45,7 @@ class Succession {
     kElecting,
   };
 
+  void FollowLeaders(Time now);
   bool Doubts(NodeId peer) const;
   bool Backs(NodeId candidate, const raft::VoteRequest& request);
   void Elect(Time now);
@@ -65,6 +66,8 @@ class Succession {
   bool has_just_backed_ = false;
   bool awaits_successor_ = false;
   Time overlap_until_{};
+  Term last_led_term_;
+  Time other_leader_settled_at_{};  // by then, whoever led before that one renews nothing more
 };
 
 }  // namespace raftkv::server
