@@ -159,6 +159,12 @@ bool App::WaitUntilWorking() {
   return false;
 }
 
+void App::PassThroughEventLoops(std::function<void()> work) {
+  work = [this, work] { event_loop_->Post(work); };
+  for (rpc::EventLoop& loop : client_loops_) work = [&loop, work] { loop.Post(work); };
+  work();
+}
+
 void App::LogServing() const {
   const bool needs_login = member_->state()->auth_stamp() != 0;
   if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
@@ -188,6 +194,7 @@ void App::OnHealthChange(Health health) {
 }
 
 void App::UpdateGrpcHealth() {
+  const std::lock_guard lock(grpc_health_mutex_);
   front_ends_->SetServing(knows_leader_ && !member_->raft_loop().health().is_sick() && !stopping_);
 }
 
@@ -205,6 +212,9 @@ bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
 
 void App::LookForLeader() {
   api_->leases().LookForLeader();
+  // Clients that share the loop notice a hang by themselves, because their pings get no answer.
+  if (!client_loops_.empty() && !stopping_ && member_->raft_loop().LookForHang())
+    OnHealthChange(member_->raft_loop().health());
   // The event loop logs every other verdict itself.
   static auto* const pause = new LogPause;
   const Health health = member_->raft_loop().HealthFromOutside();

@@ -50,9 +50,9 @@ class App final : private MemberListener {
   // safe to end the process at any point, as StopSignals does.
   Status Stop();
 
-  // Runs `work` on the thread that serves clients and runs Raft, when that thread gets to it. Call
-  // it only between Start and Stop.
-  void PostToEventLoop(std::function<void()> work) { event_loop_->Post(std::move(work)); }
+  // Runs `work` once each thread that serves gRPC clients or runs Raft has got to it. Call it only
+  // between Start and Stop.
+  void PassThroughEventLoops(std::function<void()> work);
 
   // Returns why the node can't go on, or "" while all is well. Thread-safe.
   std::string end_reason() const;
@@ -83,7 +83,8 @@ class App final : private MemberListener {
   const std::stop_token stop_;
   mutable std::mutex end_mutex_;
   std::string end_reason_;
-  bool knows_leader_ = false;  // used by the raft thread only
+  std::atomic<bool> knows_leader_{false};
+  std::mutex grpc_health_mutex_;  // so that an older verdict can't overwrite a newer one
   bool has_started_ = false;
   std::atomic<bool> stopping_{false};
 

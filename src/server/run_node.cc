@@ -33,8 +33,8 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
   feeder = {};
   const std::optional<std::chrono::microseconds> watchdog = WatchdogInterval();
   while (!WaitForStop(stop, watchdog.value_or(std::chrono::hours(24)))) {
-    // The event loop sends it, so that systemd restarts a node whose loop hangs.
-    if (watchdog) app->PostToEventLoop([] { NotifySystemd("WATCHDOG=1"); });
+    // This way, systemd restarts a node in which a loop hangs.
+    if (watchdog) app->PassThroughEventLoops([] { NotifySystemd("WATCHDOG=1"); });
   }
   LogInfo("stopping");
   feeder = FeedWatchdog();

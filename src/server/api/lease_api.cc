@@ -260,7 +260,8 @@ Status LeaseApi::CheckRenewalsWork() const {
   if (!health.is_stuck()) return Status::Ok();
   const bool cannot_check_rights =
       health.cause == HealthCause::kReadsHang && !parts_.gate->auth_is_off();
-  const bool is_unable = health.blames_link() || cannot_check_rights || parts_.leases->IsBlocked();
+  const bool is_unable = health.blames_link() || health.cause == HealthCause::kLoopHangs ||
+                         cannot_check_rights || parts_.leases->IsBlocked();
   return is_unable ? ErrorFor(health) : Status::Ok();
 }
 

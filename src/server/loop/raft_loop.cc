@@ -232,6 +232,12 @@ Health RaftLoop::HealthFromOutside() const {
   return {HealthState::kStuck, HealthCause::kLoopHangs};
 }
 
+bool RaftLoop::LookForHang() {
+  if (is_alone_ || Clock::now() < verdict_expires_.load())
+    return looks_at_hang_.exchange(0) >= kLooksToBeSure;
+  return looks_at_hang_ < kLooksToBeSure && ++looks_at_hang_ == kLooksToBeSure;
+}
+
 RaftStatus RaftLoop::status() const {
   std::lock_guard lock(status_mutex_);
   RaftStatus status = status_;
@@ -390,6 +396,7 @@ void RaftLoop::Install(const raft::SnapshotMeta& snapshot) {
 
 WorkDelays RaftLoop::SampleWork() {
   verdict_expires_ = Clock::now() + replica_.judge().limits().cut_off_after;
+  is_alone_ = votes_ && replica_.core().membership().voters.size() == 1;
   return sampler_.Sample(options_.tick);
 }
 

@@ -148,8 +148,15 @@ class RaftLoop final : private ReplicaIo {
   Term term() const { return Term(term_.load(std::memory_order_relaxed)); }
   // Returns whether this node knows a leader, which may be itself (Replica::has_leader).
   bool has_leader() const { return has_leader_.load(std::memory_order_relaxed); }
-  // Returns the judge's last verdict.
-  Health health() const { return health_.load(std::memory_order_relaxed); }
+  // Returns the judge's last verdict, or what LookForHang has found.
+  Health health() const {
+    if (looks_at_hang_.load(std::memory_order_relaxed) < kLooksToBeSure)
+      return health_.load(std::memory_order_relaxed);
+    return {HealthState::kStuck, HealthCause::kLoopHangs};
+  }
+  // Lets other threads send clients away while the raft thread stands still, if there is another
+  // member to go to. Returns whether health() has changed. Call it now and then, from one thread.
+  bool LookForHang();
   // Returns the same, unless the raft thread stands still, and the judge with it. Reads the clock.
   Health HealthFromOutside() const;
   size_t queue_depth() const { return mailbox_.size(); }
@@ -256,6 +263,10 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<bool> has_replayed_{false};
   std::atomic<Health> health_;
   std::atomic<Clock::time_point> verdict_expires_{Clock::time_point::max()};
+  // One look is not enough: it may come right after the whole process was paused.
+  static constexpr int kLooksToBeSure = 2;
+  std::atomic<int> looks_at_hang_{0};
+  std::atomic<bool> is_alone_{true};
   // Replica::AwaitsAppended and AwaitsApplied after the last turn.
   std::atomic<bool> awaits_appended_{true};
   std::atomic<bool> awaits_applied_{true};

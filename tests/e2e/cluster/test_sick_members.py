@@ -205,8 +205,9 @@ def test_a_member_that_is_cut_off_sends_away_only_clients_that_keep_trying(start
     assert b"RAFT NO LEADER" in node.http_get("/health")[1]
 
 
-def test_a_leader_whose_event_loop_waits_for_the_disk_is_replaced_and_says_so(start):
-    cluster = start()
+@pytest.mark.parametrize("processors", [2, 8])
+def test_a_leader_whose_event_loop_waits_for_the_disk_is_replaced_and_says_so(start, processors):
+    cluster = start(processors=processors)
     behind = cluster.follower()
     behind.stop()
     others = cluster.others(behind)
@@ -220,6 +221,10 @@ def test_a_leader_whose_event_loop_waits_for_the_disk_is_replaced_and_says_so(st
     behind.start()
     old.wait_for_log("health state=stuck cause=loop_hangs")
     assert b"its event loop stands still" in old.http_get("/readyz")[1] and is_in(old, "stuck")
+    if processors > 2:  # The clients' own loops still answer pings, so they must send the clients away.
+        wait_until(lambda: not is_serving(old), "gRPC's health says so too")
+        code, text = error_of(old.client.get, b"k")
+        assert code == UNAVAILABLE and "event loop stands still" in text
     cluster.leader_other_than(old).client.put(b"k", b"v")
     old.disk.heal()
     assert_recovers(old)
