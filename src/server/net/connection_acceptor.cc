@@ -135,14 +135,14 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     return std::exchange(socket_, -1);
   }
 
-  void WaitForClient() {
-    since_ = rpc::EventLoop::Clock::now();
+  void WaitForClient(rpc::EventLoop::Clock::time_point since = rpc::EventLoop::Clock::now()) {
+    since_ = since;
     acceptor_->loop_.CancelTimer(timer_);
     timer_ = acceptor_->loop_.SetTimer(since_ + kSilenceMax, [this] { OnTimeout(); });
   }
 
   void OnTimeout() {
-    if (is_away_) return WaitForClient();  // it waits for us
+    if (is_away_) return;  // OnBack sets the timer again
     is_late_ = true;
     // The client may have spoken long ago, while this thread made the handshakes of others.
     const auto since = since_;
@@ -215,6 +215,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     if (!acceptor_->handshakes_ || is_late_ || tls_->is_open())
       return !tls_->Handshake() || SortOpenTls();
     is_away_ = true;
+    left_at_ = rpc::EventLoop::Clock::now();
     acceptor_->handshakes_->Post([this] {
       acceptor_->loop_.Post(
           [this, goes_on = !acceptor_->is_stopped_ && tls_->Handshake()] { OnBack(goes_on); });
@@ -224,6 +225,8 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
 
   void OnBack(bool goes_on) {
     is_away_ = false;
+    // When thousands connect at once, they wait for us, which is no silence of theirs.
+    WaitForClient(since_ + (rpc::EventLoop::Clock::now() - left_at_));
     if (!goes_on || SortOpenTls() || (has_hung_up_ && !has_news_)) return End();
     if (has_news_) OnReady(0);
   }
@@ -260,6 +263,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   const Listener* const listener_;
   std::list<Newcomer>::iterator place_;
   rpc::EventLoop::Clock::time_point since_;  // it is the client's turn
+  rpc::EventLoop::Clock::time_point left_at_;
   rpc::EventLoop::Timer timer_;
   size_t bytes_seen_ = 0;
   std::unique_ptr<rpc::ByteStream> tls_;  // once the handshake has begun
