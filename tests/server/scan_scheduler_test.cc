@@ -242,5 +242,19 @@ TEST(ScansInSmallMemory, WaitForUnsentAnswersAndForOtherWork) {
   EXPECT_EQ(driver.ended, "ab");
 }
 
+TEST(ScansInSmallMemory, NewOnesWaitWhileThePoolIsFull) {
+  ScanDriver driver({.place_bytes_max = 20 * kScanMiB});
+  driver.deaf_client = 1;
+  driver.AddMany(1, 'a', 1, 50, kScanMiB);
+  driver.Run();
+  driver.AddMany(1, 'b', 2, 1, kScanMiB);
+  driver.Run();
+  EXPECT_EQ(driver.ended, "a");
+  EXPECT_EQ(driver.scheduler.stats().refused, 0u);
+  driver.SendAnswers();
+  driver.Run();
+  EXPECT_EQ(driver.ended, "ab");
+}
+
 }  // namespace
 }  // namespace raftkv::server

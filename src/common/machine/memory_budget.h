@@ -58,12 +58,16 @@ class MemoryBudget {
   }
 
   // The budget assumes that all caches and shares are full, which is rare. So work that it would
-  // refuse may borrow this much of the memory that is really free. These two cost a system call.
+  // refuse may borrow this much of the memory that is really free. These three cost a system call.
   uint64_t SpareBytes() const {
     return is_limited() ? Rest(limit_bytes_ / 4 * 3, held_bytes_()) : 0;
   }
+  // Returns how much more the process can take for a moment, without coming close to its limit.
+  uint64_t HeadroomBytes() const {
+    return is_limited() ? Rest(limit_bytes_ / 10 * 9, held_bytes_()) : UINT64_MAX;
+  }
   // Returns whether borrowed memory must be given back.
-  bool IsShort() const { return is_limited() && held_bytes_() > limit_bytes_ / 10 * 9; }
+  bool IsShort() const { return HeadroomBytes() == 0; }
 
  private:
   static uint64_t Rest(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }

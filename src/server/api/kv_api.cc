@@ -10,6 +10,21 @@
 namespace raftkv::server {
 namespace {
 
+// Over HTTP, hundreds of values can wait to be turned into JSON, and nothing counts them until then.
+Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
+                                                     Done<etcdserverpb::RangeResponse> done) {
+  return [memory, done = std::move(done)](Status status, etcdserverpb::RangeResponse&& response) {
+    constexpr size_t kMargin = 24;  // for the JSON of this answer, and of those that wait before it
+    const size_t bytes = response.kvs().empty() ? 0 : response.kvs(0).value().size();
+    if (bytes > MemoryBudget::kSmallBytes && memory->HeadroomBytes() < kMargin * bytes)
+      return done(ErrTooManyRequests(), {});
+    done(std::move(status), std::move(response));
+  };
+}
+
+}  // namespace
+namespace {
+
 // Returns whether any branch of the transaction puts something.
 bool Puts(const etcdserverpb::TxnRequest& txn) {
   const auto puts = [](const auto& operations) {
@@ -46,10 +61,8 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       {.connection = context.connection, .client_left = context.client_left}, /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
-        const uint64_t room =
-            std::max(lanes_->memory().pool_bytes(), lanes_->memory().SpareBytes());
-        limits.keys_max = std::min(limits.keys_max, room / store::kVersionBytes);
-        limits.key_bytes_max = std::min(limits.key_bytes_max, room / 2 / store::kVersionKeys);
+        limits.memory_max =
+            std::max(lanes_->memory().pool_bytes(), lanes_->memory().HeadroomBytes());
         return store_->CheckDeletes(*shared, may_go_on, limits);
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {
@@ -72,6 +85,8 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
   if (shared->range_end().empty()) {
     reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
+    if (!context.is_grpc && lanes_->memory().is_limited())
+      done = RefuseLargeIfShort(&lanes_->memory(), std::move(done));
   } else {
     store::ReadLimits limits{.page_bytes = context.page_bytes};
     if (context.encoded_keys != nullptr && store::IsInKeyOrder(*shared)) {

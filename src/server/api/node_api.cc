@@ -20,7 +20,14 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
-  watch.limits.events_bytes_max = options.memory->ForWatchEvents(watch.limits.events_bytes_max);
+  const size_t usual = watch.limits.events_bytes_max;
+  watch.limits.events_bytes_max = options.memory->ForWatchEvents(usual);
+  if (watch.limits.events_bytes_max < usual) {
+    watch.limits.may_borrow = [usual, memory = options.memory](size_t half_bytes) {
+      // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
+      return half_bytes <= usual / 2 && 2 * half_bytes <= memory->SpareBytes();
+    };
+  }
   watch.recent_bytes_max = options.memory->ForBuffer(watch.recent_bytes_max);
   watch.waiting_bytes_max = options.memory->ForBuffer(watch.waiting_bytes_max);
   return watch;

@@ -101,7 +101,9 @@ void ReadLanes::GiveTurns() {
   memory_->Add(MemoryBudget::kScans, held - std::exchange(counted_bytes_, held));
   // The others can always have a part of the pool, so a scan must not wait for that part.
   const size_t room = memory_->RoomFor(MemoryBudget::kScans) + memory_->pool_bytes() / 4;
-  scheduler_.SetLent(memory_->pool_bytes() - std::min<size_t>(memory_->pool_bytes(), room));
+  size_t lent = memory_->pool_bytes() - std::min<size_t>(memory_->pool_bytes(), room);
+  if (lent > 0) lent -= std::min<size_t>(lent, memory_->SpareBytes());
+  scheduler_.SetLent(lent);
   while (const std::optional<ScanId> id = scheduler_.NextTurn()) {
     Scan* const scan = &scans_.at(*id);
     last_turn_at_ = Clock::now();
@@ -153,6 +155,7 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
                         bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes();
       if (fits) has_place = Pause(self, id, bytes);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
+      if (self->has_given_up) wanted = ErrTooManyRequests();
     }
     return has_place && wanted.ok();
   };
@@ -181,7 +184,14 @@ bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
   GiveTurns();
   // Writes and connections don't tell when they free memory.
   constexpr std::chrono::milliseconds kLookAgain(100);
+  // A client that has stopped reading may keep its memory for ever.
+  constexpr int kLooksMax = 100;
+  int looks = 0;
   while (!self->wake.wait_for(lock, kLookAgain, [self] { return self->turn.has_value(); })) {
+    if (scheduler_.WaitsForOtherWork(id) && ++looks == kLooksMax) {
+      self->has_given_up = true;
+      scheduler_.Cancel(id);
+    }
     CancelUnwanted();
     GiveTurns();
   }

@@ -99,6 +99,7 @@ class ReadLanes {
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
+    bool has_given_up = false;  // waiting for memory
   };
   struct Scan {
     Job job;

@@ -33,6 +33,7 @@ void ShrinkCaches(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* pars
 
 void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
   ShrinkCaches(limit_bytes, app, parsed);
+  (void)HeldMemoryBytes();  // opens its file
   ServerOptions& o = parsed->options;
   o.memory = std::make_shared<MemoryBudget>(
       limit_bytes, o.block_cache_bytes + 3 * o.memtable_bytes + 2 * o.log_memtable_bytes,

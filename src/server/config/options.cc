@@ -451,6 +451,10 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   ServerOptions& options = parsed.options;
   options.threads = {options.processors != 0 ? options.processors : processors};
   options.auth.bcrypt_threads = options.threads.pool();
+  if (options.memory_limit_bytes != 0 && options.memory_limit_bytes < (64 << 20)) {
+    return InvalidArgument(
+        "--memory-limit-bytes is in bytes, and too small for a node; 256 MiB are 268435456");
+  }
   if (options.memory_limit_bytes != 0) memory_limit_bytes = options.memory_limit_bytes;
   if (memory_limit_bytes) FitDefaultsToMemory(*memory_limit_bytes, app, &parsed);
   if (app.count("--listen-http-urls") == 0) {

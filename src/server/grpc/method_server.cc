@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "common/log.h"
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
@@ -323,8 +324,12 @@ class MethodServer::UnaryCall final : public RequestCall {
     if (stream_ == nullptr || stream_->unsent_bytes() <= stream_->memory().pool_bytes()) return;
     memory_timer_ =
         loop_->SetTimer(rpc::EventLoop::Clock::now() + std::chrono::milliseconds(20), [this] {
-          if (stream_ != nullptr && stream_->memory().IsShort()) return stream_->Cancel();
-          WatchBorrowedMemory();
+          if (stream_ == nullptr || !stream_->memory().IsShort()) return WatchBorrowedMemory();
+          LogWarning(
+              "cancelled a large answer that its client had not read yet, because memory is short; "
+              "read in pages, or raise the memory limit, unsent_bytes={}",
+              stream_->unsent_bytes());
+          stream_->Cancel();
         });
   }
 

@@ -476,7 +476,7 @@ HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
           .streams = std::min<size_t>(options.max_http_watches, streams_max),
           .unsent_bytes = buffers,
           .large_bodies_bytes = buffers,
-          .turns_with_data = std::max<size_t>(options.memory->ForHttp(512 << 20) >> 21, 2)};
+          .lists_at_once = std::max<size_t>(options.memory->ForHttp(512 << 20) >> 21, 2)};
 }
 
 Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) {

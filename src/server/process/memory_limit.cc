@@ -1,12 +1,17 @@
 #include "server/process/memory_limit.h"
 
+#include <fcntl.h>
 #include <sched.h>
 #include <sys/types.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cstdlib>
 #include <fstream>
+#include <sstream>
 #include <string>
+#include <string_view>
 #include <thread>
 
 // Null unless the program has jemalloc.
@@ -75,14 +80,21 @@ size_t UsableProcessors() {
 }
 
 uint64_t HeldMemoryBytes() {
+  // It stays open, because the answer is needed most when descriptors may have run out too.
+  static const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  std::array<char, 128> text{};
+  if (pread(file, text.data(), text.size() - 1, 0) <= 0) return UINT64_MAX;
   uint64_t mapped = 0;
   uint64_t resident = 0;
   uint64_t of_files = 0;
-  if (!(std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files)) return UINT64_MAX;
+  if (!(std::istringstream(text.data()) >> mapped >> resident >> of_files)) return UINT64_MAX;
   return (resident - of_files) * static_cast<uint64_t>(getpagesize());
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {
+  const char* const chosen = std::getenv("MALLOC_CONF");
+  if (chosen != nullptr && std::string_view(chosen).find("dirty_decay_ms") != std::string::npos)
+    return;
   // jemalloc keeps them for ten seconds. A busy node frees about a mebibyte in a millisecond.
   constexpr uint64_t kUsualMs = 10'000;
   auto milliseconds = static_cast<ssize_t>(std::min((limit_bytes >> 20) / 8, kUsualMs));

@@ -14,7 +14,7 @@ inline ScanLimits FitScansTo(const MemoryBudget& budget, ScanLimits limits) {
   if (!budget.is_limited()) return limits;
   const size_t pool = budget.pool_bytes();
   limits.answer_bytes_max = pool / 8 * 7;
-  limits.bytes_max = std::min(limits.bytes_max, pool);
+  limits.place_bytes_max = pool;
   limits.shared_bytes = std::min(limits.shared_bytes, pool / 8);
   limits.client_unsent_bytes_max = std::min(limits.client_unsent_bytes_max, pool / 4);
   // A page of 1 MiB must stay short.

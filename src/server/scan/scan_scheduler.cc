@@ -132,7 +132,7 @@ void ScanScheduler::Wait(ScanId id, Kind kind) {
 
 bool ScanScheduler::IsPlaceFree(Kind kind) const {
   return places_[kind] < (kind == kShort ? limits_.short_places : limits_.long_places) &&
-         memory() < limits_.bytes_max;
+         memory() < std::min(limits_.bytes_max, limits_.place_bytes_max);
 }
 
 // A client that does not read is held back here, and not in MayRun. Otherwise its paused scans would

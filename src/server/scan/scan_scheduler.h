@@ -42,6 +42,8 @@ struct ScanLimits {
   size_t shared_bytes = size_t{512} << 20;
   // From this much memory on, no scan gets a place, and new ones are refused.
   size_t bytes_max = size_t{2} << 30;
+  // From this much on, no scan gets a place either, but new ones wait, which takes no memory.
+  size_t place_bytes_max = SIZE_MAX;
   // From this much in unsent answers on, no large scan goes on.
   size_t unsent_bytes_max = size_t{1} << 30;
   // From this much in its own unsent answers on, a client gets no more places.
@@ -112,6 +114,10 @@ class ScanScheduler {
 
   // Says how much of `answer_bytes_max` other work holds for now.
   void SetLent(size_t bytes) { lent_bytes_ = bytes; }
+  // Returns whether that keeps the scan from going on, and with it all other large ones.
+  bool WaitsForOtherWork(ScanId id) const {
+    return lent_bytes_ > 0 && !large_.empty() && large_.front() == id && !MayRun(id);
+  }
 
   const ScanStats& stats() const { return stats_; }
 

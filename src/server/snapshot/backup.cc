@@ -106,7 +106,9 @@ StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std:
   if (format == BackupFormat::kEtcd) {
     // Large values are read in the order of their revisions.
     database.block_cache_bytes = memory.ForBuffer(32 << 20);
-    backup->sort_room_.memory_bytes = memory.ForBuffer(backup->sort_room_.memory_bytes);
+    // With less, there would be so many sorted runs that merging them takes more than it saves.
+    backup->sort_room_.memory_bytes =
+        std::max<size_t>(memory.ForBuffer(backup->sort_room_.memory_bytes), 12 << 20);
     // Far from the alarm, because clients go on writing.
     backup->sort_room_.has_disk_for = [engine](uint64_t bytes) {
       const StatusOr<uint64_t> free = engine->FreeBytes();

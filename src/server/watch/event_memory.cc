@@ -16,10 +16,10 @@ bool EventMemory::Fits(size_t bytes, bool is_idle) const {
   const Half half = HalfFor(bytes);
   const size_t used = Used(half);
   if (used == 0) return true;
-  if (half == Half::kLarge) return used + bytes <= half_bytes_;
-  if (!is_idle) return bytes <= BacklogRoom();
-  const size_t reserved = bytes > small_bytes_max_ / 16 ? half_bytes_ / 8 : 0;
-  return used + bytes <= half_bytes_ - reserved;
+  if (half == Half::kSmall && !is_idle) return bytes <= BacklogRoom();
+  const bool leaves_reserve = half == Half::kSmall && bytes > small_bytes_max_ / 16;
+  if (used + bytes <= half_bytes_ - (leaves_reserve ? half_bytes_ / 8 : 0)) return true;
+  return is_idle && may_borrow_ != nullptr && may_borrow_(used + bytes);
 }
 
 size_t EventMemory::BacklogRoom() const {

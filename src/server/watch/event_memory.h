@@ -8,8 +8,10 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 namespace raftkv::server {
 
@@ -24,9 +26,14 @@ class EventMemory {
   // What Keep counts on top of the events, for the string and its reference count.
   static constexpr size_t kKeepOverhead = 128;
 
-  // Amounts above `small_bytes_max` are large.
-  EventMemory(size_t bytes_max, size_t small_bytes_max)
-      : half_bytes_(bytes_max / 2), small_bytes_max_(small_bytes_max) {}
+  // Says whether a half may grow to so many bytes, beyond its share.
+  using MayBorrow = std::function<bool(size_t half_bytes)>;
+
+  // Amounts above `small_bytes_max` are large. `may_borrow` may be null.
+  EventMemory(size_t bytes_max, size_t small_bytes_max, MayBorrow may_borrow)
+      : half_bytes_(bytes_max / 2),
+        small_bytes_max_(small_bytes_max),
+        may_borrow_(std::move(may_borrow)) {}
 
   Half HalfFor(size_t bytes) const {
     return bytes > small_bytes_max_ ? Half::kLarge : Half::kSmall;
@@ -52,6 +59,7 @@ class EventMemory {
 
   const size_t half_bytes_;
   const size_t small_bytes_max_;
+  const MayBorrow may_borrow_;
   // Streams may drop events after the hub has gone.
   const std::shared_ptr<Counters> kept_ = std::make_shared<Counters>();
   std::array<size_t, 2> charged_{};

@@ -34,7 +34,8 @@ WatchHub::WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io
     : options_(options),
       io_(io),
       rng_(rng),
-      memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max),
+      memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max,
+              options.limits.may_borrow),
       live_(rng_.Next()),
       head_(revision),
       recent_first_(revision + 1) {

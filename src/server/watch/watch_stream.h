@@ -40,6 +40,8 @@ struct WatchLimits {
   size_t stream_bytes_max = 1 << 20;
   // The memory for the events that wait on all streams together; see EventMemory.
   size_t events_bytes_max = 256 << 20;
+  // If that is small, a few clients that stop reading would hold up all others without this.
+  EventMemory::MayBorrow may_borrow;
   // A stream takes no more requests while so many answers wait.
   size_t answers_max = 1000;
   // The approximate size of the parts of a large response, for watches that allow fragments.

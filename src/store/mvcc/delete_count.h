@@ -19,6 +19,7 @@ namespace raftkv::store {
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
+  uint64_t memory_max = UINT64_MAX;  // for a member with a memory limit
 };
 
 // Returns ErrTooManyDeletes if `request` would delete more at revision `at`. Looks at keys until

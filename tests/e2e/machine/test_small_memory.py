@@ -12,8 +12,10 @@ import grpc
 import pytest
 from harness import auth, gateway
 from harness.client import Client, RpcFailed, error_of, op_put
+from harness.cluster import BIN_DIR
 from harness.sanitizers import SANITIZED
 from harness.tools import raftkvctl
+from harness.wait import wait_until
 from harness.watch import WatchStream
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120),
@@ -65,6 +67,15 @@ def put_large(client, node):
 
 def get_large(client, node):
     many_at_once(client, "KV/Range")
+
+
+def get_large_as_json(client, node):
+    def get(number):
+        body = {"key": gateway.b64(b"large/%d" % (number % 4))}
+        return gateway.ask(node, "/v3/kv/range", body, timeout_s=120).status
+
+    with ThreadPoolExecutor(40) as pool:
+        assert set(pool.map(get, range(40))) <= {200, 429}
 
 
 def put_small(client, node):
@@ -133,7 +144,8 @@ def test_lists_slow_watchers_large_puts_and_backups_at_once(make_cluster, tmp_pa
             stream = stack.enter_context(WatchStream(client))
             stream.pause()
             stream.create(b"a", b"z", start_revision=number % 2 * number, prev_kv=True)
-        print(run_mix(node, [list_all, list_a_page, list_as_json, put_large, get_large] * 3 + [put_small, back_up]))
+        print(run_mix(node, [list_all, list_a_page, list_as_json, put_large, get_large] * 3 +
+                      [get_large_as_json, put_small, back_up]))
     assert_within_limit(node)
 
 
@@ -146,3 +158,38 @@ def test_followers_stay_below_the_limit_while_they_catch_up(make_cluster):
     cluster.wait_converged(timeout_s=120)
     for node in cluster.nodes:
         assert_within_limit(node)
+
+
+def test_watchers_that_stop_reading_do_not_hold_up_one_that_reads(make_cluster):
+    node = make_cluster(1, memory_limit_bytes=LIMIT).start().nodes[0]
+    with contextlib.ExitStack() as stack:
+        for number in range(4):
+            client = stack.enter_context(Client(node.address, options={"grpc.http2.bdp_probe": 0}))
+            stream = stack.enter_context(WatchStream(client))
+            stream.pause()
+            stream.create(b"stalled/%d" % number, prev_kv=True)
+            for _ in range(6):
+                node.client.put(b"stalled/%d" % number, RANDOM)
+        reader = stack.enter_context(WatchStream(node.client))
+        reader.create(b"read", prev_kv=True)
+        for _ in range(3):
+            revision = node.client.put(b"read", RANDOM).header.revision
+            assert reader.events(1)[0].kv.mod_revision == revision
+
+
+def test_writes_that_wait_do_not_block_small_reads_over_the_gateway(make_cluster):
+    cluster = make_cluster(2, memory_limit_bytes=LIMIT, heartbeat_ms=100, election_ms=5000).start()
+    leader, follower = cluster.leader(), cluster.follower()
+    follower.pause()
+    with ThreadPoolExecutor(20) as pool:
+        puts = [pool.submit(gateway.ask, leader, "/v3/kv/put", {"key": gateway.b64(b"k")}) for _ in range(20)]
+        wait_until(lambda: leader.metric("etcd_server_proposals_pending") >= 20, "all puts are proposed")
+        gateway.get(leader, "/v3/kv/range", {"key": gateway.b64(b"k"), "serializable": True})
+        assert not any(put.done() for put in puts)
+        follower.resume()
+
+
+def test_a_limit_in_the_wrong_unit_is_refused():
+    result = subprocess.run([BIN_DIR / "raftkvd", "--memory-limit-bytes=512"], capture_output=True, text=True,
+                            timeout=60)
+    assert result.returncode == 2 and "256 MiB are 268435456" in result.stderr

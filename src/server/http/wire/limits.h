@@ -19,8 +19,8 @@ struct HttpLimits {
   // While answers of this size wait for their clients, no more requests for keys begin.
   size_t unsent_bytes = 256 << 20;
   size_t large_bodies_bytes = 256 << 20;
-  // Of each kind whose answers may be large, at most so many requests go on at a time.
-  size_t turns_with_data = 256;
+  // At most so many lists begin at a time, and so many of their later pages are read.
+  size_t lists_at_once = 256;
 
   Time idle{60'000};    // between two requests
   Time head{10'000};    // for the request line and headers as a whole

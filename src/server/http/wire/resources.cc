@@ -28,9 +28,9 @@ HttpResources::HttpResources(const HttpLimits& own_limits, const HttpHandler* ow
       piece_threads(2, "http-pieces"),
       large_bodies_(std::clamp<size_t>(limits.large_bodies_bytes / limits.body_bytes, 2, 64)) {
   for (const size_t usual : kTurnsAtOnce) {
-    const bool has_data =
-        std::ranges::count(kKindsWithData, static_cast<HttpWait>(turns_.size())) > 0;
-    turns_.emplace_back(has_data ? std::min(usual, limits.turns_with_data) : usual);
+    const auto wait = static_cast<HttpWait>(turns_.size());
+    const bool is_list = wait == HttpWait::kLists || wait == HttpWait::kPages;
+    turns_.emplace_back(is_list ? std::min(usual, limits.lists_at_once) : usual);
   }
 }
 
