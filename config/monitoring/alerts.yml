@@ -148,6 +148,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds the backup damaged or gone, or can't write or read it. Run raftkvctl doctor."
 
+      - alert: RaftkvBackupNeverReadBack
+        expr: raftkv_backup_read_back_timestamp_seconds == 0 and raftkv_backup_restorable_timestamp_seconds > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} has not been read back for a day. Run raftkvctl backup verify."
+
       - alert: RaftkvFormerMembersRun
         expr: raftkv_former_members_running > 0
         labels: {severity: critical}

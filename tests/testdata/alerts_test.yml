@@ -85,3 +85,21 @@ tests:
       - expr: count by (job, alertname, cause) (ALERTS{alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{job="raftkv-sick", alertname="RaftkvMemberUnhealthy", cause="log_hangs"}', value: 1}]
+  # A backup whose read-back is overdue, and one that has never been read back.
+  - interval: 4m
+    input_series:
+      - {series: 'raftkv_backup_restorable_timestamp_seconds{job="raftkv-well"}', values: '1000+240x400'}
+      - {series: 'raftkv_backup_restorable_timestamp_seconds{job="raftkv-late"}', values: '1000+240x400'}
+      - {series: 'raftkv_backup_restorable_timestamp_seconds{job="raftkv-never"}', values: '1000+240x400'}
+      - {series: 'raftkv_backup_read_back_timestamp_seconds{job="raftkv-well"}', values: '0 0 900+240x398'}
+      - {series: 'raftkv_backup_read_back_timestamp_seconds{job="raftkv-late"}', values: '900x400'}
+      - {series: 'raftkv_backup_read_back_timestamp_seconds{job="raftkv-never"}', values: '0x400'}
+      - {series: 'raftkv_backup_read_back_limit_seconds{job="raftkv-well"}', values: '7200x400'}
+      - {series: 'raftkv_backup_read_back_limit_seconds{job="raftkv-late"}', values: '7200x400'}
+      - {series: 'raftkv_backup_read_back_limit_seconds{job="raftkv-never"}', values: '7200x400'}
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{job="raftkv-late", alertname="RaftkvBackupInDoubt"}', value: 1}
+          - {labels: '{job="raftkv-never", alertname="RaftkvBackupNeverReadBack"}', value: 1}
