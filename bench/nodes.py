@@ -22,6 +22,8 @@ from harness.wait import wait_until  # noqa: E402
 
 MIB = 1 << 20
 KEY_BYTES = 8  # as raftkv-bench writes them
+# The etcd to measure against: what scripts/fetch-etcd has unpacked, or else the one on PATH.
+ETCD = os.fspath(REPO / "build/etcd/etcd") if (REPO / "build/etcd/etcd").exists() else "etcd"
 
 
 def cluster(size, **flags):
