@@ -63,6 +63,10 @@ test-upgrades: build ## Compile every release, and upgrade a cluster under load 
 	@scripts/install-deps --e2e
 	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots'
 
+.PHONY: test-loops
+test-loops: ## Run the end-to-end suites and raftkv-torture with four event loops for clients, as on 8 processors [ONLY=...]
+	@ETCD_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
+
 .PHONY: test-helm
 test-helm: ## As root: install the Helm chart into a real API server, and run its pods through scaling, losses and upgrades
 	@scripts/install-deps --helm
@@ -94,12 +98,15 @@ soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load 
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
 	@scripts/build release raftkv-sim
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) * 3 / 4 }') --jobs 0 --shrink
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 2 }') --jobs 0 --shrink
 	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 4 }') --jobs 0 --bad-days
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --sick-members
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --filling-disks
 
 bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench
-	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling
+	@scripts/fetch-etcd || echo "raftkv: the benchmarks will use the etcd on PATH"
+	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling time_locks
 
 lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
 	@scripts/install-deps --lint

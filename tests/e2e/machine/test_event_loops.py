@@ -2,6 +2,8 @@
 
 import collections
 import contextlib
+import functools
+import os
 import pathlib
 import socket
 import ssl
@@ -28,6 +30,11 @@ def threads_of(node):
             words = (task / "status").read_text().split()
             threads[words[1]].append(int(words[words.index("voluntary_ctxt_switches:") + 1]))
     return threads
+
+
+def name_of(task):
+    with contextlib.suppress(OSError):  # it has just ended
+        return (task / "comm").read_text().strip()
 
 
 @pytest.fixture
@@ -145,3 +152,12 @@ def test_idle_pools_hold_no_threads(make_cluster):
         assert len(node.client.prefix(b"k").kvs) == 8
         assert node.http_get("/v1/kv/k1")[0] == 200
         wait_until(lambda: POOLS.isdisjoint(threads_of(node)), lambda: f"pools are empty: {list(threads_of(node))}")
+
+
+def test_passwords_get_a_fair_share_of_a_busy_machine(make_cluster):
+    node = make_cluster(1, bcrypt_cost=4).start().nodes[0]
+    auth.Auth(node.client).UserAdd(name="u", password=auth.PASSWORD)
+    tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+    hasher = next(int(task.name) for task in tasks if name_of(task) == "logins")
+    for priority in (os.sched_getscheduler, functools.partial(os.getpriority, os.PRIO_PROCESS)):
+        assert priority(hasher) == priority(node.process.pid)

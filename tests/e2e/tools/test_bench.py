@@ -18,7 +18,7 @@ from harness.certificates import Authority
 from harness.client import prefix_end
 from harness.cluster import BIN_DIR, REPO, Cluster, spawn
 from harness.ports import free_port
-from harness.tiers import unavailable
+from harness.tiers import generous, unavailable
 from harness.wait import wait_until
 
 KEYS = 2000
@@ -299,6 +299,14 @@ def test_shapes_measures_every_row_in_every_state(tmp_path):
     assert len(rows) == 52 and all(any(cells) for cells in rows.values()), out
     assert all(float(cell.strip("*")) > 0 for cell in rows["Lock and Unlock"][:5]), out
     assert not list(tmp_path.iterdir())
+
+
+def test_cores_measures_threads_and_locks():
+    out = subprocess.run([sys.executable, REPO / "bench/cores", "--only=get", "--rounds=1", "--seconds=0.3",
+                          "--keys=100"], capture_output=True, text=True, timeout=generous(60), check=True).stdout
+    title, one_loop, single_thread, lock = out.splitlines()[2][2:].split(" | ")[:4]
+    assert title == "get" and one_loop.endswith("`event-loop`") and "client-loop" not in single_thread, out
+    assert float(lock) > 0, out
 
 
 @pytest.mark.usefixtures("etcd_installed")

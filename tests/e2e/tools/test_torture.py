@@ -149,9 +149,9 @@ def test_a_run_with_every_fault_passes(tmp_path):
 
 @pytest.mark.deadline(180)
 @pytest.mark.perf
-def test_a_run_with_tls_and_users_passes(tmp_path):
+def test_a_run_with_tls_users_and_four_event_loops_passes(tmp_path):
     done = torture(tmp_path / "run", "--seed", _SEED, "--seconds", 30, "--secure", "--faults", "kill,pause,cut,wipe",
-                   timeout_s=170)
+                   "--node-flag=--processors=8", timeout_s=170)
     assert_nothing_wrong(done)
     changes = re.search(r"users, roles and passwords changed (\d+) time", done.stdout)
     assert done.returncode == 3 or int(changes[1]) > 0, done.stdout[-3000:]

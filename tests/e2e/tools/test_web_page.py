@@ -5,10 +5,11 @@ import time
 import pytest
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
-from harness.cluster import REPO
+from harness.cluster import REPO, STEADY
 from harness.gateway import ask
 from harness.lease import Leases
 from harness.page import Page
+from harness.slow_disk import SlowDisk
 from harness.tools import member_by_url
 from harness.wait import wait_until
 from selenium.webdriver.common.keys import Keys
@@ -386,6 +387,21 @@ def test_the_cluster_view_tells_the_age_of_the_backup(page, make_cluster, tmp_pa
     place.unlink()
     place.mkdir()
     page.shows("the earlier backup has disappeared")
+
+
+def test_the_cluster_view_names_a_member_whose_disk_hangs(page, make_cluster):
+    cluster = make_cluster(3, **STEADY)
+    disks = {node: SlowDisk(node) for node in cluster.nodes}
+    leader, follower = cluster.start().leader(), cluster.follower()
+    page.open(leader)
+    page.shows("Healthy", "h1")
+    disks[follower].hang("syncs")
+    try:
+        leader.client.put(b"k", b"v")
+        page.shows(f"{follower.name} is stuck: its disk does not finish writing and syncing the log")
+    finally:
+        disks[follower].heal()
+    page.shows("Healthy", "h1")
 
 
 def test_an_edit_overwrites_no_other_change_and_keeps_the_lease(page, node):
