@@ -1,12 +1,28 @@
 #include "server/config/memory_defaults.h"
 
-#include <algorithm>
-#include <string>
+#include <fcntl.h>
+#include <unistd.h>
 
-#include "server/process/memory_limit.h"
+#include <algorithm>
+#include <array>
+#include <sstream>
+#include <string>
 
 namespace raftkv::server {
 namespace {
+
+// Returns the memory of the process that the kernel can't take back, or UINT64_MAX if that is unknown.
+uint64_t HeldMemoryBytes() {
+  // It stays open, because the answer is needed most when descriptors may have run out too.
+  static const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  std::array<char, 128> text{};
+  if (pread(file, text.data(), text.size() - 1, 0) <= 0) return UINT64_MAX;
+  uint64_t mapped = 0;
+  uint64_t resident = 0;
+  uint64_t of_files = 0;
+  if (!(std::istringstream(text.data()) >> mapped >> resident >> of_files)) return UINT64_MAX;
+  return (resident - of_files) * static_cast<uint64_t>(getpagesize());
+}
 
 void ShrinkCaches(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
   // The usual sizes take half of this. The rest is for requests, watches and the kernel's cache.

@@ -16,9 +16,6 @@ std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
 // Returns that, or the number that the process may run on if it is lower.
 size_t UsableProcessors();
 
-// Returns the memory of the process that the kernel can't take back, or UINT64_MAX if that is unknown.
-uint64_t HeldMemoryBytes();
-
 // Keeps the allocator from holding on to more free pages than a small limit allows.
 void ReturnFreeMemorySoon(uint64_t limit_bytes);
 
