@@ -84,10 +84,17 @@ void FillingMember::Tick(std::span<const Entry> log) {
   const SimEnv::Scope scope(&env_);
   now_ += std::chrono::milliseconds(100);
   Apply(log);
-  // Flushes have ended, so only RocksDB's own merges write now.
-  least_free_bytes_ = UINT64_MAX;
-  for (int jobs = 0; jobs < 4; ++jobs) env_.RunOne();
-  if (least_free_bytes_ < kReserveBytes) throw Violation("an automatic merge has used the reserve");
+  const auto full_memtables = [engine = process_->engine.get()] {
+    return engine->IntProperty(engine->kv().get(), "rocksdb.num-immutable-mem-table");
+  };
+  // These jobs are RocksDB's own. A flush may use the reserve, which is there for it.
+  for (int jobs = 0; jobs < 4; ++jobs) {
+    const uint64_t before = full_memtables();
+    least_free_bytes_ = UINT64_MAX;
+    env_.RunOne();
+    if (least_free_bytes_ < kReserveBytes && full_memtables() == before)
+      throw Violation("an automatic merge has used the reserve");
+  }
   process_->space->Step(now_);
   Merge();
   if (disk_.was_full()) throw Violation("the disk has run full");
