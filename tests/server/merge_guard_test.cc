@@ -72,9 +72,10 @@ class MergeGuardTest : public ::testing::Test {
     ASSERT_TRUE(Eventually([&] { return IsPaused(); }));
   }
 
-  void Open() {
+  void Open(bool merges_tables = true) {
     engine_.reset();
     store::EngineOptions options = TestOptions(path_);
+    options.merges_tables = merges_tables;
     options.env = env_.get();
     options.kv_memtable_bytes = 8 << 20;
     options.reserve_bytes = kGuardReserveBytes;
@@ -242,6 +243,14 @@ TEST_F(MergeGuardTest, AStepThatMeetsDamageFailsAndEndsNothing) {
   const Status merged = merges_->Defragment();
   EXPECT_EQ(merged.code(), Code::kCorruption) << merged;
   AddTable(1);
+}
+
+TEST_F(MergeGuardTest, AMemberThatAwaitsHealingMergesNothing) {
+  disk_->size = uint64_t{1} << 40;
+  Open(/*merges_tables=*/false);
+  merges_->facts.is_disk_full = true;
+  for (int step = 0; step < 3; ++step) EXPECT_TRUE(merges_->Step().jobs.empty());
+  EXPECT_TRUE(IsPaused());
 }
 
 }  // namespace

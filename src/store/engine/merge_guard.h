@@ -21,8 +21,11 @@ namespace raftkv::store {
 class MergeGuard : public rocksdb::EventListener {
  public:
   // Automatic merges leave `reserve_bytes` free.
-  explicit MergeGuard(uint64_t reserve_bytes)
-      : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)) {}
+  MergeGuard(uint64_t reserve_bytes, bool allows_merges)
+      : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)), allows_merges_(allows_merges) {}
+
+  // Returns false if the start has found damage, at which a merge would end the process.
+  bool allows_merges() const { return allows_merges_; }
 
   // Sets how much the merges of CompactRange leave free.
   void SetFloor(uint64_t bytes) { floor_bytes_ = bytes; }
@@ -60,6 +63,7 @@ class MergeGuard : public rocksdb::EventListener {
   static inline thread_local bool is_automatic_ = false;
   static inline thread_local uint64_t keep_free_ = 0;
   const uint64_t reserve_bytes_;
+  const bool allows_merges_;
   std::atomic<uint64_t> floor_bytes_{0};
   std::atomic<uint64_t> stopped_bytes_{0};
 };

@@ -44,6 +44,10 @@ rocksdb::Status MergeRange(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
                           last.empty() ? nullptr : &last);
 }
 
+bool AllowsMerges(const Engine& engine) {
+  return engine.merge_guard() == nullptr || engine.merge_guard()->allows_merges();
+}
+
 }  // namespace
 
 void MergeExecutor::Look(MergeFacts* facts) {
@@ -53,6 +57,7 @@ void MergeExecutor::Look(MergeFacts* facts) {
   facts->sequence = engine_->db()->GetLatestSequenceNumber();
   if (MergeGuard* const guard = engine_->merge_guard())
     facts->stopped_merge_bytes = guard->TakeStoppedBytes();
+  if (!AllowsMerges(*engine_)) facts->is_damaged = true;
   facts->is_merge_pending = engine_->IntProperty(kv.get(), "rocksdb.compaction-pending") != 0;
   facts->measure = [this] { return MeasureState(engine_); };
   facts->measure_disk = [this] { return engine_->DiskBytes(); };
@@ -84,8 +89,9 @@ Status MergeExecutor::Apply(const MergeSettings& settings) {
   const auto limit = [&](int usual) {
     return std::to_string(settings.may_stall_writes ? usual : 1'000'000);
   };
+  const bool is_paused = settings.is_paused || !AllowsMerges(*engine_);
   const rocksdb::Status status = engine_->db()->SetOptions(
-      kv.get(), {{"disable_auto_compactions", settings.is_paused ? "true" : "false"},
+      kv.get(), {{"disable_auto_compactions", is_paused ? "true" : "false"},
                  {"level0_slowdown_writes_trigger", limit(kLevel0SlowsWrites)},
                  {"level0_stop_writes_trigger", limit(kLevel0StopsWrites)},
                  {"level0_file_num_compaction_trigger", std::to_string(settings.level0_trigger)},
