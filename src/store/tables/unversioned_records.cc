@@ -33,13 +33,14 @@ class UnversionedRecords::Walker final : public LiveWalk {
     return KeyVersion{.key = key};
   }
 
-  rocksdb::Iterator* IteratorUpTo(std::string_view end) const {
+  StatusOr<rocksdb::Iterator*> IteratorUpTo(std::string_view end) const {
+    if (records_.db_ == nullptr) return Status(Code::kUnavailable, "the index lacks some records");
     records_.bound_ = records_.end_.assign(end);
     return records_.Iterator();
   }
 
   Status ScanDisk(std::string_view begin, std::string_view end) override {
-    rocksdb::Iterator* const it = IteratorUpTo(end);
+    RAFTKV_ASSIGN_OR_RETURN(rocksdb::Iterator* const it, IteratorUpTo(end));
     std::string next(begin);
     for (it->Seek(next); disk_records_ < disk_records_max_; ++disk_records_) {
       if (it->Valid()) {
@@ -67,7 +68,7 @@ class UnversionedRecords::Walker final : public LiveWalk {
   }
 
   Status FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) override {
-    rocksdb::Iterator* const it = IteratorUpTo(std::string(key) + '\0');
+    RAFTKV_ASSIGN_OR_RETURN(rocksdb::Iterator* const it, IteratorUpTo(std::string(key) + '\0'));
     it->Seek(key);
     if (!it->Valid()) return FromRocksDb(it->status(), "kv: read a lease or session");
     RAFTKV_ASSIGN_OR_RETURN(*found, Checked(key, it->value().ToStringView()));
@@ -90,7 +91,7 @@ class UnversionedRecords::Walker final : public LiveWalk {
 };
 
 rocksdb::Iterator* UnversionedRecords::Iterator() const {
-  if (!iterator_) {
+  if (!iterator_ && db_ != nullptr) {
     rocksdb::ReadOptions options;
     options.total_order_seek = true;
 #if ROCKSDB_MAJOR >= 9

@@ -35,7 +35,7 @@ class UnversionedRecords {
   }
   UnversionedRecords(const UnversionedRecords&) = delete;
 
-  // Returns kCancelled once it has passed `disk_records_max` records on disk.
+  // Returns kCancelled after `disk_records_max` records on disk, and kUnavailable if it needs a null `db`.
   Status Walk(std::string_view begin, std::string_view end, const Visitor& visit,
               size_t disk_records_max = SIZE_MAX) const;
   // Calls `take` with the user keys of a lease, from `first` on, until it returns false.
