@@ -83,6 +83,7 @@ def test_a_log_is_whole_once_it_is_read(unread):
     stops_in_time(node)
     reader.join()
     lines = text[0].decode().splitlines()
+    lines = [line for line in lines if "ETCD_PROCESSORS" not in line]  # from make test-loops
     assert "starting raftkvd" in lines[1] and lines[-1].endswith("stopped"), lines
 
 
@@ -243,7 +244,7 @@ def test_every_thread_has_a_name(make_cluster):
                 names[task.name] = (task / "comm").read_text()
         process_name = names.pop(str(node.process.pid))
         # RocksDB gives its timer no name.
-        return len(names) > 40 and list(names.values()).count(process_name) <= 1
+        return "merge-planner\n" in names.values() and list(names.values()).count(process_name) <= 1
 
     # Some threads start after the node is ready.
-    wait_until(all_are_named, "more than 40 threads run, and each has named itself", 10)
+    wait_until(all_are_named, "the last threads run, and each has named itself", 10)

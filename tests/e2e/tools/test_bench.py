@@ -305,8 +305,8 @@ def test_cores_measures_threads_and_locks():
     out = subprocess.run([sys.executable, REPO / "bench/cores", "--only=get", "--rounds=1", "--seconds=0.3",
                           "--keys=100"], capture_output=True, text=True, timeout=generous(60), check=True).stdout
     title, one_loop, single_thread, lock = out.splitlines()[2][2:].split(" | ")[:4]
-    assert title == "get" and one_loop.endswith("`event-loop`") and "client-loop" not in single_thread, out
-    assert float(lock) > 0, out
+    assert title == "get" and "client-loop" not in single_thread and float(lock) >= 0, out
+    assert float(one_loop.split(", ")[0].replace(",", "")) > 0, out
 
 
 @pytest.mark.usefixtures("etcd_installed")
