@@ -52,8 +52,8 @@ struct MergeFacts {
   rocksdb::ColumnFamilyMetaData kv;
   rocksdb::ColumnFamilyMetaData log;
   std::function<uint64_t()> measure_disk = [] { return uint64_t{0}; };  // the whole database
-  std::function<uint64_t()> measure_log;  // from `log_start` on
-  std::function<StateSize()> measure;     // takes a while
+  std::function<uint64_t()> measure_log;                                // from `log_start` on
+  std::function<StateSize()> measure;                                   // takes a while
 };
 
 // Governs the merges that RocksDB begins by itself.
