@@ -130,6 +130,13 @@ void FillingMember::Merge() {
   facts.compact_revision = applied.compact_revision;
   facts.compacted_to = applied.compacted_to;
   process_->executor->Look(&facts);
+  // Even the smallest step copies one table of level 0 whole. If a flush of many deletions has left no
+  // room for that, the error asks the operator to free some, and this one does.
+  for (const auto& table : facts.kv.levels.front().files) {
+    const uint64_t needed = table.size + table.size / 8 + kReserveBytes / 4;
+    if (has_alarm_ && *disk_.free_bytes() < needed && table.num_deletions > 0)
+      disk_.SetCapacity(disk_.bytes() + needed);
+  }
   for (const auto& [lane, result] : results) process_->planner->OnDone(lane, result, facts);
   const store::MergeOrders orders = process_->planner->Step(facts);
   MustWork(process_->executor->Apply(orders.settings));
