@@ -1,5 +1,7 @@
 #include "store/merges/merge_executor.h"
 
+#include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -9,9 +11,25 @@
 namespace raftkv::store {
 namespace {
 
+// An automatic merge may have taken the job's tables since it was planned. RocksDB 7.8 fails an
+// assertion if it is given only tables that are gone, while another merge runs.
+bool AreTablesFree(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, const MergeJob& job) {
+  rocksdb::ColumnFamilyMetaData now;
+  db->GetColumnFamilyMetaData(family, &now);
+  const std::set<std::string_view> wanted(job.tables.begin(), job.tables.end());
+  size_t found = 0;
+  for (const rocksdb::LevelMetaData& level : now.levels) {
+    for (const auto& table : level.files) {
+      if (level.level <= job.level && !table.being_compacted) found += wanted.count(table.name);
+    }
+  }
+  return found == wanted.size();
+}
+
 rocksdb::Status MergeTables(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
                             const MergeJob& job, std::atomic<bool>* canceled,
                             std::vector<std::string>* outputs) {
+  if (!AreTablesFree(db, family, job)) return rocksdb::Status::Aborted("a table is taken or gone");
   rocksdb::CompactionOptions options;
   options.output_file_size_limit = job.table_bytes_max;
   // kv sets no compression for level 0, nor for the levels that RocksDB would leave empty.
