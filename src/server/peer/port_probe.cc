@@ -18,6 +18,8 @@ namespace {
 
 // Whatever has reset the member's connections may hit the first probes too.
 constexpr auto kRefusalsLast = std::chrono::milliseconds(40);
+// One probe can stay open for all that time, and then be hit by a later reset.
+constexpr int kRefusalsMin = 4;
 constexpr auto kProbePause = std::chrono::milliseconds(10);
 // Enough for a round trip between continents.
 constexpr int kProbeOpenMs = 400;
@@ -46,10 +48,11 @@ bool RefusesConnections(const std::vector<Url>& urls) {
   }
   if (addresses.empty() || !std::ranges::all_of(addresses, RefusesOneConnection)) return false;
   const auto until = std::chrono::steady_clock::now() + kRefusalsLast;
-  do {
+  for (int refusals = 1; refusals < kRefusalsMin || std::chrono::steady_clock::now() < until;
+       ++refusals) {
     std::this_thread::sleep_for(kProbePause);
     if (!std::ranges::all_of(addresses, RefusesOneConnection)) return false;
-  } while (std::chrono::steady_clock::now() < until);
+  }
   return true;
 }
 
