@@ -26,8 +26,12 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
 
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
+    // A merge of the log that drops all entries still writes an empty table. RocksDB 7.8 fails an
+    // assertion if that can't be finished.
+    constexpr size_t kEmptyTableBytesMax = 4096;
+    bytes_ += data.size();
     const bool is_canceled = canceled_ != nullptr && *canceled_;
-    if (is_canceled || !Fits(data.size())) {
+    if (bytes_ > kEmptyTableBytesMax && (is_canceled || !Fits(data.size()))) {
       return rocksdb::status_to_io_status(
           is_automatic_ ? rocksdb::Status::CompactionTooLarge()
                         : rocksdb::Status::Incomplete(rocksdb::Status::kManualCompactionPaused));
@@ -54,6 +58,7 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   const uint64_t reserve_bytes_ = reserve_of_thread;
   const bool is_automatic_ = merge_of_thread_is_automatic;
   const std::atomic<bool>* const canceled_ = canceled_of_thread;
+  size_t bytes_ = 0;
 };
 
 class SystemFileSystem : public rocksdb::FileSystemWrapper {
