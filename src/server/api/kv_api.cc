@@ -22,9 +22,6 @@ Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
   };
 }
 
-}  // namespace
-namespace {
-
 // Returns whether any branch of the transaction puts something.
 bool Puts(const etcdserverpb::TxnRequest& txn) {
   const auto puts = [](const auto& operations) {

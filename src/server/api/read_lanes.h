@@ -99,7 +99,7 @@ class ReadLanes {
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
-    bool has_given_up = false;  // waiting for memory
+    bool has_given_up = false;  // it has waited too long for memory
   };
   struct Scan {
     Job job;

@@ -157,7 +157,7 @@ class RaftLoop final : private ReplicaIo {
   // Lets other threads send clients away while the raft thread stands still, if there is another
   // member to go to. Returns whether health() has changed. Call it now and then, from one thread.
   bool LookForHang();
-  // Returns the same, unless the raft thread stands still, and the judge with it. Reads the clock.
+  // Returns health(), or kLoopHangs as soon as the raft thread stands still. Reads the clock.
   Health HealthFromOutside() const;
   size_t queue_depth() const { return mailbox_.size(); }
   // Returns the size of all entries passed to the apply thread since the start.

@@ -225,7 +225,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
 
   void OnBack(bool goes_on) {
     is_away_ = false;
-    // When thousands connect at once, they wait for us, which is no silence of theirs.
+    // The time spent waiting for a handshake thread does not count towards the client's timeout.
     WaitForClient(since_ + (rpc::EventLoop::Clock::now() - left_at_));
     if (!goes_on || SortOpenTls() || (has_hung_up_ && !has_news_)) return End();
     if (has_news_) OnReady(0);

@@ -40,7 +40,7 @@ struct WatchLimits {
   size_t stream_bytes_max = 1 << 20;
   // The memory for the events that wait on all streams together; see EventMemory.
   size_t events_bytes_max = 256 << 20;
-  // If that is small, a few clients that stop reading would hold up all others without this.
+  // Lets idle streams exceed a small limit, so that a few stalled clients don't block them.
   EventMemory::MayBorrow may_borrow;
   // A stream takes no more requests while so many answers wait.
   size_t answers_max = 1000;

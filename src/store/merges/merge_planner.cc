@@ -14,7 +14,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 
 constexpr seconds kRewriteRestMin(5);
-constexpr size_t kFlushesBetweenSteps = 6;  // generously
+constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 
 bool HasMuchGarbage(const StateSize& size) {
   return static_cast<double>(size.Bytes() - size.BytesInUse()) >
