@@ -32,6 +32,7 @@ add_subdirectory(web)
 add_subdirectory(src/server)
 add_subdirectory(src/tools)
 add_subdirectory(src/torture)
+add_subdirectory(src/powercut)
 add_subdirectory(bench)
 add_subdirectory(packaging)
 

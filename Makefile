@@ -74,6 +74,13 @@ test-helm: ## As root: install the Helm chart into a real API server, and run it
 	@scripts/build release raftkvd raftkvctl
 	@tests/helm/run
 
+.PHONY: test-power
+test-power: ## Cut the power under a real kernel in QEMU, and try a node's memory limit in a real cgroup there
+	@scripts/install-deps --power
+	@scripts/fetch-kernel
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-bench raftkv-powercut
+	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/powercut/real_kernel
+
 test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
 	@scripts/install-deps --distros
 	@tests/distros/run

@@ -2,7 +2,7 @@
 # `make package` builds.
 
 set(server_programs raftkvd)
-set(tools_programs raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture)
+set(tools_programs raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-powercut)
 
 # Debian's packages whose code ends up inside the programs. The others are loaded when these start.
 set(tools_contain libcli11-dev nlohmann-json3-dev ${RAFTKV_STATIC_PACKAGES})
@@ -20,13 +20,19 @@ set(CPACK_RAFTKV_NOTICES ${CMAKE_CURRENT_BINARY_DIR}/notices)
 foreach(component server tools)
   foreach(program IN LISTS ${component}_programs)
     # raftkv-torture looks for raftkvd and its own libraries beside itself, so all share a folder.
-    install(TARGETS ${program} DESTINATION lib/raftkv COMPONENT ${component})
+    set(built ${CMAKE_BINARY_DIR}/bin/${program})
+    get_target_property(type ${program} TYPE)
+    if(type STREQUAL EXECUTABLE)
+      install(TARGETS ${program} DESTINATION lib/raftkv COMPONENT ${component})
+    else()
+      install(PROGRAMS ${built} DESTINATION lib/raftkv COMPONENT ${component})
+    endif()
     set(staged ${CMAKE_CURRENT_BINARY_DIR}/${program})
     add_custom_command(OUTPUT ${staged}/share/man/man1/${program}.1.gz
       COMMAND ${CMAKE_COMMAND} -E make_directory ${staged}/bin
       COMMAND ${CMAKE_COMMAND} -E create_symlink ../lib/raftkv/${program} ${staged}/bin/${program}
-      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/from-help $<TARGET_FILE:${program}> ${PROJECT_VERSION} ${staged}/share
-      DEPENDS ${program} from-help ../scripts/cli_help.py VERBATIM)
+      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/from-help ${built} ${PROJECT_VERSION} ${staged}/share
+      DEPENDS ${program} ${built} from-help ../scripts/cli_help.py VERBATIM)
     target_sources(packaged PRIVATE ${staged}/share/man/man1/${program}.1.gz)
     # File by file, because installing a directory sets its mode, also if it is the user's own.
     foreach(file bin/${program} share/man/man1/${program}.1.gz share/bash-completion/completions/${program}
@@ -82,5 +88,7 @@ set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS raftkv-tools)
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/server/)
 set(CPACK_DEBIAN_TOOLS_DESCRIPTION "This package has raftkvctl, and tools to inspect, measure and test nodes.")
-set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS fuse3)
+# Only raftkv-powercut needs Python.
+set(CPACK_DEBIAN_TOOLS_PACKAGE_RECOMMENDS python3)
+set(CPACK_DEBIAN_TOOLS_PACKAGE_SUGGESTS "fuse3, qemu-system-x86, busybox-static | busybox, xfsprogs, btrfs-progs")
 include(CPack)

@@ -11,7 +11,8 @@ if(NOT TARGET GTest::gmock OR NOT benchmark_FOUND)
 endif()
 
 # The journeys run these programs, and the check of the docs reads their help.
-add_dependencies(main_tier raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-sim)
+add_dependencies(main_tier raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-sim
+  raftkv-powercut)
 
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)
@@ -32,6 +33,7 @@ add_subdirectory(server)
 add_subdirectory(tools)
 add_subdirectory(bench)
 add_subdirectory(torture)
+add_subdirectory(powercut)
 add_subdirectory(fuzz)
 add_subdirectory(jitter)
 add_subdirectory(e2e)

@@ -122,6 +122,7 @@ LAYERS = {
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),
+    "powercut": Layer([], ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
     "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", "backup/*", "etcd", *STORE],
                    ANYTHING, ANYTHING),

@@ -97,9 +97,15 @@ class Installation:
         assert "keeps the ports" in self.run("raftkv-local", "--port", port + 1, code=1)
         assert "greeting" in self.run("raftkv-dump", "keys", "raftkv-data/n2", "--replay")
 
+    def check_powercut(self):
+        # It looks for the kernel last, when it has found its own parts and the programs.
+        said = self.run("raftkv-powercut", "--kernel", ".", code=2)
+        assert "Unpack a kernel" in said or "needs an x86-64 machine" in said
+        assert "only raftkv-powercut runs" in self.run("../lib/raftkv/raftkv-powercut-guest", code=1)
+
     def check_torture(self):
         said = self.run("raftkv-torture", "--dir", "torture", "--seed", 1, "--seconds", 3, "--rate", 50, "--clients", 3,
-                        "--no-backup", "--faults", "power,cut", code=None)
+                        "--no-backup", "--preload-bytes", 0, "--faults", "power,cut", code=None)
         # A busy machine may keep a run from proving anything.
         assert re.search("PASS|NOT PROVEN", said), said
         assert set(json.loads((self.work / "torture/report.json").read_text())["enabled"]) == {"power", "cut"}

@@ -28,6 +28,7 @@ def test_the_installed_programs_work_without_the_checkout(tmp_path):
                                (["--prot=1"], "see raftkv-local --help"), (["n4"], "there are n1, n2, n3"),
                                (["--tls"], "raftkv-local --tls --data-dir")):
         assert message in installed.run("raftkv-local", *arguments, code=1)
+    installed.check_powercut()
     installed.check_torture()
 
 
@@ -41,6 +42,7 @@ def test_all_is_below_the_prefix_and_uninstall_removes_only_that(tmp_path):
     assert os.listdir(tmp_path) == ["usr"]
     files = files_in(tmp_path / "usr")
     assert {"bin/raftkv-check", "share/man/man1/raftkvd.1.gz", "share/raftkv/examples/raftkv.service"} <= files
+    assert {"bin/raftkv-powercut", "share/man/man1/raftkv-powercut.1.gz"} <= files
     assert "lib/systemd/system/raftkv.service" not in files
     assert "\ndygraphs (= " in (tmp_path / "usr/share/doc/raftkv-server/copyright").read_text()
 

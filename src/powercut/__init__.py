@@ -1,0 +1,1 @@
+"""raftkv-powercut: cuts the power under a real kernel. docs/reference/raftkv-powercut.md describes it."""

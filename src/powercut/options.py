@@ -1,0 +1,110 @@
+"""Parses the command line."""
+
+import argparse
+import difflib
+import pathlib
+import random
+import textwrap
+from typing import NoReturn
+
+from .cuts import Cut, parse_cut
+from .rig import FILE_SYSTEMS
+from .scenarios import FOR_ETCD, SCENARIOS
+
+PROGRAM = "raftkv-powercut"
+_SUMMARY = ("cuts the power under a real kernel in a virtual machine, and checks that the nodes come back with every "
+            "acknowledged write. It needs QEMU, and no root. See docs/reference/raftkv-powercut.md")
+_EXIT_CODES = "Exit codes: 0 PASS; 1 FAIL; 2 could not run, or a scenario did not meet its subject."
+
+
+class _Parser(argparse.ArgumentParser):
+    def format_help(self) -> str:
+        """Has the layout of the other tools, from which man pages and the reference are made."""
+        lines = [*textwrap.wrap(f"{PROGRAM}: {_SUMMARY}", 100, break_on_hyphens=False), f"Usage: {PROGRAM} [OPTIONS]",
+                 "", "Options:"]
+        for action in self._actions:
+            term = ",".join(action.option_strings)
+            if action.metavar:
+                term += f" {action.metavar}" + (f"={action.default}" if action.default else "")
+            first, *rest = textwrap.wrap(action.help or "", 70, break_on_hyphens=False)
+            lines += [f"  {term:26}  {first}", *(" " * 30 + line for line in rest)]
+        return "\n".join([*lines, "", _EXIT_CODES, ""])
+
+    def error(self, message: str) -> NoReturn:
+        if message.startswith("unrecognized arguments: "):
+            flag = message.split()[2].partition("=")[0]
+            for similar in difflib.get_close_matches(flag, self._option_string_actions, 1):
+                message += f"; did you mean {similar}?"
+        self.exit(2, f"{PROGRAM}: {message} (--help lists the flags)\n")
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a whole number above 0")
+    return int(text)
+
+
+def _cut(text: str) -> Cut:
+    try:
+        return parse_cut(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"'{text}' is not the name of a cut, such as 120-pages-7") from None
+
+
+def _path(text: str) -> pathlib.Path:
+    return pathlib.Path(text).expanduser().absolute()
+
+
+def _make_parser(version: str) -> _Parser:
+    parser = _Parser(prog=PROGRAM, add_help=False, allow_abbrev=False)
+    add = parser.add_argument
+    add("-h", "--help", action="help", help="Print this help message and exit")
+    add("--version", action="version", version=f"{PROGRAM} {version}",
+        help="Display program version information and exit")
+    add("--fs", metavar="TEXT", choices=FILE_SYSTEMS, default="ext4", help="The file system: ext4, xfs or btrfs")
+    add("--mount-options", metavar="TEXT", default="defaults", help="As for mount -o, such as data=writeback")
+    add("--scenarios", metavar="TEXT", default="all", help=f"Some of {', '.join(SCENARIOS)}, separated by commas")
+    add("--cuts", metavar="NUMBER", type=_positive,
+        help="Check so many different disk images in all (default: one at every flush around a rename or a change of "
+             "the MANIFEST, and at a quarter of the other flushes)")
+    add("--seed", metavar="NUMBER", type=_positive, help="Decides the writes and the cuts (default: random)")
+    add("--jobs", metavar="NUMBER", type=_positive, default=1,
+        help="Work on so many scenarios at once; each takes up to 2 GiB of memory")
+    add("--keep-going", action="store_true", help="Go on with a scenario after a cut has failed")
+    add("--dir", metavar="TEXT", type=_path,
+        help="Keep recordings and failures here, and use those recordings again that fit (default: a temporary "
+             "folder, which stays only after a failure)")
+    add("--system", metavar="TEXT", choices=("raftkv", "etcd"), default="raftkv",
+        help=f"What to test: raftkv, or etcd, which has the scenarios {', '.join(FOR_ETCD)}")
+    add("--bin", metavar="TEXT", type=_path,
+        help="The folder with raftkvd, raftkvctl and raftkv-dump (default: that of this program)")
+    add("--etcd", metavar="TEXT", default="etcd", help="The program for --system etcd and for the scenario swap")
+    add("--kernel", metavar="TEXT", type=_path, default="/",
+        help="A folder with boot/vmlinuz-VERSION and lib/modules/VERSION, such as an unpacked package")
+    add("--lying-disk", action="store_true", help="The disk ignores flushes. The run must then fail")
+    add("--drop-sync", metavar="TEXT", default="",
+        help="Take out raftkv's syncs of the files with such a name, as in '*.log', to see the run fail")
+    add("--replay", metavar="TEXT", type=_path, help="Check one cut of the recording in this folder. Needs --cut")
+    add("--cut", metavar="TEXT", type=_cut, help="The name of that cut, as a failure has printed it")
+    return parser
+
+
+def parse_options(version: str, arguments: list[str] | None = None) -> argparse.Namespace:
+    parser = _make_parser(version)
+    options = parser.parse_args(arguments)
+    known = FOR_ETCD if options.system == "etcd" else tuple(SCENARIOS)
+    names = [name.strip() for name in options.scenarios.split(",")]
+    options.scenarios = list(known if names == ["all"] else dict.fromkeys(names))
+    for name in options.scenarios:
+        if name not in known:
+            parser.error(f"{options.system} has no scenario '{name}'; choose from {', '.join(known)}")
+    if options.cuts and options.cuts < len(options.scenarios):
+        parser.error(f"{len(options.scenarios)} scenarios need at least as many --cuts; or choose with --scenarios")
+    if (options.replay is None) != (options.cut is None):
+        parser.error("--replay and --cut need each other")
+    if options.drop_sync and options.system == "etcd":
+        parser.error("--drop-sync does not work with etcd, which syncs without the C library")
+    if not (options.mount_options + options.drop_sync).isprintable() or not options.mount_options:
+        parser.error("--mount-options and --drop-sync take one line of text")
+    options.seed = options.seed or random.randrange(1, 1_000_000)
+    return options

@@ -1,0 +1,2 @@
+# The parts of raftkv-powercut that need no virtual machine. `make test-power` runs the folder real_kernel.
+raftkv_pytest(powercut_parts test_parts.py 120)

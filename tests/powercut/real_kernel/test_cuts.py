@@ -1,0 +1,47 @@
+"""raftkv-powercut passes on each file system, and fails where it must."""
+
+import os
+import random
+import re
+import shlex
+import subprocess
+
+import pytest
+from places import BIN_DIR, KERNEL
+
+SEED = int(os.environ.get("RAFTKV_SEED", random.randrange(1, 1_000_000)))
+
+
+def run(*command):
+    """Returns the exit code and the output, which it also shows as it comes."""
+    print("\n" + shlex.join(map(str, command)))
+    with subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as tool:
+        lines = [print(line, end="", flush=True) or line for line in tool.stdout]
+    return tool.returncode, "".join(lines)
+
+
+def powercut(*flags):
+    return run(BIN_DIR / "raftkv-powercut", "--kernel", KERNEL, "--seed", SEED, *flags)
+
+
+@pytest.mark.parametrize("fs, scenarios, cuts", [("ext4", "all", 100), ("xfs", "recovery", 20),
+                                                 ("btrfs", "first-start", 20)])
+def test_every_acknowledged_write_survives(fs, scenarios, cuts):
+    code, said = powercut("--fs", fs, "--scenarios", scenarios, "--cuts", cuts, "--jobs", min(os.cpu_count(), 4))
+    assert code == 0 and f"{cuts} cuts, 0 failed" in said
+
+
+def test_it_fails_if_the_disk_ignores_flushes(tmp_path):
+    code, said = powercut("--scenarios", "first-start", "--cuts", 20, "--lying-disk", "--dir", tmp_path)
+    assert code == 1 and "FAIL: first-start, cut" in said
+
+
+def test_it_fails_without_the_sync_of_the_log_and_the_replay_fails_in_the_same_way(tmp_path):
+    code, said = powercut("--scenarios", "first-start", "--cuts", 100, "--drop-sync", "*.log", "--dir", tmp_path)
+    assert code == 1
+    image, = tmp_path.glob("*/cut-*/disk.img")
+    image.rename(first_image := tmp_path / "first.img")
+    code, again = run(*shlex.split(re.search("replay: (.*)", said)[1]))
+    complaint = re.compile(r"FAIL: first-start, cut .*\n.*")
+    assert code == 1 and complaint.search(again)[0] == complaint.search(said)[0]
+    subprocess.run(["cmp", first_image, image], check=True)
