@@ -115,6 +115,12 @@ bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/fetch-etcd || echo "raftkv: the benchmarks will use the etcd on PATH"
 	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling time_locks
 
+.PHONY: bench-page
+bench-page: ## Measure beside etcd for half an hour, and write docs/reference/benchmarks.md; needs an idle machine
+	@scripts/install-deps --bench
+	@scripts/fetch-etcd
+	@bench/page
+
 lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
 	@scripts/install-deps --lint
 	@scripts/lint $(FILES)

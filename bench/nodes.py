@@ -13,6 +13,7 @@ import re
 import subprocess
 import sys
 import threading
+import time
 
 REPO = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(REPO / "tests/e2e"))
@@ -42,6 +43,16 @@ def machine():
         "kernel": platform.release(),
         "memory_gib": round(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30, 1),
     }
+
+
+def wait_for_peak_memory(process: subprocess.Popen) -> int:
+    """Waits for its end, and returns the most bytes that it held. Its rusage would include ours from before the exec."""
+    peak_kib = 0
+    while process.poll() is None:
+        status = pathlib.Path(f"/proc/{process.pid}/status").read_text().split()
+        peak_kib = int(status[status.index("VmHWM:") + 1]) if "VmHWM:" in status else peak_kib
+        time.sleep(0.005)
+    return peak_kib << 10
 
 
 def directory_bytes(node):

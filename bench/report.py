@@ -1,7 +1,9 @@
-"""build/benchmarks.md and its plots, from the raw results of bench/compare."""
+"""Tables and plots of the raw results of bench/compare and bench/growth, for their reports and for bench/page."""
 
 import collections
+import math
 import statistics
+from typing import Any
 
 import svg
 from targets import FASTER, targets
@@ -10,7 +12,7 @@ from targets import FASTER, targets
 PLOTS = {"ratio": "benchmarks-ratio.svg", "rate": "benchmarks-rate.svg",
          "p99": "benchmarks-p99.svg"}
 # Their rates are asked for; they have tables of their own.
-OPEN_LOOPS = ("open-50", "overload-200")
+OPEN_LOOPS = ("open-50", "light-load", "overload-200")
 SAME_LOAD = "same load"
 WATCHES = "watches and leases"
 IDLE = ("idle streams", "idle watches", "idle leases")
@@ -53,6 +55,11 @@ def number(value, digits=0, unit=""):
     return "" if value is None else f"{value:,.{digits}f}{unit}"
 
 
+def significant(value: float) -> str:
+    """Writes three significant digits, or more if they come before the point."""
+    return number(value, max(0, 2 - math.floor(math.log10(abs(value)))) if value else 0)
+
+
 def milliseconds(us):
     return number(None if us is None else us / 1000, 1 if us is None or us >= 10_000 else 2)
 
@@ -76,14 +83,22 @@ def latency_cell(results, stage, work, system):
                      for field in ("p50_us", "p99_us"))
 
 
-def comparison(results, stage, other="etcd"):
-    """raftkv beside another system: throughput, latency and CPU."""
+def spread_cell(results: Results, stage: str, work: str, system: str) -> str:
+    """Returns the median rate, and how far from it the farthest round is."""
+    rates = results.all(stage, work, system, "ops_per_s")
+    median = statistics.median(rates) if rates else 0
+    return f"{median:,.0f} ±{max(abs(rate / median - 1) for rate in rates):.0%}" if median else ""
+
+
+def comparison(results, stage, other="etcd", brief=False):
+    """raftkv beside another system: throughput, latency and CPU. `brief` leaves out the generator's CPU."""
     rows = []
     for work, title in results.works(stage):
         if work in OPEN_LOOPS or not results.runs(stage, work, other):
             continue
         rows.append([title] +
-                    [rate_cell(results, stage, work, system) for system in ("raftkv", other)] +
+                    [(spread_cell if brief else rate_cell)(results, stage, work, system)
+                     for system in ("raftkv", other)] +
                     [f"**{number(results.ratio(stage, work, other=other), 2)}**"] +
                     [latency_cell(results, stage, work, system) for system in ("raftkv", other)] +
                     [number(results.median(stage, work, system, "others_cpu_us_per_op"), 0)
@@ -92,9 +107,43 @@ def comparison(results, stage, other="etcd"):
                                 for field, digits in (("generator_cpu_us_per_op", 0),
                                                       ("generator_cpu_percent", 0)))
                      for system in ("raftkv", other)])
-    return table(["test", "raftkv, ops/s", f"{other}, ops/s", "ratio", "raftkv p50, p99 (ms)",
-                  f"{other} p50, p99 (ms)", "raftkv CPU (us/op)", f"{other} CPU (us/op)",
-                  "generator with raftkv (us/op, %)", f"with {other}"], rows)
+    head = ["test", "raftkv, ops/s", f"{other}, ops/s", "ratio", "raftkv p50, p99 (ms)",
+            f"{other} p50, p99 (ms)", "raftkv CPU (us/op)", f"{other} CPU (us/op)",
+            "generator with raftkv (us/op, %)", f"with {other}"]
+    columns = slice(-2 if brief else None)
+    return table(head[columns], [row[columns] for row in rows])
+
+
+def rate_plot(results: Results) -> str:
+    return svg.pairs("Operations a second on three nodes (logarithmic scale)", ("raftkv", "etcd"), [
+        (title, [results.median("three nodes", work, system, "ops_per_s") for system in ("raftkv", "etcd")])
+        for work, title in results.works("three nodes") if work not in OPEN_LOOPS])
+
+
+def light_load_table(results: Results) -> str:
+    return table(["at a light load", "puts a second", "p50, p99 (ms)", "CPU (us/op)"], [
+        [system, number(results.median("three nodes", "light-load", system, "ops_per_s")),
+         latency_cell(results, "three nodes", "light-load", system),
+         number(results.median("three nodes", "light-load", system, "others_cpu_us_per_op"))]
+        for system in ("raftkv", "etcd") if results.runs("three nodes", "light-load", system)])
+
+
+def growth_figures(run: dict[str, Any]) -> dict[str, float]:
+    """Returns the figures of one of bench/growth's runs, by title."""
+    figures = {}
+    for name in ("put", "get"):
+        figures |= {f"{name}s a second": run[name]["ops_per_s"], f"p99 of a {name} (ms)": run[name]["p99_ms"],
+                    f"CPU for a {name} (us)": run[name]["cpu_us_per_op"]}
+    return figures | {"most memory (RSS, MiB)": run["rss_mib"], "on disk after the load (MiB)": run["disk_mib"],
+                      "slowest restart after `kill -9` (s)": max(run["starts_s"])}
+
+
+def growth_table(runs: list[dict[str, Any]], columns: list[dict[str, float]]) -> str:
+    """`columns` has the figures of each run."""
+    titles = dict.fromkeys(title for column in columns for title in column)
+    return table(["system, keys", *(f"{run['system']}, {run['keys']:,}" for run in runs)],
+                 [[title, *(significant(column[title]) if title in column else "" for column in columns)]
+                  for title in titles])
 
 
 def sustained_table(results):
@@ -197,8 +246,8 @@ def machine_text(data):
     return (f"Measured on {machine['date']}: {machine['cpus']} processors ({machine['cpu']}), "
             f"{machine['memory_gib']} GiB of memory, Linux {machine['kernel']}, disk {machine['disk']}, where "
             f"appending 4 KiB and `fdatasync` took {median:.0f} us (p99 {tail:.0f} us; measured before the "
-            f"first round and after each). raftkv {machine['raftkv']}, etcd {machine['etcd']} (Debian's "
-            f"`etcd-server`). {data['length']['rounds']} rounds, {data['length']['seconds']:g} s per test.")
+            f"first round and after each). raftkv {machine['raftkv']}, etcd {machine['etcd']}. "
+            f"{data['length']['rounds']} rounds, {data['length']['seconds']:g} s per test.")
 
 
 def trouble(data):
@@ -220,45 +269,16 @@ def summary(data):
     results = Results(data)
     parts = [comparison(results, "three nodes"), comparison(results, "one node"),
              comparison(results, "one node", "ceiling"), sustained_table(results),
-             same_load_table(results), open_table(results), overload_table(results),
+             same_load_table(results), open_table(results), light_load_table(results), overload_table(results),
              comparison(results, WATCHES), watch_memory_table(results), targets_table(results, None)]
     return "\n\n".join(part for part in [*parts, trouble(data)] if part)
 
 
 INTRO = """# Benchmarks
 
-To see how fast raftkv is compared with etcd, look at the ratios under [Three nodes](#three-nodes). [Targets](#targets) lists the
-project's own goals, and which of them are met. `bench/compare` measures both systems and writes this page.
-
-How the comparison works:
-
-- There are two setups: a cluster of three nodes, and a single node. All nodes run on one machine and talk over loopback. Every
-  round measures both systems, one after the other, in an order that changes from round to round. A figure is the median over the
-  rounds, with the slowest and the fastest round in parentheses. Look at the ratios: the absolute figures of a shared machine vary.
-- Both systems run with their default settings, and both are durable: a write is acknowledged only when it is on the disks of a
-  majority (or of the single node). Only etcd's storage quota is raised, to 8 GiB, because it would stop accepting writes otherwise.
-- The same load generator, `raftkv-bench`, drives both from the same machine. The tables show how much CPU it used itself, in
-  percent of all processors. Keys have 8 bytes and are drawn at random from {keys:,} existing ones. Values are 256 random bytes,
-  which can't be compressed, unless a row says otherwise. 64 clients share 8 connections and 1,000 clients share 100, spread over
-  all nodes. A single client talks to the leader, in both systems.
-- Before each test that reads, both systems are compacted, and the test waits a second. Without this, etcd 3.4 would look worse than
-  it is at rest: for each read it copies its buffer of uncommitted writes at the largest size it ever had, until a commit without
-  puts releases that buffer. After a load, this would multiply the CPU time of its reads.
-- The *ceiling* is a bare server on gRPC's own library, without Raft and without a database (`bench/ceiling.cc`). It collects the puts
-  that are waiting, appends them to a file, syncs it once, and answers.
-"""
-
-AGAIN = """## Repeat the measurement
-
-    make bench                                   # installs etcd (without starting it) and builds
-    bench/compare --json /tmp/compare.json       # run nothing else at the same time
-    bench/growth --json /tmp/growth.json         # for the bytes written with 10 million keys
-    bench/compare --report /tmp/compare.json --growth /tmp/growth.json     # writes this page and its plots
-
-`--targets` measures only what the table of targets needs, with shorter tests and one round of sustained puts. `--quick` only shows
-that everything works. `--only put-64 get-64` measures just these two tests. See
-docs/reference/benchmarks.md for `raftkv-bench` itself, and [growth-benchmarks.md](growth-benchmarks.md) for how both systems
-behave as the data grows.
+This is the report of one run of `bench/compare`, with {keys:,} keys. The method is in docs/reference/benchmarks.md. A figure is the
+median over the rounds, with the slowest and the fastest round in parentheses. The *ceiling* is a bare server on gRPC's own library,
+without Raft and without a database (`bench/ceiling.cc`). It appends the puts that are waiting to a file, syncs it once, and answers.
 """
 
 OPEN_LOOP = """In the tests above, each client waits for an answer before it sends its next request. Here, requests arrive at random times (a
@@ -278,12 +298,6 @@ cluster with a machine for each node.
 """
 
 
-WATCHES_TEXT = """64 clients put 256 bytes each, as fast as they are answered, and every watcher gets every put, over a stream of its own. The
-time of an event counts from the moment when its put was sent. Where the watchers can't keep up with the puts, it grows as long as
-the test lasts. `raftkv-watch-bench` is the load generator.
-"""
-
-
 def same_load_part(results):
     rows = same_load_table(results)
     return ["## CPU at the same load\n", SAME_LOAD_TEXT, rows, ""] if rows else []
@@ -293,7 +307,7 @@ def watches_part(results):
     rows = comparison(results, WATCHES)
     if not rows:
         return []
-    return ["## Watches and leases\n", WATCHES_TEXT, rows, "",
+    return ["## Watches and leases\n", rows, "",
             "Memory for watches and leases where nothing happens, all nodes together:\n",
             watch_memory_table(results), ""]
 
@@ -314,24 +328,22 @@ def write(data, docs, growth=None):
         "## Sustained puts\n", sustained_table(results), "",
         "## Requests at a fixed rate\n",
         OPEN_LOOP,
-        open_table(results), "",
+        open_table(results), "", light_load_table(results), "",
         *([OVERLOAD, overload, ""] if (overload := overload_table(results)) else []),
         "## One node\n", comparison(results, "one node"), "",
         "Compared with the ceiling:\n", comparison(results, "one node", "ceiling"), "",
-        *watches_part(results), AGAIN])
+        *watches_part(results)])
     paths = [docs / "benchmarks.md"]
     paths[0].write_text(text, encoding="utf-8")
     closed = [(title, work) for work, title in results.works("three nodes")
               if work not in OPEN_LOOPS]
-    bars = [(title, [results.median("three nodes", work, system, "ops_per_s")
-                     for system in ("raftkv", "etcd")]) for title, work in closed]
     tails = [(title, [(results.median("three nodes", work, system, "p99_us") or 0) / 1000
                       for system in ("raftkv", "etcd")]) for title, work in closed]
     ratios = [(title, results.ratio("three nodes", work), FASTER.get(work))
               for title, work in closed]
     for name, drawing in {
             "ratio": svg.ratios("raftkv's throughput over etcd's, three nodes", ratios),
-            "rate": svg.pairs("operations a second, three nodes", ("raftkv", "etcd"), bars),
+            "rate": rate_plot(results),
             "p99": svg.pairs("p99 in milliseconds, three nodes (less is better)",
                              ("raftkv", "etcd"), tails)}.items():
         paths.append(docs / PLOTS[name])

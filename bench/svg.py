@@ -3,7 +3,7 @@
 import html
 import math
 
-LABEL_WIDTH = 270
+LABEL_WIDTH = 390
 PLOT_WIDTH = 430
 VALUE_WIDTH = 80
 BAR_HEIGHT = 14

@@ -117,7 +117,8 @@ class System:
     def __exit__(self, *_):
         started = [node.process for node in self.nodes if node.process]
         for process in started:
-            process.send_signal(signal.SIGTERM)
+            # etcd's leader would spend seconds trying to hand over to members that are stopping too.
+            process.send_signal(signal.SIGKILL if self.kind == "etcd" else signal.SIGTERM)
         for process in started:
             try:
                 process.wait(STOP_TIMEOUT_S)

@@ -62,6 +62,7 @@ CLUSTER = Stage("three nodes", 3, ("raftkv", "etcd"), PUTS + READS + (
     # On the connections of 64 clients: on a hundred, each with few requests to gather, a put took
     # 126 us of the nodes' CPU at this rate, and 58 us with 1,000 clients: no half of the capacity.
     Work("open-50", "put, open loop at half the capacity", kind="open"),
+    Work("light-load", "a light load of puts", kind="fixed", options=("--rate=1000",)),
     Work("overload-200", "put, open loop at twice the capacity", kind="overload",
          connections=100),
     Work("put-16B-64", "put of 16 B, 64 clients", options=("--value-bytes=16",)),
@@ -224,6 +225,9 @@ class Measurement:
 
     def _closed(self, work):
         return self._run(work, f"--clients={work.clients}", *self._for(self._length.seconds))
+
+    def _fixed(self, work):
+        return self._run(work, *self._for(self._length.seconds))
 
     def _gateway(self, work):
         keys = [b"%08x" % number for number in range(self._length.keys)]

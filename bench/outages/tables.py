@@ -35,7 +35,7 @@ def summary(repeats: list[Figures]) -> Figures:
     return result
 
 
-def _number(value: float | None) -> str:
+def number(value: float | None) -> str:
     if value is None:
         return "-"
     if math.isinf(value):
@@ -69,10 +69,16 @@ def markdown(results: Results, systems: list[str]) -> str:
             both = [summary(trials[system]) for system in systems]
             if any(columns.keys() & figures for figures in both):
                 rows.append([SITUATIONS[name].title,
-                             *(" / ".join(_number(figures.get(column)) for figures in both) for column in columns)])
+                             *(" / ".join(number(figures.get(column)) for figures in both) for column in columns)])
         lines += _table(title, list(columns.values()), rows)
     lines += _table("raftkv's targets", ["met", "missed", "not judged"], [
         [SITUATIONS[name].title, *map("; ".join, verdicts(name, results).values())] for name in results])
+    return "\n".join(lines + notes(results)) + "\n"
+
+
+def notes(results: Results) -> list[str]:
+    """Returns a list of the trials whose figures are missing or doubtful."""
+    lines = []
     for name, trials in results.items():
         for system, repeats in trials.items():
             lines += [f"- {name}, {system}: a trial failed: {each['failure']}" for each in repeats if "failure" in each]
@@ -80,7 +86,7 @@ def markdown(results: Results, systems: list[str]) -> str:
                 lines.append(f"- {name}, {system}: it made no such call, so the fault had no effect")
             if summary(repeats).get("load_late", 0) > NORMAL_S:
                 lines.append(f"- {name}, {system}: the machine was too busy to start calls on time; try fewer --jobs")
-    return "\n".join(lines) + "\n"
+    return lines
 
 
 def plot(results: Results, systems: list[str]) -> str:

@@ -20,6 +20,8 @@ if(NOT RAFTKV_SANITIZE)
   raftkv_tier(perf bench_counts_perf)
 endif()
 
+raftkv_pytest(bench_page test_page.py 120)
+
 raftkv_test(bench_test
   SOURCES channel_test.cc generators_test.cc histogram_test.cc options_test.cc output_test.cc schedule_test.cc
   DEPENDS raftkv_bench_parts)
