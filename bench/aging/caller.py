@@ -1,18 +1,20 @@
 """Calls any method of the API by its short name, as one user."""
 
-import collections
 import functools
 import http.client
+import itertools
+import socket
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, BinaryIO
 
-from harness.client import RpcFailed, grpc
+from harness import raw_grpc as raw
 from harness.messages import api_paths, messages_of
 from k8s import Failure
 from k8s.server import TIMEOUT_S, Server
 
 PASSWORD = "secret"
-_IN_FLIGHT = 128
+_IN_FLIGHT = 250
+_FRAME_HEAD_BYTES = 9
 
 
 @functools.cache
@@ -25,6 +27,18 @@ def _method(name: str) -> tuple[str, Any, Any]:
 def expect(what: str, got: object, expected: object) -> None:
     if got != expected:
         raise Failure(f"{what}: got {got}, expected {expected}")
+
+
+def _count_answers(file: BinaryIO, calls: int) -> int:
+    """Reads until that many calls have ended. One that fails ends without an answer."""
+    answered = set()
+    while calls and len(head := file.read(_FRAME_HEAD_BYTES)) == _FRAME_HEAD_BYTES:
+        file.read(int.from_bytes(head[:3], "big"))
+        if head[3] == raw.DATA:
+            answered.add(head[5:])
+        elif head[3] == raw.RESET or (head[3] == raw.HEADERS and head[4] & raw.END_STREAM):
+            calls -= 1
+    return len(answered)
 
 
 class Caller:
@@ -41,25 +55,24 @@ class Caller:
         path, request, response = _method(method)
         return response.FromString(self.client.raw(path, request(**fields).SerializeToString()))
 
-    def stream(self, method: str, requests: Iterable[dict[str, Any]]) -> Any:
+    def stream(self, method: str, requests: Iterable[dict[str, Any]], timeout_s: float = TIMEOUT_S) -> Any:
         path, request, response = _method(method)
         call = self.client.channel.stream_stream(path, request.SerializeToString, response.FromString)
-        return call((request(**fields) for fields in requests), metadata=self.client.metadata, timeout=TIMEOUT_S)
+        return call((request(**fields) for fields in requests), metadata=self.client.metadata, timeout=timeout_s)
 
     def many(self, method: str, requests: Iterable[dict[str, Any]]) -> None:
-        """Sends single requests, many at a time."""
+        """Sends single requests, many at a time and without a token. gRPC's library is too slow for that."""
         path, request, _ = _method(method)
-        call = self.client.channel.unary_unary(path, request.SerializeToString)
-        in_flight: collections.deque[grpc.Future] = collections.deque()
-        try:
-            for fields in requests:
-                in_flight.append(call.future(request(**fields), metadata=self.client.metadata))
-                if len(in_flight) == _IN_FLIGHT:
-                    in_flight.popleft().result()
-            for future in in_flight:
-                future.result()
-        except grpc.RpcError as error:
-            raise RpcFailed(error) from None
+        messages, streams = (request(**fields).SerializeToString() for fields in requests), itertools.count(1, 2)
+        headers = raw.begin(1, path.encode())[_FRAME_HEAD_BYTES:]
+        with socket.create_connection((self._http.host, self._http.port), TIMEOUT_S) as line, line.makefile("rb") as file:
+            line.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + raw.frame(raw.SETTINGS, b"", 0)
+                         + raw.frame(raw.WINDOW_UPDATE, (1 << 30).to_bytes(4, "big"), 0))
+            while batch := list(zip(itertools.islice(messages, _IN_FLIGHT), streams)):
+                line.sendall(b"".join(raw.frame(raw.HEADERS, headers, stream, raw.END_HEADERS)
+                                      + raw.frame(raw.DATA, raw.prefix(len(one)) + one, stream, raw.END_STREAM)
+                                      for one, stream in batch))
+                expect(f"calls of {method} that succeeded", _count_answers(file, len(batch)), len(batch))
 
     def http(self, path: str, body: str | None = None) -> bytes:
         self._http.request("GET" if body is None else "POST", path, body, self._headers)

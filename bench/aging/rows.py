@@ -75,7 +75,7 @@ def _watch_a_put(call: Caller) -> None:
 @contextlib.contextmanager
 def _observers(call: Caller) -> Iterator[Callable[[], None]]:
     leader = call("Campaign", name=b"election", lease=CANDIDATE_LEASE).leader
-    streams = [call.stream("Observe", [{"name": b"election"}]) for _ in range(100)]
+    streams = [call.stream("Observe", [{"name": b"election"}], timeout_s=20) for _ in range(100)]
     for stream in streams:
         next(stream)
 
@@ -103,12 +103,12 @@ PRESENT = {
     "list-10": Row("list 10 keys", _range(numbered(10), 10), target=0.5),
     "list-100": Row("list 100 keys among deleted ones", _range(QUEUE, 100), target=0.5),
     "list-1000": Row("list 1,000 keys", _range(HOT, 1000)),
-    "keys-only": Row("the same, with `keys_only`", _range(HOT, 1000, keys_only=True)),
-    "limit": Row("the first 10 of them", _range(HOT, 10, limit=10), target=0.5),
-    "count": Row("count them", lambda call: lists.count(call.client, HOT)),
-    "sort": Row("the newest of them", _range(HOT, 1, limit=1, sort_order="DESCEND", sort_target="MOD")),
-    "pages": Row("all of them in pages of 100", lambda call: lists.in_pages(call.client, HOT, 100)),
-    "stream": Row("all of them by RangeStream", lambda call: expect("keys", sum(
+    "keys-only": Row("list 1,000 keys with `keys_only`", _range(HOT, 1000, keys_only=True)),
+    "limit": Row("the first 10 of 1,000 keys", _range(HOT, 10, limit=10), target=0.5),
+    "count": Row("count 1,000 keys", lambda call: lists.count(call.client, HOT)),
+    "sort": Row("the newest of 1,000 keys", _range(HOT, 1, limit=1, sort_order="DESCEND", sort_target="MOD")),
+    "pages": Row("1,000 keys in pages of 100", lambda call: lists.in_pages(call.client, HOT, 100)),
+    "stream": Row("1,000 keys by RangeStream", lambda call: expect("keys", sum(
         len(one.range_response.kvs) for one in call.stream("RangeStream", [_bounds(HOT)])), HOT.keys), is_ours=True),
     "read-txn": Row("a transaction that lists 100 keys",
                     lambda call: call("Txn", success=[{"request_range": _bounds(QUEUE)}])),
@@ -165,5 +165,6 @@ def past(revision: int, changes: int) -> dict[str, Row]:
         "old-get": Row("get at an old revision", _range(Span(_KEY, b"", 1), 1, revision=revision - changes)),
         "old-list": Row("list 10 keys at an old revision", _range(numbered(10), 10, revision=revision - changes)),
         "old-watch": Row(f"watch from {changes:,} changes back", watch),
-        "old-watch-prev": Row("the same, with `prev_kv`", lambda call: watch(call, prev_kv=True)),
+        "old-watch-prev": Row(f"watch from {changes:,} changes back, with `prev_kv`",
+                              lambda call: watch(call, prev_kv=True)),
     }

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import systems
+from harness.client import RpcFailed, grpc
 from k8s import lists
 from k8s.data import Resource
 from k8s.server import Server
@@ -19,6 +20,7 @@ from aging.caller import Caller, expect
 
 ROWS_OF_THE_MAIN_STORE = [*rows.PRESENT, *rows.WHOLE, *rows.past(0, 0), "compact", "delete-many"]
 NAMES = [*ROWS_OF_THE_MAIN_STORE, "pods", "large", "no-room"]
+_STEADY_MS = 2000  # A request that costs more is measured once.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,12 +76,14 @@ class Run:
     def _median_ms(self, server: Server, request: Callable[[], object]) -> float:
         means = []
         for _ in range(self._options.rounds):
-            end, before, times = time.monotonic() + 0.03 * self._sizes.factor, server.cpu_seconds(), 0
+            end, before, times = time.monotonic() + 0.02 * self._sizes.factor, server.cpu_seconds(), 0
             while not times or time.monotonic() < end:
                 request()
                 times += 1
             time.sleep(0.001)  # The clock lags for a thread that is still running.
             means.append(1000 * (server.cpu_seconds() - before) / times)
+            if means[-1] > _STEADY_MS:
+                break
         return statistics.median(means)
 
     def _rows(self, server: Server, state: str, past: dict[str, rows.Row]) -> Iterator[Figure]:
@@ -92,8 +96,15 @@ class Run:
                 is_refused = (row.needs_root and user != "root") or (row.is_ours and self._kind == "etcd")
                 if name not in self._options.only or is_refused:
                     continue
-                with row.prepare(call) as argument:
-                    ms = self._median_ms(server, functools.partial(row.request, argument))
+                try:
+                    with row.prepare(call) as argument:
+                        ms = self._median_ms(server, functools.partial(row.request, argument))
+                except grpc.RpcError as error:
+                    if self._kind != "etcd":
+                        raise RpcFailed(error) from None
+                    # Its observers sometimes never get a value.
+                    self._progress(f"warning: no figure for {name} as {user}: {error.code().name}")
+                    continue
                 yield Figure(row.title, state, user, ms, row.target, name in rows.PRESENT)
         call("AuthDisable")
 
@@ -147,7 +158,7 @@ class Run:
             self._write_and_restart(server, values, times)
             yield Figure(f"{values.count:,} values of 6 KB: the first page of 500 after a start", state, "",
                          self._once_ms(server, lambda: lists.first_page(server.client, values.all, 500)), 1, True)
-            yield Figure("those values in pages of 500", state, "",
+            yield Figure(f"{values.count:,} values of 6 KB in pages of 500", state, "",
                          self._median_ms(server, lambda: lists.in_pages(server.client, values.all, 500)), 1, True)
 
     def _no_room(self, server: Server) -> Iterator[Figure]:
