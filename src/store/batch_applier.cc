@@ -309,6 +309,7 @@ void BatchApplier::StoreMember(const etcdserverpb::Member& member) {
   if (cluster_->WasRemoved(NodeId(member.id()))) return;
   const std::string key = MemberKey(NodeId(member.id()));
   Put(key, EncodeMemberRecord(key, member.SerializeAsString()));
+  cluster_->members[NodeId(member.id())] = member;
   cluster_changed_ = true;
   // The note is no command of its own, so that older versions can pass over it.
   if (const std::optional<ClockNote> note = DecodeClockNote(member.clock_note())) {
@@ -326,6 +327,7 @@ void BatchApplier::Configure(const Entry& entry) {
   for (const NodeId removed : membership->removed) {
     if (cluster_->WasRemoved(removed)) continue;
     Delete(MemberKey(removed));
+    cluster_->members.erase(removed);
     // A member that is gone can't lower its alarms itself.
     for (const Alarm& alarm : std::set<Alarm>(cluster_->alarms)) {
       if (alarm.member == removed) Lower(alarm);

@@ -86,7 +86,8 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
     RAFTKV_RETURN_IF_ERROR(CheckAgainstData(engine, kv, contents.applied));
   }
   RAFTKV_ASSIGN_OR_RETURN(contents.cluster, ReadClusterState(engine->db(), kv));
-  RAFTKV_RETURN_IF_ERROR(ReadMembers(engine->db(), kv).status());
+  RAFTKV_ASSIGN_OR_RETURN(const auto members, ReadMembers(engine->db(), kv));
+  for (const auto& member : members) contents.cluster.members[NodeId(member.id())] = member;
   RAFTKV_ASSIGN_OR_RETURN(contents.may_keep_values_apart, MayKeepValuesApart(engine->db(), kv));
   RAFTKV_ASSIGN_OR_RETURN(contents.auth, ReadAuthState(engine->db(), kv));
   if (contents.auth.revision() != contents.applied.auth_revision) {
@@ -411,7 +412,10 @@ void KvStore::TellLeaseObserver(std::vector<LeaseEvent> events) const {
 }
 
 std::vector<etcdserverpb::Member> KvStore::Members() const {
-  return ReadMembers(engine_->db(), Serve()->kv).value();
+  std::vector<etcdserverpb::Member> members;
+  std::lock_guard lock(mutex_);
+  for (const auto& [id, member] : published_cluster_.members) members.push_back(member);
+  return members;
 }
 
 }  // namespace raftkv::store

@@ -230,8 +230,8 @@ class KvStore {
   // first Apply.
   void SetLeaseObserver(std::function<void(std::vector<LeaseEvent>)> observer);
 
-  // Returns the attributes that members published (name, client URLs), by node id. Open has already
-  // read all of them; a record that was damaged since then aborts the process.
+  // Returns the attributes that members published (name, client URLs), by node id. They are in
+  // memory, so this never waits for the disk.
   std::vector<etcdserverpb::Member> Members() const;
 
  private:

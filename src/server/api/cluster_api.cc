@@ -58,16 +58,9 @@ void ClusterApi::SetBase(const Membership& base) {
   base_ = base;
 }
 
-// A member whose disk hangs must still be able to tell `doctor` who the members are.
-std::vector<etcdserverpb::Member> ClusterApi::PublishedMembers() const {
-  if (!raft_loop_->HealthFromOutside().hangs()) return store_->Members();
-  const std::lock_guard lock(base_mutex_);
-  return last_members_;
-}
-
 std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& membership) const {
   std::map<uint64_t, etcdserverpb::Member> published;
-  for (etcdserverpb::Member& member : PublishedMembers()) {
+  for (etcdserverpb::Member& member : store_->Members()) {
     published[member.id()] = std::move(member);
   }
   std::vector<etcdserverpb::Member> out;
@@ -106,10 +99,7 @@ etcdserverpb::MemberListResponse ClusterApi::Members() const {
 void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
                             const RequestContext& /*context*/,
                             Done<etcdserverpb::MemberListResponse> done) {
-  // What members have published is in the store, which may have to read the disk.
-  const auto answer = [this, done] {
-    readers_->Post([this, done] { done(Status::Ok(), Members()); });
-  };
+  const auto answer = [this, done] { done(Status::Ok(), Members()); };
   if (!request.linearizable()) {
     answer();
     return;
@@ -142,7 +132,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
     done(std::move(status), {});
     return;
   }
-  // The answer reads the store, and the leader's takes its time: neither is for the raft thread.
+  // Asking the leader takes its time, which is not for the raft thread.
   raft_loop_->ChangeMembers(
       std::move(change),
       [this, method, request, context, done = std::move(done)](StatusOr<Membership> result) {
@@ -277,9 +267,6 @@ uint32_t ClusterApi::FeatureLevel() const {
 void ClusterApi::UpdateFeatureLevel() {
   const std::lock_guard lock(level_mutex_);
   raft_loop_->SetFeatureLevel(FeatureLevel());
-  std::vector<etcdserverpb::Member> members = store_->Members();
-  const std::lock_guard base_lock(base_mutex_);
-  last_members_ = std::move(members);
 }
 
 etcdserverpb::Member ClusterApi::OwnAttributes() const {

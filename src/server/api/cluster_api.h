@@ -84,7 +84,6 @@ class ClusterApi {
   void LearnHistory();
 
  private:
-  std::vector<etcdserverpb::Member> PublishedMembers() const;
   void PublishUnlessStored();
   void PublishAgainUnlessStopped(const Status& status);
   bool IsStored(const etcdserverpb::Member& attributes) const;
@@ -107,7 +106,6 @@ class ClusterApi {
   ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
   mutable std::mutex base_mutex_;  // guards the next two
   Membership base_;
-  std::vector<etcdserverpb::Member> last_members_;  // as of UpdateFeatureLevel
   std::mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
   // The history with the id that this member has proposed in `naming_term_`.

@@ -138,8 +138,7 @@ void FrontEnds::AnswerMembers(const PeerHandlers::MembersDone& done) {
       done(confirmed);
       return;
     }
-    // The members' names are in the store, and the raft thread must not wait for the disk.
-    member_->readers().Post([this, done] { done(KnownCluster()); });
+    done(KnownCluster());
   };
   member_->raft_loop().ReadBarrier(answer, kMembersTimeout);
 }

@@ -4,12 +4,14 @@
 
 #include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "rpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/records/calendar.h"
 
@@ -36,6 +38,8 @@ struct ClusterState {
   std::optional<Membership> configuration;
   std::set<Alarm> alarms;  // the alarms that are raised
   Calendar calendar;
+  // What members have published. ReadClusterState leaves this to ReadMembers.
+  std::map<NodeId, etcdserverpb::Member> members;
 
   bool WasRemoved(NodeId member) const {
     return configuration && configuration->removed.contains(member);
