@@ -105,7 +105,8 @@ Status MvccView::Cursor::PassRemovedRecords() {
 // there is none, with the iterator behind the key.
 StatusOr<bool> MvccView::Cursor::SeekVersion(Revision* revision) {
   for (int steps = 0; revision->main > at(); ++steps) {
-    if (steps < kStepsMax) {
+    // Nothing tells how many versions are too new, so don't bet many steps on it.
+    if (steps < kStepsMax / 8) {
       RAFTKV_RETURN_IF_ERROR(Step());
     } else {
       target_ = prefix_;
@@ -121,18 +122,18 @@ StatusOr<bool> MvccView::Cursor::SeekVersion(Revision* revision) {
 // Returns whether a single step over the older versions of this key may cost more than a seek. A
 // step loads the inline value that it lands on, and passes removed versions.
 bool MvccView::Cursor::StepsAreCostly() const {
-  constexpr int64_t kManyVersions = 64;
-  return version_.version > kManyVersions ||
+  return version_.version > 2 * kStepsMax ||
          (version_.version > 1 && version_.value.size() >= kLargeValueBytes);
 }
 
 Status MvccView::Cursor::SkipKey() {
   is_done_with_key_ = true;
-  for (int steps = StepsAreCostly() ? 0 : kStepsMax; steps > 0 && AtKey(); --steps) {
-    RAFTKV_RETURN_IF_ERROR(Step());
-    if (AtKey()) CountDead(1);
-  }
   if (!AtKey()) return Status::Ok();
+  for (int steps = StepsAreCostly() ? 0 : kStepsMax; steps > 0; --steps) {
+    RAFTKV_RETURN_IF_ERROR(Step());
+    if (!AtKey()) return Status::Ok();
+    CountDead(1);
+  }
   CountDead(kStepsMax);
   AimBehindKey();
   return Seek();

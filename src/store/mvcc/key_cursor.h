@@ -29,9 +29,9 @@ class MvccView::Cursor final : public LiveWalk {
   }
 
  private:
-  // How many entries to step over before a seek is the cheaper way: a step costs a fraction of a
-  // seek, which has to search every level again.
-  static constexpr int kStepsMax = 8;
+  // How many entries to step over before a seek is the cheaper way. A seek searches every table of
+  // level 0 again, and a store that is written to has up to twenty.
+  static constexpr int kStepsMax = 32;
 
   Status ScanDisk(std::string_view begin, std::string_view end) override;
   Status FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) override;

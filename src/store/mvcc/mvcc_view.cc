@@ -193,22 +193,34 @@ StatusOr<bool> MvccView::SeekValue(KeyVersion* version) {
     values_.reset();
   }
   rocksdb::Iterator* const it = ValueIterator();
-  const auto is_found = [&] { return it->Valid() && it->key() == target_; };
-  // Values are in the order of their stubs. A step is cheaper than a seek, but loads what it finds.
-  const bool is_next = std::exchange(stubs_passed_, 0) == 1 && it == values_.get() && it->Valid();
-  if (is_next) it->Next();
-  if (!is_next || !is_found()) it->Seek(target_);
-  if (!is_found()) {
-    missed_ = in_memory_ && it->status().IsIncomplete();
+  // Values are in the order of their stubs. A step is cheapest, but loads what it finds.
+  const bool is_next = std::exchange(stubs_passed_, 0) == 1 && it == values_.get();
+  rocksdb::Status status;
+  std::optional<std::string_view> record;
+  if (is_next || !snapshot_) {
+    const auto is_found = [&] { return it->Valid() && it->key() == target_; };
+    if (is_next && it->Valid()) it->Next();
+    if (!is_next || !is_found()) it->Seek(target_);
+    if (is_found()) record = it->value().ToStringView();
+    status = it->status();
+  } else {
+    // Unlike a seek, this ends at the first table that has the value.
+    rocksdb::ReadOptions options;
+    options.snapshot = snapshot_->snapshot();
+    options.fill_cache = caches_blocks_ && fills_cache_;
+    status = db_->Get(options, kv_.get(), target_, &value_);
+    if (status.ok()) record = value_;
+  }
+  if (!record) {
+    missed_ = in_memory_ && status.IsIncomplete();
     if (live_ != nullptr) return false;  // it does not tell where a value is
-    if (missed_ || !it->status().IsIncomplete()) {
-      RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read a value"));
+    if (missed_ || !(status.IsIncomplete() || status.IsNotFound())) {
+      RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read a value"));
     }
     return ErrValueMissing(DataKeyOf(target_));
   }
   target_.front() = kDataKind;
-  RAFTKV_ASSIGN_OR_RETURN(
-      version->value, DecodeApartValue(target_, it->value().ToStringView(), version->apart_bytes));
+  RAFTKV_ASSIGN_OR_RETURN(version->value, DecodeApartValue(target_, *record, version->apart_bytes));
   return true;
 }
 

@@ -11,8 +11,10 @@ const KeyVersion* Overlay::Versions::At(int64_t at) const {
 }
 
 void Overlay::Add(const KeyVersion& version) {
-  auto [it, added] = versions_.try_emplace(version.key);
-  if (!added) it->second.older.push_back(it->second.newest);
+  // The keys of a range come in order, and the hint saves their search.
+  const size_t keys_before = versions_.size();
+  const auto it = versions_.try_emplace(versions_.end(), version.key);
+  if (versions_.size() == keys_before) it->second.older.push_back(it->second.newest);
   it->second.newest = version;
   bytes_ += kVersionBytes + kVersionKeys * version.key.size() + version.value.size();
 }
