@@ -137,9 +137,14 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
   ReplicaWrite write;
   write.id = store::CommandRequestId(command);
   write.command = std::move(command);
-  write.done = [this, bytes, done = std::move(done)](store::ApplyResult&& result) {
+  // All writes share the apply thread, so a client's own loop makes the answer.
+  rpc::EventLoop* const loop = internal ? nullptr : rpc::EventLoop::OfClients();
+  write.done = [this, bytes, loop, done = std::move(done)](store::ApplyResult&& result) mutable {
     Depart(bytes);
-    done(std::move(result));
+    if (loop == nullptr) return done(std::move(result));
+    loop->Post([done = std::move(done), result = std::move(result)]() mutable {
+      done(std::move(result));
+    });
   };
   write.deadline = Clock::now() + options_.request_timeout;
   write.only_in = only_in;
