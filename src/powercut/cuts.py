@@ -77,8 +77,21 @@ def aimed(stretches: Sequence[Stretch]) -> set[int]:
             if any(mark.startswith(("rename ", "manifest ")) for mark in stretches[number].marks)}
 
 
+def _suspects(stretches: Sequence[Stretch]) -> list[int]:
+    """Returns the last stretch, and those in which a client got two acknowledgements without a flush between them.
+
+    A node that fails to sync causes few flushes, so random cuts would miss just these moments.
+    """
+    def has_two_of_a_client(stretch: Stretch) -> bool:
+        clients = [mark.split()[1] for mark in stretch.marks if mark.startswith("ack ")]
+        return len(set(clients)) < len(clients)
+
+    *others, last = cuttable(stretches)
+    return [last, *(number for number in others if has_two_of_a_client(stretches[number]))]
+
+
 def round_size(stretches: Sequence[Stretch]) -> int:
-    return len(_round(stretches, random.Random(0)))
+    return len(_suspects(stretches)) + len(_round(stretches, random.Random(0)))
 
 
 def _round(stretches: Sequence[Stretch], dice: random.Random) -> list[int]:
@@ -91,7 +104,8 @@ def _round(stretches: Sequence[Stretch], dice: random.Random) -> list[int]:
 
 
 def candidates(stretches: Sequence[Stretch], fs: str, seed: str) -> Iterator[Cut]:
-    """Yields round after round, so any beginning of this is spread over the whole recording."""
+    """Yields the suspects, and then round after round. Any part of a round is spread over the whole recording."""
+    yield from (Cut(number, "none", 0) for number in _suspects(stretches))
     dice, ways = random.Random(seed), ways_for(fs)
     turns = [dice.randrange(len(ways)) for _ in stretches]
     for _ in range(_ROUNDS):

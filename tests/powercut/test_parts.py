@@ -46,8 +46,15 @@ def test_the_first_round_has_every_flush_around_a_rename_or_a_manifest_and_rando
     aimed = {*range(10, 15), *range(49, 55)}
     assert cuts.aimed(stretches) == aimed
     candidates = cuts.candidates(stretches, "ext4", "1")
-    first = [cut.stretch for cut in itertools.islice(candidates, cuts.round_size(stretches))]
+    first = [cut.stretch for cut in itertools.islice(candidates, 1, cuts.round_size(stretches))]
     assert aimed < set(first) and len(set(first)) == len(first) == len(aimed) + 20 and min(first) == 10
+
+
+def test_the_end_and_acknowledgements_without_a_flush_come_first():
+    stretches = marked(50, begin=0)
+    stretches[10].marks, stretches[20].marks = ["ack 0 1", "ack 1 1"], ["ack 0 2", "ack 0 3"]
+    last, unflushed, other = itertools.islice(cuts.candidates(stretches, "ext4", "1"), 3)
+    assert (last, unflushed) == (Cut(49, "none", 0), Cut(20, "none", 0)) and other != Cut(10, "none", 0)
 
 
 def test_the_seed_decides_the_cuts_and_only_ext4_gets_torn_pages():

@@ -37,7 +37,7 @@ def test_it_fails_if_the_disk_ignores_flushes(tmp_path):
 
 
 def test_it_fails_without_the_sync_of_the_log_and_the_replay_fails_in_the_same_way(tmp_path):
-    code, said = powercut("--scenarios", "first-start", "--cuts", 100, "--drop-sync", "*.log", "--dir", tmp_path)
+    code, said = powercut("--scenarios", "first-start", "--cuts", 20, "--drop-sync", "*.log", "--dir", tmp_path)
     assert code == 1
     image, = tmp_path.glob("*/cut-*/disk.img")
     image.rename(first_image := tmp_path / "first.img")

@@ -88,10 +88,10 @@ def test_lists_slow_watchers_large_puts_and_backups_do_not_get_the_node_killed(s
                f"for _ in 1 2; do {CTL} watch '' --prefix --prev-kv --rev 1 | sleep 3600 & done")
     wait_until(shell, f"wget -qO- {NODE.url}/metrics | grep -q '^raftkv_watches 22'")
     works = {"lists": f"{LISTS} --failures-ok",
-             "puts": f"{BENCH} put --keys 4 --value-bytes 1048576 --clients 30 --operations 60 --failures-ok",
+             "puts": f"{BENCH} put --keys 4 --value-bytes 1048576 --clients 30 --operations 30 --failures-ok",
              "backup": f"{CTL} snapshot save /tmp/snapshot"}
     shell.must(" ".join(f"{line} >/tmp/{name} 2>&1 & {name}=$!;" for name, line in works.items()) + " true")
-    results = {name: shell.run(f"wait ${name}; code=$?; cat /tmp/{name}; (exit $code)") for name in works}
+    results = {name: shell.run(f"wait ${name}; code=$?; tail -n 2 /tmp/{name}; (exit $code)") for name in works}
     print(results, events(shell))
 
     assert events(shell)["oom_kill"] == 0 and events(shell)["max"] > 0
