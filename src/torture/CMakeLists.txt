@@ -1,13 +1,14 @@
 # Everything but main and the shim, so that tests can reach it. It knows a node only from outside: by
 # its client API, its process and its files.
 raftkv_library(raftkv_torture_lib
-  SOURCES cluster.cc options.cc process.cc run.cc security.cc
+  SOURCES cluster.cc options.cc process.cc room.cc run.cc security.cc
           clients/historian.cc clients/lease_holders.cc clients/lockers.cc clients/observer.cc clients/recorder.cc
-          clients/watch_call.cc clients/watchers.cc clients/workload.cc
+          clients/data_writers.cc clients/watch_call.cc clients/watchers.cc clients/workload.cc
           faults/nemesis.cc faults/network.cc faults/undo_log.cc faults/wipe.cc
           foreign/compare.cc foreign/mounted_disk.cc foreign/socket_owner.cc foreign/start_command.cc
           judges/answers.cc judges/lease_judge.cc judges/store_history.cc judges/stream_proof.cc judges/watch_judge.cc
-          reports/machine.cc reports/report.cc reports/report_html.cc reports/wording.cc
+          judges/data_ledger.cc judges/lost_writes.cc
+          reports/machine.cc reports/report.cc reports/report_html.cc reports/store_meter.cc reports/wording.cc
           backup/backup_proof.cc backup/backup_tools.cc judges/restore_judge.cc
   DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_torture_lib PRIVATE ${RAFTKV_TOOL_CODE})

@@ -28,8 +28,8 @@ namespace fs = std::filesystem;
 constexpr size_t kLogTailBytes = 3000;
 constexpr char kNobodyAnswers[] = "none of the other members in --initial-cluster answers";
 constexpr char kFiller[] = "/filler";
-constexpr char kSmallDiskOptions[] = "size=96m";
-constexpr char kForeignSmallDiskOptions[] = "size=512m";  // each WAL file of etcd has 64 MB
+constexpr uint64_t kSmallDiskBytes = 96 << 20;
+constexpr uint64_t kForeignSmallDiskBytes = 512 << 20;  // each WAL file of etcd has 64 MB
 // A write that failed while the disk was full ends the node within this time.
 constexpr std::chrono::seconds kFullDiskEndsWithin{30};
 
@@ -109,8 +109,10 @@ Status Cluster::MakeNode(int i, const std::string& directory) {
 Status Cluster::PrepareDirectory(int i) {
   Node* const node = nodes_[i].get();
   if (i == 0 && options_.faults.contains(Fault::kDisk)) {
-    node->small_disk = mount("tmpfs", node->directory.c_str(), "tmpfs", 0,
-                             is_raftkv() ? kSmallDiskOptions : kForeignSmallDiskOptions) == 0;
+    const std::string size =
+        "size=" + std::to_string((is_raftkv() ? kSmallDiskBytes : kForeignSmallDiskBytes) +
+                                 kRoomForPreloadedByte * options_.preload_bytes);
+    node->small_disk = mount("tmpfs", node->directory.c_str(), "tmpfs", 0, size.c_str()) == 0;
   }
   std::ofstream(DelaysPath(i)) << std::string(sizeof(DiskDelays), '\0');
   node->delays = DiskDelays::Map(DelaysPath(i).c_str());
@@ -197,6 +199,8 @@ std::vector<std::string> Cluster::RaftkvCommand(int i) const {
       "--corrupt-check-time-s=10",
       "--watch-progress-notify-interval=300ms",
   };
+  // The preload has few entries. Without this, a new member would get it from the log.
+  if (options_.preload_bytes > 0) command.push_back("--snapshot-catchup-bytes=1048576");
   // Every other life stops taking writes in time; the others meet the full disk in the middle of
   // one. Their reserve is not 0, because such a node would not lower the alarm of its last life.
   if (node.small_disk) {

@@ -50,6 +50,11 @@ struct NodeLibraries {
   std::string slow_disk = {};  // delays raftkvd's calls to its disk
 };
 
+// The small disk has this many bytes more for each one that is preloaded, and so much room is asked
+// for on the others. The data is written three times, to the log and the tables, and a merge or a
+// snapshot needs a copy.
+inline constexpr uint64_t kRoomForPreloadedByte = 8;
+
 // This class is not thread-safe. Make every call from the thread that created the cluster, because
 // the nodes die with that thread.
 class Cluster {

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <map>
 #include <random>
@@ -19,6 +20,13 @@ namespace raftkv::torture {
 namespace {
 
 constexpr int kExitBadOptions = 2;
+// The default preload is reached by a run of a minute. Shorter ones get their share, so that the
+// data is rewritten no faster.
+constexpr double kPreloadDefault = 8 << 20;
+constexpr double kPreloadDefaultSeconds = 60;
+constexpr uint64_t kPreloadedKeysMax = 10'000'000;  // this program keeps 48 bytes for each
+constexpr uint64_t kValueBytesMin = 16;             // a value begins with its version
+constexpr uint64_t kValueBytesMax = 1 << 20;
 
 const std::map<Fault, std::string> kFaultNames = {
     {Fault::kKill, "kill"},   {Fault::kPause, "pause"}, {Fault::kCut, "cut"},
@@ -51,6 +59,19 @@ std::string ReadFaults(const std::string& list, Options* options) {
   return "";
 }
 
+// An error for people; empty when all is well.
+std::string ReadValueSizes(const std::string& text, ValueSizes* sizes) {
+  const size_t dash = text.find('-');
+  const std::optional<uint64_t> least = ParseSize(text.substr(0, dash));
+  const std::optional<uint64_t> most =
+      dash == std::string::npos ? least : ParseSize(text.substr(dash + 1));
+  if (!least || !most || *least < kValueBytesMin || *least > *most || *most > kValueBytesMax) {
+    return "--value-bytes: a size from 16 to 1MiB, or a range such as 100B-64KiB";
+  }
+  *sizes = {*least, *most};
+  return "";
+}
+
 std::string Check(const Options& options) {
   if (options.nodes % 2 == 0 || options.nodes < 1 || options.nodes > 9) {
     return "--nodes: an odd number up to 9";
@@ -64,6 +85,9 @@ std::string Check(const Options& options) {
     return "--keys: at least " + std::to_string(options.groups()) + " for --clients " +
            std::to_string(options.clients) +
            ", because the checker can handle only ten clients per key";
+  }
+  if (options.PreloadedKeys() > kPreloadedKeysMax) {
+    return "--preload-bytes: that makes over ten million keys; lower it, or raise --value-bytes";
   }
   if (options.secure && !options.is_raftkv()) return "--secure: works only with raftkv";
   if (options.compare && options.is_raftkv()) {
@@ -87,6 +111,18 @@ int Options::RestoreCount() const {
   return restores > 0 ? restores : std::max(2, static_cast<int>(seconds / 10));
 }
 
+int Options::FullCopySeconds() const {
+  // Several in a short run, not hundreds in a long one, and no more than 1 MiB a second.
+  return std::max({3, static_cast<int>(seconds / 30), static_cast<int>(preload_bytes >> 20)});
+}
+
+uint64_t Options::PreloadedKeys() const {
+  const auto least = static_cast<double>(value_bytes.least);
+  const auto most = static_cast<double>(value_bytes.most);
+  const double mean = least == most ? least : (most - least) / std::log(most / least);
+  return static_cast<uint64_t>(std::ceil(static_cast<double>(preload_bytes) / mean));
+}
+
 std::string FaultName(Fault fault) { return kFaultNames.at(fault); }
 
 std::vector<std::string> FaultNames(const std::set<Fault>& faults) {
@@ -102,6 +138,11 @@ std::string ReplayCommand(const Options& options) {
       options.seed, static_cast<int>(options.seconds), options.nodes, options.clients, options.keys,
       options.rate, options.watchers, options.lease_holders, options.lockers,
       options.faults.empty() ? std::string("none") : Join(FaultNames(options.faults), ","));
+  command += fmt::format(" --preload-bytes {}", options.preload_bytes);
+  if (options.preload_bytes > 0) {
+    command +=
+        fmt::format(" --value-bytes {}-{}", options.value_bytes.least, options.value_bytes.most);
+  }
   if (options.system == "etcd") command += " --system etcd";
   if (options.system == "other") command += " --start " + ShellWord(options.start);
   if (options.is_raftkv() && !options.raftkvd.empty()) {
@@ -131,6 +172,8 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.set_version_flag("--version", "raftkv-torture " RAFTKV_VERSION);
   std::string faults = "all";
   std::string endpoints;
+  std::string value_bytes = "16B-32KiB";
+  std::string preload_bytes;
   app.add_option("--seed", o.seed, "Chooses load and faults; default: a random one");
   app.add_option("--seconds", o.seconds, "How long to break things")
       ->transform(CLI::Validator(AsSeconds, ""))
@@ -147,6 +190,15 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   app.add_option("--lease-holders", o.lease_holders, "More clients, which hold leases")
       ->capture_default_str();
   app.add_option("--lockers", o.lockers, "More clients, which contend for a lock")
+      ->capture_default_str();
+  app.add_option("--preload-bytes", preload_bytes,
+                 "Data to put before the faults, rewrite during them, and check on every member "
+                 "afterwards; default: 8MiB, less below 60 seconds or on a nearly full disk, and 0 "
+                 "with --endpoints")
+      ->type_name("BYTES");
+  app.add_option("--value-bytes", value_bytes,
+                 "The size of that data's values, from 16 to 1MiB, or a range, in which most are "
+                 "small")
       ->capture_default_str();
   app.add_flag("--ignore-progress", o.ignore_progress,
                "Don't judge the progress notifications of watches, which etcd 3.4.23 gets wrong");
@@ -219,6 +271,19 @@ ParsedOptions ParseOptions(int argc, char** argv) {
           "with --no-backup";
     }
   }
+  o.is_preload_given = app.count("--preload-bytes") > 0;
+  if (o.is_preload_given) {
+    const std::optional<uint64_t> bytes = ParseSize(preload_bytes);
+    if (!bytes) problem = "--preload-bytes: a size such as 64MiB, or 0 for none";
+    o.preload_bytes = bytes.value_or(0);
+  } else if (endpoints.empty()) {
+    o.preload_bytes = static_cast<uint64_t>(
+        kPreloadDefault * std::clamp(o.seconds / kPreloadDefaultSeconds, 0.0, 1.0));
+  }
+  if (problem.empty() && app.count("--value-bytes") > 0 && o.preload_bytes == 0) {
+    problem = "--value-bytes: it is for preloaded data, so give --preload-bytes above 0";
+  }
+  if (problem.empty()) problem = ReadValueSizes(value_bytes, &o.value_bytes);
   if (problem.empty()) problem = ReadFaults(faults, &o);
   if (problem.empty()) problem = Check(o);
   if (!problem.empty()) {

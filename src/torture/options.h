@@ -27,6 +27,12 @@ std::string FaultName(Fault fault);
 // Returns the names in the order of --help.
 std::vector<std::string> FaultNames(const std::set<Fault>& faults);
 
+// Sizes are drawn between these on a logarithmic scale, so that most are small.
+struct ValueSizes {
+  uint64_t least = 16;
+  uint64_t most = 32 << 10;
+};
+
 struct Options {
   // Returns whether the nodes are raftkv's. Other systems are held only to what etcd's API
   // promises.
@@ -37,6 +43,10 @@ struct Options {
   bool HasNodeFlag(const std::string& name) const;
   // Returns to how many random moments the backup is restored.
   int RestoreCount() const;
+  // Returns the time between two full copies of the backup.
+  int FullCopySeconds() const;
+  // Returns how many keys hold about `preload_bytes`.
+  uint64_t PreloadedKeys() const;
 
   std::string system = "raftkv";  // or "etcd", or "other"
   std::string start;              // the shell command that starts a node of another system
@@ -51,6 +61,9 @@ struct Options {
   int lease_holders = 4;         // clients with leases
   int lockers = 2;               // clients that contend for a lock
   bool ignore_progress = false;  // don't judge the progress notifications of watches
+  uint64_t preload_bytes = 0;
+  bool is_preload_given = false;  // if not, it shrinks to fit the disk
+  ValueSizes value_bytes;         // of the preloaded keys
   std::set<Fault> faults;
   std::set<Fault> named;  // faults that --faults lists by name; they must not be left out
   std::string directory;  // empty: a temporary one, removed when all is well

@@ -21,7 +21,9 @@
 
 #include "check/history_file.h"
 #include "check/picture.h"
+#include "tools/support/text.h"
 #include "torture/backup/backup_proof.h"
+#include "torture/clients/data_writers.h"
 #include "torture/clients/observer.h"
 #include "torture/clients/recorder.h"
 #include "torture/clients/workload.h"
@@ -31,6 +33,7 @@
 #include "torture/reports/machine.h"
 #include "torture/reports/report.h"
 #include "torture/reports/wording.h"
+#include "torture/room.h"
 #include "torture/security.h"
 
 namespace raftkv::torture {
@@ -43,8 +46,8 @@ constexpr double kStartSeconds = 60;
 constexpr double kSettleSeconds = 60;
 // Of so many operations of a client one is a write, if it is to get on at all.
 constexpr double kOperationsWithAWrite = 20;
-// With less on their disk nodes soon refuse writes (--free-space-reserve-bytes).
-constexpr uintmax_t kRoomMin = uintmax_t{512} << 20;
+// With more, the small disk of the fault `disk` would take too much memory.
+constexpr uint64_t kPreloadOnSmallDiskMax = 64 << 20;
 constexpr auto kSayEvery = std::chrono::seconds(5);
 constexpr char kShimName[] = "raftkv-torture-shim.so";
 constexpr char kDiskName[] = "raftkv-torture-disk";
@@ -132,6 +135,7 @@ class TortureRun {
     if (const Status made = Prepare(); !made.ok()) return CouldNotRun(made);
     is_started_ = true;
     if (const Status started = Start(); !started.ok()) {
+      if (started.code() == Code::kCancelled) return CouldNotRun(started, kExitNotProven);
       // Of a cluster that is there, a wrong address is likelier than a busy machine.
       const std::optional<std::string> hindrance = cluster_ ? Hindrance(started) : std::nullopt;
       if (!hindrance) return CouldNotRun(started);
@@ -160,16 +164,6 @@ class TortureRun {
     report_.problems.push_back(what);
   }
 
-  // Whether the nodes' disk has room for a run: an error that says what to do.
-  Status CheckRoom() {
-    std::error_code error;
-    const fs::space_info space = fs::space(options().directory, error);
-    if (error || space.available >= kRoomMin) return Status::Ok();
-    return {Code::kResourceExhausted, "the disk with " + options().directory + " has less than " +
-                                          std::to_string(kRoomMin >> 20) +
-                                          " MiB left: make room, or choose another with --dir"};
-  }
-
   const Network* network() { return cluster_ ? &cluster_->network() : nullptr; }
 
   // What makes `status` no fault of the nodes, where its own words don't say it; nothing if it is
@@ -177,7 +171,8 @@ class TortureRun {
   std::optional<std::string> Hindrance(const Status& status) {
     if (status.code() == Code::kIoError || status.code() == Code::kResourceExhausted) return "";
     if (status.code() != Code::kDeadlineExceeded) return std::nullopt;
-    if (const Status room = CheckRoom(); cluster_ && !room.ok()) return room.message();
+    if (const Status room = CheckRoom(options().directory); cluster_ && !room.ok())
+      return room.message();
     const std::string why = WhyLate(meter_->Use());
     return why.empty() ? std::nullopt : std::optional(why);
   }
@@ -249,7 +244,12 @@ class TortureRun {
   }
 
   Status MakeCluster() {
-    RAFTKV_RETURN_IF_ERROR(CheckRoom());
+    RAFTKV_RETURN_IF_ERROR(CheckRoom(options().directory));
+    RAFTKV_RETURN_IF_ERROR(FitPreload(&options(), Say));
+    if (options().preload_bytes > kPreloadOnSmallDiskMax) {
+      RAFTKV_RETURN_IF_ERROR(
+          LeaveOut(Fault::kDisk, "its disk is in memory, so --preload-bytes may be 64MiB at most"));
+    }
     if (options().raftkvd.empty()) options().raftkvd = ProgramDirectory() + "/raftkvd";
     if (options().is_raftkv() && access(options().raftkvd.c_str(), X_OK) != 0) {
       return {Code::kNotFound, "there is no program " + options().raftkvd + " (--raftkvd)"};
@@ -330,9 +330,10 @@ class TortureRun {
           LeaveOut(Fault::kClock, "the nodes must be linked dynamically for it"));
     }
     for (const std::string& left_out : report_.left_out) Say("left out: " + left_out);
+    workload_ = std::make_unique<Workload>(options(), endpoints_, recorder_.get());
+    RAFTKV_RETURN_IF_ERROR(Preload());
     observer_ =
         std::make_unique<Observer>(endpoints_, names, options().faults.contains(Fault::kPower));
-    workload_ = std::make_unique<Workload>(options(), endpoints_, recorder_.get());
     if (security_) {
       RAFTKV_RETURN_IF_ERROR(
           security_->Start(endpoints_, workload_->prefix(), options().seed * 1000039));
@@ -340,7 +341,33 @@ class TortureRun {
     RAFTKV_ASSIGN_OR_RETURN(
         streams_, StreamProof::Start(options(), endpoints_, workload_->prefix(), recorder_.get()));
     workload_->Start();
+    data_->Start();
     return Status::Ok();
+  }
+
+  Status Preload() {
+    data_ = std::make_unique<DataWriters>(options(), endpoints_, workload_->prefix());
+    auto say_at = steady_clock::now() + kSayEvery;
+    const auto bytes = [&] { return tools::HumanBytes(data_->report().bytes); };
+    RAFTKV_RETURN_IF_ERROR(data_->Preload(kStartSeconds, [&]() -> Status {
+      if (interrupted) return {Code::kCancelled, "NOT PROVEN: the run was interrupted"};
+      if (steady_clock::now() > say_at) {
+        Say("preloading: " + bytes() + " so far");
+        say_at = steady_clock::now() + kSayEvery;
+      }
+      return Watch();
+    }));
+    if (cluster_ && options().is_raftkv()) {
+      std::vector<std::string> directories;
+      for (int i = 0; i < cluster_->size(); ++i) directories.push_back(cluster_->node(i).directory);
+      store_meter_.emplace(directories);
+    }
+    if (options().preload_bytes > 0) Say("preloaded " + bytes() + " under " + data_->prefix());
+    return Status::Ok();
+  }
+
+  void CountStoreActivity() {
+    if (store_meter_) report_.store = store_meter_->Read();
   }
 
   Status Watch() { return cluster_ ? cluster_->CheckRunning() : Status::Ok(); }
@@ -360,6 +387,7 @@ class TortureRun {
     while (!interrupted && all_well() && recorder_->malformed().empty() &&
            steady_clock::now() < deadline) {
       if (const Status round = nemesis.Round(deadline); !round.ok()) WentWrong(round);
+      CountStoreActivity();
     }
     report_.machine = meter_->Use();
     report_.interrupted = interrupted && steady_clock::now() < deadline;
@@ -375,15 +403,22 @@ class TortureRun {
     streams_->OnFaultsOver();
     if (Proven(cluster_ ? cluster_->Heal() : Status::Ok()) && Proven(WaitForProgress())) {
       workload_->Stop();
-      (void)(Proven(workload_->ReadAll()) && Proven(streams_->EndLeases(kSettleSeconds)) &&
+      data_->Stop();
+      (void)(Proven(workload_->ReadAll()) && Proven(data_->ReadAll(kSettleSeconds)) &&
+             Proven(streams_->EndLeases(kSettleSeconds)) &&
              Proven(streams_->EndWatches(kSettleSeconds)) && options().is_raftkv() &&
              Proven(CompareHashes(endpoints_, kSettleSeconds)) && backup_ &&
              Proven(backup_->WaitUntilItHas(streams_->history().last, kSettleSeconds)));
     }
     workload_->Stop();
+    data_->Stop();
     streams_->Stop();
     observer_->Stop();
     if (security_) security_->Stop();
+    // Before the nodes stop, which makes them flush.
+    CountStoreActivity();
+    report_.data = data_->report();
+    for (const std::string& wrong : report_.data.wrong) Problem(wrong);
     for (const std::string& malformed : recorder_->malformed()) Problem(malformed);
     // etcd reads its term and its leader one after the other, so they need not belong together.
     if (options().is_raftkv() && !observer_->two_leaders().empty())
@@ -440,6 +475,10 @@ class TortureRun {
   void Judge() {
     check::History history = recorder_->TakeHistory();
     report_.operations = history.size();
+    report_.writes = CountWrites(streams_->history(), history);
+    if (report_.writes.lost > 0) {
+      Problem("an acknowledged write was lost: " + report_.writes.first_lost);
+    }
     if (recorder_->ok() == 0) return NeverDone("no operation succeeded: nothing was checked");
     Say("checking watches and leases");
     report_.streams = streams_->Judge(history);
@@ -514,6 +553,8 @@ class TortureRun {
   std::optional<BackupProof> backup_;
   std::unique_ptr<Observer> observer_;
   std::unique_ptr<Workload> workload_;
+  std::unique_ptr<DataWriters> data_;
+  std::optional<StoreMeter> store_meter_;  // only of raftkv's nodes that this program started
   std::unique_ptr<StreamProof> streams_;
 };
 

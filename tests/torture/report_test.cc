@@ -60,6 +60,21 @@ TEST(Report, CountsAndErrorsAreWholePhrases) {
   }
 }
 
+TEST(Report, NoWriteIsCalledSafeUnlessAllWereChecked) {
+  Report report = Good();
+  report.writes.acknowledged = 4;
+  report.data = {.keys = 2, .acknowledged = 3, .is_checked = true};
+  EXPECT_TRUE(TextReport(report).starts_with("7 acknowledged writes, 0 lost\n"));
+  report.data.is_checked = false;
+  EXPECT_TRUE(TextReport(report).starts_with("7 acknowledged writes; the run could not tell"));
+  EXPECT_TRUE(nlohmann::json::parse(JsonReport(report))["writes"]["lost"].is_null());
+  report.data.is_checked = true;
+  report.problems = {"the nodes differ"};
+  EXPECT_TRUE(TextReport(report).starts_with("7 acknowledged writes; the run could not tell"));
+  report.data.lost = report.writes.lost = 1;
+  EXPECT_TRUE(TextReport(report).starts_with("7 acknowledged writes, at least 2 lost\n"));
+}
+
 TEST(Report, OnlyOkIsAPass) {
   Report report = Good();
   EXPECT_EQ(ExitCode(report), 0);

@@ -61,12 +61,10 @@ BackupProof::BackupProof(Options options, BackupTools tools)
       zero_ms_(NowMs() - NowNs() / kNsPerMs) {}
 
 std::vector<std::string> BackupProof::NodeFlags() const {
-  // Several full copies in a short run, and not hundreds in a long one.
-  const int full_every_s = std::max(3, static_cast<int>(options_.seconds / 30));
   const std::pair<std::string, std::string> ours[] = {
       {"--backup-to", tools_.place()},
       {"--backup-lag", "1s"},
-      {"--backup-full-every", std::to_string(full_every_s) + "s"}};
+      {"--backup-full-every", std::to_string(options_.FullCopySeconds()) + "s"}};
   std::vector<std::string> flags = options_.node_flags;
   for (const auto& [name, value] : ours) {
     if (!options_.HasNodeFlag(name)) flags.push_back(name + "=" + value);

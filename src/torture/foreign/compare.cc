@@ -36,6 +36,8 @@ std::string SideBySide(const std::array<nlohmann::json, 2>& reports) {
   constexpr std::pair<const char*, const char*> kRows[] = {
       {"", "/system"},
       {"outcome", "/outcome"},
+      {"acknowledged writes", "/writes/acknowledged"},
+      {"  that were lost", "/writes/lost"},
       {"reads, writes and transactions", "/verdict"},
       {"other problems", "/problems"},
       {"faults", "/faults"},
@@ -51,6 +53,7 @@ std::string SideBySide(const std::array<nlohmann::json, 2>& reports) {
     table += fmt::format("{:<32}", label);
     for (const nlohmann::json& report : reports) {
       nlohmann::json value = report.at(nlohmann::json::json_pointer(place));
+      if (value.is_null()) value = "unknown";
       if (value.is_array()) value = value.size();
       table += fmt::format("{:>12}", value.is_string() ? value.get<std::string>() : value.dump());
     }

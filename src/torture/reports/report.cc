@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <optional>
 
 #include <nlohmann/json.hpp>
 
 #include "common/text.h"
+#include "tools/support/text.h"
 #include "torture/reports/wording.h"
 
 namespace raftkv::torture {
@@ -79,6 +81,52 @@ std::vector<std::pair<std::string, uint64_t>> CommonErrors(const Report& report)
 std::string TimesColumn(uint64_t count, int digits) {
   return fmt::format("{:{}} {}", count, digits, count == 1 ? "time" : "times");
 }
+
+uint64_t Acknowledged(const Report& report) {
+  return report.writes.acknowledged + report.data.acknowledged;
+}
+
+// Whether no more can be lost than were found.
+bool AreAllWritesChecked(const Report& report) {
+  return report.streams.is_complete && report.data.is_checked && ExitCode(report) != 1;
+}
+
+// Nothing if none was found, but that does not prove that none was lost.
+std::optional<uint64_t> LostWrites(const Report& report) {
+  const uint64_t lost = report.writes.lost + report.data.lost;
+  return lost > 0 || AreAllWritesChecked(report) ? std::optional(lost) : std::nullopt;
+}
+
+std::string WritesLine(const Report& report) {
+  const std::string acknowledged = Counted(Acknowledged(report), "acknowledged write");
+  const std::optional<uint64_t> lost = LostWrites(report);
+  if (!lost) return acknowledged + "; the run could not tell whether any was lost\n";
+  return fmt::format("{}, {}{} lost\n", acknowledged, *lost > 0 ? "at least " : "", *lost);
+}
+
+std::string DataLines(const Report& report) {
+  const DataReport& data = report.data;
+  std::string out;
+  if (data.keys > 0) {
+    out += fmt::format("preloaded: {} in {}, then {}; {}\n", tools::HumanBytes(data.bytes),
+                       Counted(data.keys, "key"), Counted(data.acknowledged - data.keys, "rewrite"),
+                       data.lost > 0     ? Counted(data.lost, "value") + " lost or damaged"
+                       : data.is_checked ? "all whole and right at every endpoint"
+                                         : "not read back");
+  }
+  const StoreActivity& store = report.store;
+  std::vector<std::string> counts;
+  if (store.flushes) {
+    counts.push_back(fmt::format("{} flush{}", *store.flushes, *store.flushes == 1 ? "" : "es"));
+  }
+  if (store.merges) counts.push_back(Counted(*store.merges, "merge"));
+  if (store.blob_files) counts.push_back(Counted(*store.blob_files, "blob file"));
+  if (store.snapshots) counts.push_back(Counted(*store.snapshots, "snapshot"));
+  if (!counts.empty()) out += "the nodes' stores, under load: " + Join(counts, ", ") + "\n";
+  return out;
+}
+
+Json NumberOrNull(const std::optional<uint64_t>& count) { return count ? Json(*count) : Json(); }
 
 }  // namespace
 
@@ -153,10 +201,12 @@ Totals TotalsOf(const std::vector<Second>& timeline) {
 
 std::string TextReport(const Report& report) {
   const Totals totals = TotalsOf(report.timeline);
-  std::string out =
+  std::string out = WritesLine(report);
+  out +=
       fmt::format("raftkv-torture: {}, seed {}, {:.0f} s, {}, {}, {}\n", report.options.system,
                   report.options.seed, report.seconds, Counted(report.options.nodes, "node"),
                   Counted(report.options.clients, "client"), Counted(report.options.keys, "key"));
+  out += DataLines(report);
   out += fmt::format("operations: {} succeeded, {} refused, {} without an answer\n", totals.ok,
                      totals.failed, totals.unknown);
   if (totals.ok > 0) {
@@ -230,6 +280,8 @@ std::string TextReport(const Report& report) {
 std::string JsonReport(const Report& report) {
   const Totals totals = TotalsOf(report.timeline);
   Json out;
+  out["writes"] = {{"acknowledged", Acknowledged(report)},
+                   {"lost", NumberOrNull(LostWrites(report))}};
   out["system"] = report.options.system;
   out["outcome"] = OutcomeName(report);
   out["seed"] = report.options.seed;
@@ -243,6 +295,15 @@ std::string JsonReport(const Report& report) {
   out["enabled"] = FaultNames(report.options.faults);
   out["left_out"] = report.left_out;
   out["operations"] = {{"ok", totals.ok}, {"failed", totals.failed}, {"unknown", totals.unknown}};
+  out["preloaded"] = {{"keys", report.data.keys},
+                      {"bytes", report.data.bytes},
+                      {"rewrites", report.data.acknowledged - report.data.keys},
+                      {"lost", report.data.lost},
+                      {"read_back", report.data.is_checked}};
+  out["store"] = {{"flushes", NumberOrNull(report.store.flushes)},
+                  {"merges", NumberOrNull(report.store.merges)},
+                  {"blob_files", NumberOrNull(report.store.blob_files)},
+                  {"snapshots", NumberOrNull(report.store.snapshots)}};
   out["latency_us"] = {{"p50", totals.p50_us}, {"p99", totals.p99_us}, {"max", totals.max_us}};
   out["watches"] = {{"watches", report.streams.watches}, {"events", report.streams.events}};
   out["leases"] = {{"leases", report.streams.leases},

@@ -10,9 +10,12 @@
 #include "torture/backup/backup_proof.h"
 #include "torture/clients/recorder.h"
 #include "torture/faults/undo_log.h"
+#include "torture/judges/data_ledger.h"
+#include "torture/judges/lost_writes.h"
 #include "torture/judges/stream_proof.h"
 #include "torture/options.h"
 #include "torture/reports/machine.h"
+#include "torture/reports/store_meter.h"
 
 namespace raftkv::torture {
 
@@ -31,6 +34,9 @@ struct Report {
   bool checked = false;
   StreamReport streams;
   BackupReport backup;
+  WriteCount writes;  // of the clients in the history
+  DataReport data;
+  StoreActivity store;  // after the preload
   uint64_t operations = 0;
   double check_seconds = 0;
   std::vector<std::string> problems;  // failures besides the checker's; empty in a pass

@@ -1,5 +1,6 @@
 """raftkv-torture: a short run must pass, and a run on a disk that lies must not."""
 
+import contextlib
 import json
 import os
 import re
@@ -11,6 +12,7 @@ import time
 import pytest
 from harness.cluster import BIN_DIR
 from harness.tiers import bounds_apply, generous, unavailable
+from harness.wait import wait_until
 
 _SEED = int(os.environ.get("RAFTKV_SEED", 7))
 _SECONDS = int(os.environ.get("RAFTKV_TORTURE_SECONDS", 50))
@@ -90,7 +92,9 @@ server.wait_for_termination()
 """
 
 
-def torture(directory, *args, timeout_s=240):
+def torture(directory, *args, timeout_s=240, preload="64KiB"):
+    if preload is not None:
+        args += ("--preload-bytes", preload)
     done = subprocess.run(
         [BIN_DIR / "raftkv-torture", "--dir", directory, *map(str, args)],
         capture_output=True, text=True, timeout=timeout_s, check=False)
@@ -102,6 +106,7 @@ def assert_nothing_wrong(done):
     """A busy machine may keep a run from proving enough (exit code 3), but never makes it fail."""
     assert done.returncode in ((0,) if bounds_apply() else (0, 3)), done.stdout[-3000:] + done.stderr
     assert "checker: OK" in done.stdout and "PROBLEM" not in done.stdout, done.stdout[-3000:]
+    assert not re.search(r"^E\d{4} ", done.stderr, re.M), done.stderr  # gRPC's own log
 
 
 def has_shim():
@@ -165,7 +170,7 @@ def test_the_links_of_five_nodes_fit_on_one_processor(tmp_path):
     done = subprocess.run(  # with fewer descriptors than it takes, unless it asks for more
         ["prlimit", "--nofile=200:", "taskset", "-c", str(cpu), BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run",
          "--nodes", "5", "--clients", "30", "--rate", "300", "--seconds", "8", "--seed", "4242",
-         "--faults", "kill,cut"],
+         "--faults", "kill,cut", "--preload-bytes", "0"],
         capture_output=True, text=True, timeout=140, check=False)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr
 
@@ -173,7 +178,7 @@ def test_the_links_of_five_nodes_fit_on_one_processor(tmp_path):
 @pytest.mark.deadline(120)
 def test_what_the_program_holds_up_itself_is_not_held_against_the_nodes(tmp_path):
     with subprocess.Popen(
-            [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--seed", "1",
+            [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--seed", "1", "--preload-bytes", "0",
              "--seconds", "4", "--faults", "delay"], stdout=subprocess.PIPE, text=True) as run:
         while run.poll() is None:  # its nodes go on: only the links and the clients stand still
             run.send_signal(signal.SIGSTOP)
@@ -196,7 +201,7 @@ def test_what_the_machine_keeps_from_being_done_is_not_held_against_the_nodes(th
     program.chmod(0o755)
     with open(tmp_path / "out", "w") as out, subprocess.Popen(
             [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--nodes", "1", "--faults", "none", "--raftkvd",
-             program, *flags], env={**os.environ, "THEN": then}, stdout=out, stderr=out) as run:
+             program, "--preload-bytes", "0", *flags], env={**os.environ, "THEN": then}, stdout=out, stderr=out) as run:
         while then != "is killed" and run.poll() is None:  # as on a machine that is too slow
             run.send_signal(signal.SIGSTOP)
             time.sleep(0.15)
@@ -261,9 +266,79 @@ def test_a_cluster_that_is_there(tmp_path, make_cluster):
     cluster = make_cluster(3).start()
     endpoints = ",".join(node.address for node in cluster.nodes)
     for _ in range(2):  # the second finds the keys of the first
-        done = torture(tmp_path / "run", "--seed", 1, "--seconds", 3, "--endpoints", endpoints)
+        done = torture(tmp_path / "run", "--seed", 1, "--seconds", 3, "--endpoints", endpoints, preload=None)
         assert_nothing_wrong(done)
+    assert not cluster.nodes[0].client.prefix(b"torture-data/").kvs  # nobody asked for it
     assert all(node.running for node in cluster.nodes)
+
+
+@contextlib.contextmanager
+def running_until_the_block_ends(directory, *args):
+    """Yields the process once its data is preloaded. The block decides how long the faults last, not the clock."""
+    out = directory.with_suffix(".out")
+    with open(out, "w") as file, subprocess.Popen(
+            [BIN_DIR / "raftkv-torture", "--dir", directory, "--seed", "1", "--rate", "200", "--clients", "4",
+             "--watchers", "0", "--lease-holders", "0", "--lockers", "0", *args], stdout=file, stderr=file) as run:
+        try:
+            wait_until(lambda: "preloaded" in out.read_text(), "the preload", timeout_s=60)
+            yield run
+        finally:
+            run.send_signal(signal.SIGINT)
+            run.wait()
+            print(out.read_text())
+
+
+@pytest.mark.deadline(150)
+def test_the_report_counts_writes_and_what_the_stores_did(tmp_path):
+    directory = tmp_path / "run"
+
+    def logged(files, pattern):
+        count = 0
+        with contextlib.suppress(FileNotFoundError):  # a wipe took it
+            for file in directory.glob(files):
+                count += len(re.findall(pattern, file.read_text(errors="replace")))
+        return count
+
+    snapshot = ("n?.log", "installing a snapshot")
+    merge = ("n?/data/db/LOG", r"\[kv[.\d]*\] compacted to.* OK")
+
+    # The log is flushed and cut after a few entries, so that little data has all of it.
+    with running_until_the_block_ends(
+            directory, "--faults", "wipe", "--no-backup", "--preload-bytes", "1MiB", "--value-bytes", "4KiB",
+            "--node-flag=--replay-entries-max=5", "--node-flag=--snapshot-catchup-entries=5"):
+        before = {event: logged(*event) for event in (merge, snapshot)}
+        for event in before:
+            wait_until(lambda: logged(*event) > before[event], f"a log has more of {event}", timeout_s=60, poll_s=0.2)
+    report = json.loads((directory / "report.json").read_text())
+    store, preloaded = report["store"], report["preloaded"]
+    assert report["problems"] == [] and all(count > 0 for count in store.values()), store
+    assert 0 <= logged(*snapshot) - store["snapshots"] <= before[snapshot]
+    assert (preloaded["keys"], preloaded["bytes"], preloaded["read_back"]) == (256, 1 << 20, True)
+    writes = 256 + preloaded["rewrites"]
+    for op in map(json.loads, (directory / "history.jsonl").read_text().splitlines()):
+        if op["outcome"] == "ok" and op.get("succeeded", True):
+            writes += len(op["then"]) if op["op"] == "txn" else op["op"] in ("put", "cas") or op.get("deleted", 0)
+    text = (directory / "report.txt").read_text()
+    assert text.startswith(f"{writes} acknowledged writes, 0 lost\n")
+    assert f"{store['flushes']} flushes, {store['merges']} merge" in text
+
+
+@pytest.mark.deadline(120)
+def test_a_lost_and_a_damaged_large_value_are_reported(tmp_path, make_cluster):
+    (node,) = make_cluster(1).start().nodes
+    with running_until_the_block_ends(
+            tmp_path / "run", "--endpoints", node.address, "--preload-bytes", "1MiB", "--value-bytes", "64KiB") as run:
+        lost, damaged, *_ = node.client.prefix(b"torture-data/").kvs
+        node.client.delete(lost.key)
+        node.client.put(damaged.key, damaged.value[:60000] + b"!" + damaged.value[60001:])
+    text = (tmp_path / "run/report.txt").read_text()
+    assert run.returncode == 1 and re.match(r"\d+ acknowledged writes, at least 2 lost\n", text)
+    assert re.search(f"PROBLEM: .*{lost.key.decode()} .* it is missing", text)
+    assert re.search(f"PROBLEM: .*{damaged.key.decode()} .* damaged from byte 60000 on", text)
+    assert "--preload-bytes 1048576 --value-bytes 65536-65536" in text  # to repeat the run
+    # The files of a cluster that is there can't be seen.
+    assert set(json.loads((tmp_path / "run/report.json").read_text())["store"].values()) == {None}
+    assert "flush" not in text
 
 
 def test_what_can_not_be_done_is_said(tmp_path):
@@ -275,8 +350,14 @@ def test_what_can_not_be_done_is_said(tmp_path):
                        (["--restores", "0"], "use --no-backup"),
                        (["--restores", "3", "--no-backup"], "--restores"),
                        (["--restores", "3", "--raftkvd", "/bin/true"], "has no --backup-to"),
+                       (["--preload-bytes", "much"], "a size such as"),
+                       (["--preload-bytes", "1GiB", "--value-bytes", "16"], "ten million keys"),
+                       (["--preload-bytes", "9TiB", "--value-bytes", "1MiB"], "has room to preload"),
+                       (["--value-bytes", "2MiB"], "from 16 to 1MiB"),
+                       (["--value-bytes", "200-100"], "from 16 to 1MiB"),
+                       (["--endpoints", "127.0.0.1:1", "--value-bytes", "100"], "give --preload-bytes"),
                        (["--raftkvd", "/nowhere"], "/nowhere")):
-        done = torture(tmp_path / "run", *args)
+        done = torture(tmp_path / "run", *args, preload=None)
         assert done.returncode == 2 and said in done.stderr
     done = torture("/proc/nowhere", "--seconds", 1)  # nothing can be made there
     assert done.returncode == 2 and "/proc/nowhere" in done.stderr and "--dir" in done.stderr
@@ -309,7 +390,7 @@ def test_a_named_fault_that_can_not_be_had_is_an_error(tmp_path):
 @pytest.mark.deadline(120)
 def test_a_run_that_is_interrupted_proves_nothing(tmp_path):
     with subprocess.Popen(
-            [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--seed", "1",
+            [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--seed", "1", "--preload-bytes", "0",
              "--seconds", "60", "--faults", "none"], stdout=subprocess.PIPE, text=True) as run:
         said = ""
         while "operations" not in said:
