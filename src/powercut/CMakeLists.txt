@@ -20,6 +20,7 @@ add_custom_command(OUTPUT ${program}
   COMMAND ${CMAKE_COMMAND} -E copy __main__.py archive
   COMMAND ${CMAKE_COMMAND} -E copy ${modules} archive/powercut
   COMMAND /usr/bin/python3 -B -m zipapp archive --python /usr/bin/python3 --output ${program}
+  COMMAND chmod 755 ${program}
   DEPENDS ${modules} ${CMAKE_CURRENT_BINARY_DIR}/__main__.py VERBATIM)
 add_custom_target(raftkv-powercut ALL DEPENDS ${program})
 add_dependencies(raftkv-powercut raftkv-powercut-guest raftkv_powercut_drop_sync)

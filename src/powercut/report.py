@@ -48,4 +48,4 @@ def result(checkers: list[Checker]) -> str:
     failures, checked = sum(each.failures for each in checkers), sum(each.checked for each in checkers)
     return "\n".join([*lines, "", f"{'FAIL' if failures else 'PASS'}: {setup.system} on {setup.fs} "
                       f"({setup.mount_options}), Linux {setup.kernel}, seed {setup.seed}: "
-                      f"{checked} cuts, {failures} failed"])
+                      f"{checked} cut{'s' * (checked != 1)}, {failures} failed"])

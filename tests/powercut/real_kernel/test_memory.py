@@ -81,7 +81,6 @@ def test_the_lists_get_a_node_killed_that_is_told_of_more_memory(shell):
 def test_lists_slow_watchers_large_puts_and_backups_do_not_get_the_node_killed(shell):
     start(shell, "--backup-to=/mnt/backup")
     assert metric(shell, "raftkv_memory_limit_bytes") == LIMIT
-    revision = metric(shell, "raftkv_revision")
 
     # A watcher stops reading once the pipe to sleep is full.
     shell.must(f"for _ in $(seq 20); do wget -qO- '{NODE.url}/v1/watch?from=1' | sleep 3600 & done; "
@@ -96,7 +95,8 @@ def test_lists_slow_watchers_large_puts_and_backups_do_not_get_the_node_killed(s
 
     assert events(shell)["oom_kill"] == 0 and events(shell)["max"] > 0
     assert {code for code, _ in results.values()} == {0}
-    assert metric(shell, "raftkv_revision") > revision and metric(shell, "raftkv_watches_behind") > 0
-    # Lists may have been refused while the writes held the memory, but not now.
+    assert metric(shell, "raftkv_watches_behind") > 0
+    # Lists and puts may have been refused while they competed, but not now.
     shell.must(f"{BENCH} range --keys {KEYS} --range-keys {KEYS} --clients 1 --operations 1")
+    shell.must(f"{BENCH} put --keys 4 --value-bytes 1048576 --clients 1 --operations 2")
     assert events(shell)["oom_kill"] == 0
