@@ -75,7 +75,7 @@ def _watch_a_put(call: Caller) -> None:
 @contextlib.contextmanager
 def _observers(call: Caller) -> Iterator[Callable[[], None]]:
     leader = call("Campaign", name=b"election", lease=CANDIDATE_LEASE).leader
-    streams = [call.stream("Observe", [{"name": b"election"}], timeout_s=20) for _ in range(100)]
+    streams = [call.stream("Observe", [{"name": b"election"}], timeout_s=10) for _ in range(100)]
     for stream in streams:
         next(stream)
 

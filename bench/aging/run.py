@@ -113,6 +113,7 @@ class Run:
         yield from self._rows(server, "fresh", {})
         self._progress("ageing")
         stores.age(self._bench, server, self._ages)
+        time.sleep(3 * self._sizes.factor)  # The flush and the cut of the log that follow come with a delay.
         past = rows.past(server.revision(), self._sizes.of(60_000))
         yield from self._rows(server, "aged", past)
         server.restart()

@@ -41,7 +41,7 @@ PARTS = {
     "growth": Part("growth", 150, {"keys": [30_000, 300_000], "etcd-keys": [30_000, 300_000], "seconds": 3, "tries": 2},
                    {"keys": [1000], "etcd-keys": [1000], "seconds": 0.3, "tries": 1}),
     "kubernetes": Part("kubernetes", 150, {"scale": 0.1}, {"scale": 0.001}),
-    "shapes": Part("shapes", 300, {"age": 1, "rounds": 5}, {"age": 0.01, "rounds": 1}),
+    "shapes": Part("shapes", 540, {"age": 1, "rounds": 5}, {"age": 0.01, "rounds": 1}),
     "shapes-older": Part("shapes", 300, {"age": 10, "rounds": 5, "without-etcd": [], "only": ROWS_OF_THE_MAIN_STORE},
                          {"age": 0.02, "rounds": 1, "only": ["get", "lock", "compact", "delete-many"]}),
     "cores": Part("cores", 90, {"rounds": 3, "seconds": 1.5, "keys": 10_000, "clients": 256},
