@@ -72,16 +72,16 @@ void EncodedKeys::Add(const KeyVersion& version) {
 void EncodedKeys::MakeRoom(size_t bytes) {
   constexpr size_t kPieceBytesMin = 1 << 10;
   constexpr size_t kPieceBytesMax = 1 << 20;
-  constexpr size_t kHugeAnswerBytes = 128 << 20;
-  constexpr size_t kHugePieceBytes = 32 << 20;
+  constexpr size_t kHugeAnswerBytes = 16 << 20;
+  constexpr size_t kHugePieceBytesMax = 32 << 20;
   bytes_ += bytes;
   if (last_.size() + bytes <= last_.capacity()) return;
   if (!last_.empty())
     full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
   // Smaller answers mostly reuse memory that the allocator has kept.
   const bool is_huge = bytes_ >= kHugeAnswerBytes;
-  last_.reserve(std::max(
-      bytes, is_huge ? kHugePieceBytes : std::clamp(bytes_, kPieceBytesMin, kPieceBytesMax)));
+  const size_t piece_bytes_max = is_huge ? kHugePieceBytesMax : kPieceBytesMax;
+  last_.reserve(std::max(bytes, std::clamp(bytes_, kPieceBytesMin, piece_bytes_max)));
   if (is_huge) AskForHugePages(&last_);
 }
 
