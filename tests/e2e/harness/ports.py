@@ -58,3 +58,13 @@ def free_port():
             _taken.add(port)
             return port
     raise RuntimeError("no free port between %d and %d" % (_LOWEST, highest))
+
+
+def free_ports(count):
+    """Returns the first of `count` free ports in a row."""
+    while True:
+        first = free_port()
+        rest = range(first + 1, first + count)
+        if all(port <= _highest() and port not in _taken and _claim(port) and is_free(port) for port in rest):
+            _taken.update(rest)
+            return first

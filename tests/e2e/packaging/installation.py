@@ -43,13 +43,6 @@ def files_in(folder):
     return {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_symlink() or not path.is_dir()}
 
 
-def nine_ports():
-    while True:
-        first = ports.free_port()
-        if all(ports._claim(port) and ports.is_free(port) for port in range(first + 1, first + 9)):
-            return first
-
-
 class Installation:
     """`sandbox` is the command that runs others. They see `prefix`, and work in the folder `work` of this process."""
 
@@ -82,7 +75,7 @@ class Installation:
             process.wait(90)
 
     def check_cluster_page_and_dump(self):
-        port = nine_ports()
+        port = ports.free_ports(9)
         with self.local_cluster(f"raftkv-local --port {port}") as said:
             assert run(*self.type(re.search(r"try: +(.*)", said())[1])) == "OK\n"
             for path, content in (("/", b"<title>raftkv"), ("/v1/kv/greeting", b"hello")):
