@@ -210,9 +210,6 @@ StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bo
 template <typename Read>
 auto KvStore::WithLeases(const Read& read) const {
   const std::shared_ptr<Served> served = Serve();
-  // Opening an iterator costs more with every table, so first try the index alone.
-  auto known = read(UnversionedRecords(nullptr, served->kv, &served->unversioned, served->index));
-  if (known.status().code() != Code::kUnavailable) return known;
   return read(UnversionedRecords(engine_->db(), served->kv, &served->unversioned, served->index));
 }
 
@@ -239,9 +236,14 @@ StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn&
 }
 
 StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
-  return WithLeases([&](const UnversionedRecords& records) {
+  const auto check = [&](const UnversionedRecords& records) {
     return store::LeaseHasKeyOutside(records, id, keys);
-  });
+  };
+  // A list of leases asks this of each, and opening an iterator costs more with every table.
+  const std::shared_ptr<Served> served = Serve();
+  StatusOr<bool> known =
+      check(UnversionedRecords(/*db=*/nullptr, served->kv, &served->unversioned, served->index));
+  return known.ok() ? known : WithLeases(check);
 }
 
 StatusOr<std::optional<std::string>> KvStore::WarmUpKeys(Served* served, std::string_view begin,
