@@ -154,6 +154,24 @@ TEST(SimManifestTest, APowerCutJustAfterCurrentIsReplacedLeavesItsManifest) {
   }
 }
 
+// The MANIFEST names that file, so a check of the directory would take its loss for damage.
+TEST(SimManifestTest, AFlushSavesTheNameOfTheNewWalFile) {
+  SeedRocksDb(1);
+  SimDisk disk(1, 4096);
+  SimClock clock;
+  SimEnv env(&disk, &clock, 1, 0);
+  const SimEnv::Scope scope(&env);
+  const std::unique_ptr<rocksdb::DB> db = Open(&env, /*manifest_bytes_max=*/1 << 20);
+  ASSERT_TRUE(db->Put({}, "key", "value").ok());
+  disk.SyncEverything();
+  ASSERT_TRUE(db->Flush({}).ok());
+  std::string newest;
+  for (const std::string& path : disk.Files()) {
+    if (path.ends_with(".log")) newest = std::max(newest, path);
+  }
+  EXPECT_TRUE(disk.IsDurable(newest)) << newest;
+}
+
 INSTANTIATE_TEST_SUITE_P(Sizes, SimManifestFailureTest, testing::Values(1, 1 << 20));
 
 }  // namespace

@@ -129,7 +129,11 @@ class WatchedDirectory : public rocksdb::FSDirectoryWrapper {
 
   IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
                                const rocksdb::DirFsyncOptions& reason) override {
-    IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, reason);
+    // On btrfs, RocksDB skips this after a new table, whose own sync has saved its name. But the MANIFEST
+    // is about to name the new WAL file too, which nothing has synced yet.
+    const bool may_be_skipped = reason.reason == rocksdb::DirFsyncOptions::kNewFileSynced;
+    IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(
+        options, debug, may_be_skipped ? rocksdb::DirFsyncOptions() : reason);
     if (!IsCurrent(reason.renamed_new_name)) return status;
     if (status.ok()) {
       databases_->OnManifestInForce(reason.renamed_new_name);
