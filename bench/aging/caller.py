@@ -65,7 +65,8 @@ class Caller:
         path, request, _ = _method(method)
         messages, streams = (request(**fields).SerializeToString() for fields in requests), itertools.count(1, 2)
         headers = raw.begin(1, path.encode())[_FRAME_HEAD_BYTES:]
-        with socket.create_connection((self._http.host, self._http.port), TIMEOUT_S) as line, line.makefile("rb") as file:
+        address = (self._http.host, self._http.port)
+        with socket.create_connection(address, TIMEOUT_S) as line, line.makefile("rb") as file:
             line.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + raw.frame(raw.SETTINGS, b"", 0)
                          + raw.frame(raw.WINDOW_UPDATE, (1 << 30).to_bytes(4, "big"), 0))
             while batch := list(zip(itertools.islice(messages, _IN_FLIGHT), streams)):

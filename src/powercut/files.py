@@ -19,7 +19,7 @@ class Record:
 
 
 def read_records(archive: BinaryIO) -> list[Record]:
-    records = []
+    records: list[Record] = []
     while True:
         kind, number, size, name = archive.readline().removesuffix(b"\n").split(b" ", 3)
         if kind == b"e":

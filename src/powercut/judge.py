@@ -36,7 +36,8 @@ class Told:
 
 
 def _after(state: State, step: dict[str, str | None]) -> State:
-    return {key: value for key, value in {**state, **step}.items() if value is not None}
+    changed: dict[str, str | None] = dict(state)
+    return {key: value for key, value in (changed | step).items() if value is not None}
 
 
 def _difference(found: State, wanted: State) -> str:

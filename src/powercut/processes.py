@@ -18,12 +18,13 @@ class CannotRun(Exception):
 
 
 def spawn(*command: object, **options: Any) -> "subprocess.Popen[bytes]":
+    options.setdefault("stdin", subprocess.DEVNULL)
     with _lock:
         if stopping.is_set():
             raise CannotRun("interrupted")
         try:
             process = subprocess.Popen([str(word) for word in command], env=_ENVIRONMENT, stderr=subprocess.STDOUT,
-                                       **{"stdin": subprocess.DEVNULL, **options})
+                                       **options)
         except OSError as error:
             raise CannotRun(f"can't start {command[0]}: {error.strerror}") from error
         _started.add(process)
