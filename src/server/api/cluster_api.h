@@ -104,7 +104,7 @@ class ClusterApi {
   WorkerPool* const admin_;
   const Dialer dialer_;
   ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
-  mutable std::mutex base_mutex_;  // guards the next two
+  mutable std::mutex base_mutex_;  // guards base_
   Membership base_;
   std::mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
