@@ -74,6 +74,13 @@ test-helm: ## As root: install the Helm chart into a real API server, and run it
 	@scripts/build release raftkvd raftkvctl
 	@tests/helm/run
 
+.PHONY: test-kubernetes
+test-kubernetes: ## Inspect and repair a cluster under a real API server, and compare decoded objects with kubectl's
+	@scripts/install-deps --kubernetes
+	@tests/helm/install-tools
+	@scripts/build release raftkvd raftkvctl raftkv-dump
+	@/usr/bin/python3 -B -m pytest -q tests/kubernetes
+
 .PHONY: test-power
 test-power: ## Cut the power under a real kernel in QEMU, and try a node's memory limit in a real cgroup there
 	@scripts/install-deps --power
