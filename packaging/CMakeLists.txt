@@ -46,7 +46,7 @@ foreach(component server tools)
   file(GLOB installed_packages /var/lib/dpkg/status)
   add_custom_command(OUTPUT ${notices}/copyright ${notices}/built-using
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/notices.py ${notices} ${${component}_contain}
-    DEPENDS notices.py ../LICENSE ${installed_packages} VERBATIM)
+    DEPENDS notices.py ../LICENSE ../src/decode/NOTICE ${installed_packages} VERBATIM)
   target_sources(notices PRIVATE ${notices}/copyright)
   install(FILES ${notices}/copyright DESTINATION share/doc/raftkv-${component} COMPONENT ${component})
 endforeach()

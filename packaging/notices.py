@@ -13,6 +13,7 @@ import sys
 from collections.abc import Iterable
 
 LICENCE = pathlib.Path(__file__).resolve().parent.parent / "LICENSE"
+KUBERNETES = LICENCE.parent / "src/decode/NOTICE"
 
 
 def sources_of(packages: Iterable[str]) -> dict[str, list[str]]:
@@ -47,6 +48,7 @@ def main(directory: pathlib.Path, packages: list[str]) -> None:
     else:  # such a system can install raftkv, but makes no packages and no image
         sources = {}
         text += f"{', '.join(packages)}. docs/internals/dependencies.md names their licences.\n"
+    text += f"\n{'=' * 79}\n\n" + KUBERNETES.read_text(encoding="utf-8")
     directory.mkdir(parents=True, exist_ok=True)
     (directory / "built-using").write_text(", ".join(sources), encoding="utf-8")
     (directory / "copyright").write_text(text, encoding="utf-8")

@@ -1,8 +1,8 @@
 # One folder a tool; support is what several of them need.
 raftkv_library(raftkv_tools_support
   SOURCES support/new_cluster.cc support/output_file.cc support/scratch.cc support/stop_on_signal.cc support/text.cc
-          support/backup_file.cc support/progress.cc
-  DEPENDS raftkv_cli raftkv_datadir CLI11::CLI11)
+          support/backup_file.cc support/progress.cc support/decode_flags.cc
+  DEPENDS raftkv_cli raftkv_datadir raftkv_decode CLI11::CLI11)
 target_compile_options(raftkv_tools_support PRIVATE ${RAFTKV_TOOL_CODE})
 
 add_subdirectory(ctl)

@@ -83,6 +83,7 @@ LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
     "common/cli": Layer(["common"], r"(CLI|absl/strings)/.*|fmt/core\.h"),
     "common/files": Layer(["common"], r"(?!)"),
+    "decode": Layer(["decode", "common"], r"(google/protobuf|nlohmann|absl/(strings|time))/.*|fmt/core\.h"),
     "tls": Layer(["tls", "common"], r"(openssl|grpcpp|absl/strings)/.*"),
     "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
@@ -116,7 +117,8 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
        for folder in ("server/api", "server/api/locks", "server/api/ranges")},
-    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*"], ANYTHING, ANYTHING)
+    **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*", "decode"],
+                     ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
     "sim": Layer(["sim/*", "backup/*", *MEMBER], ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
@@ -124,7 +126,7 @@ LAYERS = {
                      ANYTHING),
     "powercut": Layer([], ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
-    "tools": Layer(["tools/*", "check", "tls", "raft", "wal", "datadir", "replay", "backup/*", "etcd", *STORE],
+    "tools": Layer(["tools/*", "check", "decode", "tls", "raft", "wal", "datadir", "replay", "backup/*", "etcd", *STORE],
                    ANYTHING, ANYTHING),
 }
 
