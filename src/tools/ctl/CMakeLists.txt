@@ -7,6 +7,7 @@ raftkv_library(raftkv_ctl
           backup_download.cc txn_parser.cc watch_command.cc
           locks/contender.cc locks/lock_commands.cc locks/session.cc
           undo/carry_out.cc undo/moments.cc undo/old_state.cc undo/plan.cc undo/steps.cc undo/summary.cc undo/undo_cli.cc
+          undo/key_selection.cc
           ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
           ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc
           ../client/watch_client.cc

@@ -274,3 +274,39 @@ def test_a_user_undoes_from_the_backup_after_a_compaction(make_cluster, tmp_path
     assert "another id" in undo(other, b"a/", "--at", then, "--backup", place, stdin=b"n\n", code=1)
     undo(other, b"a/", "--at", then, "--backup", place, "--yes")
     assert contents(other.client, b"a/") == before
+
+
+def test_several_prefixes_and_patterns_are_one_undo(node, client):
+    chosen = [b"m/a/1", b"m/a/b/1", b"m/c/1", b"m/pods/shop/1", b"m/x/y/z*"]
+    others = [b"m/b", b"m/pods/shop/1/2", b"m/pods/shop2/1", b"m/x/y/zz"]
+    revision = client.txn(success=[op_put(key, b"v") for key in chosen + others]).header.revision
+    client.delete(b"m/", b"m0")
+    for key in (b"m/pods/shop/new", b"m/pods/else/new"):
+        before = client.put(key, b"v").header.revision
+    text = raftkvctl([node], "undo", "--prefix", "m/c/", "--prefix", "m/a/", "--pattern", "m/*/shop/*", "m/a/b/",
+                     "--pattern", r"m/**z\*", "--rev", revision, "--yes")
+    assert {b"m/" + key for key in contents(client, b"m/")} == {*chosen, b"m/pods/else/new"}
+    assert node.status().header.revision == before + 1
+    raftkvctl([node], *shlex.split(text.splitlines()[-1])[1:], "--yes")
+    assert set(contents(client, b"m/")) == {b"pods/shop/new", b"pods/else/new"}
+
+
+def test_only_deleted_keys_come_back_and_the_oldest_first(node, client, prefix):
+    client.put(prefix + b"owner", b"v")
+    fill(client, prefix, 200)
+    before, revision = contents(client, prefix), node.status().header.revision
+    client.delete(prefix, prefix_end(prefix))
+    for key in (b"0001", b"new"):
+        last = client.put(prefix + key, b"since").header.revision
+    assert "200 put back, 0 changed back, 0 deleted" in undo(node, prefix, "--deleted-only", "--rev", revision, "-y")
+    assert contents(client, prefix) == {**before, b"0001": b"since", b"new": b"since"}
+    assert client.range(prefix + b"owner").kvs[0].mod_revision == last + 1
+
+
+def test_each_word_is_one_key(node, client):
+    keys = ["[a,b]", "{}", "-dash"]
+    revision = client.txn(success=[op_put(key.encode(), b"v") for key in keys]).header.revision
+    assert "3 deleted" in raftkvctl([node], "undo", "--rev", revision - 1, "-y", *keys[:2], "--", keys[2])
+    assert "in quotes" in raftkvctl([node], "undo", "k", "--at", "2024-01-05", "14:03", code=2)
+    assert "is empty" in raftkvctl([node], "undo", "--prefix", "a", "", "--rev", 2, code=2)
+    assert "is required" in raftkvctl([node], "undo", "--rev", 2, code=2)

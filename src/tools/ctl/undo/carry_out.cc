@@ -53,7 +53,8 @@ class StepWriter {
 
   Status WriteAll(StepFile* steps, uint64_t writes) {
     Progress progress("undoing", "keys", writes);
-    RAFTKV_RETURN_IF_ERROR(steps->Rewind());
+    // Kubernetes deletes an object whose owner is missing, and owners are created first.
+    RAFTKV_RETURN_IF_ERROR(choices_.deleted_only ? steps->SortByCreation() : steps->Rewind());
     std::vector<Step> batch;
     size_t bytes = 0;
     for (;;) {

@@ -19,14 +19,17 @@
 namespace raftkv::tools::ctl::undo {
 namespace {
 
-Status AppendKeys(const etcdserverpb::RangeResponse& part, StepFile* file) {
-  for (const mvccpb::KeyValue& kv : part.kvs()) RAFTKV_RETURN_IF_ERROR(file->Append({.kv = kv}));
+Status AppendKeys(const etcdserverpb::RangeResponse& part, const KeySelection& selection,
+                  StepFile* file) {
+  for (const mvccpb::KeyValue& kv : part.kvs()) {
+    if (selection.Contains(kv.key())) RAFTKV_RETURN_IF_ERROR(file->Append({.kv = kv}));
+  }
   return Status::Ok();
 }
 
 // Returns kOutOfRange if history does not have the target, but a backup might.
 StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
-                                    etcdserverpb::RangeRequest range, const backup::Target& target,
+                                    const KeySelection& selection, const backup::Target& target,
                                     const BackupSourceFlags& flags) {
   OldState old;
   if (target.revision) {
@@ -41,20 +44,23 @@ StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
     }
   }
   RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));
-  range.set_revision(old.revision);
-  Status stored;
   Progress progress("reading the history", "keys");
-  const CallResult read =
-      ReadInParts(client, range, [&](const etcdserverpb::RangeResponse& part, bool, bool) {
-        stored = AppendKeys(part, old.keys.get());
-        progress.Add(part.kvs_size());
-        return stored.ok();
-      }).call;
-  RAFTKV_RETURN_IF_ERROR(stored);
-  if (ReasonOfText(read.error) == Reason::kCompacted) {
-    return Status(Code::kOutOfRange, "revision " + std::to_string(old.revision) + " is compacted");
+  for (etcdserverpb::RangeRequest& range : selection.Ranges()) {
+    range.set_revision(old.revision);
+    Status stored;
+    const CallResult read =
+        ReadInParts(client, range, [&](const etcdserverpb::RangeResponse& part, bool, bool) {
+          stored = AppendKeys(part, selection, old.keys.get());
+          progress.Add(part.kvs_size());
+          return stored.ok();
+        }).call;
+    RAFTKV_RETURN_IF_ERROR(stored);
+    if (ReasonOfText(read.error) == Reason::kCompacted) {
+      return Status(Code::kOutOfRange,
+                    "revision " + std::to_string(old.revision) + " is compacted");
+    }
+    if (read.verdict != Verdict::kDone) return Status(Code::kUnavailable, read.error);
   }
-  if (read.verdict != Verdict::kDone) return Status(Code::kUnavailable, read.error);
   RAFTKV_RETURN_IF_ERROR(old.keys->Rewind());
   return old;
 }
@@ -156,21 +162,22 @@ Status KeepOwnPast(const OwnSeries& own, const backup::Target& target, bool is_n
   return has_any ? Status::Ok() : ErrOtherHistory(own, *source);
 }
 
-Status CopyRange(const store::KvStore& state, etcdserverpb::RangeRequest range, StepFile* file) {
-  for (KeyPager pager(std::move(range)); !pager.is_done();) {
-    RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse page,
-                            state.Range(pager.NextPage(), {.page_bytes = 1 << 20}));
-    RAFTKV_RETURN_IF_ERROR(AppendKeys(page, file));
-    pager.OnPage(page);
+Status CopyKeys(const store::KvStore& state, const KeySelection& selection, StepFile* file) {
+  for (const etcdserverpb::RangeRequest& range : selection.Ranges()) {
+    for (KeyPager pager(range); !pager.is_done();) {
+      RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse page,
+                              state.Range(pager.NextPage(), {.page_bytes = 1 << 20}));
+      RAFTKV_RETURN_IF_ERROR(AppendKeys(page, selection, file));
+      pager.OnPage(page);
+    }
   }
   return file->Rewind();
 }
 
 StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
-                                   const etcdserverpb::RangeRequest& range,
-                                   const backup::Target& target, const BackupSourceFlags& flags,
-                                   bool is_named) {
-  RAFTKV_RETURN_IF_ERROR(CheckMayRead(client, range));
+                                   const KeySelection& selection, const backup::Target& target,
+                                   const BackupSourceFlags& flags, bool is_named) {
+  for (const auto& range : selection.Ranges()) RAFTKV_RETURN_IF_ERROR(CheckMayRead(client, range));
   RAFTKV_ASSIGN_OR_RETURN(const auto source, BackupSource::Open(flags, output));
   RAFTKV_ASSIGN_OR_RETURN(const OwnSeries own, OwnSeries::Ask(client, source->catalog()));
   // Twins share the cluster id with which the names of their series begin.
@@ -188,16 +195,16 @@ StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
   }
   OldState old{nullptr, rebuilt->state().revision(), source->place()->name()};
   RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));
-  RAFTKV_RETURN_IF_ERROR(CopyRange(rebuilt->state(), range, old.keys.get()));
+  RAFTKV_RETURN_IF_ERROR(CopyKeys(rebuilt->state(), selection, old.keys.get()));
   return old;
 }
 
 }  // namespace
 
 StatusOr<OldState> FetchOldState(Client* client, const Output& output,
-                                 const etcdserverpb::RangeRequest& range,
-                                 const backup::Target& target, const BackupSourceFlags& flags) {
-  StatusOr<OldState> old = FetchFromHistory(client, output, range, target, flags);
+                                 const KeySelection& selection, const backup::Target& target,
+                                 const BackupSourceFlags& flags) {
+  StatusOr<OldState> old = FetchFromHistory(client, output, selection, target, flags);
   if (old.ok()) return old;
   const Status why = old.status();
   const bool is_named = !flags.place.place.empty();
@@ -216,7 +223,8 @@ StatusOr<OldState> FetchOldState(Client* client, const Output& output,
   }
   *output.err << "raftkvctl: undo: " << why.message() << ". Reading the backup in "
               << chosen.place.place << "\n";
-  StatusOr<OldState> restored = FetchFromBackup(client, output, range, target, chosen, is_named);
+  StatusOr<OldState> restored =
+      FetchFromBackup(client, output, selection, target, chosen, is_named);
   if (restored.ok()) return restored;
   std::string message = restored.status().message();
   if (!is_named && restored.status().code() != Code::kOutOfRange) {

@@ -11,6 +11,7 @@
 #include "tools/client/client.h"
 #include "tools/ctl/backup/backup_source.h"
 #include "tools/ctl/commands.h"
+#include "tools/ctl/undo/key_selection.h"
 #include "tools/ctl/undo/steps.h"
 
 namespace raftkv::tools::ctl::undo {
@@ -21,10 +22,10 @@ struct OldState {
   std::string backup_place;  // empty if the keys come from history
 };
 
-// Reads `range` as of `target`, which has a time or a revision. If `flags` name no place, the
+// Reads `selection` as of `target`, which has a time or a revision. If `flags` name no place, the
 // backup is the one that the cluster reports.
 StatusOr<OldState> FetchOldState(Client* client, const Output& output,
-                                 const etcdserverpb::RangeRequest& range,
-                                 const backup::Target& target, const BackupSourceFlags& flags);
+                                 const KeySelection& selection, const backup::Target& target,
+                                 const BackupSourceFlags& flags);
 
 }  // namespace raftkv::tools::ctl::undo

@@ -18,16 +18,26 @@ class Planner {
   Planner(Client* client, StepFile* old_keys, const Choices& choices, int64_t began_at, Plan* plan)
       : client_(client), old_keys_(old_keys), choices_(choices), began_at_(began_at), plan_(plan) {}
 
-  // Returns kOutOfRange if the revision of `range` is compacted.
-  Status Run(const etcdserverpb::RangeRequest& range) {
+  // Reads at the plan's revision, or sets it if it is 0. Returns kOutOfRange if it is compacted.
+  Status Run(const KeySelection& selection) {
     RAFTKV_RETURN_IF_ERROR(old_keys_->Rewind());
     RAFTKV_ASSIGN_OR_RETURN(old_, old_keys_->Next());
+    for (const auto& range : selection.Ranges()) RAFTKV_RETURN_IF_ERROR(Walk(selection, range));
+    while (old_) RAFTKV_RETURN_IF_ERROR(TakeOld(nullptr));
+    return Status::Ok();
+  }
+
+ private:
+  Status Walk(const KeySelection& selection, etcdserverpb::RangeRequest range) {
+    range.set_revision(plan_->revision);
+    range.set_keys_only(choices_.deleted_only);
     Status status;
     Progress progress("comparing with the present", "keys");
-    const auto on_part = [&](const etcdserverpb::RangeResponse& part, bool is_first, bool) {
-      if (is_first)
-        plan_->revision = range.revision() != 0 ? range.revision() : part.header().revision();
-      for (int i = 0; i < part.kvs_size() && status.ok(); ++i) status = TakePresent(part.kvs(i));
+    const auto on_part = [&](const etcdserverpb::RangeResponse& part, bool, bool) {
+      if (plan_->revision == 0) plan_->revision = part.header().revision();
+      for (const mvccpb::KeyValue& kv : part.kvs()) {
+        if (status.ok() && selection.Contains(kv.key())) status = TakePresent(kv);
+      }
       progress.Add(part.kvs_size());
       return status.ok();
     };
@@ -35,11 +45,9 @@ class Planner {
     RAFTKV_RETURN_IF_ERROR(status);
     if (read.code == grpc::StatusCode::OUT_OF_RANGE) return {Code::kOutOfRange, read.error};
     if (read.verdict != Verdict::kDone) return {Code::kUnavailable, read.error};
-    while (old_) RAFTKV_RETURN_IF_ERROR(TakeOld(nullptr));
     return Status::Ok();
   }
 
- private:
   // A key that is newer than the undo gets a guard that fails.
   int64_t GuardOf(const mvccpb::KeyValue& now) const {
     return std::min(now.mod_revision(), began_at_);
@@ -48,6 +56,7 @@ class Planner {
   Status TakePresent(const mvccpb::KeyValue& now) {
     while (old_ && old_->kv.key() < now.key()) RAFTKV_RETURN_IF_ERROR(TakeOld(nullptr));
     if (old_ && old_->kv.key() == now.key()) return TakeOld(&now);
+    if (choices_.deleted_only) return Status::Ok();
     Step step;
     step.action = choices_.keep_new ? Action::kKeep : Action::kDelete;
     step.kv.set_key(now.key());
@@ -59,6 +68,7 @@ class Planner {
   Status TakeOld(const mvccpb::KeyValue* now) {
     Step step = *std::move(old_);
     RAFTKV_ASSIGN_OR_RETURN(old_, old_keys_->Next());
+    if (choices_.deleted_only && now != nullptr) return Status::Ok();
     const bool has_value = now != nullptr && now->value() == step.kv.value();
     if (has_value && now->lease() == step.kv.lease()) return Status::Ok();
     step.action = now == nullptr ? Action::kPutBack : Action::kChangeBack;
@@ -123,14 +133,14 @@ StatusOr<int64_t> AskPresentRevision(Client* client, etcdserverpb::RangeRequest 
   return Status(is_unknown ? Code::kUnimplemented : Code::kUnavailable, result.error);
 }
 
-StatusOr<Plan> MakePlan(Client* client, etcdserverpb::RangeRequest range, int64_t began_at,
+StatusOr<Plan> MakePlan(Client* client, const KeySelection& selection, int64_t began_at,
                         StepFile* old_keys, const Choices& choices,
                         const std::string& scratch_dir) {
   const auto plan_at = [&](int64_t revision) -> StatusOr<Plan> {
-    range.set_revision(revision);
     Plan plan;
+    plan.revision = revision;
     RAFTKV_ASSIGN_OR_RETURN(plan.steps, StepFile::Make(scratch_dir));
-    RAFTKV_RETURN_IF_ERROR(Planner(client, old_keys, choices, began_at, &plan).Run(range));
+    RAFTKV_RETURN_IF_ERROR(Planner(client, old_keys, choices, began_at, &plan).Run(selection));
     RAFTKV_RETURN_IF_ERROR(plan.steps->Rewind());
     return plan;
   };

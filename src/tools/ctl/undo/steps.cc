@@ -1,5 +1,7 @@
 #include "tools/ctl/undo/steps.h"
 
+#include <algorithm>
+
 #include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl::undo {
@@ -57,6 +59,7 @@ Status StepFile::Rewind() {
 
 StatusOr<std::optional<Step>> StepFile::Next() {
   if (read_ == written_) return std::optional<Step>();
+  if (!order_.empty()) file_.seekg(order_[read_].second);
   ++read_;
   StepHeader header;
   file_.read(reinterpret_cast<char*>(&header), sizeof header);
@@ -69,6 +72,21 @@ StatusOr<std::optional<Step>> StepFile::Next() {
     return Status(Code::kCorruption, "a temporary file in " + directory_ + " is damaged");
   }
   return step;
+}
+
+Status StepFile::SortByCreation() {
+  constexpr int64_t kSortedMax = 1'000'000;
+  RAFTKV_RETURN_IF_ERROR(Rewind());
+  if (written_ > kSortedMax || !order_.empty()) return Status::Ok();
+  decltype(order_) order;
+  while (read_ < written_) {
+    const std::streamoff place = file_.tellg();
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<Step> step, Next());
+    order.emplace_back(step->kv.create_revision(), place);
+  }
+  std::ranges::sort(order);
+  order_ = std::move(order);
+  return Rewind();
 }
 
 }  // namespace raftkv::tools::ctl::undo

@@ -7,6 +7,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/status.h"
 #include "rpc.pb.h"
@@ -56,6 +58,9 @@ class StepFile {
   Status Rewind();
   // Returns nothing after the last step.
   StatusOr<std::optional<Step>> Next();
+  // From now on, Next gives the steps in the order in which their keys were once created. That takes
+  // memory, so more than a million stay as they are.
+  Status SortByCreation();
 
   int64_t size() const { return written_; }
 
@@ -67,6 +72,7 @@ class StepFile {
   std::fstream file_;
   int64_t written_ = 0;
   int64_t read_ = 0;
+  std::vector<std::pair<int64_t, std::streamoff>> order_;  // create revisions and places
 };
 
 }  // namespace raftkv::tools::ctl::undo

@@ -42,13 +42,23 @@ void ShowLeases(const Tally& tally, std::ostream* out) {
        << ".\n";
 }
 
-// Returns the end of a command line that names the key, as a shell reads it.
-std::string KeyArguments(const std::string& key, bool is_prefix) {
-  const std::string prefix = is_prefix ? "--prefix " : "";
-  if (!std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~' && c != '\''; })) {
-    return "--hex-input " + prefix + Hex(key);
-  }
-  return prefix + (key.starts_with('-') ? "-- '" : "'") + key + "'";
+// Returns the end of a command line that names the keys, as a shell reads it.
+std::string KeyArguments(const KeySelection& selection) {
+  const auto needs_hex = [](const std::string& word) {
+    return !std::ranges::all_of(word, [](char c) { return c >= ' ' && c <= '~' && c != '\''; });
+  };
+  const bool is_hex = std::ranges::any_of(selection.keys, needs_hex) ||
+                      std::ranges::any_of(selection.patterns, needs_hex);
+  const auto quoted = [is_hex](const std::string& word) {
+    return is_hex && !word.empty() ? Hex(word) : "'" + word + "'";
+  };
+  std::string text = is_hex ? " --hex-input" : "";
+  for (const std::string& pattern : selection.patterns) text += " --pattern=" + quoted(pattern);
+  if (selection.are_prefixes) text += " --prefix";
+  const auto has_dash = [](const std::string& key) { return key.starts_with('-'); };
+  if (!is_hex && std::ranges::any_of(selection.keys, has_dash)) text += " --";
+  for (const std::string& key : selection.keys) text += " " + quoted(key);
+  return text;
 }
 
 // Returns 0 if nothing was written.
@@ -90,7 +100,7 @@ Status ShowPlan(const OldState& old, const Plan& plan, bool all_keys, std::ostre
   return Status::Ok();
 }
 
-void ShowOutcome(const Plan& plan, const Outcome& outcome, const std::string& key, bool is_prefix,
+void ShowOutcome(const Plan& plan, const Outcome& outcome, const KeySelection& selection,
                  std::ostream* out) {
   const Tally& done = outcome.done;
   const bool is_whole = outcome.stopped.ok() && outcome.changed_meanwhile + outcome.refused == 0;
@@ -104,8 +114,8 @@ void ShowOutcome(const Plan& plan, const Outcome& outcome, const std::string& ke
   ShowLeases(done, out);
   if (const int64_t before = RevisionBefore(plan, outcome); before != 0) {
     *out << "The revision before the undo was " << before
-         << ". To undo the undo:\n  raftkvctl undo --rev " << before << " "
-         << KeyArguments(key, is_prefix) << "\n";
+         << ". To undo the undo:\n  raftkvctl undo --rev " << before << KeyArguments(selection)
+         << "\n";
   }
 }
 

@@ -14,8 +14,8 @@ namespace raftkv::tools::ctl::undo {
 // Lists the first keys, or all of them, and the counts.
 Status ShowPlan(const OldState& old, const Plan& plan, bool all_keys, std::ostream* out);
 
-// `key` and `is_prefix` say what was undone.
-void ShowOutcome(const Plan& plan, const Outcome& outcome, const std::string& key, bool is_prefix,
+// `selection` says what was undone.
+void ShowOutcome(const Plan& plan, const Outcome& outcome, const KeySelection& selection,
                  std::ostream* out);
 
 // Returns one line. `outcome` is null if the plan was not carried out.

@@ -30,14 +30,28 @@ class UndoCli : public Subcommands {
   explicit UndoCli(CLI::App* app) {
     CLI::App* command =
         Add(app, "undo",
-            "Make a key or a prefix what it was at an earlier time, with new writes. Shows what "
+            "Make keys or prefixes what they were at an earlier time, with new writes. Shows what "
             "would change, and asks. Reads history, or else the continuous backup. A key that "
             "changes meanwhile is left alone; then the exit code is 1, though others were written",
             "raftkvctl undo --prefix config/ --at '10m ago'\n"
-            "  raftkvctl undo config/log-level --rev 1200 --yes",
+            "  raftkvctl undo config/log-level --rev 1200 --yes\n"
+            "  raftkvctl undo /registry/namespaces/shop --pattern '/registry/**/shop/*' "
+            "--deleted-only --at 14:03",
             [this](const Context& c) { return Undo(c); });
-    command->add_option("key", keys_.key, "The key, or the prefix")->required();
-    command->add_flag("--prefix", keys_.prefix, "Undo every key that starts with KEY");
+    // As an ordinary list, CLI11 would take the key "[a,b]" for two.
+    constexpr int kAny = CLI::detail::expected_max_vector_size;
+    const CLI::callback_t take = [](const CLI::results_t&) { return true; };
+    CLI::Option* keys = command->add_option("key", take, "The keys, or the prefixes");
+    keys->type_name("TEXT")->expected(kAny, kAny)->allow_extra_args(false)->take_all();
+    keys->each([this](const std::string& key) { typed_.keys.push_back(key); });
+    command->add_flag("--prefix", typed_.are_prefixes, "Undo every key that starts with a KEY")
+        ->needs(keys);
+    command->add_option("--pattern", typed_.patterns, kPatternHelp)
+        ->expected(1)
+        ->allow_extra_args(false)
+        ->take_all();
+    command->add_flag("--deleted-only", choices_.deleted_only,
+                      "Only put back deleted keys, the oldest first; leave all that exist");
     CLI::Option* revision = command->add_option("--rev", revision_, "Go back to this revision");
     AddAtOption(command, &at_, "Go back to this time")->excludes(revision);
     command->add_flag("-y,--yes", is_confirmed_, "Don't ask");
@@ -54,6 +68,27 @@ class UndoCli : public Subcommands {
   bool has_password() const override { return !backup_.place.s3_secret_key.empty(); }
 
  private:
+  StatusOr<KeySelection> ToSelection(WordEncoding encoding) const {
+    if (typed_.empty()) return InvalidArgument("a key is required, or a prefix, or --pattern");
+    KeySelection selection = typed_;
+    const bool has_several = selection.keys.size() + selection.patterns.size() > 1;
+    for (std::string& key : selection.keys) {
+      if (key.empty() && !selection.are_prefixes) {
+        return InvalidArgument("the key is empty (--prefix '' is every key)");
+      }
+      if (key.empty() && has_several) return InvalidArgument("one of the prefixes is empty");
+      if (has_several && at_ && ParseMoment(*at_ + " " + key, NowMs()).ok()) {
+        return InvalidArgument("put the time in quotes: --at '" + *at_ + " " + key + "'");
+      }
+      RAFTKV_ASSIGN_OR_RETURN(key, DecodeWord(key, encoding));
+    }
+    for (std::string& pattern : selection.patterns) {
+      if (pattern.empty()) return InvalidArgument("the pattern is empty ('**' is every key)");
+      RAFTKV_ASSIGN_OR_RETURN(pattern, DecodeWord(pattern, encoding));
+    }
+    return selection;
+  }
+
   StatusOr<backup::Target> ToTarget() const {
     backup::Target target;
     if (at_) {
@@ -72,26 +107,21 @@ class UndoCli : public Subcommands {
     const auto fail = [&](const Status& status, int code = kExitFailed) {
       return Fail(c.output, "undo", status.message(), code);
     };
-    GetFlags get;
-    get.keys = keys_;
-    const StatusOr<etcdserverpb::RangeRequest> range = ToRange(get, c.words);
-    if (!range.ok()) return fail(range.status(), kExitUsage);
-    if (range->key().empty()) {
-      return fail(InvalidArgument("the key is empty (--prefix '' is every key)"), kExitUsage);
-    }
+    const StatusOr<KeySelection> keys = ToSelection(c.words);
+    if (!keys.ok()) return fail(keys.status(), kExitUsage);
     const StatusOr<backup::Target> target = ToTarget();
     if (!target.ok()) return fail(target.status(), kExitUsage);
 
     // Fetching may take long, and what changes meanwhile must stay.
-    const StatusOr<int64_t> began_at = AskPresentRevision(c.client, *range);
+    const StatusOr<int64_t> began_at = AskPresentRevision(c.client, keys->Ranges().front());
     if (!began_at.ok() && began_at.status().code() != Code::kUnimplemented) {
       return fail(began_at.status());
     }
-    StatusOr<OldState> old = FetchOldState(c.client, c.output, *range, *target, backup_);
+    StatusOr<OldState> old = FetchOldState(c.client, c.output, *keys, *target, backup_);
     if (!old.ok()) return fail(old.status());  // which says more about a server that is too old
     if (!began_at.ok()) return fail(began_at.status());
     const StatusOr<Plan> plan =
-        MakePlan(c.client, *range, *began_at, old->keys.get(), choices_, backup_.scratch_dir);
+        MakePlan(c.client, *keys, *began_at, old->keys.get(), choices_, backup_.scratch_dir);
     if (!plan.ok()) return fail(plan.status());
     old->keys.reset();
     // Standard output has nothing but the JSON, and still nobody answers without seeing the plan.
@@ -111,7 +141,7 @@ class UndoCli : public Subcommands {
     }
 
     const Outcome outcome = CarryOut(c.client, *plan, choices_, c.output.err);
-    ShowOutcome(*plan, outcome, DecodeWord(keys_.key, c.words).value(), keys_.prefix, text);
+    ShowOutcome(*plan, outcome, *keys, text);
     if (c.json) *c.output.out << SummaryAsJson(*old, *plan, &outcome);
     if (outcome.stopped.ok()) {
       return outcome.changed_meanwhile + outcome.refused == 0 ? kExitOk : kExitFailed;
@@ -123,7 +153,7 @@ class UndoCli : public Subcommands {
                 outcome.stopped.code() == Code::kOutcomeUnknown ? kExitUnknown : kExitFailed);
   }
 
-  KeyFlags keys_;
+  KeySelection typed_;
   std::optional<std::string> at_;
   int64_t revision_ = 0;
   bool is_confirmed_ = false;
