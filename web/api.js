@@ -65,6 +65,24 @@ export async function* watch(request, signal) {
   }
 }
 
+/** @param {string} bytes */
+const percentEncoded = bytes => Array.from(bytes, byte => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
+
+/**
+ * Asks the node for a key's decoded value, or with `from` for its differences.
+ * @param {string} key bytes
+ * @param {{revision: number, from?: number, show_secrets?: boolean}} parameters
+ * @returns {Promise<any>}
+ */
+export async function decode(key, parameters) {
+  const query = Object.entries(parameters).map(pair => pair.join("=")).join("&");
+  const response = await fetch(`v1/decode?${query}&key=${percentEncoded(key)}`, {headers: loginHeaders(), cache: "no-store"})
+    .catch(() => { throw new Error("This node does not answer."); });
+  const answer = await response.json();
+  if (!response.ok) throw new ApiError(answer.error);
+  return answer;
+}
+
 /**
  * Waits until a key changes, or the watch ends for any reason. It uses the REST API, because only that
  * can leave out the values.
@@ -75,9 +93,8 @@ export async function* watch(request, signal) {
  * @returns {Promise<void>}
  */
 export async function awaitChange(kind, bytes, from, signal) {
-  const encoded = Array.from(bytes, byte => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
   try {
-    const response = await fetch(`v1/watch?keys_only=true&from=${from}&${kind}=${encoded}`,
+    const response = await fetch(`v1/watch?keys_only=true&from=${from}&${kind}=${percentEncoded(bytes)}`,
       {headers: loginHeaders(), cache: "no-store", signal});
     if (!response.ok || !response.body) return;
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();

@@ -1,7 +1,7 @@
 // Shows one key with its history, and changes it with compare-and-swap.
 import {call, change, OUT_OF_RANGE, revisions} from "./api.js";
 import {counted, fromBase64, fromHex, fromText, idText, keyText, readable, sizeText, toHex, toJson, toText} from "./bytes.js";
-import {differences} from "./diff.js";
+import {changeSummary, changeView, decodedValue, isOfKubernetes, yamlLines} from "./decoded.js";
 import {address, ask, button, el, field, report, table, update} from "./dom.js";
 import {followKey} from "./history.js";
 import {timesOf} from "./times.js";
@@ -11,6 +11,9 @@ const RECENT_VERSIONS = 10;
 const VERSIONS_MAX = 200;
 const PREVIEW_LENGTH = 80;
 const FORMATS = {Text: readable, JSON: bytes => toJson(bytes) ?? "This value is not JSON.", Hex: toHex};
+
+/** @param {string} text */
+const shortened = text => text.slice(0, PREVIEW_LENGTH) + (text.length > PREVIEW_LENGTH ? "…" : "");
 
 // Carries out `operation` only if the key is still as it was at `mod_revision`; 0 means absent.
 async function swap({key, mod_revision}, operation) {
@@ -50,6 +53,9 @@ export class KeyPanel {
   #place;
   #signal;
   #kv;  // undefined while the key does not exist
+  #decoded = null;  // what the node makes of its value, if anything
+  #showsSecrets = false;
+  #summaries = new Map();  // what changed in an object of Kubernetes, by revision; null until it is known
   #mayWrite = false;
   #format = null;  // null: whichever fits the value
   #versions = new Map();  // the beginning of each value, by revision; null for a deletion
@@ -64,10 +70,33 @@ export class KeyPanel {
 
   async refresh(mayWrite) {
     this.#mayWrite = mayWrite;
-    this.#kv = await this.#read(this.#place.revision || 0);
+    await this.#readValue();
     if (!this.#search) await this.#readRecentVersions();
     await this.#readTimes();
+    await this.#readSummaries();
     this.#draw();
+  }
+
+  async #readValue() {
+    const {key, revision} = this.#place, showsSecrets = this.#showsSecrets;
+    const {header, kvs: [kv] = []} = await call("kv/range", {key: btoa(key), revision: revision || 0}, this.#signal);
+    // The key's own revision may be compacted.
+    const decoded = kv && await decodedValue(key, {bytes: fromBase64(kv.value), revision: revision || header.revision}, showsSecrets);
+    if (showsSecrets === this.#showsSecrets) [this.#kv, this.#decoded] = [kv, decoded];
+  }
+
+  async #toggleSecrets() {
+    this.#showsSecrets = !this.#showsSecrets;
+    await this.#readValue();
+    this.#draw();
+  }
+
+  async #readSummaries() {
+    for (const [revision, summary] of this.#summaries) {
+      this.#signal.throwIfAborted();
+      if (!this.#versions.has(revision)) this.#summaries.delete(revision);
+      else if (summary === null) this.#summaries.set(revision, shortened(await changeSummary(this.#place.key, revision)));
+    }
   }
 
   async #read(revision) {
@@ -75,9 +104,9 @@ export class KeyPanel {
   }
 
   #remember({kv, type}) {
-    const text = readable(fromBase64(kv.value));
-    const preview = type === "DELETE" ? null : text.slice(0, PREVIEW_LENGTH) + (text.length > PREVIEW_LENGTH ? "…" : "");
-    this.#versions.set(Number(kv.mod_revision), preview);
+    const bytes = fromBase64(kv.value), revision = Number(kv.mod_revision), isObject = isOfKubernetes(bytes);
+    if (isObject && !this.#summaries.has(revision)) this.#summaries.set(revision, null);
+    this.#versions.set(revision, type === "DELETE" ? null : isObject ? "…" : shortened(readable(bytes)));
     if (this.#versions.size > VERSIONS_MAX) this.#versions.delete(Math.min(...this.#versions.keys()));
   }
 
@@ -89,8 +118,9 @@ export class KeyPanel {
 
   /** @param {number} revision */
   async #showChange(revision) {
-    const valueAt = at => this.#read(at).then(kv => kv ? fromBase64(kv.value) : null);
-    const content = await Promise.all([revision - 1, revision].map(valueAt)).then(values => differences(...values), error => {
+    const valueAt = at => this.#read(at).then(kv => ({bytes: kv ? fromBase64(kv.value) : null, revision: at}));
+    const compare = sides => changeView(this.#place.key, ...sides, this.#showsSecrets);
+    const content = await Promise.all([revision - 1, revision].map(valueAt)).then(compare, error => {
       if (error.code !== OUT_OF_RANGE) throw error;
       return el("p", "What came before this version has been compacted.");
     });
@@ -123,7 +153,7 @@ export class KeyPanel {
       if (isDrawing) return;
       for (isDrawing = true; isStale;) {
         isStale = false;
-        await this.#readTimes().catch(report);
+        await this.#readTimes().then(() => this.#readSummaries()).catch(report);
         this.#draw();
       }
       isDrawing = false;
@@ -156,7 +186,10 @@ export class KeyPanel {
 
   #value(kv) {
     const bytes = fromBase64(kv.value);
-    const format = this.#format ?? (toText(bytes) === null ? "Hex" : toJson(bytes) ? "JSON" : "Text");
+    const formats = this.#decoded ? {Decoded: () => yamlLines(this.#decoded.text), ...FORMATS} : FORMATS;
+    const format = this.#format in formats ? this.#format
+      : this.#decoded ? "Decoded" : toText(bytes) === null ? "Hex" : toJson(bytes) ? "JSON" : "Text";
+    const hasSecrets = format === "Decoded" && (this.#showsSecrets || this.#decoded.hides_secrets);
     const choice = name => el(name === format ? "button.primary" : "button", {
       name, ariaPressed: name === format,
       onclick: () => {
@@ -168,10 +201,11 @@ export class KeyPanel {
     return [
       el("p.muted", `${sizeText(bytes.length)}, version ${kv.version}, created at revision ${kv.create_revision}`,
         kv.lease && [", lease ", el("a", {href: address("leases", {id: kv.lease})}, idText(kv.lease))]),
-      el(".row", el(".row.grow", Object.keys(FORMATS).map(choice)),
+      el(".row", el(".row.grow", Object.keys(formats).map(choice)),
+        hasSecrets && button(this.#showsSecrets ? "Hide secrets" : "Show secrets", () => this.#toggleSecrets()),
         this.#mayWrite && !this.#place.revision &&
           el(".row", button("Edit", () => editKey(kv, format === "Hex")), button("Delete", () => deleteKey(kv)))),
-      el("pre", {tabIndex: 0}, FORMATS[format](bytes))];
+      el("pre", {tabIndex: 0}, formats[format](bytes))];
   }
 
   #draw() {
@@ -179,7 +213,7 @@ export class KeyPanel {
     const rows = [...this.#versions].sort(([a], [b]) => b - a).map(([revision, preview]) => [
       el("a", {href: address("keys", {...this.#place, revision})}, revision),
       el("span.muted", {title: this.#times.get(revision) ?? ""}, this.#times.get(revision)?.slice(0, 19) || "not known"),
-      preview === null ? el("i.muted", "deleted") : preview ? el("span.bytes", preview) : el("i.muted", "empty"),
+      preview === null ? el("i.muted", "deleted") : preview ? el("span.bytes", this.#summaries.get(revision) ?? preview) : el("i.muted", "empty"),
       [button("Changes", () => this.#showChange(revision)), this.#mayWrite && button("Go back", () => undo(revision))]]);
     update(this.element,
       el("h2", keyText(this.#place.key)),

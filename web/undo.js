@@ -1,7 +1,7 @@
 // The dialog that puts a key or a folder back: it asks for a time, shows what would change, and says what it did.
 import {call, OUT_OF_RANGE} from "./api.js";
 import {fromBase64, idText, keyText, toHex, toText} from "./bytes.js";
-import {differences} from "./diff.js";
+import {changeView} from "./decoded.js";
 import {button, el, field, form} from "./dom.js";
 import {ESTIMATE_NOTE, findRevision, fixedPoint, isRevision, POINT_EXAMPLES, timesOf} from "./times.js";
 import {carryOut, KEYS_MAX, MIB_MAX, planUndo, TooLarge} from "./undo_plan.js";
@@ -52,7 +52,12 @@ function actionText({past, present, leaseEnded}) {
 function stepRow(step, open) {
   const [from, to] = [step.present, step.past].map(kv => kv ? fromBase64(kv.value) : null);
   // Values are compared only when somebody looks at them.
-  const fill = () => row.open && row.children.length === 1 && row.append(differences(from, to));
+  const fill = () => {
+    if (!row.open || row.children.length > 1) return;
+    const waiting = row.appendChild(el("p.muted", "Comparing…"));
+    changeView(atob(step.key), {bytes: from, revision: step.newest}, {bytes: to, revision: step.revision})
+      .then(view => waiting.replaceWith(view), error => waiting.replaceChildren(error.message));
+  };
   const row = el("details", {open, ontoggle: fill},
     el("summary", el("span.bytes", keyText(atob(step.key))), " ", el("span.muted", actionText(step))));
   fill();

@@ -13,7 +13,8 @@ const INVALID_ARGUMENT = 3, NOT_FOUND = 5;
 /**
  * @typedef {{name: string, isFolder: boolean}} Target `name` is bytes
  * @typedef {{key: string, mod_revision: string, value?: string, lease?: string}} Version as the gateway gives it
- * @typedef {{key: string, past?: Version, present?: Version, leaseEnded?: boolean}} Step `key` is in base64
+ * @typedef {{key: string, past?: Version, present?: Version, leaseEnded?: boolean, revision: number, newest: number}} Step
+ *   `key` is in base64; `past` was read at `revision`, and `present` at `newest`
  * @typedef {{done: number, skipped: {key: string, reason: string}[]}} Outcome
  */
 
@@ -70,7 +71,7 @@ export async function planUndo(target, revision, newest, signal) {
     for (const [i, key] of page.entries()) {
       const [past, present] = [2 * i, 2 * i + 1].map(at => responses[at].response_range.kvs?.[0]);
       bytes += fromBase64(past?.value).length + fromBase64(present?.value).length;
-      steps.push({key, past, present});
+      steps.push({key, past, present, revision, newest});
     }
     if (bytes > MIB_MAX * 2 ** 20) throw new TooLarge();
   }

@@ -71,9 +71,10 @@ raftkv_library(raftkv_server
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
+    http/rest_decode.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    raftkv_start raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

@@ -16,6 +16,7 @@
 #include "server/http/http_target.h"
 #include "server/http/http_watch.h"
 #include "server/http/json_gateway.h"
+#include "server/http/rest_decode.h"
 #include "server/http/rest_list.h"
 #include "server/http/site_guard.h"
 #include "server/http/web_page.h"
@@ -109,6 +110,10 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   Status status;
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
     status = ListKeys(methods_, *target, response);
+  } else if (target->path == kDecodePath) {
+    const StatusOr<std::string> decoded = DecodeKey(*methods_, *target, CallerOf(request));
+    status = decoded.status();
+    if (decoded.ok()) response.set_content(*decoded, "application/json");
   } else if (target->path.starts_with(kKeyPrefix)) {
     status = GetKey(*target, KeyOf(*target), CallerOf(request), response);
   } else {
@@ -345,7 +350,7 @@ class ApiHandler : public HttpHandler {
     if (IsHealthPath(path)) return HealthWaitsFor(path);
     if (JsonGateway::Owns(head.target)) return gateway_.WaitsFor(head);
     if (path == kWatchPath) return HttpWait::kEvents;
-    if (path == "/v1/kv" || path == kKeyPrefix) return HttpWait::kLists;
+    if (path == "/v1/kv" || path == kKeyPrefix || path == kDecodePath) return HttpWait::kLists;
     return path.starts_with("/v1/kv") ? HttpWait::kKeys : HttpWait::kNothing;
   }
 

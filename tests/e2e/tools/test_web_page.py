@@ -12,6 +12,7 @@ from harness.page import Page
 from harness.slow_disk import SlowDisk
 from harness.tools import member_by_url
 from harness.wait import wait_until
+from kubernetes_values import deployment, secret
 from selenium.webdriver.common.keys import Keys
 
 pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only, pytest.mark.deadline(120)]
@@ -478,3 +479,23 @@ def test_keyboard_phone_and_dark(page, node):
     page.shows("highest now")
     assert page.run("return document.documentElement.scrollWidth") <= 360
     assert page.run("return getComputedStyle(document.body).backgroundColor") == "rgb(17, 22, 28)"
+
+
+def test_objects_of_kubernetes_are_decoded(page, node):
+    node.client.put(b"login", secret(b"opensesame"))
+    node.client.compact(node.client.put(b"web", deployment(1, app="<b>web</b>")).header.revision)
+    node.client.put(b"web", deployment(3, app="<b>web</b>"))
+    page.open(node, "keys")
+    page.click("web")
+    page.shows('- image: "<b>web</b>"', "pre")
+    page.click("Changes", row="spec.replicas")
+    page.shows("~ spec.replicas: 1 -> 3", "dialog")
+    page.confirm("Close")
+    page.click("Go back", row="Deployment")
+    page.shows("~ spec.replicas: 3 -> 1", "dialog")
+    page.confirm("Cancel")
+    page.click("login")
+    page.shows("password: (hidden)")
+    assert "opensesame" not in page.text()
+    page.click("Show secrets")
+    page.shows("copy: opensesame")
