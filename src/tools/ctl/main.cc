@@ -31,6 +31,7 @@
 #include "tools/ctl/subcommands.h"
 #include "tools/ctl/txn_parser.h"
 #include "tools/ctl/undo/moments.h"
+#include "tools/support/decode_flags.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -47,6 +48,7 @@ struct Flags {
   bool hex = false;
   bool hex_input = false;
   bool cluster = false;
+  DecodeFlags decode;
   PutFlags put;
   GetFlags get;
   DelFlags del;
@@ -73,6 +75,7 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
   app->add_flag("--hex", flags->hex, "Print keys and values as \\xNN (simple output)");
   app->add_flag("--hex-input", flags->hex_input,
                 "Keys and values on the command line (and in txn) are hexadecimal");
+  flags->decode.AddTo(app)->excludes("--hex");
   app->set_version_flag("--version", "raftkvctl " RAFTKV_VERSION);
   app->footer(
       "Exit codes: 0 done; 1 failed, nothing was changed; 2 wrong usage, nothing was sent;\n"
@@ -245,17 +248,19 @@ bool OnlyReads(const CLI::App& app) {
 }
 
 std::vector<cli::Topic> Topics() {
-  return {{"Keys", {"put", "get", "del", "txn", "watch"}},
-          {"History", {"undo", "compact"}},
-          {"Leases and locks", {"lease", "lock", "elect"}},
-          {"Health", {"status", "health", "endpoint", "top", "doctor", "alarm", "hashkv"}},
-          {"Members", {"member", "move-leader", "defrag"}},
-          {"Backups, recovery and moving", {"snapshot", "backup", "recover", "migrate"}},
-          {"Security", {"user", "role", "auth", "certs"}},
-          {"Connection",
-           {"--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"}},
-          {"TLS", {"--cacert", "--cert", "--key", "--insecure-*"}},
-          {"Input and output", {"--write-out", "--hex*"}}};
+  return {
+      {"Keys", {"put", "get", "del", "txn", "watch"}},
+      {"History", {"undo", "compact"}},
+      {"Leases and locks", {"lease", "lock", "elect"}},
+      {"Health", {"status", "health", "endpoint", "top", "doctor", "alarm", "hashkv"}},
+      {"Members", {"member", "move-leader", "defrag"}},
+      {"Backups, recovery and moving", {"snapshot", "backup", "recover", "migrate"}},
+      {"Security", {"user", "role", "auth", "certs"}},
+      {"Connection",
+       {"--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"}},
+      {"TLS", {"--cacert", "--cert", "--key", "--insecure-*"}},
+      {"Input and output",
+       {"--write-out", "--hex*", "--decode", "--show-secrets", "--descriptor-set", "--message"}}};
 }
 
 int PrintVersion(const Flags& flags) {
@@ -299,9 +304,12 @@ int Main(int argc, char** argv) {
   if (const auto ran = certs->Run({nullptr, no_printer, words, after_dashes})) return *ran;
   const StatusOr<ClientOptions> options = ToClientOptions(flags);
   if (!options.ok()) return UsageError(no_printer, options.status().message());
+  if (const Status status = flags.decode.Prepare(); !status.ok()) {
+    return UsageError(no_printer, status.message());
+  }
   const bool labels = isatty(STDOUT_FILENO) != 0 && app.count("--write-out") == 0;
-  const StatusOr<std::unique_ptr<Printer>> printer =
-      NewPrinter(flags.write_out, {flags.hex, flags.get.print_value_only, labels});
+  const StatusOr<std::unique_ptr<Printer>> printer = NewPrinter(
+      flags.write_out, {flags.hex, flags.get.print_value_only, labels, flags.decode.decoder()});
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
   const Output output{printer->get(), &std::cout, &std::cerr};

@@ -9,6 +9,10 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 
+namespace raftkv::decode {
+class Decoder;
+}
+
 namespace raftkv::tools::ctl {
 
 // Holds one endpoint's answer to `status`.
@@ -113,6 +117,8 @@ struct PrinterOptions {
   bool hex = false;         // byte strings as \xNN (simple)
   bool value_only = false;  // values without keys (simple)
   bool labels = false;      // a snapshot's status for people, not for scripts (simple)
+  // If set, values are shown decoded. It must outlive the printer.
+  const decode::Decoder* decoder = nullptr;
 };
 
 // Returns the printer for `format`, or kInvalidArgument if the format is unknown.
@@ -120,7 +126,7 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
                                               const PrinterOptions& options);
 
 std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options);
-std::unique_ptr<Printer> NewJsonPrinter();
+std::unique_ptr<Printer> NewJsonPrinter(const decode::Decoder* decoder = nullptr);
 
 // Formats a lease id as etcdctl prints it: 16 characters, a negative one with its sign.
 std::string LeaseIdText(int64_t id);

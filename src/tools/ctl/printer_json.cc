@@ -1,12 +1,14 @@
 #include <nlohmann/json.hpp>
 
 #include "common/formats/base64.h"
+#include "decode/decoder.h"
 #include "tools/ctl/printer.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
+using decode::Decoder;
 using Json = nlohmann::ordered_json;
 
 // Go leaves fields at their zero value out: so do these.
@@ -35,20 +37,24 @@ Json WithHeader(const Response& response) {
   return json;
 }
 
-Json KeyValue(const mvccpb::KeyValue& kv) {
+Json KeyValue(const mvccpb::KeyValue& kv, const Decoder* decoder) {
   Json json = Json::object();
   SetBytes(&json, "key", kv.key());
   Set(&json, "create_revision", kv.create_revision());
   Set(&json, "mod_revision", kv.mod_revision());
   Set(&json, "version", kv.version());
-  SetBytes(&json, "value", kv.value());
+  if (decoder != nullptr && !kv.value().empty()) {
+    json["decoded"] = decoder->Decode(kv.value(), kv.mod_revision()).Json();
+  } else {
+    SetBytes(&json, "value", kv.value());
+  }
   Set(&json, "lease", kv.lease());
   return json;
 }
 
 template <typename Repeated>
-void SetKeyValues(Json* json, const char* name, const Repeated& kvs) {
-  for (const auto& kv : kvs) (*json)[name].push_back(KeyValue(kv));
+void SetKeyValues(Json* json, const char* name, const Repeated& kvs, const Decoder* decoder) {
+  for (const auto& kv : kvs) (*json)[name].push_back(KeyValue(kv, decoder));
 }
 
 template <typename Repeated>
@@ -56,38 +62,38 @@ void SetStrings(Json* json, const char* name, const Repeated& strings) {
   for (const auto& string : strings) (*json)[name].push_back(string);
 }
 
-Json ToJson(const etcdserverpb::PutResponse& response) {
+Json ToJson(const etcdserverpb::PutResponse& response, const Decoder* decoder) {
   Json json = WithHeader(response);
-  if (response.has_prev_kv()) json["prev_kv"] = KeyValue(response.prev_kv());
+  if (response.has_prev_kv()) json["prev_kv"] = KeyValue(response.prev_kv(), decoder);
   return json;
 }
 
-Json ToJson(const etcdserverpb::RangeResponse& response) {
+Json ToJson(const etcdserverpb::RangeResponse& response, const Decoder* decoder) {
   Json json = WithHeader(response);
-  SetKeyValues(&json, "kvs", response.kvs());
+  SetKeyValues(&json, "kvs", response.kvs(), decoder);
   Set(&json, "more", response.more());
   Set(&json, "count", response.count());
   return json;
 }
 
-Json ToJson(const etcdserverpb::DeleteRangeResponse& response) {
+Json ToJson(const etcdserverpb::DeleteRangeResponse& response, const Decoder* decoder) {
   Json json = WithHeader(response);
   Set(&json, "deleted", response.deleted());
-  SetKeyValues(&json, "prev_kvs", response.prev_kvs());
+  SetKeyValues(&json, "prev_kvs", response.prev_kvs(), decoder);
   return json;
 }
 
-Json ToJson(const etcdserverpb::TxnResponse& response) {
+Json ToJson(const etcdserverpb::TxnResponse& response, const Decoder* decoder) {
   Json json = WithHeader(response);
   Set(&json, "succeeded", response.succeeded());
   for (const auto& op : response.responses()) {
     Json inner = Json::object();
-    if (op.has_response_range()) inner["response_range"] = ToJson(op.response_range());
-    if (op.has_response_put()) inner["response_put"] = ToJson(op.response_put());
+    if (op.has_response_range()) inner["response_range"] = ToJson(op.response_range(), decoder);
+    if (op.has_response_put()) inner["response_put"] = ToJson(op.response_put(), decoder);
     if (op.has_response_delete_range()) {
-      inner["response_delete_range"] = ToJson(op.response_delete_range());
+      inner["response_delete_range"] = ToJson(op.response_delete_range(), decoder);
     }
-    if (op.has_response_txn()) inner["response_txn"] = ToJson(op.response_txn());
+    if (op.has_response_txn()) inner["response_txn"] = ToJson(op.response_txn(), decoder);
     Json outer = Json::object();
     outer["Response"] = std::move(inner);
     json["responses"].push_back(std::move(outer));
@@ -95,11 +101,14 @@ Json ToJson(const etcdserverpb::TxnResponse& response) {
   return json;
 }
 
-Json ToJson(const mvccpb::Event& event) {
+Json ToJson(const mvccpb::Event& event, const Decoder* decoder) {
   Json json = Json::object();
   Set(&json, "type", static_cast<int>(event.type()));
-  json["kv"] = KeyValue(event.kv());
-  if (event.has_prev_kv()) json["prev_kv"] = KeyValue(event.prev_kv());
+  json["kv"] = KeyValue(event.kv(), decoder);
+  if (event.has_prev_kv()) json["prev_kv"] = KeyValue(event.prev_kv(), decoder);
+  if (decoder != nullptr && event.has_prev_kv() && event.type() == mvccpb::Event::PUT) {
+    json["differences"] = decoder->Compare(event.prev_kv().value(), event.kv().value()).Json();
+  }
   return json;
 }
 
@@ -174,12 +183,14 @@ std::string Line(const Json& json) {
 
 class JsonPrinter : public Printer {
  public:
+  explicit JsonPrinter(const Decoder* decoder) : decoder_(decoder) {}
+
   std::string Put(const etcdserverpb::PutResponse& response) override {
-    return Line(ToJson(response));
+    return Line(ToJson(response, decoder_));
   }
   std::string Get(const etcdserverpb::RangeResponse& response,
                   const etcdserverpb::RangeRequest&) override {
-    return Line(ToJson(response));
+    return Line(ToJson(response, decoder_));
   }
   std::string GetPart(const etcdserverpb::RangeResponse& part, bool is_first,
                       bool is_last) override {
@@ -187,17 +198,17 @@ class JsonPrinter : public Printer {
         is_first ? R"({"header":)" + Header(part.header()).dump() + R"(,"kvs":[)" : "";
     for (int i = 0; i < part.kvs_size(); ++i) {
       if (i > 0 || !is_first) text += ',';
-      text += KeyValue(part.kvs(i)).dump();
+      text += KeyValue(part.kvs(i), decoder_).dump();
     }
     if (!is_last) return text;
     text += part.more() ? R"(],"more":true)" : "]";
     return text + R"(,"count":)" + std::to_string(part.count()) + "}\n";
   }
   std::string Del(const etcdserverpb::DeleteRangeResponse& response) override {
-    return Line(ToJson(response));
+    return Line(ToJson(response, decoder_));
   }
   std::string Txn(const etcdserverpb::TxnResponse& response) override {
-    return Line(ToJson(response));
+    return Line(ToJson(response, decoder_));
   }
   std::string Compact(const etcdserverpb::CompactionResponse& response, int64_t) override {
     return Line(WithHeader(response));
@@ -240,7 +251,7 @@ class JsonPrinter : public Printer {
     Json json = Json::object();
     json["Header"] = Header(response.header());
     json["Events"] = Json::array();
-    for (const auto& event : response.events()) json["Events"].push_back(ToJson(event));
+    for (const auto& event : response.events()) json["Events"].push_back(ToJson(event, decoder_));
     json["CompactRevision"] = response.compact_revision();
     json["Canceled"] = response.canceled();
     json["Created"] = response.created();
@@ -375,10 +386,15 @@ class JsonPrinter : public Printer {
     SetStrings(&json, "roles", response.roles());
     return Line(json);
   }
+
+ private:
+  const Decoder* const decoder_;
 };
 
 }  // namespace
 
-std::unique_ptr<Printer> NewJsonPrinter() { return std::make_unique<JsonPrinter>(); }
+std::unique_ptr<Printer> NewJsonPrinter(const decode::Decoder* decoder) {
+  return std::make_unique<JsonPrinter>(decoder);
+}
 
 }  // namespace raftkv::tools::ctl

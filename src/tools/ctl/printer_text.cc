@@ -6,6 +6,7 @@
 #include "common/coding.h"
 #include "common/formats/terminal.h"
 #include "common/text.h"
+#include "decode/decoder.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
 #include "tools/support/text.h"
@@ -100,6 +101,11 @@ class SimplePrinter : public Printer {
     std::string out;
     for (const auto& event : response.events()) {
       out += mvccpb::Event::EventType_Name(event.type()) + "\n";
+      if (options_.decoder != nullptr && event.has_prev_kv() && event.type() == event.PUT) {
+        out += EscapeControls(event.kv().key()) + "\n" +
+               options_.decoder->Compare(event.prev_kv().value(), event.kv().value()).Text();
+        continue;
+      }
       if (event.has_prev_kv()) out += KeyValue(event.prev_kv());
       out += KeyValue(event.kv());
     }
@@ -289,6 +295,10 @@ class SimplePrinter : public Printer {
   }
 
   std::string KeyValue(const mvccpb::KeyValue& kv) const {
+    if (const decode::Decoder* const decoder = options_.decoder) {
+      return (options_.value_only ? "---" : EscapeControls(kv.key())) + "\n" +
+             (kv.value().empty() ? "\n" : decoder->Decode(kv.value(), kv.mod_revision()).Text());
+    }
     return (options_.value_only ? "" : Bytes(kv.key()) + "\n") + Bytes(kv.value()) + "\n";
   }
 
@@ -407,7 +417,10 @@ std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options) {
 StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
                                               const PrinterOptions& options) {
   if (format == "simple") return NewSimplePrinter(options);
-  if (format == "json") return NewJsonPrinter();
+  if (format == "json") return NewJsonPrinter(options.decoder);
+  if (format == "table" && options.decoder != nullptr) {
+    return InvalidArgument("decoded values don't fit into a table; use -w simple or -w json");
+  }
   if (format == "table") return std::unique_ptr<Printer>(std::make_unique<TablePrinter>(options));
   return InvalidArgument("unknown output format '" + format + "' (simple, json or table)");
 }
