@@ -32,6 +32,12 @@ class EntriesAsLog final : public raft::LogReader {
   const std::span<const Entry> entries_;
 };
 
+bool MayCompact(const Entry& entry) {
+  if (entry.kind != EntryKind::kCommand) return false;
+  const store::CommandType type = store::DecodeCommand(entry.bytes())->type;
+  return type == store::CommandType::kCompact || type == store::CommandType::kRaiseRevision;
+}
+
 bool IsAtOrBefore(const Moment& moment, const Target& target) {
   return moment.time_ms <= target.time_ms.value_or(INT64_MAX) &&
          moment.revision <= target.revision.value_or(INT64_MAX);
@@ -221,6 +227,14 @@ Status RebuiltState::ListAgain() {
   return Status::Ok();
 }
 
+Status RebuiltState::ApplyUpTo(const Changes& changes, Index last, int64_t revision) {
+  const replay::Options replay{.last = last, .revision = revision};
+  const Status status =
+      replay::ApplyLog(EntriesAsLog(changes.entries), replay, scratch_.kv()).status();
+  if (!status.ok()) return InvalidArgument(status.message());
+  return options_.on_history ? options_.on_history(state()) : Status::Ok();
+}
+
 StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target) {
   const store::AppliedRecord applied = state().applied();
   const Index end = changes.entries.back().index;
@@ -236,9 +250,12 @@ StatusOr<bool> RebuiltState::Apply(const Changes& changes, const Target& target)
     replay.last = entry.index - 1;
     break;
   }
-  const Status status =
-      replay::ApplyLog(EntriesAsLog(changes.entries), replay, scratch_.kv()).status();
-  if (!status.ok()) return InvalidArgument(status.message());
+  for (const Entry& entry : changes.entries) {
+    if (options_.on_history && entry.index <= replay.last && MayCompact(entry)) {
+      RAFTKV_RETURN_IF_ERROR(ApplyUpTo(changes, entry.index - 1, replay.revision));
+    }
+  }
+  RAFTKV_RETURN_IF_ERROR(ApplyUpTo(changes, replay.last, replay.revision));
   // Keeps the database as small as the cluster's was.
   constexpr size_t kVersionsAtOnce = 10'000;
   while (scratch_.kv()->CompactStep(kVersionsAtOnce)) {

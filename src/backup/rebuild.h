@@ -32,6 +32,9 @@ struct RebuildOptions {
   store::EngineOptions engine = {};                       // its path is not used
   std::function<void(uint64_t bytes)> on_read = nullptr;  // for showing progress
   std::string revision_flag = "--to";                     // for advice in errors
+  // If set, sees the state often enough to read each change before it is compacted. An error ends
+  // AdvanceTo.
+  std::function<Status(const store::KvStore&)> on_history = nullptr;
 };
 
 // Holds a state in a database of its own. Not thread-safe.
@@ -65,6 +68,7 @@ class RebuiltState {
   Status LoadCopy(const FullCopy& copy);
   // Returns whether the target was reached.
   StatusOr<bool> Apply(const Changes& changes, const Target& target);
+  Status ApplyUpTo(const Changes& changes, Index last, int64_t revision);
 
   Place* const place_;
   Series series_;

@@ -4,6 +4,11 @@ raftkv_library(raftkv_dump
     verify/auth_check.cc
     salvage/blob_references.cc
     child.cc
+    commands/change_search.cc
+    commands/changes_command.cc
+    read/backup_input.cc
+    rebuild/replay_flags.cc
+    rebuild/restart_state.cc
     commands/command.cc
     commands/commands.cc
     read/configurations.cc

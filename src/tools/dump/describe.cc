@@ -13,6 +13,7 @@
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
 #include "tools/ctl/printer.h"
+#include "tools/support/decode_flags.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -21,6 +22,9 @@ namespace {
 Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& options) {
   Json json{{"op", "put"}, {"key", ToBase64(put.key())}, {"value_bytes", put.value().size()}};
   if (options.values) json["value"] = ToBase64(put.value());
+  if (options.decoder != nullptr && !put.ignore_value()) {
+    json["decoded"] = options.decoder->Decode(put.value()).Json();
+  }
   if (put.lease() != 0) json["lease"] = put.lease();
   if (put.ignore_value()) json["ignore_value"] = true;
   if (put.ignore_lease()) json["ignore_lease"] = true;
@@ -307,6 +311,20 @@ std::string OpText(const Json& op) {
   return out;
 }
 
+std::string DecodedValuesText(const Json& op) {
+  if (const auto found = op.find("decoded"); found != op.end()) {
+    const decode::Decoded value{found->value("format", ""), decode::Tree(found->at("value")),
+                                found->value("note", "")};
+    return "\n  " + QuoteText(Decoded(op["key"])) + IndentedBelow(value.Text());
+  }
+  std::string out;
+  for (const char* branch : {"success", "failure"}) {
+    if (!op.contains(branch)) continue;
+    for (const Json& inner : op[branch]) out += DecodedValuesText(inner);
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string_view EntryKindName(EntryKind kind) {
@@ -398,7 +416,7 @@ std::string CommandText(const Json& command) {
     const auto& caller = command["caller"].get_ref<const std::string&>();
     out += caller.empty() ? ", by a member itself" : ", by user " + caller;
   }
-  return out;
+  return out + DecodedValuesText(command);
 }
 
 }  // namespace raftkv::tools::dump

@@ -6,6 +6,7 @@
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "decode/decoder.h"
 #include "tools/dump/report.h"
 #include "wal/entry_codec.h"
 
@@ -13,6 +14,7 @@ namespace raftkv::tools::dump {
 
 struct DescribeOptions {
   bool values = false;  // the bytes of values, not only their size
+  const decode::Decoder* decoder = nullptr;
 };
 
 std::string_view EntryKindName(EntryKind kind);

@@ -36,7 +36,7 @@ int Main(int argc, char** argv) {
   app.require_subcommand(1);
   const std::vector<cli::Topic> topics = {
       {"Overview", {"summary", "meta", "usage"}},
-      {"The data", {"keys", "history", "leases", "users", "sessions", "members"}},
+      {"The data", {"keys", "history", "changes", "leases", "users", "sessions", "members"}},
       {"The log and the files", {"log", "wal", "files"}},
       {"Checks", {"verify", "diff"}},
       {"Copying and recovery", {"export", "import", "replay", "salvage"}}};

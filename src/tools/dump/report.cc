@@ -2,10 +2,12 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "common/check.h"
 #include "common/files/new_file.h"
+#include "common/formats/terminal.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
@@ -14,7 +16,14 @@ namespace {
 constexpr size_t kBufferBytes = 64 << 10;
 
 std::string Dump(const Json& json, int indent) {
-  return json.dump(indent, ' ', false, Json::error_handler_t::replace);
+  const auto write = [&](bool escapes) {
+    return json.dump(indent, ' ', escapes, Json::error_handler_t::replace);
+  };
+  std::string text = write(false);
+  // JSON escapes only ASCII's controls, and a decoded value may have others that act on a terminal.
+  const bool is_ascii = std::ranges::all_of(text, [](unsigned char c) { return c < 0x7f; });
+  if (!is_ascii && indent < 0 && EscapeControls(text) != text) return write(true);
+  return text;
 }
 
 }  // namespace

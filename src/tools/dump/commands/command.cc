@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 
@@ -21,7 +22,8 @@ int CouldNotRun(const std::string& message) {
 
 Command::Command(CLI::App* parent, const About& about)
     : app_(parent->add_subcommand(about.name, about.description)), shape_(about.shape) {
-  app_->add_option("-o,--output", output_, "text, json (one document) or jsonl (a record a line)")
+  app_->add_option("-o,-w,--output", output_,
+                   "text, json (one document) or jsonl (a record a line)")
       ->capture_default_str();
   app_->footer("Example:\n  " + about.example);
 }
@@ -33,10 +35,26 @@ void Command::AddDirectory(std::string* path, const std::string& name,
 }
 
 void Command::AddInput(Input* input, const std::string& name) {
-  app_->add_option(name, *input->argument(),
-                   "A node's --data-dir, a backup, or a snapshot or the directory of etcd")
+  app_->add_option(
+          name, *input->argument(),
+          "A node's --data-dir, a backup file, a continuous backup (DIR or s3://...), or a "
+          "snapshot or the directory of etcd")
       ->required();
   inputs_.push_back(input);
+  if (inputs_.size() > 1) return;
+  AddBackupFlags(app_, &backup_.source);
+  AddPointOption(app_, "--backup-at", &backup_.target,
+                 "Read a continuous backup as of this time or revision (default: its end)");
+}
+
+void Command::AddAliases() {
+  if (inputs_.empty() || app_->get_option_no_throw("--history") != nullptr) return;
+  app_->add_option("--history", backup_.source.history)->group("");
+}
+
+void Command::AimBackupAt(const backup::Target& target) {
+  if (backup_.target.time_ms || backup_.target.revision) return;
+  for (Input* input : inputs_) input->AimBackupAt(target);
 }
 
 Status Command::PrepareInputs() {
@@ -45,12 +63,21 @@ Status Command::PrepareInputs() {
     if (!NeedsConversion(*path)) continue;
     return InvalidArgument(
         *path + " is not a directory of raftkv; backups and etcd's files are read " +
-        "by summary, keys, history, leases, users, sessions, usage, verify, " + "export and diff");
+        "by summary, keys, history, changes, leases, users, sessions, usage, verify, " +
+        "export and diff");
   }
   for (Input* input : inputs_) {
-    RAFTKV_RETURN_IF_ERROR(input->Prepare(scratch_parent_ != nullptr ? *scratch_parent_ : ""));
+    RAFTKV_RETURN_IF_ERROR(
+        input->Prepare(scratch_parent_ != nullptr ? *scratch_parent_ : "", backup_));
   }
-  return Status::Ok();
+  const bool chooses =
+      backup_.target.time_ms || backup_.target.revision || backup_.source.has_choice();
+  if (chooses && std::ranges::none_of(inputs_, &Input::is_backup)) {
+    return InvalidArgument(
+        "--backup-at, --backup-history and --series are for a continuous backup, and " +
+        inputs_.front()->given() + " is none");
+  }
+  return decode_.Prepare();
 }
 
 Status Command::LoadAndRun(Report* report) {

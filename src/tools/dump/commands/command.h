@@ -16,6 +16,7 @@
 #include "common/status.h"
 #include "tools/dump/read/input.h"
 #include "tools/dump/report.h"
+#include "tools/support/decode_flags.h"
 
 namespace raftkv::tools::dump {
 
@@ -29,7 +30,10 @@ class Command {
   bool chosen() const { return app_->parsed(); }
 
   // Returns whether there is a password on the command line.
-  virtual bool has_password() const { return false; }
+  virtual bool has_password() const { return !backup_.source.place.s3_secret_key.empty(); }
+
+  // Adds raftkvctl's names for flags, unless the subcommand has another use for them.
+  void AddAliases();
 
   // Runs the subcommand, and returns the exit code. The process must have no other threads.
   int Execute();
@@ -59,6 +63,14 @@ class Command {
   // Converts inputs in `*parent`, if that is not empty once the command line is parsed.
   void ConvertIn(const std::string* parent) { scratch_parent_ = parent; }
 
+  // Says which state of a continuous backup is needed, unless --backup-at does. Call it in Prepare.
+  void AimBackupAt(const backup::Target& target);
+
+  // Adds --decode, which it returns, and the flags that go with it.
+  CLI::Option* AddDecode() { return decode_.AddTo(app_); }
+  // Returns null without --decode.
+  const decode::Decoder* decoder() const { return decode_.decoder(); }
+
   // Decodes a key from hexadecimal in place, for --hex-input.
   static Status FromHexInput(std::string* key);
 
@@ -80,6 +92,8 @@ class Command {
   std::string output_ = "text";
   std::vector<std::string*> directories_;
   std::vector<Input*> inputs_;
+  BackupChoice backup_;
+  DecodeFlags decode_;
   const std::string* scratch_parent_ = nullptr;
 };
 

@@ -15,6 +15,7 @@ std::unique_ptr<Command> MakeSummaryCommand(CLI::App* app);
 std::unique_ptr<Command> MakeMetaCommand(CLI::App* app);
 std::unique_ptr<Command> MakeLogCommand(CLI::App* app);
 std::unique_ptr<Command> MakeKeysCommand(CLI::App* app);
+std::unique_ptr<Command> MakeChangesCommand(CLI::App* app);
 std::unique_ptr<Command> MakeHistoryCommand(CLI::App* app);
 std::unique_ptr<Command> MakeUsageCommand(CLI::App* app);
 std::unique_ptr<Command> MakeExportCommand(CLI::App* app);

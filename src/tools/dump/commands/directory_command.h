@@ -6,6 +6,7 @@
 
 #include "tools/dump/commands/command.h"
 #include "tools/dump/read/directory.h"
+#include "tools/dump/rebuild/replay_flags.h"
 #include "tools/support/scratch.h"
 
 namespace raftkv::tools::dump {
@@ -23,7 +24,21 @@ class DirectoryCommand : public Command {
   const Input& input() const { return input_; }
   bool live() const { return live_; }
 
+  // Adds --replay, which StateOf then follows.
+  void AddReplay();
+  ReplayFlags& replay_flags() { return replay_flags_; }
+  // Returns null without --replay.
+  const RebuiltState* replayed_state() const { return replayed_state_.get(); }
+  store::Engine* StateOf(const NodeDirectory& directory) const {
+    return replayed_state_ ? replayed_state_->engine() : directory.engine();
+  }
+  // Calls ReportLeftOut for that state.
+  void ReportNotShown(const NodeDirectory& directory, Report* report) const;
+
  private:
+  // Runs in the child process while that can still fork.
+  virtual void BeforeOpening() {}
+
   // Checks the command's own options, like Command::Prepare.
   virtual Status PrepareOptions() { return Status::Ok(); }
 
@@ -37,11 +52,14 @@ class DirectoryCommand : public Command {
 
   Status Prepare() final;
   Status Run(Report* report) final;
+  Status ReplayAndRun(const NodeDirectory& directory, Report* report);
 
   Input input_;
   std::string path_;
   bool live_ = false;
   std::unique_ptr<ScratchDirectory> live_scratch_;
+  ReplayFlags replay_flags_;
+  std::unique_ptr<RebuiltState> replayed_state_;
 };
 
 }  // namespace raftkv::tools::dump

@@ -102,7 +102,9 @@ class ExportCommand : public DirectoryCommand {
 
 Status ExportCommand::PrepareOptions() {
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
-  return flags_.Prepare();
+  RAFTKV_RETURN_IF_ERROR(flags_.Prepare());
+  AimBackupAt(flags_.BackupTarget());
+  return Status::Ok();
 }
 
 Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {

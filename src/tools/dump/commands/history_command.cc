@@ -48,7 +48,7 @@ struct Version {
   uint64_t value_bytes = 0;
   uint32_t value_crc = 0;
   int64_t lease = 0;    // of a tombstone: the one whose end deleted the key
-  std::string value;    // with --values
+  std::string value;    // with --values or --decode
   int64_t time_ms = 0;  // when it was made; 0: not known
   const Candidate* by = nullptr;
   bool certain = false;  // by replay, not by what the entry says alone
@@ -67,6 +67,7 @@ class HistoryCommand : public DirectoryCommand {
     this->app()->add_option("key", key_, "The key")->required();
     this->app()->add_flag("--hex-input", hex_input_, "The key is hexadecimal");
     this->app()->add_flag("--values", values_, "Show the values too");
+    AddDecode()->excludes("--values");
     flags_.AddTo(this->app(), /*to_is_required=*/false);
   }
 
@@ -104,7 +105,9 @@ class HistoryCommand : public DirectoryCommand {
 
 Status HistoryCommand::PrepareOptions() {
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key_));
-  return flags_.Prepare();
+  RAFTKV_RETURN_IF_ERROR(flags_.Prepare());
+  AimBackupAt(flags_.BackupTarget());
+  return Status::Ok();
 }
 
 Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
@@ -216,7 +219,7 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     if (record.lease != 0) leases_.insert(record.lease);
     version.value_bytes = record.value.size();
     version.value_crc = Crc32c(record.value);
-    if (values_) version.value = record.value;
+    if (values_ || decoder() != nullptr) version.value = record.value;
   }
   return store::FromRocksDb(records.status(), "reading the versions");
 }
@@ -392,6 +395,16 @@ std::string HistoryCommand::ByText(const Version& version) const {
 
 void HistoryCommand::ReportVersion(store::Revision revision, const Version& version,
                                    Report* report) const {
+  const bool decodes = decoder() != nullptr && !version.tombstone;
+  const Version* before = nullptr;
+  if (const auto it = versions_.find(revision); it != versions_.begin()) {
+    const Version& last = std::prev(it)->second;
+    // A compaction may have removed the versions between.
+    if (!last.tombstone && last.create_revision == version.create_revision &&
+        last.version + 1 == version.version) {
+      before = &last;
+    }
+  }
   report->Record(
       [&] {
         std::string text = "revision " + std::to_string(revision.main);
@@ -407,7 +420,11 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
           if (values_) text += " " + QuoteText(version.value);
         }
         if (version.time_ms != 0) text += "  at " + FormatMoment(version.time_ms);
-        return text + "  " + ByText(version);
+        text += "  " + ByText(version);
+        if (!decodes) return text;
+        return text + IndentedBelow(before
+                                        ? decoder()->Compare(before->value, version.value).Text()
+                                        : decoder()->Decode(version.value, revision.main).Text());
       },
       [&] {
         Json json{{"type", "version"},
@@ -420,6 +437,10 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
           json["version"] = version.version;
           json["value_bytes"] = version.value_bytes;
           if (values_) json["value"] = ToBase64(version.value);
+        }
+        if (decodes) json["decoded"] = decoder()->Decode(version.value, revision.main).Json();
+        if (decodes && before) {
+          json["differences"] = decoder()->Compare(before->value, version.value).Json();
         }
         if (version.time_ms != 0) json["time_ms"] = version.time_ms;
         json["by"] = version.by != nullptr ? CandidateJson(*version.by) : Json(nullptr);

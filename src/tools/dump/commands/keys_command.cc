@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -9,7 +8,6 @@
 #include "tools/ctl/printer.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
-#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/rebuild/rebuild_flags.h"
 #include "tools/support/progress.h"
@@ -53,7 +51,8 @@ void PrintState(const store::AppliedRecord& applied, int64_t revision, uint64_t 
 }
 
 // One version of a key; `values`: with the bytes of its value.
-void PrintVersion(const KeyState& state, const char* type, bool values, Report* report) {
+void PrintVersion(const KeyState& state, const char* type, bool values,
+                  const decode::Decoder* decoder, Report* report) {
   const store::DataRecord& record = state.record;
   report->Record(
       [&] {
@@ -69,6 +68,9 @@ void PrintVersion(const KeyState& state, const char* type, bool values, Report* 
         line += (record.tombstone ? "  mod " : " mod ") + std::to_string(state.mod.main);
         if (!record.tombstone) line += " version " + std::to_string(record.version);
         if (record.lease != 0) line += " lease " + ctl::LeaseIdText(record.lease);
+        if (decoder != nullptr && !record.tombstone) {
+          line += IndentedBelow(decoder->Decode(record.value, state.mod.main).Text());
+        }
         return line;
       },
       [&] {
@@ -79,6 +81,7 @@ void PrintVersion(const KeyState& state, const char* type, bool values, Report* 
           return json;
         }
         if (values) json["value"] = ToBase64(record.value);
+        if (decoder) json["decoded"] = decoder->Decode(record.value, state.mod.main).Json();
         json["value_bytes"] = record.value.size();
         json["create_revision"] = record.create_revision;
         json["mod_revision"] = state.mod.main;
@@ -114,18 +117,12 @@ class KeysCommand : public DirectoryCommand {
     options->add_option("--revision", revision_, "As of this revision (0: the newest)");
     CLI::Option* const at = AddAtOption(options, &at_)->excludes("--revision");
     at->description(at->get_description() + ". Implies --replay, except with --live");
-    options->add_flag("--replay", replay_,
-                      "Apply the log after the applied state, as far as it is known to be "
-                      "committed: what a restarted node serves before it hears from others");
-    options->add_option("--through", through_, "Replay up to this index, or 'last'");
-    options->add_option("--scratch-dir", scratch_dir_,
-                        "Where to make the copy for --replay (default: $TMPDIR or /tmp; on the "
-                        "file system of DIR it needs next to no space)");
+    AddReplay();
+    AddDecode()->excludes("--values");
   }
 
  private:
   Status PrepareOptions() override;
-  Status SetThrough();
   Status RunOn(const NodeDirectory& directory, Report* report) override;
   Status Show(store::Engine* engine, int64_t revision, uint64_t* shown, Report* report) const;
 
@@ -138,48 +135,19 @@ class KeysCommand : public DirectoryCommand {
   int64_t revision_ = 0;
   std::optional<std::string> at_;
   int64_t at_ms_ = 0;
-  bool replay_ = false;
-  std::string through_;
-  std::string scratch_dir_;
-  std::unique_ptr<ScratchDirectory> scratch_;
-  RebuildOptions rebuild_;
 };
 
 Status KeysCommand::PrepareOptions() {
   if (revision_ < 0) return Status(Code::kInvalidArgument, "--revision can't be negative");
   if (at_) {
     RAFTKV_ASSIGN_OR_RETURN(at_ms_, ParseMoment(*at_, NowMs()));
-    if (!live()) replay_ = true;
+    if (!live()) replay_flags().Imply();
+    AimBackupAt({.time_ms = at_ms_});
   }
-  if (live() && replay_) {
-    return Status(Code::kInvalidArgument,
-                  "--replay works in a copy, which can't be made of a running node's directory");
-  }
+  if (revision_ > 0) AimBackupAt({.revision = revision_});
   if (hex_input_) {
     RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
     for (std::string& key : range_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key));
-  }
-  RAFTKV_RETURN_IF_ERROR(SetThrough());
-  if (!replay_) return Status::Ok();
-  RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
-  return Status::Ok();
-}
-
-Status KeysCommand::SetThrough() {
-  // The commit index on disk may lag what was applied: then the state as it is.
-  rebuild_.target.kind = Target::Kind::kCertain;
-  if (through_.empty()) return Status::Ok();
-  if (!replay_) return Status(Code::kInvalidArgument, "--through needs --replay");
-  if (through_ == "last") {
-    rebuild_.target.kind = Target::Kind::kLast;
-    return Status::Ok();
-  }
-  rebuild_.target.kind = Target::Kind::kIndex;
-  const char* last = through_.data() + through_.size();
-  const auto [end, error] = std::from_chars(through_.data(), last, rebuild_.target.value);
-  if (error != std::errc() || end != last || rebuild_.target.value == 0) {
-    return Status(Code::kInvalidArgument,
-                  "--through takes an index or 'last', not '" + through_ + "'");
   }
   return Status::Ok();
 }
@@ -187,29 +155,20 @@ Status KeysCommand::SetThrough() {
 Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
   if (at_) {
     RAFTKV_ASSIGN_OR_RETURN(const auto timeline,
-                            Timeline::Open(directory, scratch_.get(), "", report));
+                            Timeline::Open(directory, replay_flags().scratch(), "", report));
     RAFTKV_ASSIGN_OR_RETURN(revision_, timeline->RevisionAt(at_ms_));
   }
-  store::Engine* engine = directory.engine();
-  std::unique_ptr<RebuiltState> replayed;
-  if (replay_) {
-    RAFTKV_ASSIGN_OR_RETURN(replayed, RebuiltState::Make(directory, *scratch_, rebuild_));
-    engine = replayed->engine();
-  }
+  store::Engine* const engine = StateOf(directory);
+  const RebuiltState* const replayed = replayed_state();
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord applied, ReadAppliedOrInitial(engine));
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t revision, ChooseRevision(revision_, applied, replay_));
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t revision,
+                          ChooseRevision(revision_, applied, replayed != nullptr));
   store::AppliedRecord state = applied;
   if (input().is_converted()) state.position = {};  // it is that of the scratch directory
   PrintState(state, revision, replayed ? replayed->replayed() : 0, report);
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(Show(engine, revision, &shown, report));
-  if (rebuild_.target.IsNewest() && revision_ == 0) {
-    ReportLeftOut(directory, applied.position.index,
-                  live()    ? "ask the node for them"
-                  : replay_ ? "add --through last to apply them, though they may not be committed"
-                            : "add --replay to apply them",
-                  report);
-  }
+  if (revision_ == 0) ReportNotShown(directory, report);
   const std::string what = history_ ? "versions" : "keys";
   const bool limited = limit_ && shown == *limit_;
   report->Print(std::to_string(shown) + " " + what + (limited ? " shown, as --limit says" : ""),
@@ -224,7 +183,7 @@ Status KeysCommand::Show(store::Engine* engine, int64_t revision, uint64_t* show
   Progress progress("reading", history_ ? "versions" : "keys");
   // Called only while there is one more to show.
   const auto show = [&](const KeyState& state) {
-    PrintVersion(state, history_ ? "version" : "key", values_, report);
+    PrintVersion(state, history_ ? "version" : "key", values_, decoder(), report);
     progress.Add();
     return ++*shown != limit_;
   };

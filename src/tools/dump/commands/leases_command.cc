@@ -14,7 +14,6 @@
 #include "tools/ctl/requests.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
-#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
 
@@ -30,6 +29,7 @@ class LeasesCommand : public DirectoryCommand {
                                          "not stored: the leader counts that",
                           .example = "raftkv-dump leases data/n1 --keys"},
                          Live::kAllowed) {
+    AddReplay();
     this->app()->add_option("--id", id_text_, "Only this lease, in hexadecimal");
     this->app()->add_flag("--keys", keys_, "Show the keys attached to each");
     this->app()->add_option("--limit", limit_, "At most so many");
@@ -107,7 +107,7 @@ Status LeasesCommand::Show(store::Engine* engine, const store::Lease& lease, Rep
 }
 
 Status LeasesCommand::RunOn(const NodeDirectory& directory, Report* report) {
-  store::Engine* const engine = directory.engine();
+  store::Engine* const engine = StateOf(directory);
   RAFTKV_RETURN_IF_ERROR(CountKeys(engine, report));
   uint64_t shown = 0;
   Status reading = Status::Ok();
@@ -126,7 +126,7 @@ Status LeasesCommand::RunOn(const NodeDirectory& directory, Report* report) {
       });
   RAFTKV_RETURN_IF_ERROR(read);
   RAFTKV_RETURN_IF_ERROR(reading);
-  ReportNotStored(directory, kShowTheLog, report);
+  ReportNotShown(directory, report);
   report->Print(std::to_string(shown) + " leases",
                 Json{{"type", "end"}, {"leases", shown}, {"problems", report->problems()}});
   return Status::Ok();

@@ -6,7 +6,6 @@
 
 #include "raft/acknowledged.h"
 #include "tools/dump/read/log_reader.h"
-#include "tools/dump/read/state_reader.h"
 #include "wal/fence.h"
 
 namespace raftkv::tools::dump {
@@ -56,15 +55,6 @@ void ReportLeftOut(const NodeDirectory& directory, Index shown, std::string_view
         "writes may be missing: the log ends at index {} and lacks entries that this node had "
         "acknowledged, at least up to index {}; use another member's directory",
         bounds->last.value(), acknowledged->value()));
-  }
-}
-
-void ReportNotStored(const NodeDirectory& directory, std::string_view advice, Report* report) {
-  const StatusOr<store::AppliedRecord> stored = ReadAppliedOrInitial(directory.engine());
-  if (stored.ok()) {
-    ReportLeftOut(directory, stored->position.index, advice, report);
-  } else {
-    report->Problem(stored.status().message());
   }
 }
 

@@ -22,6 +22,7 @@ struct LogOptions {
   std::optional<uint64_t> limit;
   bool values = false;  // show the bytes of values, not only their size
   bool raw = false;     // show the bytes of records
+  const decode::Decoder* decoder = nullptr;
 };
 
 // Reports records as they come and remembers what the next one is held against.
@@ -43,7 +44,7 @@ class LogDumper {
     const wal::EntryView& entry = *record.entry;
     StatusOr<Json> command = Json();
     if (entry.kind == EntryKind::kCommand) {
-      command = DescribeCommand(entry.payload, {options_.values});
+      command = DescribeCommand(entry.payload, {options_.values, options_.decoder});
     } else if (entry.kind == EntryKind::kConfig) {
       command = DescribeConfig(entry.payload);
     }
@@ -145,6 +146,7 @@ class LogCommand : public DirectoryCommand {
     flags->add_flag("--raw", options_.raw,
                     "Show the bytes of each record, with header and CRC; not for changes of users, "
                     "which contain secrets");
+    AddDecode()->excludes("--values")->excludes("--raw");
   }
 
  private:
@@ -156,6 +158,7 @@ class LogCommand : public DirectoryCommand {
 };
 
 Status LogCommand::PrepareOptions() {
+  options_.decoder = decoder();
   if (!hex_input_ || !options_.key) return Status::Ok();
   return FromHexInput(&*options_.key);
 }

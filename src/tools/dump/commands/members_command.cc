@@ -110,7 +110,9 @@ class MembersCommand : public DirectoryCommand {
                  "Every configuration that is in the directory with its position in the log, and "
                  "who belongs to the newest, which is the one in force",
              .example = "raftkv-dump members data/n1"},
-            Live::kAllowed, Needs::kNode) {}
+            Live::kAllowed, Needs::kNode) {
+    AddReplay();
+  }
 
  private:
   Status RunOn(const NodeDirectory& directory, Report* report) override;
@@ -133,7 +135,8 @@ Status MembersCommand::RunOn(const NodeDirectory& directory, Report* report) {
               {"committed", !configuration.in_log || configuration.position.index <= commit}};
     ShowConfiguration(std::move(json), configuration.membership, report);
   }
-  const StatusOr<store::ClusterState> applied = store::ReadClusterState(engine->db(), engine->kv());
+  store::Engine* const state = StateOf(directory);
+  const StatusOr<store::ClusterState> applied = store::ReadClusterState(state->db(), state->kv());
   if (!applied.ok()) {
     report->Problem("the applied configuration: " + applied.status().message());
   } else if (applied->configuration) {
@@ -142,7 +145,7 @@ Status MembersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   }
   if (configurations.empty()) return Status::Ok();
   const Membership& newest = configurations.back().membership;
-  RAFTKV_ASSIGN_OR_RETURN(const Attributes attributes, ReadAttributes(engine, report));
+  RAFTKV_ASSIGN_OR_RETURN(const Attributes attributes, ReadAttributes(state, report));
   for (const NodeId id : newest.All()) {
     const Json json = MemberJson(newest, attributes, id, id == engine->identity().node);
     report->Print(MemberText(json), json);

@@ -150,6 +150,7 @@ class MetaCommand : public DirectoryCommand {
              .example = "raftkv-dump meta data/n1",
              .shape = Shape::kDocument},
             Live::kAllowed, Needs::kNode) {
+    AddReplay();
     this->app()->add_flag("--quick", quick_, "Don't read the whole log to verify it");
   }
 
@@ -167,9 +168,10 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   meta.log = ReadLogMeta(engine);
   RAFTKV_ASSIGN_OR_RETURN(meta.bounds, ReadLogBounds(engine, meta.log));
   RAFTKV_ASSIGN_OR_RETURN(meta.last_term, ReadLastTerm(engine, meta.bounds));
-  meta.applied = ReadApplied(engine);
-  meta.cluster = store::ReadClusterState(engine->db(), engine->kv());
-  meta.auth = store::ReadAuthState(engine->db(), engine->kv());
+  store::Engine* const state = StateOf(directory);
+  meta.applied = ReadApplied(state);
+  meta.cluster = store::ReadClusterState(state->db(), state->kv());
+  meta.auth = store::ReadAuthState(state->db(), state->kv());
   const Json json = ToJson(directory, meta);
   report->Print(MetaText(json), json);
 

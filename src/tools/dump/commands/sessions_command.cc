@@ -9,7 +9,6 @@
 #include "store/records/session.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
-#include "tools/dump/commands/left_out.h"
 #include "tools/dump/facts.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
@@ -78,6 +77,7 @@ class SessionsCommand : public DirectoryCommand {
                             "each that was applied, and what it was answered",
              .example = "raftkv-dump sessions data/n1 --limit 20"},
             Live::kAllowed) {
+    AddReplay();
     this->app()->add_option("--client", client_, "Only the session of this client id");
     this->app()->add_option("--limit", limit_, "At most so many");
   }
@@ -92,7 +92,7 @@ class SessionsCommand : public DirectoryCommand {
 Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(ForEachKvRecord(
-      directory.engine(), store::kSessionKind, [&](std::string_view key, std::string_view bytes) {
+      StateOf(directory), store::kSessionKind, [&](std::string_view key, std::string_view bytes) {
         if (limit_ && shown >= *limit_) return false;
         std::string_view id;
         Status status = store::DecodeSessionKey(key, &id);
@@ -108,7 +108,7 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
         if (!status.ok()) report->Problem(status.message());
         return true;
       }));
-  ReportNotStored(directory, kShowTheLog, report);
+  ReportNotShown(directory, report);
   report->Print(std::to_string(shown) + " sessions",
                 Json{{"type", "end"}, {"sessions", shown}, {"problems", report->problems()}});
   return Status::Ok();

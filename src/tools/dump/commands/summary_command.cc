@@ -20,6 +20,7 @@
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/start_outlook.h"
 #include "tools/dump/read/state_reader.h"
+#include "tools/dump/rebuild/restart_state.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -169,6 +170,7 @@ std::string SummaryText(const Json& json) {
   const auto line = [&](const std::string& label, const std::string& words) {
     AppendLine(label, words, &out);
   };
+  AppendRestart(json["restart"], &out);
   line("node", EscapeText(json["node_name"].get<std::string>()) + ", id " +
                    json["node_id"].get<std::string>() + ", cluster " +
                    json["cluster_id"].get<std::string>() + ", format " +
@@ -241,24 +243,71 @@ class SummaryCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "summary",
-             .description = "One screen: whose directory it is, how far log and applied state "
-                            "go, what takes space, what a restart would replay, and whether it "
+             .description = "One screen: what a restart would serve, whose directory it is, how "
+                            "far log and applied state go, what takes space, and whether it "
                             "would start",
              .example = "raftkv-dump summary data/n1",
              .shape = Shape::kDocument},
             Live::kAllowed) {
-    this->app()->add_flag("--quick", quick_, "Don't count keys; don't verify the whole log");
+    this->app()->add_flag("--quick", quick_, "Don't count keys; don't verify or replay the log");
+    this->app()
+        ->add_flag("--replay")
+        ->description(kAlwaysReplays)
+        ->excludes("--quick")
+        ->excludes("--live");
+    this->app()->add_option("--scratch-dir", scratch_parent_,
+                            "Where to replay the log (default: $TMPDIR or /tmp)");
+    ConvertIn(&scratch_parent_);
   }
 
  private:
+  Status PrepareOptions() override;
+  void BeforeOpening() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
   Status RunWithout(const Status& why, Report* report) override;
   StatusOr<Json> Read(const NodeDirectory& directory);
   Json StartJson(const NodeDirectory& directory);
+  Json RestartJson(const Json& summary) const;
 
   bool quick_ = false;
+  std::string scratch_parent_;
+  std::unique_ptr<ScratchDirectory> scratch_;
+  Json restart_;
+  Status replay_status_;
   std::vector<std::string> problems_;  // to be reported after the record
 };
+
+Status SummaryCommand::PrepareOptions() {
+  if (input().is_converted()) return Status::Ok();
+  if (quick_ || live()) {
+    restart_["unknown"] =
+        std::string(quick_ ? "--quick" : "--live") + " shows only what was flushed";
+  } else if (auto scratch = ScratchDirectory::Make(scratch_parent_); scratch.ok()) {
+    scratch_ = *std::move(scratch);
+  } else {
+    // The rest of the summary needs no place to write.
+    restart_["unknown"] = scratch.status().message() + "; give another --scratch-dir";
+  }
+  return Status::Ok();
+}
+
+void SummaryCommand::BeforeOpening() {
+  if (!scratch_) return;
+  const StatusOr<Json> restart = ForeseeRestart(path(), *scratch_);
+  replay_status_ = restart.status();
+  restart_ = restart.ok() ? *restart : Json{{"unknown", replay_status_.message()}};
+}
+
+Json SummaryCommand::RestartJson(const Json& summary) const {
+  if (!problems_.empty()) return {{"unknown", "the directory has problems"}};
+  if (!restart_.is_null()) return restart_;
+  const Json& applied = summary["applied"];
+  if (applied.is_null()) return {{"live_keys", 0}, {"revision", 1}, {"leases", 0}, {"replayed", 0}};
+  return {{"live_keys", summary["live_keys"]},
+          {"revision", applied["revision"]},
+          {"leases", applied["leases"]},
+          {"replayed", 0}};
+}
 
 Json SummaryCommand::StartJson(const NodeDirectory& directory) {
   // A running node has started, and what it writes meanwhile would look like a contradiction.
@@ -339,7 +388,11 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
 }
 
 Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {
-  RAFTKV_ASSIGN_OR_RETURN(const Json json, Read(directory));
+  RAFTKV_ASSIGN_OR_RETURN(Json json, Read(directory));
+  if (problems_.empty() && replay_status_.code() == Code::kCorruption) {
+    problems_.push_back("replaying the log in a copy: " + replay_status_.message());
+  }
+  json["restart"] = RestartJson(json);
   if (input().is_converted()) {
     PrintConverted(input(), json, report);
   } else {

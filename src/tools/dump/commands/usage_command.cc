@@ -10,7 +10,6 @@
 #include "common/formats/base64.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
-#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/usage/prefix_tree.h"
 #include "tools/dump/usage/usage_picture.h"
@@ -75,6 +74,7 @@ class UsageCommand : public DirectoryCommand {
                           .example = "raftkv-dump usage data/n1 --picture usage.svg",
                           .shape = Shape::kDocument},
                          Live::kAllowed) {
+    AddReplay();
     app()->add_option("--prefix", options_.prefix, "Only keys that start so");
     app()
         ->add_option("--separator", options_.separator, "What ends a part of a key")
@@ -124,9 +124,9 @@ class UsageCommand : public DirectoryCommand {
 
   Status RunOn(const NodeDirectory& directory, Report* report) override {
     RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord applied,
-                            ReadAppliedOrInitial(directory.engine()));
+                            ReadAppliedOrInitial(StateOf(directory)));
     RAFTKV_ASSIGN_OR_RETURN(const PrefixUsage all,
-                            AddUp(directory.engine(), applied.compact_revision));
+                            AddUp(StateOf(directory), applied.compact_revision));
     const std::string revisions = fmt::format(
         "revisions {} to {}", std::max<int64_t>(applied.compact_revision, 1), applied.revision);
     if (!picture_.empty()) {
@@ -143,7 +143,7 @@ class UsageCommand : public DirectoryCommand {
     json.update(UsageJson(all));
     report->Print(text, json);
     for (const Status& damage : damage_) report->Problem(damage.message());
-    ReportNotStored(directory, kShowTheLog, report);
+    ReportNotShown(directory, report);
     return Status::Ok();
   }
 

@@ -10,7 +10,6 @@
 #include "store/records/auth.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
-#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
 
@@ -45,7 +44,9 @@ class UsersCommand : public DirectoryCommand {
                           .description = "Whether authentication is on, what each role allows, and "
                                          "the users with their roles",
                           .example = "raftkv-dump users data/n1"},
-                         Live::kAllowed) {}
+                         Live::kAllowed) {
+    AddReplay();
+  }
 
  private:
   Status RunOn(const NodeDirectory& directory, Report* report) override;
@@ -103,7 +104,7 @@ Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   uint64_t shown = 0;
   // Calls `show` with the name and the message of each record of a kind.
   const auto for_each = [&]<typename Message>(char kind, Message message, const auto& show) {
-    return ForEachKvRecord(directory.engine(), kind,
+    return ForEachKvRecord(StateOf(directory), kind,
                            [&](std::string_view key, std::string_view record) {
                              const Status status = store::DecodeAuthRecord(key, record, &message);
                              if (status.ok()) {
@@ -127,7 +128,7 @@ Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(for_each(store::kRoleKind, rights::Role(), ShowRole));
   const uint64_t roles = std::exchange(shown, 0);
   RAFTKV_RETURN_IF_ERROR(for_each(store::kUserKind, rights::User(), ShowUser));
-  ReportNotStored(directory, kShowTheLog, report);
+  ReportNotShown(directory, report);
   report->Print(
       std::to_string(shown) + " users, " + std::to_string(roles) + " roles",
       Json{{"type", "end"}, {"users", shown}, {"roles", roles}, {"problems", report->problems()}});

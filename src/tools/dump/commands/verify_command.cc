@@ -186,7 +186,7 @@ class VerifyCommand : public Command {
                  .example = "raftkv-dump verify data/n1 --deep"}) {
     AddInput(&input_);
     ConvertIn(&scratch_parent_);
-    app()->add_flag("--deep", deep_,
+    app()->add_flag("--deep,--replay", deep_,
                     "Also read every block of every table, and make the state anew from the log, "
                     "in a copy, where the log reaches back to the start");
     app()
@@ -198,6 +198,11 @@ class VerifyCommand : public Command {
 
  private:
   Status Prepare() override {
+    if (input_.is_backup()) {
+      return InvalidArgument(
+          "this would check only one state of a continuous backup; 'raftkvctl backup verify' "
+          "checks all its files");
+    }
     if (!deep_) return Status::Ok();
     RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_parent_));
     return Status::Ok();

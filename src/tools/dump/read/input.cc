@@ -88,10 +88,15 @@ std::string NodeDirectoryIn(const std::string& path) {
 
 bool NeedsConversion(const std::string& path) {
   std::error_code error;
-  return std::filesystem::is_regular_file(path, error) || !EtcdDirectoryOf(path).empty();
+  return std::filesystem::is_regular_file(path, error) || !EtcdDirectoryOf(path).empty() ||
+         IsContinuousBackup(path);
 }
 
-Status Input::Prepare(const std::string& scratch_parent) {
+Status Input::Prepare(const std::string& scratch_parent, const BackupChoice& choice) {
+  choice_ = choice;
+  choice_.source.place.place = given_;
+  is_backup_ = IsContinuousBackup(given_);
+  if (is_backup_ && !converts_backup_) return Status::Ok();
   directory_ = NodeDirectoryIn(given_);
   if (directory_ != given_ && etcd::HasEtcdFiles(given_)) {
     fmt::print(stderr,
@@ -112,13 +117,21 @@ Status Input::Load() {
                             etcd::Progress progress(shown.Renamer(), nullptr);
                             const std::string etcd_directory = EtcdDirectoryOf(given_);
                             const StatusOr<Json> json =
-                                etcd_directory.empty()
+                                is_backup_ ? ConvertBackup(choice_, directory_)
+                                : etcd_directory.empty()
                                     ? ConvertFile(given_, directory_, &progress)
                                     : ConvertEtcdDirectory(etcd_directory, directory_, &progress);
                             if (!json.ok()) return json.status();
-                            return json->dump();
+                            return json->dump(-1, ' ', false, Json::error_handler_t::replace);
                           }));
   source_ = Json::parse(source);
+  if (is_backup_) {
+    fmt::print(stderr,
+               "{}raftkv-dump: note: this is the backup's state as of {}; 'raftkv-dump changes' "
+               "searches all that it holds\n",
+               source_.value("warnings", ""), source_.value("as_of", ""));
+    source_.erase("warnings");
+  }
   if (source_["kind"] == "etcd database") {
     fmt::print(
         stderr,

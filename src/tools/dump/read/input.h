@@ -6,6 +6,7 @@
 #include <string>
 
 #include "common/status.h"
+#include "tools/dump/read/backup_input.h"
 #include "tools/dump/report.h"
 #include "tools/support/scratch.h"
 
@@ -15,7 +16,7 @@ namespace raftkv::tools::dump {
 // `path`.
 std::string NodeDirectoryIn(const std::string& path);
 
-// Returns whether `path` is a file or etcd's directory, and no node's.
+// Returns whether `path` is a file, a continuous backup or etcd's directory, and no node's.
 bool NeedsConversion(const std::string& path);
 
 class Input {
@@ -25,7 +26,7 @@ class Input {
   const std::string& given() const { return given_; }
 
   // Call this in the parent process, which then removes the scratch directory.
-  Status Prepare(const std::string& scratch_parent);
+  Status Prepare(const std::string& scratch_parent, const BackupChoice& choice);
   // Call this in the child process, before it opens a database. Returns kCorruption for a damaged file.
   Status Load();
 
@@ -36,7 +37,17 @@ class Input {
   const Json& source() const { return source_; }
   std::string SourceText() const;
 
+  // These are about a continuous backup.
+  bool is_backup() const { return is_backup_; }
+  const BackupChoice& backup_choice() const { return choice_; }
+  void AimBackupAt(const backup::Target& target) { choice_.target = target; }
+  // For a command that reads its files by itself.
+  void LeaveBackupUnconverted() { converts_backup_ = false; }
+
  private:
+  bool is_backup_ = false;
+  bool converts_backup_ = true;
+  BackupChoice choice_;
   std::string given_;
   std::string directory_;
   std::unique_ptr<ScratchDirectory> scratch_;

@@ -236,6 +236,17 @@ StatusOr<std::unique_ptr<RebuiltState>> RebuiltState::Make(const NodeDirectory& 
   return Builder(directory, scratch, options).Build();
 }
 
+Status RebuiltState::ApplyRest(const NodeDirectory& directory) {
+  wal::LogStore log(directory.engine());
+  RAFTKV_ASSIGN_OR_RETURN(const wal::RecoveredLog recovered, log.Recover());
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t more,
+                          ReplayLog(log, engine(), scratch_.kv(), recovered.last, 0, {}));
+  replayed_ += more;
+  const Index known = std::max(recovered.hard_state.commit, base_position_.index);
+  beyond_commit_ = recovered.last > known ? recovered.last - known : 0;
+  return Status::Ok();
+}
+
 StatusOr<std::unique_ptr<store::SnapshotSource>> RebuiltState::TakeSource() {
   return scratch_.ToSnapshot(membership_, RandomId());
 }

@@ -75,6 +75,9 @@ class RebuiltState {
   // have been acknowledged to a client.
   uint64_t beyond_commit() const { return beyond_commit_; }
 
+  // Goes on to the end of the log of the directory that it was made from.
+  Status ApplyRest(const NodeDirectory& directory);
+
   // Returns the whole state as a snapshot source. engine() and kv() can't be used afterwards.
   StatusOr<std::unique_ptr<store::SnapshotSource>> TakeSource();
 

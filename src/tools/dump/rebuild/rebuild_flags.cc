@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "common/formats/moment.h"
+#include "tools/dump/rebuild/replay_flags.h"
 
 namespace raftkv::tools::dump {
 
@@ -25,6 +26,7 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
     to->description(to->get_description() + ". Give this or --at");
   } else {
     to->capture_default_str();
+    app->add_flag("--replay")->description(kAlwaysReplays);
   }
   AddAtOption(app, &at_)->excludes(to);
   app->add_option("--from-snapshot", options_.snapshot_file,
@@ -47,6 +49,11 @@ Status RebuildFlags::Prepare() {
   }
   RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
   return Status::Ok();
+}
+
+backup::Target RebuildFlags::BackupTarget() const {
+  if (options_.target.kind != Target::Kind::kRevision) return {.time_ms = at_ms_};
+  return {.revision = static_cast<int64_t>(options_.target.value)};
 }
 
 Status RebuildFlags::FindTarget(const NodeDirectory& directory, Report* report) {

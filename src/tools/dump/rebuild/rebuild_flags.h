@@ -8,6 +8,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "backup/rebuild.h"
 #include "common/status.h"
 #include "tools/dump/rebuild/rebuild.h"
 #include "tools/dump/rebuild/timeline.h"
@@ -31,6 +32,9 @@ class RebuildFlags {
   Status FindTarget(const NodeDirectory& directory, Report* report);
   StatusOr<std::unique_ptr<Timeline>> OpenTimeline(const NodeDirectory& directory,
                                                    Report* report) const;
+
+  // Returns the state of a continuous backup that has the target.
+  backup::Target BackupTarget() const;
 
   RebuildOptions& options() { return options_; }
   const ScratchDirectory& scratch() const { return *scratch_; }

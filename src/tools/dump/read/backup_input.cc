@@ -1,0 +1,80 @@
+#include "tools/dump/read/backup_input.h"
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_replace.h>
+
+#include <filesystem>
+#include <sstream>
+
+#include "backup/place/place_flags.h"
+#include "common/formats/moment.h"
+#include "datadir/open.h"
+#include "tools/dump/rebuild/rebuild.h"
+#include "tools/support/new_cluster.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::dump {
+
+bool IsContinuousBackup(const std::string& path) {
+  if (path.starts_with("s3://")) return true;
+  std::error_code error;
+  if (std::filesystem::exists(datadir::DatabasePath(path), error)) return false;
+  for (const auto& folder : std::filesystem::directory_iterator(path, error)) {
+    if (backup::ParseSeriesName(folder.path().filename().string())) return true;
+  }
+  return false;
+}
+
+void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags) {
+  const size_t own = app->get_options().size();
+  backup::AddPlaceFlags(app, &flags->place, /*has_short_names=*/true);
+  // They would outnumber each command's own flags in its help.
+  const std::vector<CLI::Option*> options = app->get_options();
+  for (size_t i = own; i < options.size(); ++i) options[i]->group("");
+  app->add_option("--series", flags->series,
+                  "Of a continuous backup, the series whose name begins so. The flags for its key "
+                  "and for S3 are those of 'raftkvctl backup list'");
+  app->add_option("--backup-history", flags->history,
+                  "Of a continuous backup, the history whose id begins so");
+}
+
+CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Target* point,
+                            const std::string& description) {
+  const auto read = [name, point](const std::string& text) {
+    if (int64_t revision = 0; absl::SimpleAtoi(text, &revision)) {
+      if (revision < 1) throw CLI::ValidationError(name, "a revision is at least 1");
+      point->revision = revision;
+      return;
+    }
+    const StatusOr<int64_t> time_ms = ParseMoment(text, NowMs());
+    if (!time_ms.ok()) throw CLI::ValidationError(name, time_ms.status().message());
+    point->time_ms = *time_ms;
+  };
+  return app->add_option_function<std::string>(name, read, description);
+}
+
+StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out) {
+  RAFTKV_ASSIGN_OR_RETURN(
+      store::RestoreOptions options,
+      NewClusterOptions({.name = "file", .bump_revision = 0, .mark_compacted = false}, out));
+  options.engine = ScratchEngineOptions(options.engine.path);
+  ctl::BackupSourceFlags flags = choice.source;
+  flags.scratch_dir = out;
+  std::ostringstream warnings;
+  const ctl::Output output{nullptr, &warnings, &warnings};
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, ctl::BackupSource::Open(flags, output));
+  RAFTKV_ASSIGN_OR_RETURN(const auto state, source->Rebuild(choice.target, "--backup-at"));
+  const backup::Series& series = state->series();
+  Json json{{"kind", "continuous backup"},
+            {"bytes", series.bytes()},
+            {"cluster_id", IdText(series.cluster.value())},
+            {"series", series.name},
+            {"as_of", FormatMoment(choice.target.time_ms.value_or(state->last_moment().time_ms))},
+            {"warnings", absl::StrReplaceAll(warnings.str(), {{"raftkvctl: ", "raftkv-dump: "}})}};
+  options.identity.cluster = series.cluster;
+  RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, state->ToSnapshot());
+  RAFTKV_RETURN_IF_ERROR(store::RestoreFrom(snapshot.get(), options).status());
+  return json;
+}
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,31 @@
+// Lets commands read a continuous backup, in a directory or a bucket.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <string>
+
+#include "common/status.h"
+#include "tools/ctl/backup/backup_source.h"
+#include "tools/dump/report.h"
+
+namespace raftkv::tools::dump {
+
+// Says how to reach a backup, and which of its states is meant.
+struct BackupChoice {
+  ctl::BackupSourceFlags source;
+  backup::Target target;
+};
+
+bool IsContinuousBackup(const std::string& path);
+
+void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags);
+
+// Adds an option that takes a time, or a bare number for a revision.
+CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Target* point,
+                            const std::string& description);
+
+// Restores the chosen state into the directory `out`, and describes it. The field "warnings" has
+// lines for the user.
+StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out);
+
+}  // namespace raftkv::tools::dump

@@ -1,0 +1,37 @@
+#include "tools/dump/rebuild/replay_flags.h"
+
+namespace raftkv::tools::dump {
+
+void ReplayFlags::AddTo(CLI::App* app) {
+  app->add_flag("--replay", replays_,
+                "Apply the log after the applied state, as far as it is known to be "
+                "committed: what a restarted node serves before it hears from others");
+  app->add_option("--through", through_, "Replay up to this index, or 'last'");
+  app->add_option("--scratch-dir", scratch_parent_,
+                  "Where to make the copy for --replay (default: $TMPDIR or /tmp; on the "
+                  "file system of DIR it needs next to no space)");
+}
+
+Status ReplayFlags::Prepare(bool is_live) {
+  if (is_live && replays_) {
+    return InvalidArgument(
+        "--replay works in a copy, which can't be made of a running node's directory");
+  }
+  RAFTKV_RETURN_IF_ERROR(ReadThrough());
+  if (!replays_) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_parent_));
+  return Status::Ok();
+}
+
+Status ReplayFlags::ReadThrough() {
+  if (through_.empty()) return Status::Ok();
+  if (!replays_) return InvalidArgument("--through needs --replay");
+  const StatusOr<Target> target = ParseTarget(through_ == "last" ? through_ : "index:" + through_);
+  if (!target.ok()) {
+    return InvalidArgument("--through takes an index or 'last', not '" + through_ + "'");
+  }
+  options_.target = *target;
+  return Status::Ok();
+}
+
+}  // namespace raftkv::tools::dump
