@@ -44,9 +44,17 @@ class Kubernetes:
             "--etcd-compaction-interval=0",  # tests compact when they mean to
             "--disable-admission-plugins=StorageObjectInUseProtection")  # no controller would release the claims
         wait_until(self._is_ready, "the API server is ready", 180, 1)
+        self.start_controllers()
+        return self
+
+    def start_controllers(self):
         self._spawn("kube-controller-manager", f"--kubeconfig={self._config}", "--leader-elect=false",
                     "--secure-port=0", "--controllers=" + ",".join(f"{name}-controller" for name in CONTROLLERS))
-        return self
+
+    def stop_controllers(self):
+        manager = self._processes.pop()
+        manager.kill()
+        manager.wait()
 
     def close(self):
         for process in self._processes:
