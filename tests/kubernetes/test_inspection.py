@@ -38,14 +38,18 @@ def test_decoded_objects_equal_what_kubectl_shows(kubernetes, cluster, shop, for
                      "--print-value-only", "-w", form)
     ours = ([kv["decoded"]["value"] for kv in json.loads(text)["kvs"]] if form == "json"
             else yaml.load_all(text, yaml.CSafeLoader))
-    compared = []
+    compared, different = [], []
     for decoded in ours:
         shown = theirs.get(decoded.get("metadata", {}).get("uid"))
         # A controller may have written since, and the API server converts what it stores in an older version.
         if (shown and shown["metadata"]["resourceVersion"] == decoded["metadata"]["resourceVersion"]
                 and shown["apiVersion"] == decoded["apiVersion"]):
-            assert decoded == shown, f"{decoded}\n{shown}"
+            if decoded["kind"] == "PersistentVolumeClaim":
+                decoded["status"].setdefault("phase", "Pending")  # not stored: the API server adds it when it reads
+            if decoded != shown:
+                different.append(f"{decoded}\n{shown}")
             compared.append(shown["kind"])
+    assert not different, "\n\n".join(different)
     print(f"{len(compared)} of {len(theirs)} objects compared, of {len(set(compared))} kinds")
     assert {each["kind"] for each in theirs.values()} - set(compared) <= {
         "PodTemplate", "CustomResourceDefinition", "APIService"}

@@ -492,6 +492,7 @@ def test_objects_of_kubernetes_are_decoded(page, node):
     page.shows("~ spec.replicas: 1 -> 3", "dialog")
     page.confirm("Close")
     page.click("Go back", row="Deployment")
+    page.click("Show changes")
     page.shows("~ spec.replicas: 3 -> 1", "dialog")
     page.confirm("Cancel")
     page.click("login")
