@@ -43,9 +43,9 @@ StatusOr<std::string> DecodeKey(const Methods& methods, const Target& target,
   static std::mutex one_at_a_time;
   const std::lock_guard lock(one_at_a_time);
   const auto with_text = [](const auto& result) {
-    decode::Tree json = result.Json();
-    json["text"] = result.Text();
-    return json.dump() + "\n";
+    decode::Tree body = result.Json();
+    body["text"] = result.Text();
+    return body.dump() + "\n";
   };
   const decode::Decoder decoder(shows_secrets);
   return compares ? with_text(decoder.Compare(before.value(), kv.value()))
