@@ -122,11 +122,11 @@ Decoded Decoder::Recognize(std::string_view value, Budget* budget) const {
 }
 
 Decoded Decoder::DecodeWithSeals(std::string_view value) const {
-  Budget budget;
+  Budget budget(fields_max_);
   Decoded decoded = Recognize(value, &budget);
   if (budget.is_spent()) {
     decoded = Unreadable(
-        value, fmt::format("it has more than {} levels or {} fields", kNestingMax, kFieldsMax));
+        value, fmt::format("it has more than {} levels or {} fields", kNestingMax, fields_max_));
   }
   if (shows_secrets_) return decoded;
   if (decoded.format == "unreadable") Seal(&decoded.value);  // it may be a Secret

@@ -29,7 +29,8 @@ struct Decoded {
 // Takes any bytes. Its const functions are thread-safe.
 class Decoder {
  public:
-  explicit Decoder(bool shows_secrets = false) : shows_secrets_(shows_secrets) {}
+  explicit Decoder(bool shows_secrets = false, size_t fields_max = kFieldsMax)
+      : shows_secrets_(shows_secrets), fields_max_(fields_max) {}
 
   // Reads values as this message from now on. See DescribedType::Find.
   Status UseMessage(const std::string& descriptor_set, const std::string& name);
@@ -44,6 +45,7 @@ class Decoder {
   Decoded DecodeWithSeals(std::string_view value) const;
 
   bool shows_secrets_;
+  size_t fields_max_;
   std::shared_ptr<const DescribedType> type_;
 };
 

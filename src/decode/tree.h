@@ -19,14 +19,17 @@ inline constexpr size_t kFieldsMax = 200'000;
 // Counts the work on one value.
 class Budget {
  public:
+  explicit Budget(size_t fields_max) : fields_max_(fields_max) {}
+
   // Counts a field at this depth. Returns false from the first one that is past a limit.
   bool Take(int depth) {
-    is_spent_ = is_spent_ || depth > kNestingMax || ++fields_ > kFieldsMax;
+    is_spent_ = is_spent_ || depth > kNestingMax || ++fields_ > fields_max_;
     return !is_spent_;
   }
   bool is_spent() const { return is_spent_; }
 
  private:
+  const size_t fields_max_;
   size_t fields_ = 0;
   bool is_spent_ = false;
 };

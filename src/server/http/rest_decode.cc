@@ -39,7 +39,9 @@ StatusOr<std::string> DecodeKey(const Methods& methods, const Target& target,
     RAFTKV_ASSIGN_OR_RETURN(before, ReadToDecode(methods, target, caller, "from"));
   }
 
-  // A tree takes many times the memory of its value, so only one request has any.
+  // A tree takes many times the memory of its value, so only one request has any, and they are
+  // smaller than in the tools.
+  constexpr size_t kServedFieldsMax = 20'000;
   static std::mutex one_at_a_time;
   const std::lock_guard lock(one_at_a_time);
   const auto with_text = [](const auto& result) {
@@ -47,7 +49,7 @@ StatusOr<std::string> DecodeKey(const Methods& methods, const Target& target,
     body["text"] = result.Text();
     return body.dump() + "\n";
   };
-  const decode::Decoder decoder(shows_secrets);
+  const decode::Decoder decoder(shows_secrets, kServedFieldsMax);
   return compares ? with_text(decoder.Compare(before.value(), kv.value()))
                   : with_text(decoder.Decode(kv.value(), kv.mod_revision()));
 }

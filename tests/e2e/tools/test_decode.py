@@ -118,6 +118,8 @@ def test_limits(node):
     for value in (nested, stored(b"v1", b"Pod", field(99, nested)), b"[" * 500_000, field(1, 1) * 200_001):
         assert "more than 100 levels or 200000 fields" in shown(node, value)
     assert decoded(node, b"[" * 100 + b"]" * 100)["format"] == "json"
+    assert decoded(node, field(1, 1) * 20_001)["format"] == "protobuf"
+    assert b"or 20000 fields" in node.http_get("/v1/decode?key=k")[1]
 
 
 def test_a_descriptor_set_names_fields(node, tmp_path):
