@@ -18,7 +18,7 @@ raftkv_library(raftkv_store
     apply_loop.cc batch_applier.cc kv_store.cc kv_store_reads.cc lease_applier.cc rights_applier.cc validate.cc
     live/live_index.cc live/live_leaf.cc live/live_walk.cc
     mvcc/batch_writer.cc mvcc/compactor.cc mvcc/delete_count.cc mvcc/encoded_keys.cc mvcc/history.cc
-    mvcc/key_counts.cc mvcc/key_cursor.cc mvcc/live_hash.cc mvcc/mvcc_view.cc
+    mvcc/key_counts.cc mvcc/key_cursor.cc mvcc/key_total.cc mvcc/live_hash.cc mvcc/mvcc_view.cc
     mvcc/overlay.cc mvcc/range_read.cc mvcc/revision_clock.cc mvcc/txn.cc
     records/alarm.cc records/auth.cc records/command.cc records/lease.cc records/member.cc records/mvcc.cc
     records/put_body.cc records/record_frame.cc records/record_kinds.cc records/session.cc

@@ -224,6 +224,10 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   current_ = applier.applied();
   if (applier.has_gaps()) applying_->counts.ForgetBefore(current_.revision);
   applying_->counts.Follow(applier.written(), current_.revision);
+  const KeyWrites writes =
+      applying_->total.Follow(applier.written(), current_.revision, applier.has_gaps());
+  puts_ += writes.puts;
+  deletes_ += writes.deletes;
   NoteLayout(applier.view(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.term_start()) {

@@ -29,6 +29,7 @@
 #include "store/mvcc/delete_count.h"
 #include "store/mvcc/history.h"
 #include "store/mvcc/key_counts.h"
+#include "store/mvcc/key_total.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/range_read.h"
 #include "store/mvcc/value_mover.h"
@@ -106,6 +107,13 @@ class KvStore {
   bool is_warm() const { return Serve()->is_warm; }
   // Returns how much memory the live keys and leases take. Any thread.
   size_t live_index_bytes() const;
+
+  // Returns the number of live keys, once CountKeysStep has counted them all. Any thread.
+  std::optional<int64_t> key_total() const { return Serve()->total.Get(); }
+  // Counts up to `keys_max` more. Any thread, but only one at a time; may wait for the disk.
+  Status CountKeysStep(size_t keys_max, const MayGoOn& may_go_on = nullptr) const;
+  // Returns how many keys were put and deleted since the start. Any thread.
+  KeyWrites key_writes() const { return {puts_.load(), deletes_.load()}; }
 
   // Makes the staged family `id` the state from now on (Engine::AdoptStagedKv). Its applied record
   // must be ahead of the current one. Reads in progress finish on the old state. Aborts if the new
@@ -245,6 +253,7 @@ class KvStore {
           unversioned({live.memory_bytes / 8, live.leaf_keys},
                       static_cast<int64_t>(applied.position.index.value())),
           counts(limits, applied.revision),
+          total(applied.revision),
           index(applied.position.index),
           revision(applied.revision),
           compact_revision(applied.compact_revision) {}
@@ -257,6 +266,7 @@ class KvStore {
     WarmUp sessions_warm_up{std::string(1, kSessionTimeKind), std::string(1, kSessionTimeKind + 1)};
     std::atomic<bool> is_warm{false};
     KeyCounts counts;
+    KeyTotal total;
     std::atomic<Index> index;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
@@ -327,6 +337,8 @@ class KvStore {
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
   mutable std::atomic<uint64_t> damaged_reads_{0};
   std::atomic<uint64_t> moved_value_bytes_{0};
+  std::atomic<uint64_t> puts_{0};
+  std::atomic<uint64_t> deletes_{0};
 
   // What readers use. All of it is guarded by mutex_, and changes together when the state is
   // replaced.

@@ -292,6 +292,31 @@ bool KvStore::WarmUpStep() const {
   return !served->is_warm;
 }
 
+Status KvStore::CountKeysStep(size_t keys_max, const MayGoOn& may_go_on) const {
+  const std::shared_ptr<Served> served = Serve();
+  StopCountingOnThisThread();
+  return served->total.Step([&](std::string_view begin, int64_t at) -> StatusOr<KeyTotal::Stretch> {
+    // Without the index, which is for what clients read.
+    MvccView view = MvccView::ForWarmUp(engine_->db(), served->kv, /*live=*/nullptr);
+    KeyTotal::Stretch stretch;
+    if (served->compact_revision > at) {
+      stretch.next = begin;  // the next step has a newer revision
+      return stretch;
+    }
+    view.Supervise(&may_go_on);
+    const auto add = [&](const KeyVersion& version) {
+      if (std::cmp_less(stretch.keys, keys_max)) {
+        ++stretch.keys;
+      } else {
+        stretch.next = version.key;
+      }
+      return !stretch.next.has_value();
+    };
+    RAFTKV_RETURN_IF_ERROR(view.Scan(KeyRange::Of(begin, {"\0", 1}), at, Values::kSkip, add));
+    return stretch;
+  });
+}
+
 size_t KvStore::live_index_bytes() const {
   const std::shared_ptr<Served> served = Serve();
   return served->keys.memory() + served->unversioned.memory();

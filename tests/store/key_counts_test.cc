@@ -132,6 +132,31 @@ TEST(KeyCounts, CountsAreExactWhileAnotherThreadWrites) {
   is_writing = false;
 }
 
+TEST(KeyTotal, IsExactThoughWritesAndCompactionsComeDuringTheCount) {
+  etcdserverpb::RangeRequest all;
+  all.set_key("k");
+  all.set_range_end("l");
+  TestNode node;
+  CountRun run(&node, 1);
+  for (int start = 0; start < 4; ++start) {
+    for (int batch = 0; batch < 30; ++batch) {
+      run.Write();
+      ASSERT_EQ(node.store().key_total(), node.store().Range(all)->kvs_size());
+    }
+    node.Restart();
+    ASSERT_EQ(node.store().key_total(), std::nullopt);
+    const MayGoOn write = [&](const ScanWork&) {
+      if (run.Below(3) == 0) run.Write();
+      return true;
+    };
+    EXPECT_FALSE(node.store().CountKeysStep(3, [](const ScanWork&) { return false; }).ok());
+    while (!node.store().key_total()) {
+      ASSERT_TRUE(node.store().CountKeysStep(10, write).ok());
+      run.Write();
+    }
+  }
+}
+
 TEST(KeyCounts, ASnapshotDoesNotInheritTheCountsOfTheOldState) {
   TestNode behind(nullptr, {.span_keys = 1});
   TestNode ahead;

@@ -110,7 +110,9 @@ rocksdb::Iterator* MvccView::PointIterator() {
 
 rocksdb::Iterator* MvccView::ScanIterator() {
   if (!scan_) {
-    RAFTKV_CHECK(snapshot_ || live_ != nullptr, "a view for one key was asked for a range");
+    const bool is_for_warm_up = !caches_blocks_;
+    RAFTKV_CHECK(snapshot_ || live_ != nullptr || is_for_warm_up,
+                 "a view for one key was asked for a range");
     rocksdb::ReadOptions options = ScanOptions();
     bound_ = std::make_unique<Bound>();
     BoundScans(std::string(1, kDataKind + 1));
