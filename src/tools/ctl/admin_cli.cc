@@ -170,6 +170,8 @@ void AdminCli::AddSnapshot(CLI::App* app) {
   status->add_option("file", path, "The snapshot file")->required();
   r->add_option("file", restore.path, "The snapshot file")->required();
   r->add_option("--data-dir", restore.data_dir, "What to make (default: <name>.raftkv)");
+  r->add_flag("--keep-existing", restore.keeps_existing,
+              "Do nothing, and succeed, if --data-dir has a node's data already");
   AddNewClusterOptions(r, &restore);
   save->add_option("--format", format, "'raftkv', or 'etcd' for a file that etcd can restore too")
       ->check(CLI::IsMember({"raftkv", "etcd"}))

@@ -3,6 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <iostream>
 #include <memory>
 #include <string>
 #include <utility>
@@ -205,6 +207,7 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
   struct Arguments {
     std::string members;
     std::string timeout = "10m";
+    std::string needed_file;
   };
   const auto given = std::make_shared<Arguments>();
   const auto run = [given](const Subcommands::Context& c) {
@@ -226,6 +229,18 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
       run);
   set->add_option("members", given->members, "All members: name=peer-url,...")->required();
   set->add_option("--timeout", given->timeout, "How long to keep trying")->capture_default_str();
+  set->add_option("--only-if-exists", given->needed_file,
+                  "Do nothing, and succeed, unless this file exists: for a hook that also runs "
+                  "before the cluster is installed")
+      ->envname("RAFTKVCTL_ONLY_IF_EXISTS");
+  // This ends the program before it reads its certificates, which may not exist yet either.
+  set->callback([given] {
+    std::error_code error;
+    const std::string& file = given->needed_file;
+    if (file.empty() || std::filesystem::exists(file, error) || error) return;
+    std::cerr << "Nothing was done, because " << file << " does not exist\n";
+    throw CLI::Success();
+  });
 }
 
 }  // namespace raftkv::tools::ctl

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "datadir/open.h"
 #include "etcd/import.h"
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
@@ -194,6 +195,12 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   const std::string data_dir = flags.data_dir.empty() ? flags.name + ".raftkv" : flags.data_dir;
   StatusOr<store::RestoreOptions> options = NewClusterOptions(flags, data_dir);
   if (!options.ok()) return Fail(output, kCommand, options.status().message(), kExitUsage);
+  std::error_code unreadable;  // which the restore then reports
+  if (flags.keeps_existing &&
+      std::filesystem::exists(datadir::DatabasePath(data_dir), unreadable)) {
+    *output.err << "raftkvctl: " << data_dir << " has a node's data, which is kept\n";
+    return kExitOk;
+  }
   if (const Status status = CheckNewDirectory(data_dir); !status.ok()) {
     return Fail(output, kCommand, status.message());
   }

@@ -22,6 +22,7 @@ int RunSnapshotStatus(const Output& output, const std::string& path);
 struct RestoreFlags : NewClusterFlags {
   std::string path;
   std::string data_dir;  // empty: <name>.raftkv
+  bool keeps_existing = false;
   // These two are etcdutl's.
   bool skip_hash_check = false;
   bool asks_to_mark_compacted = false;
