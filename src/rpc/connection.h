@@ -24,6 +24,7 @@
 #include "rpc/byte_stream.h"
 #include "rpc/call_headers.h"
 #include "rpc/goaway_filter.h"
+#include "rpc/traffic.h"
 
 namespace raftkv::rpc {
 
@@ -165,6 +166,7 @@ class Connection {
     std::function<void()> wants_to_send;
     // Says whether the process can spare so much more memory for a large message. May be null.
     std::function<bool(size_t bytes)> has_room_for;
+    Traffic* traffic = nullptr;  // may be null
   };
 
   Connection(std::unique_ptr<ByteStream> bytes, Options options);

@@ -35,7 +35,8 @@ class Server::Client final : public EventLoop::Socket {
                      .settings = {},
                      .accept = [this] { return Accept(); },
                      .wants_to_send = [this] { FlushSoon(); },
-                     .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); }}) {
+                     .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); },
+                     .traffic = &server->traffic_}) {
     NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {
       if (!connection_.has_begun()) server_->Remove(this);

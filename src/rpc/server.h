@@ -64,6 +64,7 @@ class Server {
 
   // Returns about how many connections it has. Thread-safe.
   size_t connections();
+  const Traffic& traffic() const { return traffic_; }
   const MemoryBudget& memory() const { return *group_->memory; }
 
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
@@ -85,6 +86,7 @@ class Server {
   const Accept accept_;
   ServerGroup own_group_;
   ServerGroup* const group_ = options_.group != nullptr ? options_.group : &own_group_;
+  Traffic traffic_;
 
   // Used by the loop's thread only.
   std::unordered_set<Client*> clients_;

@@ -82,6 +82,7 @@ void Stream::Read(std::string_view data) {
     data.remove_prefix(taken);
     if (arriving_.size() < message_bytes_) return;
     connection_->received_bytes_ -= message_bytes_;
+    if (Traffic* traffic = connection_->options_.traffic) traffic->received.Add(message_bytes_);
     prefix_bytes_ = 0;
     if (prefix_[0] == 0) {
       OnMessage(std::exchange(arriving_, std::string()));
@@ -131,6 +132,7 @@ void Stream::Send(const EncodedMessage& message) {
   const size_t unsent = unsent_.size();
   size_t size = message.head.size();
   for (const auto& bytes : message.rest) size += bytes->size();
+  if (Traffic* traffic = connection_->options_.traffic) traffic->sent.Add(size);
   const char prefix[kPrefixBytes] = {0, static_cast<char>(size >> 24),
                                      static_cast<char>(size >> 16), static_cast<char>(size >> 8),
                                      static_cast<char>(size)};

@@ -54,12 +54,12 @@ raftkv_library(raftkv_server
     peer/caller_check.cc peer/first_start_wait.cc peer/peer_hash.cc peer/peer_link.cc peer/peer_service.cc
     peer/address_names.cc peer/transport.cc
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/systemd.cc process/stderr_relay.cc
-    process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc
+    process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc process/container.cc
     snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
     snapshot/backup_transfers.cc snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/merges.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
-    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
+    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc upkeep/key_counter.cc
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc

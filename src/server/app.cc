@@ -1,5 +1,6 @@
 #include "server/app.h"
 
+#include <algorithm>
 #include <chrono>
 #include <future>
 #include <utility>
@@ -154,7 +155,17 @@ bool App::WaitUntilWorking() {
     while (works.wait_for(kPause) != std::future_status::ready) {
       if (stop_.stop_requested()) return false;
     }
-    if (works.get()) return true;
+    if (!works.get()) continue;
+    // Scripts go on with the list of members, and expect this one's name and client URLs there. That
+    // takes a write, which a sick cluster may refuse, so the wait is bounded.
+    const auto is_listed = [this] {
+      return std::ranges::count(member_->state()->Members(), options_.id.value(),
+                                &etcdserverpb::Member::id) > 0;
+    };
+    for (int pauses = 0; pauses < 100 && !is_listed(); ++pauses) {
+      if (WaitForStop(stop_, kPause)) return false;
+    }
+    return true;
   } while (!WaitForStop(stop_, kPause));
   return false;
 }

@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "common/standard_streams.h"
 #include "server/config/options.h"
+#include "server/process/container.h"
 #include "server/process/log_outputs.h"
 #include "server/process/logging.h"
 #include "server/process/memory_limit.h"
@@ -66,6 +67,7 @@ int Main(int argc, char** argv, StopSignals* signals) {
 
 int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
+  if (!raftkv::server::FollowProgramArgument(&argc, &argv)) return 2;
   raftkv::tls::UseSystemResolver();
   // A peer that closes its end must not end this process.
   std::signal(SIGPIPE, SIG_IGN);

@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/app.h"
+#include "server/process/container.h"
 #include "server/process/systemd.h"
 
 namespace raftkv::server {
@@ -22,14 +23,18 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     if (asked) {
       LogInfo("stopping before the start was finished");
     } else {
-      LogError("can't start: {}", status.message());
+      const std::string advice = AdviceOnOwner(options.data_dir);
+      LogError("can't start: {}{}{}", status.message(), advice.empty() ? "" : ". ", advice);
     }
     (void)app->Stop();
     return asked ? 0 : 1;
   }
   if (!options.backup.to.place.empty()) signals->AllowForBackup();
   // Scripts restart the next member on this signal, so this one must be able to stand in for it.
-  if (app->WaitUntilWorking()) NotifySystemd("READY=1");
+  if (app->WaitUntilWorking()) {
+    LogInfo("ready to serve client requests");  // etcd's words, which test set-ups wait for
+    NotifySystemd("READY=1");
+  }
   feeder = {};
   const std::optional<std::chrono::microseconds> watchdog = WatchdogInterval();
   while (!WaitForStop(stop, watchdog.value_or(std::chrono::hours(24)))) {

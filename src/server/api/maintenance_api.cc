@@ -6,7 +6,7 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "server/api/field_checks.h"
-#include "server/config/options.h"
+#include "server/config/etcd_version.h"
 #include "store/engine/state_size.h"
 
 namespace raftkv::server {
@@ -21,8 +21,7 @@ constexpr int kBackupElectionTimeouts = 3;
 
 // etcd's storage version is its own version with the patch number 0, and tools compare the two. So
 // ours follows the API version. It says nothing about raftkv's files.
-std::string StorageVersion() {
-  const std::string_view api = kEtcdApiVersion;
+std::string StorageVersion(std::string_view api) {
   return std::string(api.substr(0, api.rfind('.'))) + ".0";
 }
 
@@ -48,13 +47,13 @@ void MaintenanceApi::MeasureSize() const {
   db_bytes_in_use_ = size.BytesInUse();
 }
 
-etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
+etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const {
   const RaftStatus raft = parts_.raft_loop->status();
   etcdserverpb::StatusResponse response;
   parts_.path->FillHeader(response.mutable_header());
   response.mutable_header()->set_revision(parts_.store->revision());
-  response.set_version(kEtcdApiVersion);
-  response.set_storageversion(StorageVersion());
+  response.set_version(EtcdVersion(parts_.etcd_version, client_minor));
+  response.set_storageversion(StorageVersion(response.version()));
   response.mutable_downgradeinfo();  // etcd sends it even if there is no downgrade
   const Health verdict = health();
   if (!verdict.hangs()) MeasureSize();
@@ -76,12 +75,12 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   return response;
 }
 
-void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/,
-                            const RequestContext& /*context*/,
+void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/, const RequestContext& context,
                             Done<etcdserverpb::StatusResponse> done) {
   // It looks at the files on disk.
-  StatusThreads()->Post(
-      [this, done = std::move(done)] { done(raftkv::Status::Ok(), NodeStatus()); });
+  StatusThreads()->Post([this, minor = context.client_minor, done = std::move(done)] {
+    done(raftkv::Status::Ok(), NodeStatus(minor));
+  });
 }
 
 void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
@@ -218,7 +217,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
             "them again; take the backup from another member"};
   }
   etcdserverpb::SnapshotResponse response;
-  response.set_version(StorageVersion());
+  response.set_version(StorageVersion(EtcdVersion(parts_.etcd_version)));
   response.set_resumable(request.resumable() && !request.etcd_format());
   if (!parts_.alarms->CheckRead().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");

@@ -58,6 +58,7 @@ class MaintenanceApi {
     WorkerPool* readers = nullptr;
     WorkerPool* background = nullptr;  // for hashes of everything
     WorkerPool* admin = nullptr;       // for work that a slow client or disk can hold up
+    std::string etcd_version;          // the flag
   };
   // Keeps the parts, which must outlive this object. Ready() waits for `ready_timeout` at most.
   MaintenanceApi(const Parts& parts, MaintenanceWork work, std::chrono::milliseconds ready_timeout);
@@ -108,7 +109,7 @@ class MaintenanceApi {
                             std::function<void(raftkv::Status)> done);
 
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
-  etcdserverpb::StatusResponse NodeStatus() const;
+  etcdserverpb::StatusResponse NodeStatus(int client_minor = 0) const;
   bool has_leader() const { return parts_.raft_loop->has_leader(); }
   Health health() const { return parts_.raft_loop->HealthFromOutside(); }
   // Returns the threads for calls that tell how the member is. The readers may all wait for a sick disk.

@@ -138,7 +138,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,
                parts.dialer, std::move(base)),
       maintenance_({&path_, &alarms_, parts.engine, parts.store, parts.raft_loop, parts.readers,
-                    parts.background, &admin_},
+                    parts.background, &admin_, options.etcd_version},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
       watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, &history_},
              WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),

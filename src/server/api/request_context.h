@@ -39,6 +39,7 @@ struct RequestContext {
   bool is_cpp_client = false;
   // Whether it uses the one for Go, as etcd's client does, which tries other members by itself.
   bool is_go_client = false;
+  int client_minor = 0;         // 7 for etcd's Go client 3.7; 0 if the client does not say
   bool waits_in_queue = false;  // it is the watch of a Lock or Election call
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();

@@ -5,8 +5,8 @@ namespace raftkv::server {
 std::vector<cli::Topic> FlagTopics() {
   return {
       {"General",
-       {"--name", "--data-dir", "--wal-dir", "--config-file", "--processors", "--help",
-        "--version"}},
+       {"--name", "--data-dir", "--wal-dir", "--config-file", "--processors", "--etcd-version",
+        "--help", "--version"}},
       {"Addresses",
        {"--listen-client-urls", "--advertise-client-urls", "--listen-peer-urls",
         "--initial-advertise-peer-urls", "--listen-*", "--advertise-*"}},

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <utility>
 
 #include "common/formats/quantities.h"
@@ -13,6 +14,7 @@
 #include "server/config/default_urls.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
+#include "server/config/etcd_version.h"
 #include "server/config/flag_topics.h"
 #include "server/config/log_flags.h"
 #include "server/config/memory_defaults.h"
@@ -35,7 +37,26 @@ struct RawOptions {
   AuthFlags auth;
 };
 
+std::string CheckEtcdVersion(const std::string& text) {
+  const int minor = EtcdMinorOf(text);
+  const bool is_valid = minor >= 4 && minor <= 7 && text.size() > 4 && text.size() < 8 &&
+                        text[3] == '.' && (text[4] != '0' || text.size() == 5) &&
+                        text.find_first_not_of("0123456789", 4) == std::string::npos;
+  if (is_valid || text.empty()) return "";
+  return "'" + text + "' is no release of etcd 3.4 to 3.7; write it like 3.6.0";
+}
+
+// Scripts that call the program etcd look for etcd's first line.
+std::string VersionText(const std::filesystem::path& program) {
+  const std::string own = "raftkvd " + Version() + "\n";
+  return program.filename() == "etcd" ? "etcd Version: " + EtcdVersion("") + "\n" + own : own;
+}
+
 void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
+  app->add_option("--etcd-version", o->etcd_version,
+                  "Version of etcd to report, such as 3.6.0, for tools that demand one (default: "
+                  "3.5.13, and a later one to Go clients that would refuse that)")
+      ->check(CLI::Validator(CheckEtcdVersion, ""));
   app->add_option(
       "--host-whitelist", raw->host_whitelist,
       "More host names by which HTTP clients may ask for this node (a,b,...); '*': any, "
@@ -430,7 +451,7 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   if (command_line.Find("help") != nullptr || command_line.Find("version") != nullptr) {
     parsed.exit_now = true;
     cli::SetHelp(&app, FlagTopics());
-    parsed.output = command_line.Find("help") ? app.help() : "raftkvd " + Version() + "\n";
+    parsed.output = command_line.Find("help") ? app.help() : VersionText(argv[0]);
     return parsed;
   }
   const Environment environment = ReadEnvironment(flags, command_line, variables);

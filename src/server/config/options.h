@@ -91,6 +91,7 @@ struct ServerOptions {
   bool peer_auto_tls = false;
   uint32_t self_signed_years = 1;
   bool skips_peer_hosts = false;  // the certificate of a member that calls may be for any host
+  std::string etcd_version;       // empty: see etcd_version.h
   bool serves_gateway = true;
   std::vector<std::string> cipher_suites;   // for TLS 1.2, by IANA's names; empty: the usual ones
   std::vector<std::string> host_whitelist;  // more host names that HTTP requests may use
@@ -184,9 +185,5 @@ KnownFlags AllFlags();
 
 // Returns the version of this binary, e.g. "0.1.0".
 std::string Version();
-
-// The etcd release whose client API this implements; clients choose features by it. Kubernetes asks
-// for the progress of watches only from this release on.
-inline constexpr char kEtcdApiVersion[] = "3.5.13";
 
 }  // namespace raftkv::server

@@ -24,6 +24,10 @@ StatusOr<Settings> ReadCommandLine(const std::vector<std::string>& arguments,
     };
     // An installer's template leaves an empty argument where it has no more flags to add.
     if (without_cr(argument).empty() || argument == "--") continue;
+    if (argument == "gateway" || argument == "grpc-proxy") {
+      return InvalidArgument("raftkvd has no " + argument +
+                             "; keep etcd's program for that, with raftkv's nodes as --endpoints");
+    }
     if (!argument.starts_with('-')) {
       return InvalidArgument("'" + argument +
                              "' is not a flag; write flags like --name=n1, and a switch's value "

@@ -207,9 +207,10 @@ void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags) {
   app->add_flag("--auto-tls", options->client_auto_tls,
                 "Serve clients with a self-signed certificate, if there is no --cert-file");
   app->add_flag("--peer-auto-tls", options->peer_auto_tls,
-                "The same for other members, whose certificates are then not verified");
+                "Serve other members with a self-signed certificate, if there is no "
+                "--peer-cert-file; theirs are then not verified");
   app->add_option("--self-signed-cert-validity", options->self_signed_years,
-                  "Years for which those certificates are valid")
+                  "Years for which the certificates of --auto-tls and --peer-auto-tls are valid")
       ->capture_default_str();
   app->add_option("--tls-min-version", flags->version_min, "Oldest TLS that is accepted")
       ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}))

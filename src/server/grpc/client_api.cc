@@ -46,6 +46,12 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
   return api;
 }
 
+uint64_t ClientApi::Bytes(rpc::ByteCount rpc::Traffic::* direction) const {
+  uint64_t bytes = 0;
+  for (const auto& server : servers_) bytes += (server->traffic().*direction).total();
+  return bytes;
+}
+
 void ClientApi::Shutdown(std::chrono::system_clock::time_point deadline) {
   acceptor_->Stop();
   health_.End();

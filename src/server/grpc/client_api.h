@@ -34,6 +34,9 @@ class ClientApi {
   // Sets what grpc.health.v1 answers. Thread-safe.
   void SetServing(bool serving) { health_.SetServing(serving); }
 
+  // Returns the bytes of all messages in one direction, such as &rpc::Traffic::sent. Thread-safe.
+  uint64_t Bytes(rpc::ByteCount rpc::Traffic::* direction) const;
+
   // Refuses new calls and waits for those under way until `deadline`, then cancels them. The event
   // loops must be running.
   void Shutdown(std::chrono::system_clock::time_point deadline);

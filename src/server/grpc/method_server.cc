@@ -10,6 +10,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "server/config/etcd_version.h"
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
@@ -20,12 +21,10 @@ namespace {
 
 using Message = google::protobuf::Message;
 
-void FinishStream(const Status& status, rpc::Stream* stream) {
-  if (status.ok()) {
-    stream->Finish(rpc::kOkCode);
-    return;
-  }
-  stream->Finish(ToGrpcCode(status.code()), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
+void FinishStream(const Status& status, auto* stream) {
+  if (status.ok()) return stream->Finish(rpc::kOkCode);
+  const Code code = CodeForClient(status, stream->fields().client_minor);
+  stream->Finish(ToGrpcCode(code), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
 }
 
 }  // namespace
@@ -41,6 +40,7 @@ struct MethodServer::CallFields {
   bool forwarded = false;
   bool is_cpp_client = false;
   bool is_go_client = false;
+  int client_minor = 0;
 
   // Returns the token, or "". Of several the first counts, as in etcd.
   std::string_view Token() const {
@@ -65,6 +65,7 @@ struct MethodServer::CallFields {
     context->is_grpc = true;
     context->is_cpp_client = is_cpp_client;
     context->is_go_client = is_go_client;
+    context->client_minor = client_minor;
     if (!method.is_frequent && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;
     }
@@ -125,6 +126,8 @@ class MethodServer::Incoming final : public rpc::Stream {
     } else if (name == "user-agent") {
       fields_.is_cpp_client = value.starts_with("grpc-c++/");
       fields_.is_go_client = value.find("grpc-go/") != std::string_view::npos;
+    } else if (name == "client-api-version") {
+      fields_.client_minor = EtcdMinorOf(value);
     } else if (name == "hasleader") {
       fields_.requires_leader = value == "true";
     } else if (name == kForwardedMeta) {

@@ -32,6 +32,7 @@ class MethodServer {
   // Forward to the functions of the same name in rpc::Server.
   void Take(rpc::Accepted accepted) { server_.Take(std::move(accepted)); }
   size_t connections() { return server_.connections(); }
+  const rpc::Traffic& traffic() const { return server_.traffic(); }
   void Shutdown(std::chrono::system_clock::time_point deadline) { server_.Shutdown(deadline); }
 
  private:

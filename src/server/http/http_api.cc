@@ -9,6 +9,7 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/log_pause.h"
+#include "server/config/etcd_version.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
@@ -261,19 +262,17 @@ Status KeyHandlers::DeleteKey(const std::string& key, const RequestContext& cont
   return Status::Ok();
 }
 
-void AddStatusRoutes(httplib::Server* server) {
+void AddStatusRoutes(httplib::Server* server, const std::string& etcd) {
   server->Get("/healthz", [](const httplib::Request&, httplib::Response& response) {
     response.set_content("ok\n", "text/plain");
   });
-  server->Get("/version", [](const httplib::Request&, httplib::Response& response) {
+  server->Get("/version", [etcd](const httplib::Request&, httplib::Response& response) {
     // The first two are etcd's, and clients parse them.
-    response.set_content(json{{"etcdserver", kEtcdApiVersion},
-                              {"etcdcluster", kEtcdApiVersion},
-                              {"raftkv", Version()},
-                              {"etcd_api", kEtcdApiVersion}}
-                                 .dump() +
-                             "\n",
-                         "application/json");
+    response.set_content(
+        json{{"etcdserver", etcd}, {"etcdcluster", etcd}, {"raftkv", Version()}, {"etcd_api", etcd}}
+                .dump() +
+            "\n",
+        "application/json");
   });
 }
 
@@ -339,7 +338,7 @@ class ApiHandler : public HttpHandler {
     AddHealthRoutes(&library_, api, metrics, serves_ == Serves::kAll);
     if (serves_ == Serves::kHealthOnly) return;
     library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
-    AddStatusRoutes(&library_);
+    AddStatusRoutes(&library_, EtcdVersion(options.etcd_version));
     AddWebPageRoutes(&library_);
     AddKeyRoutes(&library_, api);
   }

@@ -64,8 +64,6 @@ Metrics::Metrics() : sources_{CollectProcess} {
   SetGauge("process_start_time_seconds", "When this process started, since 1970",
            UnixSeconds(std::chrono::system_clock::now()));
   SetGauge("raftkv_version_info", "1, with the version of raftkv", 1, {{"version", Version()}});
-  SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
-           {{"server_version", kEtcdApiVersion}});
 }
 
 void Metrics::Add(Source source) {

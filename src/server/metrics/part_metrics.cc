@@ -241,6 +241,10 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
     out->SetGauge("raftkv_revision", "Current revision of the store", applied.revision);
     out->SetGauge("raftkv_compact_revision", "Reads below this revision are refused",
                   applied.compact_revision);
+    const store::KeyWrites writes = state->key_writes();
+    out->SetCounter("raftkv_keys_put_total", "Puts that this member has applied", writes.puts);
+    out->SetCounter("raftkv_keys_deleted_total", "Keys that this member has deleted",
+                    writes.deletes);
     out->SetGauge("raftkv_sessions", "Client sessions remembered", applied.sessions);
     out->SetGauge("raftkv_sessions_max", "Client sessions remembered at most",
                   applied.session_limits.sessions_max);

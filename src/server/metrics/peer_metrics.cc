@@ -39,12 +39,33 @@ void AddMetrics(Metrics* metrics, const Transport* transport) {
     prometheus::MetricFamily failures{"raftkv_peer_send_failures_total",
                                       "Messages that could not be sent to another member",
                                       prometheus::MetricType::Counter};
+    prometheus::MetricFamily sent{"raftkv_peer_sent_bytes_total",
+                                  "Bytes of Raft's messages to another member",
+                                  prometheus::MetricType::Counter};
     for (const auto& [peer, link] : transport->StatsOfMembers()) {
       AddPeerSeries(peer, &round_trips).histogram = RoundTripsOf(link);
       AddPeerSeries(peer, &failures).counter.value = static_cast<double>(link.send_failures);
+      AddPeerSeries(peer, &sent).counter.value = static_cast<double>(link.sent_bytes);
     }
-    return std::vector{round_trips, failures};
+    return std::vector{round_trips, failures, sent};
   });
+}
+
+void BytesFromPeers::Add(NodeId from, size_t bytes) {
+  constexpr size_t kSeriesMax = 256;  // callers name their own ids
+  const std::lock_guard lock(mutex_);
+  if (bytes_.size() < kSeriesMax || bytes_.contains(from)) bytes_[from] += bytes;
+}
+
+void BytesFromPeers::Collect(Metrics* out) {
+  std::unique_lock lock(mutex_);
+  const std::map<NodeId, uint64_t> copy = bytes_;
+  lock.unlock();
+  for (const auto& [from, bytes] : copy) {
+    out->SetCounter("raftkv_peer_received_bytes_total",
+                    "Bytes of Raft's messages from another member", static_cast<double>(bytes),
+                    {{"From", fmt::format("{:x}", from.value())}});
+  }
 }
 
 }  // namespace raftkv::server

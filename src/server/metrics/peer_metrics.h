@@ -1,11 +1,25 @@
 // Exports what the links to the other members have measured.
 #pragma once
 
+#include <map>
+#include <mutex>
+
 #include "server/metrics/metrics.h"
 #include "server/peer/transport.h"
 
 namespace raftkv::server {
 
 void AddMetrics(Metrics* metrics, const Transport* transport);
+
+// Counts the bytes of Raft's messages from each member. Thread-safe.
+class BytesFromPeers {
+ public:
+  void Add(NodeId from, size_t bytes);
+  void Collect(Metrics* out);
+
+ private:
+  std::mutex mutex_;
+  std::map<NodeId, uint64_t> bytes_;
+};
 
 }  // namespace raftkv::server

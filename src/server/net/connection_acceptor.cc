@@ -44,11 +44,11 @@ constexpr char kNeedsHttps[] =
 
 class ConnectionAcceptor::Listener final : public rpc::EventLoop::Socket {
  public:
-  Listener(ConnectionAcceptor* acceptor, int own_socket, const Url& url)
+  Listener(ConnectionAcceptor* acceptor, int own_socket, const Url& url, bool has_both_schemes)
       : socket(own_socket),
-        takes_plain(!url.is_https),
+        takes_plain(!url.is_https || has_both_schemes),
         takes_tls(acceptor->tls_.certificates != nullptr &&
-                  (url.is_https || acceptor->tls_.at_http_urls)),
+                  (url.is_https || has_both_schemes || acceptor->tls_.at_http_urls)),
         acceptor_(acceptor),
         path_(url.socket_path) {
     acceptor_->loop_.Watch(socket, EPOLLIN, this);
@@ -286,8 +286,18 @@ StatusOr<std::unique_ptr<ConnectionAcceptor>> ConnectionAcceptor::Listen(
     if (url.is_https && tls.certificates == nullptr) {
       return InvalidArgument("can't listen on " + url.ToString() + " without a certificate");
     }
+    // As in etcd, http:// and https:// may share an address.
+    Url twin = url;
+    twin.is_https = !url.is_https;
+    const size_t twin_at = std::ranges::find(urls, twin) - urls.begin();
+    const bool has_twin = twin_at < urls.size() && (url.port != 0 || url.is_unix());
+    if (has_twin && twin_at < acceptor->ports_.size()) {
+      acceptor->ports_.push_back(acceptor->ports_[twin_at]);
+      continue;
+    }
     RAFTKV_ASSIGN_OR_RETURN(const std::vector<int> sockets, ListenAt(url));
-    for (const int socket : sockets) acceptor->listeners_.emplace_back(acceptor.get(), socket, url);
+    for (const int socket : sockets)
+      acceptor->listeners_.emplace_back(acceptor.get(), socket, url, has_twin);
     acceptor->ports_.push_back(PortOf(sockets.front()));
   }
   return acceptor;

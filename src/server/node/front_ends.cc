@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/log.h"
+#include "server/config/etcd_version.h"
 #include "server/metrics/part_metrics.h"
 #include "server/peer/peer_hash.h"
 
@@ -37,6 +38,14 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
       client_connections_("client", descriptors.clients_end) {
   AddMetrics(metrics, "client", &client_connections_);
   AddMetrics(metrics, "peer", &peer_connections_);
+  metrics->Add(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
+  const std::string version = EtcdVersion(options.etcd_version);
+  metrics->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
+                    {{"server_version", version}});
+  metrics->SetGauge("etcd_cluster_version", "1, with the first two numbers of that version", 1,
+                    {{"cluster_version", version.substr(0, version.rfind('.'))}});
+  metrics->SetGauge("etcd_server_id", "1, with this member's id", 1,
+                    {{"server_id", fmt::format("{:x}", options.id.value())}});
 }
 
 Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
@@ -59,6 +68,12 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
           options_, for_clients, api_->methods(), client_loops, &client_connections_,
           std::bind_front(&HttpServer::Take, http_api_->server(), /*at_client_port=*/true),
           http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
+  metrics_->Add([clients = client_api_.get()](Metrics* out) {
+    out->SetCounter("raftkv_grpc_received_bytes_total", "Bytes of gRPC messages from clients",
+                    clients->Bytes(&rpc::Traffic::received));
+    out->SetCounter("raftkv_grpc_sent_bytes_total", "Bytes of gRPC messages to clients",
+                    clients->Bytes(&rpc::Traffic::sent));
+  });
   peer_service_->Start();
   return Status::Ok();
 }
@@ -73,6 +88,7 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
       raft->OnPeerBatch(from, std::move(batch));
     }
   };
+  handlers.on_bytes = std::bind_front(&BytesFromPeers::Add, &bytes_from_peers_);
   handlers.on_stream_end = std::bind_front(&RaftLoop::OnStreamEnded, &member_->raft_loop());
   handlers.heal = std::bind_front(&FrontEnds::Heal, this);
   handlers.standing = std::bind_front(&RecoveryWatch::Answer, recovery_);

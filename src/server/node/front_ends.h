@@ -11,6 +11,7 @@
 #include "server/grpc/client_api.h"
 #include "server/http/http_api.h"
 #include "server/metrics/metrics.h"
+#include "server/metrics/peer_metrics.h"
 #include "server/net/descriptors.h"
 #include "server/node/member.h"
 #include "server/node/recovery_watch.h"
@@ -62,6 +63,7 @@ class FrontEnds {
 
   ConnectionLimit peer_connections_;
   ConnectionLimit client_connections_;
+  BytesFromPeers bytes_from_peers_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<PeerService> peer_service_;
   std::unique_ptr<HttpApi> http_api_;

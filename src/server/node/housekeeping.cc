@@ -61,6 +61,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),
       auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
+      key_counter_(member->state(), &member->background(), metrics),
       token_use_sync_(OptionsForTokenUses(), tokens) {
   if (options.max_sessions || options.session_ttl_ms) {
     session_limits_.emplace(options.max_sessions, options.session_ttl_ms, HooksForSessionLimits());
@@ -90,6 +91,7 @@ void Housekeeping::Start() {
 }
 
 void Housekeeping::BeginStop() {
+  key_counter_.Stop();
   if (!stopping_.exchange(true) && continuous_backup_) continuous_backup_->BeginStop();
 }
 
@@ -208,6 +210,7 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
   periodic_.Add([this](Time now) { replica_check_.Step(now); });
   periodic_.Add([this](Time now) { auto_compactor_.Step(now); });
+  periodic_.Add([this](Time now) { key_counter_.Step(now); });
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });

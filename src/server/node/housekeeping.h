@@ -16,6 +16,7 @@
 #include "server/snapshot/backup_transfers.h"
 #include "server/space/space_watch.h"
 #include "server/upkeep/auto_compactor.h"
+#include "server/upkeep/key_counter.h"
 #include "server/upkeep/layout_migration.h"
 #include "server/upkeep/merges.h"
 #include "server/upkeep/periodic_jobs.h"
@@ -89,6 +90,7 @@ class Housekeeping {
   LayoutMigration migration_;
   ReplicaCheck replica_check_;
   AutoCompactor auto_compactor_;
+  KeyCounter key_counter_;
   std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing
   TokenUseSync token_use_sync_;
   PeriodicJobs periodic_;  // last, because its jobs use the others

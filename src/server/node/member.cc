@@ -115,6 +115,10 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
           std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
   raft_loop_.SetLogWriter(&log_writer_);
   SetReplayMetrics(metrics, replay_to_ - replay_from_, 0);
+  metrics_->Add([this](Metrics* out) {
+    out->SetCounter("raftkv_slow_applies_total", "Batches that took more than 100 ms to apply",
+                    slow_applies_.load());
+  });
   AddMetrics(metrics, &raft_loop_);
   AddMetrics(metrics, &lease_loop_);
   AddMetrics(metrics, state());
@@ -196,6 +200,7 @@ void Member::NoteCommit(LogPosition committed) {
 
 void Member::OnApplied(Index applied, uint64_t microseconds) {
   apply_seconds_->Observe(static_cast<double>(microseconds) * 1e-6);
+  if (microseconds > 100'000) ++slow_applies_;  // etcd's limit
   raft_loop_.OnApplied(applied);
   listener_->OnApplied();
   if (replay_to_ > replay_from_ && applied >= replay_to_) {

@@ -108,6 +108,7 @@ class Member {
   Metrics* const metrics_;
   MemberListener* const listener_;
   prometheus::Histogram* const apply_seconds_;
+  std::atomic<uint64_t> slow_applies_{0};
   std::atomic<uint64_t> leads_in_term_{0};
 
   wal::CommitNote commit_note_;

@@ -6,9 +6,11 @@
 
 #include "common/errors/reason.h"
 #include "common/log.h"
+#include "common/log_pause.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "raft.grpc.pb.h"
+#include "rpc/connect.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/peer_service.h"
 #include "start/decide_rejoin.h"
@@ -29,6 +31,16 @@ constexpr auto kFirstStartPause = std::chrono::milliseconds(200);
 
 // gRPC puts this before the reason for which the certificate of a server is refused.
 constexpr std::string_view kGrpcRefusal = "verification check failed with error: ";
+
+// Otherwise a wrong name would look like a member that is not up yet.
+void WarnIfNameIsUnknown(const Url& url) {
+  static auto* const pause = new LogPause;
+  if (!rpc::LookUp(url).empty() || !pause->Over()) return;
+  LogWarning(
+      "the name {} does not resolve; if that lasts, correct it in --initial-cluster (in the Helm "
+      "chart: clusterDomain)",
+      url.host);
+}
 
 bool IsNoMember(const Status& refusal) {
   return refusal.reason() == Reason::kRemoved || refusal.reason() == Reason::kLeftOut;
@@ -147,7 +159,10 @@ StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const
   context.set_deadline(std::chrono::system_clock::now() + kFirstStartTimeout);
   const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
   peer::v1::FirstStartResponse response;
-  const Status status = FromPeerStatus(stub->FirstStart(&context, {}, &response), "");
+  const grpc::Status call = stub->FirstStart(&context, {}, &response);
+  // Not after a timeout: the name server may hang, and nothing could interrupt the wait for it.
+  if (call.error_code() == grpc::StatusCode::UNAVAILABLE) WarnIfNameIsUnknown(url);
+  const Status status = FromPeerStatus(call, "");
   // A version from before this question creates its database without asking.
   if (status.code() == Code::kUnimplemented) response.set_started(true);
   if (status.ok() || response.started()) return response;

@@ -18,6 +18,7 @@ struct LinkStats {
 
   // Messages that were refused, or were written to a connection that the peer never accepted.
   uint64_t send_failures = 0;
+  uint64_t sent_bytes = 0;
   std::array<uint64_t, kBuckets> round_trips{};  // by duration
   std::chrono::nanoseconds round_trip_sum{0};
   // When the peer last confirmed that bytes reach it, also within a message. While they do, it

@@ -85,6 +85,7 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
       std::lock_guard lock(mutex_);
       if (finished_) return;  // what a removed member says is not heard
     }
+    service_->handlers_.on_bytes(from, batch_.ByteSizeLong());
     service_->handlers_.on_batch(from, std::move(batch_));
     batch_.Clear();
     std::lock_guard lock(mutex_);
@@ -151,6 +152,7 @@ class PeerService::LoopReader final : public rpc::Stream,
   void OnMessage(std::string message) override {
     peer::v1::FrameBatch batch;
     if (batch.ParseFromString(message)) {
+      service_->handlers_.on_bytes(from, message.size());
       service_->handlers_.on_batch(from, std::move(batch));
     } else {
       Finish({grpc::StatusCode::INTERNAL, "not a FrameBatch"});

@@ -35,6 +35,8 @@ using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 // refused.
 struct PeerHandlers {
   PeerSink on_batch;
+  // Gets the size of each batch.
+  std::function<void(NodeId from, size_t bytes)> on_bytes = [](NodeId, size_t) {};
   // Reports that a stream has ended, after its last batch.
   std::function<void(NodeId from)> on_stream_end;
   // Returns a member's peer URLs, or none if the member is not known. They are for checking its

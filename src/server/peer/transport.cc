@@ -296,6 +296,7 @@ std::map<NodeId, LinkStats> Transport::StatsOfMembers() const {
     LinkStats& both = stats[id] = entry.link->stats();
     const LinkStats bulk = entry.bulk->stats();
     both.send_failures += bulk.send_failures;
+    both.sent_bytes += bulk.sent_bytes;
     both.last_confirmed = std::max(both.last_confirmed, bulk.last_confirmed);
   }
   return stats;

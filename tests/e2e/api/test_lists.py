@@ -78,9 +78,15 @@ def test_the_pages_add_up_to_the_answer_of_range(pods, fields):
     assert max(page.ByteSize() for page in pages) < 1_100_000
 
 
+@pytest.mark.parametrize("limit", [0, 300])
+def test_a_sort_target_without_an_order_gets_the_answer_of_range(pods, limit):
+    fields = {**_ALL, "sort_target": "MOD", "limit": limit}
+    assert pages_of(start_stream(pods, **fields)) == [pods.invoke("KV/Range", **fields)]
+
+
 @pytest.mark.parametrize("fields, code, text", [
     ({"sort_order": "DESCEND"}, "UNIMPLEMENTED", "RangeStream does not support custom sort orders"),
-    ({"sort_target": "MOD"}, "UNIMPLEMENTED", "RangeStream does not support custom sort orders"),
+    ({"sort_target": "MOD", "sort_order": "ASCEND"}, "UNIMPLEMENTED", "RangeStream does not support custom sort orders"),
     ({"min_mod_revision": 2}, "UNIMPLEMENTED", "RangeStream does not support revision filters"),
     ({"max_create_revision": 2}, "UNIMPLEMENTED", "RangeStream does not support revision filters"),
     ({"key": b""}, "INVALID_ARGUMENT", "etcdserver: key is not provided"),

@@ -17,9 +17,9 @@ namespace {
 constexpr size_t kFirstPageBytes = ReadLanes::kSmallBytesMax / 2;
 constexpr size_t kStreamPageBytes = 1 << 20;
 
-// The errors are etcd's.
+// The errors are etcd's. It lets a sort target without an order pass; here that is one page.
 Status CheckStreamable(const etcdserverpb::RangeRequest& request) {
-  if (!store::IsInKeyOrder(request)) {
+  if (!store::IsInKeyOrder(request) && request.sort_order() != etcdserverpb::RangeRequest::NONE) {
     return {Code::kUnimplemented, "RangeStream does not support custom sort orders"};
   }
   if (store::HasRevisionFilter(request)) {
@@ -67,8 +67,10 @@ class RangeStreamCall final : public StreamCall::Handler {
     // Clients don't repeat a stream by themselves, so only its first scan may be refused.
     context.continues_scan = has_scanned_;
     if (page_bytes == kStreamPageBytes) has_scanned_ = true;
-    context.page_bytes = page_bytes;
-    if (pager_.has_pages()) context.encoded_keys = &keys_;
+    if (pager_.has_pages()) {
+      context.page_bytes = page_bytes;
+      context.encoded_keys = &keys_;
+    }
     Call<Response>(*methods_, "/etcdserverpb.KV/Range", pager_.next(), std::move(context),
                    [this](const Status& status, Response&& response) {
                      if (!status.ok()) return call_->Finish(status);
