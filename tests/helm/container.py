@@ -23,7 +23,8 @@ class Sandbox:
         self.api, self.pod, self.network_namespace = api, pod, network_namespace
         self.claims = directory / "claims"
         self.dir = directory / pod["metadata"]["uid"]
-        self.user = pod["spec"]["securityContext"]
+        # Ids that the pod leaves open are filled in as OpenShift does.
+        self.user = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000} | pod["spec"]["securityContext"]
 
     def command(self, container, words=None):
         """Returns what runs the container's own command, or `words` as kubectl exec does."""
@@ -89,13 +90,24 @@ class Sandbox:
             return path
         path = pathlib.Path(self.dir, "volumes", name)
         if not path.exists():
-            data = self._object("secrets", volume["secret"]["secretName"])["data"]
+            source = volume.get("secret") or volume["configMap"]
+            data = self._files(source)
             path.mkdir(parents=True)
             for key, value in data.items():
-                (path / key).write_bytes(base64.b64decode(value))
+                (path / key).write_bytes(value)
                 os.chown(path / key, 0, self.user["fsGroup"])
-                (path / key).chmod(volume["secret"]["defaultMode"])
+                (path / key).chmod(source["defaultMode"])
         return path
+
+    def _files(self, source):
+        is_secret = "secretName" in source
+        try:
+            found = self._object(*(("secrets", source["secretName"]) if is_secret else ("configmaps", source["name"])))
+        except Missing:
+            if source.get("optional"):
+                return {}
+            raise
+        return {key: base64.b64decode(value) if is_secret else value.encode() for key, value in found["data"].items()}
 
 
 def expand(text, variables):

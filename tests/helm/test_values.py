@@ -1,5 +1,6 @@
 """What the chart makes of its values, without a cluster."""
 
+import shutil
 import subprocess
 
 import pytest
@@ -34,6 +35,12 @@ def render(*args, chart=CHART):
     ("restore.enabled=true,backup.claimName=c", "set replicas=1"),
     ("restore.ifEmpty=true", "needs the backup's place"),
     ("restore.ifEmpty=true,restore.enabled=true,backup.claimName=c", "two ways"),
+    ("restore.snapshot.claimName=c", "set replicas=1"),
+    ("restore.snapshot.claimName=c,replicas=1,restore.ifEmpty=true,backup.claimName=c", "two ways"),
+    ("userId=0", "platform"),
+    ("fullnameOverride=My_Store", "fullnameOverride"),
+    ("service.type=External", "LoadBalancer"),
+    (r"podLabels.app\.kubernetes\.io/name=x", "finds its pods"),
     ("flags.initial-cluster-state=new", "the chart sets this flag itself"),
     ("flags.force-new-cluster=true", "raftkvctl recover"),
     ("flags.--log-level=debug", "without the dashes"),
@@ -83,6 +90,34 @@ def test_a_web_identity_and_an_old_key_are_mounted_where_the_flags_say():
         at = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
         assert {f"--backup-s3-web-identity-token-file={at[token['name']]}/token", "--backup-s3-role-arn=arn:r",
                 f"--backup-old-key-file={at[key['name']]}/key"} <= set(container["args"])
+
+
+def test_two_clusters_under_a_parent_chart_keep_apart(tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/raftkv")
+    (tmp_path / "Chart.yaml").write_text(yaml.safe_dump({
+        "apiVersion": "v2", "name": "app", "version": "1.0.0", "dependencies": [
+            {"name": "raftkv", "version": "*", "alias": alias, "condition": f"{alias}.enabled"} for alias in "ab"]}))
+    a = render("--set", "a.enabled=true,b.enabled=false,a.nameOverride=store", chart=tmp_path)
+    b = render("--set", "a.enabled=false,b.enabled=true,b.fullnameOverride=etcd,b.prometheus.podMonitor=true",
+               chart=tmp_path)
+    assert [each["StatefulSet"]["metadata"]["name"] for each in (a, b)] == ["kv-store", "etcd"]
+    assert a["Service"]["spec"]["selector"] != b["Service"]["spec"]["selector"]
+    assert "raftkv" in b["PodMonitor"]["metadata"]["name"]
+
+
+def test_labels_and_annotations_reach_the_hook():
+    objects = render("--set", "podLabels.team=a,hook.annotations.wave=b,hook.podAnnotations.mesh=c")
+    job = objects["Job"]
+    for each in (job, objects["StatefulSet"]):
+        assert each["spec"]["template"]["metadata"]["labels"]["team"] == "a"
+    assert {"wave", "helm.sh/hook"} <= job["metadata"]["annotations"].keys()
+    assert job["spec"]["template"]["metadata"]["annotations"] == {"mesh": "c"}
+    assert "Job" not in render("--set", "hook.enabled=false")
+
+
+def test_the_reused_values_of_an_earlier_chart_give_the_same_objects():
+    added = ("hook", "nameOverride", "fullnameOverride", "service", "userId", "podLabels", "restore.snapshot")
+    assert render("--set", ",".join(f"{name}=null" for name in added)) == render()
 
 
 def test_large_numbers_reach_raftkvd_as_they_are(tmp_path):

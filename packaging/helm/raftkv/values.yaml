@@ -4,6 +4,15 @@
 replicas: 3
 # How long an upgrade tries to add and remove members. Give helm a --timeout of 2 minutes more.
 scalingTimeoutSeconds: 120
+# The Job that does so. Turn it off only to correct a cluster that is down, and keep replicas as it is.
+hook:
+  enabled: true
+  annotations: {}
+  podAnnotations: {}
+
+# Objects are called RELEASE-raftkv. These replace the second part, or all. They can't be changed later.
+nameOverride: ""
+fullnameOverride: ""
 
 image:
   repository: raftkv
@@ -11,8 +20,16 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names
 
-# Part of each member's address, so it can't be changed later.
+# Part of each member's address, so it can't be changed once the members have met.
 clusterDomain: cluster.local
+
+# The service for clients.
+service:
+  type: ClusterIP  # or NodePort or LoadBalancer
+  annotations: {}
+
+# The pods' user and group: a number, or "platform" where that assigns them, as OpenShift does.
+userId: 65532
 
 # Each member's volume. Kubernetes refuses to change these later.
 storage:
@@ -31,6 +48,7 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}  # the hook's pod gets them too
 # The members' service account. With a web identity, it takes the place of the backup's credentials.
 serviceAccountName: ""
 
@@ -51,7 +69,7 @@ rootLoginSecretName: ""  # default: NAME-root
 
 # The continuous backup. Set claimName or s3.url to turn it on.
 backup:
-  # A ReadWriteMany claim that all members share, and that the user 65532 may write to.
+  # A ReadWriteMany claim that all members share, and that the pods' user may write to.
   claimName: ""
   s3:
     url: ""  # s3://BUCKET/PREFIX
@@ -77,6 +95,9 @@ restore:
   to: ""  # a revision or a time; default: the newest moment
   history: ""  # as raftkvctl backup list names it, if the backup has several clusters
   series: ""  # the same, for backups that have no history id
+  # Fills the empty volume of a single replica from a snapshot of etcd or raftkv, which is at this path
+  # in that claim. Remove it with the next upgrade.
+  snapshot: {claimName: "", path: snapshot.db}
 
 # Objects for the Prometheus Operator.
 prometheus:

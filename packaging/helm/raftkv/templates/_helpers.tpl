@@ -1,10 +1,13 @@
-{{/* It always contains "raftkv", because the alerts look for that in the name of the job. */}}
+{{/* With --reuse-values, values that an earlier chart lacked have no default. So templates give them one. */}}
+
 {{- define "raftkv.name" -}}
-{{ .Release.Name }}{{ if not (contains "raftkv" .Release.Name) }}-raftkv{{ end }}
+{{- $part := .Values.nameOverride | default "raftkv" }}
+{{- .Values.fullnameOverride | default (contains $part .Release.Name | ternary .Release.Name (print .Release.Name "-" $part)) }}
 {{- end }}
 
+{{/* The name keeps two clusters under one parent chart apart. */}}
 {{- define "raftkv.releaseLabels" -}}
-app.kubernetes.io/name: raftkv
+app.kubernetes.io/name: {{ or .Values.nameOverride .Values.fullnameOverride "raftkv" | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -36,6 +39,27 @@ app.kubernetes.io/component: member
 {{- end }}
 {{- end }}
 
+{{/*
+Says how an upgrade changes the installed members' addresses:
+  ""          not at all, or there is no cluster to ask, as in helm template;
+  "single"    the domain of the only member, which the hook checks;
+  "unready"   the domain of members of which none is ready, as when their names don't resolve;
+  "refused"   in any other way.
+*/}}
+{{- define "raftkv.addressChange" -}}
+{{- $name := include "raftkv.name" . }}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members") }}
+{{- $members := include "raftkv.members" $ }}
+{{- $domain := "\\.svc\\.[^:]*" }}
+{{- if eq (splitList "," .data.members | first) (splitList "," $members | first) }}
+{{- else if ne (regexReplaceAll $domain .data.members "") (regexReplaceAll $domain $members "") }}refused
+{{- else if eq (int $.Values.replicas) 1 }}single
+{{- else if ((lookup "apps/v1" "StatefulSet" $.Release.Namespace $name).status).readyReplicas }}refused
+{{- else }}unready
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "raftkv.endpoints" -}}
 {{- range $i := until (int .Values.replicas) }}
 {{- if $i }},{{ end }}{{ include "raftkv.scheme" $ }}://{{ include "raftkv.name" $ }}-{{ $i }}.{{ include "raftkv.domain" $ }}:2379
@@ -49,9 +73,11 @@ automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
+  {{- if not (kindIs "string" .Values.userId) }}
+  {{- range list "runAsUser" "runAsGroup" "fsGroup" }}
+  {{ . }}: {{ $.Values.userId | default 65532 | int64 }}
+  {{- end }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 {{- with .Values.image.pullSecrets }}

@@ -34,6 +34,9 @@ env:
 resources: {{ toJson .Values.resources }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/raftkv}
+  {{- if (.Values.restore.snapshot).claimName }}
+  - {name: snapshot, mountPath: /snapshot, readOnly: true}
+  {{- end }}
   {{- if $backup.claimName }}
   - {name: backup, mountPath: /backup}
   {{- end }}

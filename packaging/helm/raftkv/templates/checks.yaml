@@ -1,7 +1,7 @@
 {{- /* Refuses values that don't fit together. The schema checks each by itself, but can't give advice. */}}
 {{- $name := include "raftkv.name" . }}
 {{- if gt (len $name) 52 }}
-{{- fail (printf "the name %s is too long for a StatefulSet, which takes 52 characters; choose a shorter release name" $name) }}
+{{- fail (printf "the name %s is too long for a StatefulSet, which takes 52 characters; choose a shorter release name, or set fullnameOverride" $name) }}
 {{- end }}
 
 {{- with .Values.tls }}
@@ -43,6 +43,22 @@
 {{- end }}
 {{- end }}
 
+{{- if (.Values.restore.snapshot).claimName }}
+{{- if or .Values.restore.enabled .Values.restore.ifEmpty }}
+{{- fail "restore.snapshot and restoring the backup are two ways to fill a volume; set one of them" }}
+{{- end }}
+{{- /* With more, a member that loses its volume would come back with the snapshot's old data. */}}
+{{- if ne (int .Values.replicas) 1 }}
+{{- fail "restore.snapshot makes one member: set replicas=1, and later upgrade with an empty restore.snapshot.claimName and more replicas" }}
+{{- end }}
+{{- end }}
+
+{{- range $label, $_ := .Values.podLabels }}
+{{- if hasKey (include "raftkv.memberLabels" $ | fromYaml) $label }}
+{{- fail (printf "podLabels: the chart finds its pods by %s; leave it out" $label) }}
+{{- end }}
+{{- end }}
+
 {{- range $flag, $_ := .Values.flags }}
 {{- if hasPrefix "-" $flag }}
 {{- fail (printf "flags: write %s without the dashes in front" $flag) }}
@@ -53,10 +69,8 @@
 {{- end }}
 
 {{- /* Without a cluster to ask, as in helm template, the hook refuses this instead. */}}
-{{- with lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members") }}
-{{- $was := splitList "," .data.members | first }}
+{{- if eq (include "raftkv.addressChange" .) "refused" }}
+{{- $was := (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members")).data.members | splitList "," | first }}
 {{- $is := include "raftkv.members" $ | splitList "," | first }}
-{{- if ne $was $is }}
-{{- fail (printf "this would change the members' addresses, from %s to %s. Keep clusterDomain, and keep TLS on or off; or install a new release and copy the data with raftkvctl migrate" $was $is) }}
-{{- end }}
+{{- fail (printf "this would change the members' addresses, from %s to %s. Keep clusterDomain, and keep TLS on or off; or install a new release and copy the data with raftkvctl migrate. A wrong clusterDomain can be corrected while no pod is ready, with replicas unchanged" $was $is) }}
 {{- end }}

@@ -4,7 +4,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ include "raftkv.name" . }}
+  # The alerts look for "raftkv" in the job's name, which comes from this one.
+  name: {{ include "raftkv.name" . }}{{ if not (include "raftkv.name" . | contains "raftkv") }}-raftkv{{ end }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{ toJson $labels }}
 spec:

@@ -4,7 +4,14 @@ metadata:
   name: {{ include "raftkv.name" . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- /* The default is left out, so that an upgrade keeps a type that was set by hand. */}}
+  {{- if ne ((.Values.service).type | default "ClusterIP") "ClusterIP" }}
+  type: {{ .Values.service.type }}
+  {{- end }}
   selector: {{- include "raftkv.memberLabels" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}

@@ -1,5 +1,6 @@
 {{- $name := include "raftkv.name" . }}
 {{- $backup := .Values.backup }}
+{{- $snapshot := .Values.restore.snapshot | default dict }}
 {{- $secrets := include "raftkv.secrets" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -17,6 +18,7 @@ spec:
   template:
     metadata:
       labels: {{- include "raftkv.memberLabels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
@@ -42,6 +44,18 @@ spec:
           {{- include "raftkv.memberContainer" . | nindent 10 }}
           command: [raftkvctl, backup, restore]
           args: {{- include "raftkv.restoreArguments" . | nindent 12 }}
+      {{- else if $snapshot.claimName }}
+      initContainers:
+        - name: restore
+          {{- include "raftkv.memberContainer" . | nindent 10 }}
+          command: [raftkvctl, snapshot, restore]
+          args:
+            - {{ print "/snapshot/" ($snapshot.path | default "snapshot.db") | quote }}
+            - --keep-existing
+            - --initial-cluster-token=restored-$(POD_UID)
+            {{- range $flag, $value := pick (include "raftkv.flags" . | fromYaml) "name" "data-dir" "initial-advertise-peer-urls" }}
+            - {{ include "raftkv.argument" (list $flag $value) }}
+            {{- end }}
       {{- end }}
       containers:
         - name: raftkv
@@ -71,8 +85,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
-      {{- if or $backup.claimName ($backup.s3.webIdentity).audience (values $secrets | compact) }}
+      {{- if or $snapshot.claimName $backup.claimName ($backup.s3.webIdentity).audience (values $secrets | compact) }}
       volumes:
+        {{- with $snapshot.claimName }}
+        - {name: snapshot, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
         {{- with $backup.claimName }}
         - {name: backup, persistentVolumeClaim: {claimName: {{ quote . }}}}
         {{- end }}
