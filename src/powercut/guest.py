@@ -39,16 +39,17 @@ class Guest:
             "-device", "virtio-blk-pci,drive=transfer"]
         if self.uses_kvm:
             try:
-                self._boot(*command, "-accel", "kvm", "-cpu", "host")
+                # Within another virtual machine, KVM may open and then hang.
+                self._boot(*command, "-accel", "kvm", "-cpu", "host", seconds=20)
                 return
             except CannotRun:
                 self.uses_kvm = False
         # Emulating a newer processor's vector instructions is slower than doing without.
         self._boot(*command, "-accel", "tcg", "-cpu", "Westmere")
 
-    def _boot(self, *command: object) -> None:
+    def _boot(self, *command: object, seconds: float = 600) -> None:
         self._process = spawn(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-        self._answer(600)
+        self._answer(seconds)
 
     def _answer(self, seconds: float) -> tuple[int, str]:
         assert self._process.stdout

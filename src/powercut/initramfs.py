@@ -61,7 +61,8 @@ def _add(archive: BinaryIO, path: str, mode: int, content: bytes = b"") -> None:
         archive.write(bytes(-len(part) % 4))
 
 
-def build(target: pathlib.Path, kernel: Kernel, fs: str, programs: dict[str, pathlib.Path]) -> None:
+def build(target: pathlib.Path, kernel: Kernel, fs: str, programs: dict[str, pathlib.Path],
+          modules: Iterable[str] = ()) -> None:
     files = {f"bin/{name}": path for name, path in programs.items()}
     # ldd fails for a static program, and still lists the others' libraries.
     for library in re.findall(r"(/\S+) \(0x", run("ldd", *programs.values())[1]):
@@ -76,6 +77,7 @@ def build(target: pathlib.Path, kernel: Kernel, fs: str, programs: dict[str, pat
         _add(archive, "init", stat.S_IFREG | 0o755, _INIT)
         for name, path in files.items():
             _add(archive, name, stat.S_IFREG | 0o755, path.read_bytes())
-        for number, module in enumerate(_modules(kernel, ("virtio_pci", "virtio_blk", "crc32c_generic", fs))):
+        wanted = ("virtio_pci", "virtio_blk", "crc32c_generic", fs, *modules)
+        for number, module in enumerate(_modules(kernel, wanted)):
             _add(archive, f"modules/{number:03}.ko", stat.S_IFREG | 0o644, module)
         _add(archive, "TRAILER!!!", 0)
