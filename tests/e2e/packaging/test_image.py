@@ -38,16 +38,18 @@ def test_what_the_image_holds(image):
     assert image.config["User"] == "65532:65532"
     assert not image.config.get("Cmd"), "arguments would override the user's variables"
     assert {name for name in image.files if "bin/" in name} == {
-        "usr/bin/raftkvd", "usr/bin/raftkvctl", "usr/bin/raftkv-dump"}
+        "usr/bin/raftkvd", "usr/bin/raftkvctl", "usr/bin/raftkv-dump", "usr/bin/etcdctl",
+        "usr/local/bin/etcd", "usr/local/bin/etcdctl"}
     assert {name: (file.uid, file.gid) for name, file in image.files.items() if file.uid or file.gid} == {
-        "var/lib/raftkv": (65532, 65532)}
+        name: (65532, 65532) for name in (
+            "var/lib/raftkv", "var/lib/etcd", "var/etcd", "etcd-data", "etcd", "data", "bitnami", "bitnami/etcd")}
     for name, file in image.files.items():
         needed = 0o005 if file.isdir() or "bin/" in name else 0o004
         assert file.mode & needed == needed and not file.mode & 0o6000, name
     assert image.files["tmp"].mode & 0o1777 == 0o1777
     assert (image.root / "etc/ssl/certs/ca-certificates.crt").read_text().count("BEGIN CERTIFICATE") > 50
     licences = "".join(file.read_text() for file in (image.root / "usr/share/doc/raftkv").iterdir())
-    assert {"cli11", "curl", "dygraphs", "glibc", "grpc", "openssl", "protobuf", "rocksdb", "tzdata"} <= set(
+    assert {"cli11", "curl", "dygraphs", "etcd", "glibc", "grpc", "openssl", "protobuf", "rocksdb", "tzdata"} <= set(
         re.findall(r"^(\S+) \(= ", licences, re.M))
 
 
@@ -97,6 +99,13 @@ def test_a_node_without_settings_serves_other_containers(network):
     client.ctl("auth", "enable")
     node.environment["RAFTKVCTL_USER"] = "health:public"  # a user without roles will do
     node.wait_healthy()
+
+
+def test_the_commands_of_etcds_image_work(network):
+    node = Container(network, "kv", command=["/usr/local/bin/etcd", "--name", "old"]).start().wait_healthy()
+    node.exec("etcdctl", "endpoint", "health", "--command-timeout=30s")
+    assert ", old, " in node.exec(*node.config["Entrypoint"], "etcdctl", "member", "list", "--command-timeout=30s")
+    assert node.exec("etcd", "--version").startswith("etcd Version: 3.")
 
 
 @pytest.mark.parametrize("environment, command, directory", [
