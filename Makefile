@@ -88,6 +88,17 @@ test-power: ## Cut the power under a real kernel in QEMU, and try a node's memor
 	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-bench raftkv-powercut
 	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/powercut/real_kernel
 
+.PHONY: test-etcd test-docker
+test-etcd: ## Build etcd's own end-to-end tests from Debian's packages, and run them against raftkv [ONLY=regex]
+	@scripts/install-deps --etcd-suite
+	@scripts/build release raftkvd
+	@tests/etcd_suite/run "$$ONLY"
+
+test-docker: $(if $(IMAGE),,image) ## Run the image and compose.yaml on real Docker, in QEMU [BUILD=release] [IMAGE=archive]
+	@scripts/install-deps --docker
+	@scripts/fetch-kernel
+	@/usr/bin/python3 -B -m pytest -q -s tests/docker
+
 test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
 	@scripts/install-deps --distros
 	@tests/distros/run
