@@ -10,9 +10,10 @@ namespace raftkv::server {
 namespace {
 
 // The label and the form of the id are etcd's.
-prometheus::ClientMetric& AddPeerSeries(NodeId peer, prometheus::MetricFamily* family) {
+prometheus::ClientMetric& AddPeerSeries(NodeId peer, prometheus::MetricFamily* family,
+                                        const char* label = "To") {
   prometheus::ClientMetric& series = family->metric.emplace_back();
-  series.label = {{"To", fmt::format("{:x}", peer.value())}};
+  series.label = {{label, fmt::format("{:x}", peer.value())}};
   return series;
 }
 
@@ -57,15 +58,15 @@ void BytesFromPeers::Add(NodeId from, size_t bytes) {
   if (bytes_.size() < kSeriesMax || bytes_.contains(from)) bytes_[from] += bytes;
 }
 
-void BytesFromPeers::Collect(Metrics* out) {
-  std::unique_lock lock(mutex_);
-  const std::map<NodeId, uint64_t> copy = bytes_;
-  lock.unlock();
-  for (const auto& [from, bytes] : copy) {
-    out->SetCounter("raftkv_peer_received_bytes_total",
-                    "Bytes of Raft's messages from another member", static_cast<double>(bytes),
-                    {{"From", fmt::format("{:x}", from.value())}});
+std::vector<prometheus::MetricFamily> BytesFromPeers::Collect() {
+  prometheus::MetricFamily received{"raftkv_peer_received_bytes_total",
+                                    "Bytes of Raft's messages from another member",
+                                    prometheus::MetricType::Counter};
+  const std::lock_guard lock(mutex_);
+  for (const auto& [from, bytes] : bytes_) {
+    AddPeerSeries(from, &received, "From").counter.value = static_cast<double>(bytes);
   }
+  return {received};
 }
 
 }  // namespace raftkv::server

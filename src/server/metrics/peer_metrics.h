@@ -3,6 +3,7 @@
 
 #include <map>
 #include <mutex>
+#include <vector>
 
 #include "server/metrics/metrics.h"
 #include "server/peer/transport.h"
@@ -15,7 +16,7 @@ void AddMetrics(Metrics* metrics, const Transport* transport);
 class BytesFromPeers {
  public:
   void Add(NodeId from, size_t bytes);
-  void Collect(Metrics* out);
+  std::vector<prometheus::MetricFamily> Collect();
 
  private:
   std::mutex mutex_;

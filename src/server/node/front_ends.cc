@@ -38,7 +38,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
       client_connections_("client", descriptors.clients_end) {
   AddMetrics(metrics, "client", &client_connections_);
   AddMetrics(metrics, "peer", &peer_connections_);
-  metrics->Add(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
+  metrics->AddFamilies(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
   const std::string version = EtcdVersion(options.etcd_version);
   metrics->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
                     {{"server_version", version}});
