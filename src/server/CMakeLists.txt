@@ -36,7 +36,7 @@ raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    node/etcd_takeover.cc node/self_signed.cc
+    node/etcd_takeover.cc node/self_signed.cc node/key_counter.cc
     auth/audit_log.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
@@ -59,7 +59,7 @@ raftkv_library(raftkv_server
     snapshot/backup_transfers.cc snapshot/token_bucket.cc
     upkeep/auto_compactor.cc upkeep/merges.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
     upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
-    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc upkeep/key_counter.cc
+    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc

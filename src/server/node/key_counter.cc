@@ -1,4 +1,4 @@
-#include "server/upkeep/key_counter.h"
+#include "server/node/key_counter.h"
 
 #include <optional>
 #include <vector>
