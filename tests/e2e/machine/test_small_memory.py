@@ -5,6 +5,7 @@ import contextlib
 import os
 import random
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -114,7 +115,15 @@ def run_mix(node, works):
 def test_six_lists_wait_for_each_other_and_one_that_cannot_fit_is_refused(make_cluster):
     node = make_cluster(1, memory_limit_bytes=LIMIT).start().nodes[0]
     load(node, b"pods/")
-    assert run_mix(node, [list_all] * 6)["list_all"] >= 6
+    together = threading.Barrier(6)
+
+    def list_with_the_others(_):
+        with Client(node.address, 200) as client:
+            together.wait()
+            list_all(client, node)
+
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(list_with_the_others, range(6)))
     load(node, b"pods2/", 3 * KEYS)
     code, text = error_of(node.client.prefix, b"pods", timeout_s=60)
     assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
