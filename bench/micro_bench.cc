@@ -316,10 +316,19 @@ class ServedWork : public StoreWork, public bench::UnaryCall::Caller {
  protected:
   virtual std::unique_ptr<google::protobuf::Message> NextRequest() = 0;
   virtual void Serve(server::ServerCall* call) = 0;
+  // Has the call recorded for its client and its prefix, as a node does.
+  template <typename Request>
+  void Trace(server::ServerCall* call, const Request& request, server::Phase wait,
+             server::Phase work) {
+    call->trace.Begin(&recorder_, methods_[0].path, request, call->timer.start());
+    call->trace.Enter(wait);
+    call->trace.Enter(work);
+  }
 
  private:
   void OnCallEnd() override { --open_; }
 
+  server::ActivityRecorder recorder_{server::SlowLimits()};
   const server::Methods methods_;
   rpc::EventLoop loop_;
   std::unique_ptr<server::MethodServer> server_;
@@ -340,6 +349,7 @@ class ServedPutWork : public ServedWork {
   void Serve(server::ServerCall* call) override {
     etcdserverpb::PutRequest request;
     if (!call->Read(&request) || request.value() != value_) std::abort();
+    Trace(call, request, server::Phase::kCommit, server::Phase::kApply);
     etcdserverpb::PutResponse response;
     response.mutable_header()->set_revision(++revision_);
     call->Finish(Status::Ok(), &response);
@@ -366,6 +376,7 @@ class ServedGetWork : public ServedWork {
   void Serve(server::ServerCall* call) override {
     etcdserverpb::RangeRequest request;
     if (!call->Read(&request)) std::abort();
+    Trace(call, request, server::Phase::kReadIndex, server::Phase::kRead);
     auto found = node_.store().GetInMemory(request);
     if (!found || !found->ok() || (*found)->count() != 1) std::abort();
     call->Finish(Status::Ok(), &**found);

@@ -9,8 +9,8 @@
 
 #include "backup/histories.h"
 #include "backup/rebuild.h"
+#include "common/events/events.h"
 #include "common/identity.h"
-#include "common/log.h"
 #include "store/snapshot/restore.h"
 
 namespace raftkv::backup {
@@ -191,8 +191,10 @@ StatusOr<RestoredMoment> RestoreLostBackup(Place* place, const LostBackup& found
   std::erase_if(catalog, [&](const Series& each) { return !found.series.contains(each.name); });
   if (catalog.size() != found.series.size()) return ErrInDoubt("a series has just disappeared");
   rebuild.revision_flag = "--restore-to";
-  const auto state = Rebuild(place, catalog, {to.time_ms, to.revision}, rebuild,
-                             [](const std::string& warning) { LogWarning("{}", warning); });
+  const auto state =
+      Rebuild(place, catalog, {to.time_ms, to.revision}, rebuild, [](const std::string& warning) {
+        LogEvent(EventKind::kBackup, LogLevel::kWarning, "{}", warning);
+      });
   if (!state.ok()) return ErrInDoubt(state.status().message());
   const Series& series = (*state)->series();
   const Index index = (*state)->state().applied().position.index;

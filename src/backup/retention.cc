@@ -4,7 +4,7 @@
 #include <ranges>
 
 #include "backup/histories.h"
-#include "common/log.h"
+#include "common/events/events.h"
 #include "common/mutation.h"
 
 namespace raftkv::backup {
@@ -70,7 +70,8 @@ Status DeleteSeries(Place* place, const Series& series) {
   for (const StoredFile& file : trials) paths.push_back(TrialsFolder(name) + "/" + file.name);
   for (const MarkName& mark : std::views::reverse(marks)) paths.push_back(mark.Path(name));
   RAFTKV_RETURN_IF_ERROR(RemoveAll(place, paths));
-  LogInfo("deleted a backup that is older than the retention series={}", name);
+  LogEvent(EventKind::kBackup, LogLevel::kInfo,
+           "deleted a backup that is older than the retention series={}", name);
   return place->RemoveUnfinished(name);
 }
 

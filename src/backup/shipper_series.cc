@@ -5,7 +5,7 @@
 
 #include "backup/catalog.h"
 #include "backup/shipper.h"
-#include "common/log.h"
+#include "common/events/events.h"
 #include "common/mutation.h"
 
 namespace raftkv::backup {
@@ -129,16 +129,18 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
     mark.label.diverged_from = std::move(label.diverged_from);
     ContinueSeries(folder, std::move(mark));
     if (Mutated(Mutation::kShipFromApplied)) at_.next = index + 1;
-    LogInfo("the backup goes on series={} index={}", series(), at_.next.value());
+    LogEvent(EventKind::kBackup, LogLevel::kInfo, "the backup goes on series={} index={}", series(),
+             at_.next.value());
     return Status::Ok();
   }
   RAFTKV_RETURN_IF_ERROR(BeginSeries(applied, std::move(label)));
   if (is_lost) at_.mark.label.lost_ms = kLostJustNow;
   if (has_others) {
-    LogWarning("this log and key continue no series in {}, so the backup begins anew series={}",
-               place_->name(), series());
+    LogEvent(EventKind::kBackup, LogLevel::kWarning,
+             "this log and key continue no series in {}, so the backup begins anew series={}",
+             place_->name(), series());
   } else {
-    LogInfo("the backup begins series={}", series());
+    LogEvent(EventKind::kBackup, LogLevel::kInfo, "the backup begins series={}", series());
   }
   return Status::Ok();
 }
@@ -169,8 +171,8 @@ Status Shipper::BeginSeries(const store::AppliedRecord& applied, Label label) {
 }
 
 Status Shipper::LeaveSeries(const store::AppliedRecord& applied) {
-  LogWarning("a copy of this node writes to the same backup, so this one leaves series={}",
-             series());
+  LogEvent(EventKind::kBackup, LogLevel::kWarning,
+           "a copy of this node writes to the same backup, so this one leaves series={}", series());
   at_.mark.label.diverged_from.insert(series());
   return BeginSeries(applied, at_.mark.label);
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "store/files/manifest_check.h"
 
@@ -49,8 +50,9 @@ StatusOr<Directory> Open(const OpenOptions& options) {
 
   if (scan.recovery == store::WalRecovery::kTornTail) {
     RAFTKV_RETURN_IF_ERROR(CheckBeforeDropping(engine, options));
-    LogWarning("a crash cut off a write in {} at offset {}: {} bytes dropped", scan.torn_file,
-               scan.torn_offset, scan.torn_bytes);
+    LogEvent(EventKind::kRepair, LogLevel::kWarning,
+             "a crash cut off a write in {} at offset {}: {} bytes dropped", scan.torn_file,
+             scan.torn_offset, scan.torn_bytes);
   }
   RAFTKV_ASSIGN_OR_RETURN(directory.engine, store::Engine::Open(engine));
   uint64_t wal_bytes = 0;

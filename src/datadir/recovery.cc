@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "common/log.h"
+#include "common/events/events.h"
 #include "datadir/history_record.h"
 #include "datadir/marker_files.h"
 #include "store/records/command.h"
@@ -101,8 +101,9 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
       wal::Fence::Open(options.data_dir + "/" + wal::kFenceFile, identity.cluster, identity.node,
                        now_us, wal::EndOf(recovered->log), options.env));
   if (verdict.forgot_vote) {
-    LogWarning("the database forgot a vote: it is in term {}, this node was in term {}",
-               recovered->log.hard_state.term.value(), verdict.hard_state.term.value());
+    LogEvent(EventKind::kRepair, LogLevel::kWarning,
+             "the database forgot a vote: it is in term {}, this node was in term {}",
+             recovered->log.hard_state.term.value(), verdict.hard_state.term.value());
     recovered->log.hard_state = verdict.hard_state;
     RAFTKV_RETURN_IF_ERROR(recovered->log_store->RestoreHardState(verdict.hard_state));
   }
@@ -110,7 +111,8 @@ Status BeginRun(store::Engine* engine, const RecoveryOptions& options, uint64_t 
     RAFTKV_RETURN_IF_ERROR(WriteClusterHistory(engine, recovered->history));
   }
   if (!verdict.lost.empty()) {
-    LogError(
+    LogEvent(
+        EventKind::kRepair, LogLevel::kError,
         "{}. It fetches what is missing from the other members, and does not stand for election "
         "until it is whole",
         verdict.lost);

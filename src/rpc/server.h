@@ -28,6 +28,8 @@ struct Caller {
   std::string certificate_name;  // the common name in its certificate, or ""
   tls::X509Ptr certificate;      // null: it has shown none
   bool is_tls = false;
+  // What the service keeps about this client. Only the loop's thread may use it.
+  mutable std::shared_ptr<void> service_state;
 };
 
 // Holds what the servers of one port share, each of which has its own loop.

@@ -67,6 +67,9 @@ raftkv_library(raftkv_server
     backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     node/backup_disk.cc node/restore_report.cc
+    activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
+    activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
+    api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

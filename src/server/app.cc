@@ -8,6 +8,7 @@
 #include "backup/place/open_place.h"
 #include "common/errors/reason.h"
 #include "common/etcd_errors.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/log_pause.h"
 #include "common/stop.h"
@@ -32,6 +33,7 @@ App::~App() { (void)Stop(); }
 // --- Start ------------------------------------------------------------------------------------
 
 Status App::Start() {
+  RecordEvent(EventKind::kProcess, LogLevel::kInfo, fmt::format("starting version {}", Version()));
   RAFTKV_RETURN_IF_ERROR(Open());
   if (stop_.stop_requested()) return ErrStopRequested();
   RAFTKV_ASSIGN_OR_RETURN(wal::CommitNote commit_note,
@@ -72,6 +74,8 @@ Status App::Open() {
                                             backup_place_.get(), stop_));
   RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, &metrics_));
   RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.started->data));
+  // Not earlier: a start that is refused must leave the directory as it is.
+  journal_.Open(options_.data_dir);
   // Entries that are not applied yet may turn authentication on, and their secrets are in memory
   // before they are applied.
   const datadir::Recovered& recovered = directory_.started->data.recovered;
@@ -105,6 +109,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.logins = authentication_.logins.get();
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().last_rights_change;
+  parts.journal = &journal_;
   parts.metrics = [this] { return metrics_.Collect(); };
   parts.complete_report = [this](auto* report) {
     housekeeping_->AddToReport(report);
@@ -117,7 +122,12 @@ void App::Assemble(wal::CommitNote commit_note) {
   metrics_.Add(&api_->calls());
   api_->cluster().SetForeignNodes(
       [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
+  for (const MemberOptions& each : options_.initial_cluster)
+    journal_.NameMember(each.id.value(), each.name);
+  journal_.NameMember(options_.id.value(), options_.name);
+  state_events_.Look(*member_->state(), /*is_news=*/false);
   member_->state()->SetClusterObserver([this] {
+    state_events_.Look(*member_->state(), member_->raft_loop().has_replayed());
     if (member_->state()->auth_stamp() != 0) ForbidCoreFiles();
     api_->cluster().UpdateFeatureLevel();
     api_->cluster().LearnHistory();
@@ -192,6 +202,7 @@ void App::LogServing() const {
 
 void App::OnRoleChange(const raft::RoleChange& change) {
   knows_leader_ = !change.leader.none();
+  api_->recorder().OnLeaderChange(knows_leader_);
   UpdateGrpcHealth();
   if (!change.leader.none()) api_->cluster().PublishAttributes();
   if (change.role == raft::Role::kLeader) api_->revisions().RaiseIfRestored();
@@ -217,6 +228,8 @@ void App::OnInstalling(const raft::SnapshotMeta& snapshot) {
   api_->cluster().SetBase(snapshot.membership);
 }
 
+void App::OnLogSynced(std::chrono::microseconds took) { api_->recorder().OnLogSynced(took); }
+
 void App::OnApplied() { housekeeping_->OnApplied(); }
 
 bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
@@ -230,7 +243,7 @@ void App::LookForLeader() {
   static auto* const pause = new LogPause;
   const Health health = member_->raft_loop().HealthFromOutside();
   if (health.cause == HealthCause::kLoopHangs && pause->Over())
-    LogWarning("{}", LogLineFor(health));
+    LogEvent(EventKind::kHealth, LogLevel::kWarning, "{}", LogLineFor(health));
 }
 
 void App::OnRemoved(const std::string& reason) {
@@ -249,7 +262,7 @@ void App::End(const std::string& reason) {
     if (!end_reason_.empty()) return;
     end_reason_ = reason;
   }
-  LogError("can't go on: {}", end_reason());
+  LogEvent(EventKind::kProcess, LogLevel::kError, "can't go on: {}", end_reason());
   if (on_end_) on_end_();
 }
 
@@ -288,6 +301,7 @@ Status App::Stop() {
     for (rpc::EventLoop& loop : client_loops_) loop.Stop();
     event_loop_->Stop();
   }
+  journal_.Close();
   // Flush, so that the next start replays nothing.
   return directory_.started ? directory_.started->data.engine->FlushAll() : Status::Ok();
 }

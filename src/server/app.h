@@ -12,6 +12,8 @@
 #include "backup/place/place.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
+#include "server/activity/event_journal.h"
+#include "server/activity/state_events.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
 #include "server/metrics/metrics.h"
@@ -70,6 +72,7 @@ class App final : private MemberListener {
   void OnHealthChange(Health health) override;
   void OnMembershipCommitted(const Membership& membership) override;
   void OnInstalling(const raft::SnapshotMeta& snapshot) override;
+  void OnLogSynced(std::chrono::microseconds took) override;
   void OnApplied() override;
   void OnRemoved(const std::string& reason) override;
   void OnRefused(const Status& refusal) override;
@@ -89,6 +92,8 @@ class App final : private MemberListener {
   std::atomic<bool> stopping_{false};
 
   // The parts of the node, each built on those above it. They are destroyed in reverse.
+  EventJournal journal_;
+  StateEvents state_events_{&journal_};
   Metrics metrics_;
   NodeCertificates certificates_;
   DescriptorShares descriptors_;

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/app.h"
@@ -24,7 +25,8 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
       LogInfo("stopping before the start was finished");
     } else {
       const std::string advice = AdviceOnOwner(options.data_dir);
-      LogError("can't start: {}{}{}", status.message(), advice.empty() ? "" : ". ", advice);
+      LogEvent(EventKind::kProcess, LogLevel::kError, "can't start: {}{}{}", status.message(),
+               advice.empty() ? "" : ". ", advice);
     }
     (void)app->Stop();
     return asked ? 0 : 1;
@@ -41,7 +43,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     // This way, systemd restarts a node in which a loop hangs.
     if (watchdog) app->PassThroughEventLoops([] { NotifySystemd("WATCHDOG=1"); });
   }
-  LogInfo("stopping");
+  LogEvent(EventKind::kProcess, LogLevel::kInfo, "stopping");
   feeder = FeedWatchdog();
   const Status flushed = app->Stop();
   const bool cannot_go_on = !app->end_reason().empty();

@@ -2,7 +2,7 @@
 
 #include <absl/time/time.h>
 
-#include "common/log.h"
+#include "common/events/events.h"
 #include "datadir/markers.h"
 #include "datadir/open.h"
 #include "start/member_note.h"
@@ -44,7 +44,8 @@ Status MoveTheRest(const std::string& data_dir, int64_t now_ms, rocksdb::Env* en
       data_dir + "/" + datadir::kSetAsidePrefix +
       absl::FormatTime("%E4Y%m%dT%H%M%E3SZ", absl::FromUnixMillis(now_ms), absl::UTCTimeZone());
   RAFTKV_RETURN_IF_ERROR(store::RenameNew(unfinished, aside, env));
-  LogWarning("the old data is now in {}; delete that when you no longer need it", aside);
+  LogEvent(EventKind::kRepair, LogLevel::kWarning,
+           "the old data is now in {}; delete that when you no longer need it", aside);
   return Status::Ok();
 }
 

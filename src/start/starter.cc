@@ -6,6 +6,7 @@
 #include <set>
 
 #include "common/errors/reason.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "datadir/force_new_cluster.h"
@@ -118,12 +119,13 @@ void Starter::LogDecision() {
   logged_ = line;
   logged_ms_ = world_->SteadyMs();
   if (action == Action::kOpen && facts_.directory.contents == Contents::kDamaged) {
-    LogError("{}", line);
+    LogEvent(EventKind::kRepair, LogLevel::kError, "{}", line);
   } else if (action == Action::kOpen || action == Action::kBootstrap || action == Action::kJoin ||
              action == Action::kConvert || action == Action::kPrepareRestore) {
-    LogInfo("{}", line);
+    LogEvent(EventKind::kProcess, LogLevel::kInfo, "{}", line);
   } else {
-    LogWarning("{}", line);
+    LogEvent(action == Action::kWait ? EventKind::kProcess : EventKind::kRepair, LogLevel::kWarning,
+             "{}", line);
   }
 }
 
@@ -346,7 +348,7 @@ Status Starter::Force() {
         "\n";
   }
   for (const absl::string_view line : absl::StrSplit(report, '\n', absl::SkipEmpty())) {
-    LogWarning("{}", std::string(line));
+    LogEvent(EventKind::kRepair, LogLevel::kWarning, "{}", std::string(line));
   }
   CloseDirectory();
   has_forced_ = true;

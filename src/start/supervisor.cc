@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "datadir/markers.h"
@@ -168,7 +169,8 @@ void Supervisor::HealIfDue(const MemberView& view) {
     if (other.is_damaged || HoldsOtherHistory(own, other)) continue;
     // The leader sends the data to healed members, so it must be intact.
     if (view.leader == own.member && view.membership.IsVoter(other.member)) {
-      LogWarning("this member's data is damaged, so it hands leadership to {}", other.name);
+      LogEvent(EventKind::kRepair, LogLevel::kWarning,
+               "this member's data is damaged, so it hands leadership to {}", other.name);
       return member_->TransferLeadership(other.member);
     }
     if (other.member != view.leader) continue;
@@ -176,9 +178,10 @@ void Supervisor::HealIfDue(const MemberView& view) {
     break;
   }
   if (healed.ok()) {
-    LogWarning("healing this member: its data is damaged");
+    LogEvent(EventKind::kRepair, LogLevel::kWarning, "healing this member: its data is damaged");
   } else if (!std::exchange(has_logged_heal_wait_, true)) {
-    LogWarning("this member's data is damaged, but healing has to wait: {}", healed.message());
+    LogEvent(EventKind::kRepair, LogLevel::kWarning,
+             "this member's data is damaged, but healing has to wait: {}", healed.message());
   }
 }
 
@@ -199,7 +202,8 @@ std::optional<std::string> Supervisor::LookForRequest(const MemberView& view) {
   if (!peers.ok()) return std::nullopt;
   const Status allowed = CheckMayGoOnAlone(own, *peers, *request);
   if (allowed.ok()) return "raftkvctl recover asks this member to go on alone";
-  LogWarning("raftkvctl recover was refused: {}", allowed.message());
+  LogEvent(EventKind::kRepair, LogLevel::kWarning, "raftkvctl recover was refused: {}",
+           allowed.message());
   LogIfFailed(datadir::AnswerRecoverRequest(flags_.data_dir, allowed, env_));
   return std::nullopt;
 }
@@ -353,7 +357,8 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   if (auto reason = LeaveIfGivenUp(own, *peers)) return reason;
   if (now_ms >= next_complaint_ms_) {
     next_complaint_ms_ = now_ms + kComplaintIntervalMs;
-    for (const Standing& node : foreign) LogError("{}", DescribeConflict(own, node));
+    for (const Standing& node : foreign)
+      LogEvent(EventKind::kRepair, LogLevel::kError, "{}", DescribeConflict(own, node));
   }
   return std::nullopt;
 }

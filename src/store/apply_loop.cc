@@ -48,28 +48,29 @@ ApplyLoop::~ApplyLoop() { Stop(); }
 
 void ApplyLoop::Submit(ApplyBatch batch) {
   if (!batch.waiters.empty()) {
+    const Clock::time_point now = Clock::now();
     const std::lock_guard lock(callbacks_mutex_);
-    for (auto& waiter : batch.waiters) callbacks_.push_back(std::move(waiter.second));
+    for (auto& waiter : batch.waiters) callbacks_.push_back({std::move(waiter.second), now});
   }
   RAFTKV_CHECK(mailbox_.Push(std::move(batch)), "entries were submitted to a stopped apply loop");
 }
 
 void ApplyLoop::AbandonWaiters(const Status& status) {
   std::unique_lock lock(callbacks_mutex_);
-  const auto abandoned = std::exchange(callbacks_, std::deque<ApplyCallback>(callbacks_.size()));
+  const auto abandoned = std::exchange(callbacks_, std::deque<Waiter>(callbacks_.size()));
   lock.unlock();
-  for (const ApplyCallback& callback : abandoned) {
+  for (const Waiter& waiter : abandoned) {
     ApplyResult result;
     result.status = status;
-    if (callback) callback(std::move(result));
+    waiter.Answer(std::move(result));
   }
 }
 
-ApplyCallback ApplyLoop::TakeCallback() {
+ApplyLoop::Waiter ApplyLoop::TakeWaiter() {
   const std::lock_guard lock(callbacks_mutex_);
-  ApplyCallback callback = std::move(callbacks_.front());
+  Waiter waiter = std::move(callbacks_.front());
   callbacks_.pop_front();
-  return callback;
+  return waiter;
 }
 
 void ApplyLoop::SwitchTo(uint64_t staged_id, Index index) {
@@ -179,8 +180,7 @@ void ApplyLoop::ApplySome(size_t* applied, size_t* answered) {
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
   auto& waiters = pending_.waiters;
   for (; *answered < waiters.size() && waiters[*answered].first < *applied; ++*answered) {
-    const ApplyCallback callback = TakeCallback();
-    if (callback) callback(std::move(results_[waiters[*answered].first]));
+    TakeWaiter().Answer(std::move(results_[waiters[*answered].first]));
   }
   // The next batch may have large answers too.
   if (*applied < pending_.entries.size()) {

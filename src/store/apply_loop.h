@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -99,6 +100,15 @@ class ApplyLoop {
   uint64_t last_expiry_cpu_us() const { return last_expiry_cpu_us_; }
 
  private:
+  struct Waiter {
+    ApplyCallback callback;
+    std::chrono::steady_clock::time_point submitted_at;
+
+    void Answer(ApplyResult&& result) const {
+      result.committed_at = submitted_at;
+      if (callback) callback(std::move(result));
+    }
+  };
   struct CompactedWaiter {
     int64_t revision = 0;
     std::function<void(bool)> done;
@@ -114,7 +124,7 @@ class ApplyLoop {
 
   void Run();
   void TakeBatch(ApplyBatch batch);
-  ApplyCallback TakeCallback();
+  Waiter TakeWaiter();
   void ApplyPending();
   void ApplySome(size_t* applied, size_t* answered);
   void CarryOut(const Switch& change);
@@ -130,7 +140,7 @@ class ApplyLoop {
   // The callbacks of all waiters, in order; null if abandoned. They are kept apart from their batches,
   // so that they can be reached while the apply thread hangs.
   std::mutex callbacks_mutex_;
-  std::deque<ApplyCallback> callbacks_;
+  std::deque<Waiter> callbacks_;
   std::atomic<uint64_t> applied_index_;
   std::atomic<uint64_t> time_ms_;
   std::atomic<uint64_t> apply_cpu_us_{0};

@@ -10,6 +10,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "common/check.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/mutation.h"
 #include "store/batch_applier.h"
@@ -356,7 +357,8 @@ KvStore::RaisedAlarms KvStore::raised_alarms() const {
 Status KvStore::NoteDamage(Status status) const {
   // Only the first is logged, because clients may repeat the read without end.
   if (status.code() == Code::kCorruption && damaged_reads_.fetch_add(1) == 0) {
-    LogError("this member's data is damaged, so heal it (raftkvctl member heal): {}",
+    LogEvent(EventKind::kAlarm, LogLevel::kError,
+             "this member's data is damaged, so heal it (raftkvctl member heal): {}",
              status.message());
   }
   return status;

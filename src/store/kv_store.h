@@ -214,6 +214,12 @@ class KvStore {
   StatusOr<etcdserverpb::TxnResponse> ReadOnlyTxn(const etcdserverpb::TxnRequest& request,
                                                   const ReadLimits& limits = {}) const;
 
+  // Call `read` with one consistent view, for questions that no request can ask. The second is for
+  // one pass over much data, and leaves the caches alone.
+  using ViewReader = std::function<Status(MvccView*, const ReadBounds&)>;
+  Status ReadView(const MayGoOn& may_go_on, const ViewReader& read) const;
+  Status ReadInBulk(const MayGoOn& may_go_on, const ViewReader& read) const;
+
   // Checks that one write may delete as much as `request`, a DeleteRangeRequest or a TxnRequest,
   // would delete now (delete_count.h). Reads the keys that it would delete, up to the limit.
   template <typename Request>

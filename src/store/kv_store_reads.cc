@@ -190,6 +190,18 @@ bool KvStore::UseVersionInMemory(std::string_view key, Revision revision,
   return true;
 }
 
+Status KvStore::ReadView(const MayGoOn& may_go_on, const ViewReader& read) const {
+  return ReadRanges(may_go_on, [&](MvccView* view, const ReadBounds& bounds,
+                                   const RangeShortcuts&) { return read(view, bounds); });
+}
+
+Status KvStore::ReadInBulk(const MayGoOn& may_go_on, const ViewReader& read) const {
+  auto [view, bounds] =
+      Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });
+  view.Supervise(&may_go_on);
+  return NoteDamage(read(&view, bounds));
+}
+
 StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });

@@ -34,7 +34,7 @@ atomic barrier chrono condition_variable csignal cstdio ctime execution filesyst
 iostream istream latch mutex random semaphore shared_mutex stop_token syncstream thread
 """.split())
 IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/log.h", "common/log_pause.h", "common/mailbox.h",
-                           "common/progress/work_meter.h",
+                           "common/progress/work_meter.h", "common/events/events.h", "common/events/event_file.h",
                            "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
@@ -73,7 +73,7 @@ STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live",
 MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
           "server/space", "server/replica", "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
-          "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/api", "server/grpc",
+          "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/activity", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|unistd\.h)")
@@ -116,7 +116,7 @@ LAYERS = {
     # Serves every protocol alike, so it knows none.
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
-       for folder in ("server/api", "server/api/locks", "server/api/ranges")},
+       for folder in ("server/api", "server/api/locks", "server/api/monitor", "server/api/ranges")},
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*", "decode"],
                      ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},

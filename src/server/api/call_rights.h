@@ -6,6 +6,7 @@
 #include <concepts>
 #include <string_view>
 
+#include "activity.pb.h"
 #include "common/etcd_errors.h"
 #include "common/status.h"
 #include "election.pb.h"
@@ -225,6 +226,7 @@ constexpr bool kTellsOnlyStatus = kIsOneOf<Request, etcdserverpb::StatusRequest,
 // show why that takes long.
 template <typename Request>
 constexpr bool kWaitsForReplay =
-    !kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest>;
+    !kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest,
+              raftkvpb::RecentRequest>;
 
 }  // namespace raftkv::server

@@ -55,7 +55,10 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
   const auto shared = std::make_shared<const Request>(std::move(request));
   // The check may wait for a long time. If the client has left by then, nothing is deleted.
   lanes_->Run(
-      {.connection = context.connection, .client_left = context.client_left}, /*is_large=*/false,
+      {.connection = context.connection,
+       .client_left = context.client_left,
+       .trace = context.trace},
+      /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
         limits.memory_max =
@@ -95,9 +98,9 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
       supervised.may_go_on = may_go_on;
       return store_->Range(*shared, supervised);
     };
-    reading.origin = ReadOrigin::Of(context);
     reading.is_large = context.page_bytes > ReadLanes::kSmallBytesMax;
   }
+  reading.origin = ReadOrigin::Of(context);
   reading.done = std::move(done);
   path_->Read(shared->serializable(), std::move(reading));
 }

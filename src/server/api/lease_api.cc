@@ -173,8 +173,16 @@ void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const Reques
 
 void LeaseApi::KeepAlive(StreamCall* call) {
   RenewalStream::Hooks hooks;
-  hooks.renew = [this, context = call->context](int64_t id, LeaseLoop::Done done) {
-    Renew(context, id, std::move(done));
+  hooks.renew = [this, shared = std::make_shared<const RequestContext>(call->context),
+                 counts = parts_.recorder->CountsOf(SenderOf(call->context))](
+                    int64_t id, LeaseLoop::Done done) {
+    const RequestContext& context = *shared;
+    ++counts->calls;
+    Renew(context, id,
+          [this, shared, id, done = std::move(done)](const StatusOr<LeaseStanding>& standing) {
+            if (standing.ok()) parts_.recorder->NoteLeaseUser(id, SenderOf(*shared));
+            done(standing);
+          });
     // The stream may be newer than the verdict, or the lease thread may have got stuck since.
     const Health health = parts_.path->health();
     if (health.is_stuck() || (health.misses_changes() && context.is_go_client))

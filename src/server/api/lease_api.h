@@ -47,6 +47,7 @@ class LeaseApi {
     RaftLoop* raft_loop = nullptr;
     LeaseLoop* leases = nullptr;
     WorkerPool* readers = nullptr;
+    ActivityRecorder* recorder = nullptr;
   };
   // Keeps the parts, which must outlive this object. The TTL that can be granted is at least one
   // and a half election timeouts, so that an election does not end leases that are renewed in time.

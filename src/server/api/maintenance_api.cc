@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
-#include "common/log.h"
+#include "common/events/events.h"
 #include "server/api/field_checks.h"
 #include "server/config/etcd_version.h"
 #include "store/engine/state_size.h"
@@ -138,7 +138,8 @@ void MaintenanceApi::Defragment(etcdserverpb::DefragmentRequest /*request*/,
     const raftkv::Status status =
         work_.defragment([deadline] { return std::chrono::system_clock::now() > deadline; });
     defragmentations_.Leave();
-    if (!status.ok()) LogWarning("defragmentation: {}", status.message());
+    if (!status.ok())
+      LogEvent(EventKind::kStorage, LogLevel::kWarning, "defragmentation: {}", status.message());
     etcdserverpb::DefragmentResponse response;
     parts_.path->FillHeader(response.mutable_header());
     done(status, std::move(response));
@@ -198,7 +199,9 @@ void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request,
                      done = std::move(done)](bool is_confirmed) {
     raftkv::Status status = parts_.store->NoteDamage(SendBackup(request, is_confirmed, write));
     backups_.Leave();
-    if (!status.ok()) LogWarning("a backup was not finished: {}", status.message());
+    if (!status.ok())
+      LogEvent(EventKind::kBackup, LogLevel::kWarning, "a backup was not finished: {}",
+               status.message());
     done(std::move(status));
   };
   parts_.raft_loop->ReadBarrier(

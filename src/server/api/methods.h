@@ -16,6 +16,7 @@
 
 #include "common/encoded_message.h"
 #include "common/status.h"
+#include "server/activity/activity_recorder.h"
 #include "server/api/gate_notes.h"
 #include "server/api/request_context.h"
 #include "server/metrics/call_metrics.h"
@@ -53,19 +54,27 @@ class ServerCall {
   // Sends the answer and ends the call, which must not be used afterwards. May be called on any
   // thread. `response` may be emptied; it means something only for an OK status of a method that
   // does not stream.
-  void Finish(const Status& status, google::protobuf::Message* response) {
-    timer.End(status);
-    OnFinish(status, response);
-  }
+  void Finish(const Status& status, google::protobuf::Message* response);
 
   RequestContext context;
   CallTimer timer;
+  CallTrace trace;
   GateNotes gate_notes;
+
+ protected:
+  // Encodes the response that OnFinish has got, and not changed, without measuring it again.
+  EncodedMessage EncodeAnswer(const google::protobuf::Message& response) const;
 
  private:
   // Does the front end's part of Finish.
   virtual void OnFinish(const Status& status, google::protobuf::Message* response) = 0;
+
+  size_t response_bytes_ = 0;
 };
+
+inline ActivityRecorder::Sender SenderOf(const RequestContext& context) {
+  return {context.client.get(), context.caller ? context.caller->user : std::string_view()};
+}
 
 // Encodes a message. A large one is not copied again when it is sent.
 EncodedMessage Encode(const google::protobuf::Message& message);

@@ -1,18 +1,13 @@
 #include "server/api/monitor_api.h"
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include "server/config/options.h"
-#include "server/net/member_client.h"
 #include "server/process/logging.h"
 
 namespace raftkv::server {
 namespace {
-
-// A stopping node waits for this, and has less than two seconds.
-constexpr std::chrono::milliseconds kReportTimeout{1000};
 
 int64_t UnixMs(std::chrono::system_clock::time_point time = std::chrono::system_clock::now()) {
   return time.time_since_epoch() / std::chrono::milliseconds(1);
@@ -57,18 +52,36 @@ raftkvpb::MemberHealth HealthReport(Health health, const std::vector<NodeId>& un
   return report;
 }
 
+void AskForReport(const MemberSurvey& survey, size_t index, raftkvpb::MemberOverview* overview) {
+  raftkvpb::ReportResponse report;
+  const int64_t asked_ms = UnixMs();
+  overview->set_error(survey.Ask(index, "/raftkvpb.Monitor/Report", raftkvpb::ReportRequest(),
+                                 &report,
+                                 [&report] { return report.status().header().member_id(); }));
+  if (!overview->error().empty()) return;
+  // The member read its clock at some moment of the call.
+  const int64_t nearest_ms = std::clamp(report.time_ms(), asked_ms, std::max(asked_ms, UnixMs()));
+  overview->set_clock_offset_ms(report.time_ms() - nearest_ms);
+  *overview->mutable_report() = std::move(report);
+}
+
 }  // namespace
 
-raftkvpb::ReportResponse MonitorApi::OwnReport() const {
+raftkvpb::ReportResponse MonitorApi::OwnFigures() const {
   raftkvpb::ReportResponse report;
-  *report.mutable_status() = parts_.maintenance->NodeStatus();
-  report.set_version(Version());
-  report.set_time_ms(UnixMs());
-  *report.mutable_health() =
-      HealthReport(parts_.maintenance->health(), parts_.raft_loop->status().unheard_members);
   if (parts_.metrics) {
     for (const prometheus::MetricFamily& family : parts_.metrics()) AddToReport(family, &report);
   }
+  report.set_time_ms(UnixMs());
+  return report;
+}
+
+raftkvpb::ReportResponse MonitorApi::OwnReport() const {
+  raftkvpb::ReportResponse report = OwnFigures();
+  *report.mutable_status() = parts_.maintenance->NodeStatus();
+  report.set_version(Version());
+  *report.mutable_health() =
+      HealthReport(parts_.maintenance->health(), parts_.raft_loop->status().unheard_members);
   if (parts_.complete_report) parts_.complete_report(&report);
   return report;
 }
@@ -79,58 +92,27 @@ void MonitorApi::Report(raftkvpb::ReportRequest /*request*/, const RequestContex
       [this, done = std::move(done)] { done(Status::Ok(), OwnReport()); });
 }
 
-void MonitorApi::AskOne(const std::string& token, raftkvpb::MemberOverview* overview) const {
-  const etcdserverpb::Member& member = overview->member();
-  const std::string url = ClientUrlOf(member);
-  if (url.empty()) {
-    overview->set_error("it has never started");
-    return;
-  }
-  raftkvpb::ReportResponse report;
-  const int64_t asked_ms = UnixMs();
-  const Status status = AskMember(parts_.dialer, url, "/raftkvpb.Monitor/Report", token,
-                                  raftkvpb::ReportRequest(), &report, kReportTimeout);
-  if (!status.ok()) {
-    // gRPC's errors are long chains that end with the cause.
-    const std::string chain = ": " + status.message();
-    overview->set_error("no report from " + url + chain.substr(chain.rfind(": ")));
-  } else if (report.status().header().member_id() != member.id()) {
-    overview->set_error("another member answers at " + url + "; check --advertise-client-urls");
-  } else {
-    // The member read its clock at some moment of the call.
-    const int64_t nearest_ms = std::clamp(report.time_ms(), asked_ms, std::max(asked_ms, UnixMs()));
-    overview->set_clock_offset_ms(report.time_ms() - nearest_ms);
-    *overview->mutable_report() = std::move(report);
-  }
+MemberSurvey MonitorApi::SurveyFor(const RequestContext& context) const {
+  MemberSurvey survey{parts_.dialer, parts_.gate->TokenFor(context), parts_.self.value()};
+  if (const auto membership = parts_.raft_loop->status().membership)
+    survey.members = parts_.cluster->Describe(*membership);
+  std::ranges::stable_sort(survey.members, {}, &etcdserverpb::Member::name);
+  return survey;
 }
 
-raftkvpb::OverviewResponse MonitorApi::AskAll(const std::string& token) const {
+raftkvpb::OverviewResponse MonitorApi::AskAll(const MemberSurvey& survey) const {
   raftkvpb::OverviewResponse response;
   const raftkvpb::ReportResponse own = OwnReport();
   *response.mutable_header() = own.status().header();
   for (const auto& alarm : parts_.store->Alarms()) *response.add_alarms() = alarm;
-  const std::shared_ptr<const Membership> membership = parts_.raft_loop->status().membership;
-  if (membership == nullptr) return response;
-  std::vector<etcdserverpb::Member> members = parts_.cluster->Describe(*membership);
-  std::ranges::stable_sort(members, {}, &etcdserverpb::Member::name);
-  const bool has_tls = std::ranges::any_of(members, [&](const etcdserverpb::Member& member) {
-    return member.id() == response.header().member_id() &&
-           ClientUrlOf(member).starts_with("https:");
-  });
-  std::vector<std::thread> questions;
-  for (const etcdserverpb::Member& member : members) {
+  for (const etcdserverpb::Member& member : survey.members) {
     raftkvpb::MemberOverview* overview = response.add_members();
     *overview->mutable_member() = member;
-    if (member.id() == response.header().member_id()) {
-      *overview->mutable_report() = own;
-    } else if (has_tls && !token.empty() && ClientUrlOf(member).starts_with("http:")) {
-      overview->set_error(
-          "it was not asked, because it has no https:// client URL to protect your login");
-    } else {
-      questions.emplace_back([this, &token, overview] { AskOne(token, overview); });
-    }
+    if (member.id() == survey.self) *overview->mutable_report() = own;
   }
-  for (std::thread& question : questions) question.join();
+  survey.ForOthers([&survey, members = response.mutable_members()](size_t index) {
+    AskForReport(survey, index, members->Mutable(static_cast<int>(index)));
+  });
   return response;
 }
 
@@ -144,7 +126,7 @@ void MonitorApi::Overview(raftkvpb::OverviewRequest /*request*/, const RequestCo
     if (sharers->size() > 1) return;
   }
   parts_.admin->Post([this, context, sharers] {
-    const raftkvpb::OverviewResponse response = AskAll(parts_.gate->TokenFor(context));
+    const raftkvpb::OverviewResponse response = AskAll(SurveyFor(context));
     std::unique_lock lock(mutex_);
     const auto waiting = std::exchange(*sharers, {});
     lock.unlock();

@@ -13,6 +13,7 @@
 #include "server/api/cluster_api.h"
 #include "server/api/gate.h"
 #include "server/api/maintenance_api.h"
+#include "server/api/monitor/member_survey.h"
 #include "server/net/dialer.h"
 
 namespace raftkv::server {
@@ -35,6 +36,7 @@ class MonitorApi {
     Dialer dialer;                   // connects to their client URLs
     CollectMetrics metrics;          // empty: reports have no metrics
     CompleteReport complete_report;  // may be empty
+    NodeId self;
   };
   // Keeps the parts, which must outlive this object.
   explicit MonitorApi(Parts parts) : parts_(std::move(parts)) {}
@@ -48,12 +50,13 @@ class MonitorApi {
   void Log(raftkvpb::LogRequest request, const RequestContext& context,
            Done<raftkvpb::LogResponse> done);
 
+  // Returns a report with only the time and the metrics. May wait for the disk.
+  raftkvpb::ReportResponse OwnFigures() const;
+  MemberSurvey SurveyFor(const RequestContext& context) const;
+
  private:
   raftkvpb::ReportResponse OwnReport() const;
-  // Ask all members, or one, for a report. Both block. `token` identifies the user to the other
-  // members.
-  raftkvpb::OverviewResponse AskAll(const std::string& token) const;
-  void AskOne(const std::string& token, raftkvpb::MemberOverview* overview) const;
+  raftkvpb::OverviewResponse AskAll(const MemberSurvey& survey) const;  // blocks
 
   const Parts parts_;
   std::mutex mutex_;

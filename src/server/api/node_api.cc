@@ -54,18 +54,6 @@ Methods WithMetrics(Methods methods, CallMetrics* metrics) {
 
 }  // namespace
 
-const Method* FindMethod(const Methods& methods, std::string_view path) {
-  const auto it = std::ranges::find(methods, path, &Method::path);
-  return it == methods.end() ? nullptr : &*it;
-}
-
-EncodedMessage Encode(const google::protobuf::Message& message) {
-  constexpr size_t kSharedMin = 8 << 10;
-  std::string bytes = message.SerializeAsString();
-  if (bytes.size() < kSharedMin) return {std::move(bytes), {}};
-  return {"", {std::make_shared<const std::string>(std::move(bytes))}};
-}
-
 template <typename Api, typename Request, typename Response>
 Method NodeApi::Unary(std::string_view path, Use use, Api* api,
                       void (Api::*method)(Request, const RequestContext&, Done<Response>)) {
@@ -86,6 +74,8 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
           call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
           return;
         }
+        call->trace.Begin(&recorder_, kind.path, request, call->timer.start());
+        call->context.trace = &call->trace;
         if constexpr (requires { CheckFields(request); }) {
           if (Status status = CheckFields(request); !status.ok()) {
             call->Finish(status, nullptr);
@@ -111,6 +101,7 @@ Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
           /*serve=*/nullptr,
           [this, api, method](StreamCall* call) {
             gate_.Recognize(&call->context);
+            ++recorder_.CountsOf(SenderOf(call->context))->calls;
             (api->*method)(call);
           }};
 }
@@ -120,6 +111,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
     : readers_(parts.readers),
       lanes_(parts.lanes),
       sends_etcd_snapshots_(options.snapshot_format == "etcd"),
+      recorder_(options.slow),
       admin_(kAdminThreads, "admin"),
       alarms_(parts.store),
       path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
@@ -140,14 +132,15 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       maintenance_({&path_, &alarms_, parts.engine, parts.store, parts.raft_loop, parts.readers,
                     parts.background, &admin_, options.etcd_version},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
-      watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, &history_},
+      watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, &history_, &recorder_},
              WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),
       leases_(options.id, std::chrono::milliseconds(options.election_timeout_ms),
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
-               parts.readers}),
+               parts.readers, &recorder_}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
-                parts.dialer, parts.metrics, parts.complete_report}),
+                parts.dialer, parts.metrics, parts.complete_report, options.id}),
+      activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}
@@ -249,6 +242,9 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Monitor/Report", kRead, &monitor_, &MonitorApi::Report),
       Unary("/raftkvpb.Monitor/Overview", kRead, &monitor_, &MonitorApi::Overview),
       Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
+      Unary("/raftkvpb.Activity/Recent", kRead, &activity_, &ActivityApi::Recent),
+      Unary("/raftkvpb.Activity/Space", kRead, &activity_, &ActivityApi::Space),
+      Unary("/raftkvpb.Activity/Locks", kRead, &activity_, &ActivityApi::Locks),
       Unary("/raftkvpb.Revisions/Raise", kChange, &revisions_, &RevisionApi::Raise),
       Unary("/raftkvpb.Revisions/Copy", kChange, &revisions_, &RevisionApi::Copy),
       Unary("/raftkvpb.Revisions/At", kRead, &revisions_, &RevisionApi::At),
@@ -283,13 +279,20 @@ void NodeApi::Snapshot(ServerCall* call) {
       call->Finish(admitted, nullptr);
       return;
     }
+    const std::shared_ptr<ClientCounts> counts = recorder_.CountsOf(SenderOf(call->context));
+    ++counts->calls;
     maintenance_.Snapshot(
         *request,
         [=, this](const etcdserverpb::SnapshotResponse& piece) {
+          counts->answer_bytes += piece.blob().size();
           return gate_.Decide(&call->context, *request).ok() && call->Write(piece);
         },
         [=, this](const Status& status) {
           const Status allowed = gate_.Decide(&call->context, *request);
+          if (status.ok()) {
+            RecordEvent(EventKind::kBackup, LogLevel::kInfo,
+                        "sent a backup to " + call->context.credentials.address);
+          }
           call->Finish(allowed.ok() ? status : allowed, nullptr);
         });
   });

@@ -15,6 +15,7 @@
 #include "server/api/locks/lock_api.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/methods.h"
+#include "server/api/monitor/activity_api.h"
 #include "server/api/monitor_api.h"
 #include "server/api/ranges/range_stream.h"
 #include "server/api/request_path.h"
@@ -44,16 +45,20 @@ class NodeApi {
     CollectMetrics metrics = nullptr;
     CompleteReport complete_report = nullptr;
     Index last_rights_change = {};  // see Recovered
+    EventJournal* journal = nullptr;
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
   // These threads may still be ending a stream or a read, and so using the API classes.
   ~NodeApi() {
+    activity_.Stop();
     local_events_.Stop();
     history_.Stop();
   }
 
   Alarms& alarms() { return alarms_; }
+  ActivityApi& activity() { return activity_; }
+  ActivityRecorder& recorder() { return recorder_; }
   KvApi& kv() { return kv_; }
   ClusterApi& cluster() { return cluster_; }
   MaintenanceApi& maintenance() { return maintenance_; }
@@ -76,7 +81,10 @@ class NodeApi {
     leases_.StopStreams();
   }
   // Waits for administrative calls under way; what they wait for must end by itself. Idempotent.
-  void Stop() { admin_.Stop(); }
+  void Stop() {
+    activity_.Stop();
+    admin_.Stop();
+  }
 
  private:
   // Says how a method is used; see Method.
@@ -101,6 +109,7 @@ class NodeApi {
   ReadLanes* const lanes_;
   const bool sends_etcd_snapshots_;
   CallMetrics calls_;
+  ActivityRecorder recorder_;
   WorkerPool history_{2, "history"};  // reads past changes for watches, in short steps
   WorkerPool local_events_{1, "local-events"};
   WorkerPool admin_;  // for calls that may take long: members, backups, defragmentation
@@ -115,6 +124,7 @@ class NodeApi {
   LeaseApi leases_;
   AuthApi auth_;
   MonitorApi monitor_;
+  ActivityApi activity_;
   RevisionApi revisions_;
   const QueueParts queue_parts_;
   LockApi locks_{&queue_parts_};

@@ -24,6 +24,7 @@ Status ReadLanes::CheckWanted(const Job& job) const {
 }
 
 void ReadLanes::Run(Job job) {
+  EnterPhase(job.origin.trace, Phase::kQueue);
   if (job.is_large) return AddScan(std::move(job));
   {
     const std::lock_guard lock(tries_mutex_);
@@ -52,6 +53,7 @@ ReadLanes::Job ReadLanes::TakeNextTry() {
 
 void ReadLanes::Try(Job job) {
   if (const Status wanted = CheckWanted(job); !wanted.ok()) return job.done(wanted);
+  EnterPhase(job.origin.trace, Phase::kRead);
   job.read([&job](const store::ScanWork& work) {
     // The keys themselves may be long, and only `kept` counts them.
     constexpr size_t kSmallKeptMax = 4 * kSmallBytesMax;
@@ -67,6 +69,7 @@ void ReadLanes::Try(Job job) {
 // --- Scans ------------------------------------------------------------------------------------
 
 void ReadLanes::AddScan(Job job) {
+  EnterPhase(job.origin.trace, Phase::kQueue);
   std::unique_lock lock(mutex_);
   const Status wanted = CheckWanted(job);
   const StatusOr<ScanId> id =
@@ -153,12 +156,15 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
       const size_t bytes = MemoryOf(job, work);
       const bool fits = bytes <= limits_.answer_bytes_max ||
                         bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes();
+      EnterPhase(job.origin.trace, Phase::kQueue);
       if (fits) has_place = Pause(self, id, bytes);
+      if (has_place) EnterPhase(job.origin.trace, Phase::kRead);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
       if (self->has_given_up) wanted = ErrTooManyRequests();
     }
     return has_place && wanted.ok();
   };
+  EnterPhase(job.origin.trace, Phase::kRead);
   const size_t answer_bytes = wanted.ok() ? job.read(may_go_on) : 0;
   if (wanted.ok()) wanted = CheckWanted(job);
   if (!has_place && wanted.ok()) return false;

@@ -24,6 +24,7 @@
 
 #include "common/status.h"
 #include "common/worker_pool.h"
+#include "server/activity/call_trace.h"
 #include "server/api/request_context.h"
 #include "server/scan/scan_memory.h"
 #include "server/scan/scan_scheduler.h"
@@ -38,10 +39,11 @@ struct ReadOrigin {
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   bool continues_scan = false;
   const store::EncodedKeys* encoded_keys = nullptr;
+  CallTrace* trace = nullptr;
 
   static ReadOrigin Of(const RequestContext& context) {
-    return {context.connection, context.client_left, context.unsent_answer, context.continues_scan,
-            context.encoded_keys};
+    return {context.connection,     context.client_left,  context.unsent_answer,
+            context.continues_scan, context.encoded_keys, context.trace};
   }
   bool has_left() const {
     return client_left != nullptr && client_left->load(std::memory_order_relaxed);

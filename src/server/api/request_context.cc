@@ -11,6 +11,7 @@ RequestContext ContextOnBehalfOf(const RequestContext& stream) {
   RequestContext context;
   context.requires_leader = stream.requires_leader;
   context.connection = stream.connection;
+  context.client = stream.client;
   context.credentials = stream.credentials;
   context.caller = stream.caller;
   return context;

@@ -19,6 +19,9 @@ class EncodedKeys;
 
 namespace raftkv::server {
 
+class CallTrace;
+class ClientConnection;
+
 // Counts the memory of a scan's answer until it is released, or this object is destroyed.
 class UnsentAnswer {
  public:
@@ -48,6 +51,8 @@ struct RequestContext {
   const std::atomic<bool>* client_left = nullptr;
   // Connections take turns at reading ranges. All calls that have no number share 0.
   uint64_t connection = 0;
+  std::shared_ptr<ClientConnection> client;  // null: the member itself
+  CallTrace* trace = nullptr;                // valid until the call is finished; may be null
   // A scan puts a token here that counts its answer's memory, and the front end drops it when the
   // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;

@@ -131,8 +131,11 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     done(std::move(status), {});
     return;
   }
-  raft_loop_->Write(std::move(command), [this,
+  EnterPhase(context.trace, Phase::kCommit);
+  raft_loop_->Write(std::move(command), [this, trace = context.trace,
                                          done = std::move(done)](store::ApplyResult&& result) {
+    if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
+      trace->Enter(Phase::kApply, result.committed_at);
     if (!result.status.ok()) {
       done(std::move(result.status), {});
       return;
@@ -171,6 +174,7 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
         [this, reading](StatusOr<Response> response) { Answer(*reading, std::move(response)); });
     return;
   }
+  EnterPhase(reading->origin.trace, Phase::kRead);
   // Even a read from memory takes RocksDB's mutex, whose holder may be waiting for the disk.
   const rpc::EventLoop* const loop =
       event_loop_ != nullptr ? event_loop_ : rpc::EventLoop::OfClients();
@@ -197,6 +201,7 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
     ReadNow(std::move(shared));
     return;
   }
+  EnterPhase(shared->origin.trace, Phase::kReadIndex);
   auto ready = [this, shared = std::move(shared)](Status confirmed) {
     if (confirmed.ok()) {
       ReadNow(shared);

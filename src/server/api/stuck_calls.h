@@ -25,14 +25,15 @@ bool NeedsOnlyOwnData(const Request& request) {
     return !request.linearizable();
   } else {
     return kIsOneOf<Request, etcdserverpb::HashRequest, etcdserverpb::HashKVRequest,
-                    etcdserverpb::DefragmentRequest>;
+                    etcdserverpb::DefragmentRequest, raftkvpb::SpaceRequest>;
   }
 }
 
 template <typename Request>
 bool IsServedWhileStuck(const Request& request, Health health) {
   return kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest,
-                  etcdserverpb::StatusRequest, etcdserverpb::MoveLeaderRequest> ||
+                  raftkvpb::RecentRequest, etcdserverpb::StatusRequest,
+                  etcdserverpb::MoveLeaderRequest> ||
          (health.cause != HealthCause::kReadsHang && NeedsOnlyOwnData(request));
 }
 

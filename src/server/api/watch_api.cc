@@ -14,6 +14,11 @@ namespace raftkv::server {
 class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
  public:
   Client(WatchApi* api, StreamCall* call) : api_(api), call_(call), context(call->context) {}
+  ~Client() override { SetWatches(0); }
+
+  void SetWatches(size_t watches) {
+    counts_->watches += watches - std::exchange(watches_, watches);
+  }
 
   // StreamCall::Handler
   void OnRead(bool ok) override {
@@ -33,13 +38,21 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
 
   // WatchClient
   void ReadRequest() override { call_->StartRead(); }
-  void Write(EncodedMessage message) override { call_->StartWrite(std::move(message)); }
+  void Write(EncodedMessage message) override {
+    size_t bytes = message.head.size();
+    for (const auto& piece : message.rest) bytes += piece->size();
+    counts_->answer_bytes += bytes;
+    call_->StartWrite(std::move(message));
+  }
   void Finish(const Status& status) override { call_->Finish(status); }
   bool CopiesEvents() const override { return dynamic_cast<LocalStream*>(call_) != nullptr; }
 
  private:
   WatchApi* const api_;
   StreamCall* const call_;
+  const std::shared_ptr<ClientCounts> counts_ =
+      api_->parts_.recorder->CountsOf(SenderOf(call_->context));
+  size_t watches_ = 0;  // that are in those counts
 
  public:
   // Used by the hub's thread only.
@@ -59,7 +72,11 @@ WatchLoopHooks WatchApi::MakeHooks() {
   WatchLoopHooks hooks;
   hooks.fill_header = [this](auto* header) { parts_.path->FillHeader(header); };
   hooks.check_rights = [this](WatchHub* hub) { CheckRights(hub); };
-  hooks.close_unservable_streams = [this](WatchHub* hub) { CloseUnservableStreams(hub); };
+  hooks.close_unservable_streams = [this](WatchHub* hub) {
+    CloseUnservableStreams(hub);
+    // The hub also cancels watches by itself.
+    for (Client* client : clients_) client->SetWatches(hub->CountWatches(client));
+  };
   return hooks;
 }
 
@@ -155,6 +172,7 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     parts_.gate->Audit({"/etcdserverpb.Watch/Watch"}, client->context, KeysOf(create), refused);
   }
   hub->OnRequest(client, request, refused);
+  client->SetWatches(hub->CountWatches(client));
 }
 
 void WatchApi::Forget(Client* client) {

@@ -32,6 +32,7 @@ class WatchApi final {
     store::KvStore* store = nullptr;  // nothing is applied to it yet
     RaftLoop* raft_loop = nullptr;
     WorkerPool* readers = nullptr;
+    ActivityRecorder* recorder = nullptr;
   };
   // Keeps the parts, which must outlive this object. Streams whose clients want a leader end when
   // none was known at three checks, an `election_timeout` apart.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/log.h"
+#include "common/events/events.h"
 
 namespace raftkv::server {
 
@@ -36,10 +36,10 @@ void BackupProgress::SetForeign(std::vector<backup::ForeignSeries> foreign) {
   std::lock_guard lock(mutex_);
   for (const backup::ForeignSeries& series : foreign) {
     if (std::ranges::count(stats_.foreign, series.name, &backup::ForeignSeries::name) > 0) continue;
-    LogWarning(
-        "the backup's place also holds {}; it is kept, and raftkvctl doctor says what to do "
-        "series={}",
-        series.description, series.name);
+    LogEvent(EventKind::kBackup, LogLevel::kWarning,
+             "the backup's place also holds {}; it is kept, and raftkvctl doctor says what to do "
+             "series={}",
+             series.description, series.name);
   }
   stats_.foreign = std::move(foreign);
 }
@@ -48,7 +48,8 @@ void BackupProgress::Note(BackupWork work, const Status& outcome, Clock::time_po
   if (outcome.code() == Code::kCancelled) return;
   std::lock_guard lock(mutex_);
   if (outcome.ok()) {
-    if (failures_.erase(work) > 0 && failures_.empty()) LogInfo("the backup works again");
+    if (failures_.erase(work) > 0 && failures_.empty())
+      LogEvent(EventKind::kBackup, LogLevel::kInfo, "the backup works again");
     return;
   }
   const bool is_known = failures_.contains(work);
@@ -60,7 +61,8 @@ void BackupProgress::Note(BackupWork work, const Status& outcome, Clock::time_po
   ++stats_.failures;
   if (now < failure.next_log) return;
   failure.next_log = now + std::chrono::minutes(1);
-  LogError("{}{}", work <= BackupWork::kCopies ? "can't back up: " : "",
+  LogEvent(EventKind::kBackup, LogLevel::kError, "{}{}",
+           work <= BackupWork::kCopies ? "can't back up: " : "",
            DescribeTrouble(work, failure.cause).fact);
 }
 
@@ -102,8 +104,9 @@ Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes
   if (!is_needed || (is_disk_low && held_bytes > kHeldBytesWhenLow)) return {};
   if (held_bytes <= held_bytes_max_) return needed;
   has_let_go_ = true;
-  LogWarning("the backup is {} MiB behind, so this member no longer keeps its log for it",
-             held_bytes >> 20);
+  LogEvent(EventKind::kBackup, LogLevel::kWarning,
+           "the backup is {} MiB behind, so this member no longer keeps its log for it",
+           held_bytes >> 20);
   return {};
 }
 

@@ -6,8 +6,8 @@
 #include <future>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/formats/moment.h"
-#include "common/log.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "server/process/stop_signals.h"
@@ -90,7 +90,8 @@ void ContinuousBackup::Finish() {
   }
   if (!status.ok()) {
     const int64_t restorable_ms = stats().restorable_ms;
-    LogError(
+    LogEvent(
+        EventKind::kBackup, LogLevel::kError,
         "the writes {}up to revision {} may be missing from the backup until a member leads and "
         "ships them: {}",
         restorable_ms == 0 ? "" : "after " + FormatMoment(restorable_ms) + " ",

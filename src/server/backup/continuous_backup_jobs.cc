@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "backup/full_copy.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "server/backup/continuous_backup.h"
@@ -68,9 +69,10 @@ Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool 
       const uint64_t bytes,
       backup::WriteFullCopy(&place_, series, state->header(), is_compressed, produce));
   progress_.AddWritten(bytes, /*copies=*/1);
-  LogInfo("wrote a full copy for the backup revision={} bytes={} seconds={:.1f}",
-          state->header().applied.revision, bytes,
-          std::chrono::duration<double>(Clock::now() - begin).count());
+  LogEvent(EventKind::kBackup, LogLevel::kInfo,
+           "wrote a full copy for the backup revision={} bytes={} seconds={:.1f}",
+           state->header().applied.revision, bytes,
+           std::chrono::duration<double>(Clock::now() - begin).count());
   return Status::Ok();
 }
 

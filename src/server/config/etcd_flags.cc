@@ -36,7 +36,6 @@ constexpr char kCheckpoints[] = "the time that leases have left is always saved 
 constexpr char kMemoryLock[] =
     "raftkv locks no memory; --block-cache-bytes sets the size of its cache";
 constexpr char kDowngrade[] = "raftkv has no Downgrade call";
-constexpr char kWarnings[] = "raftkv logs no slow requests; /metrics has how long they take";
 constexpr char kAlways[] = "it is always on";
 
 constexpr EtcdFlag kFlags[] = {
@@ -92,11 +91,6 @@ constexpr EtcdFlag kFlags[] = {
      "it profiles programs in Go; use perf"},
     {"--metrics", Kind::kValue, "basic,extensive", Otherwise::kIgnored, "there is one set"},
     {"--logger", Kind::kValue, "zap", Otherwise::kIgnored, "see --log-format and --log-level"},
-    {"--warning-apply-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
-    {"--experimental-warning-apply-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
-    {"--warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored, kWarnings},
-    {"--experimental-warning-unary-request-duration", Kind::kValue, "", Otherwise::kIgnored,
-     kWarnings},
     {"--enable-v2", Kind::kSwitch, "false", Otherwise::kIgnored, kNoV2},
     {"--experimental-enable-v2v3", Kind::kValue, "", Otherwise::kIgnored, kNoV2},
     {"--proxy-failure-wait", Kind::kValue, "", Otherwise::kIgnored, kProxy},

@@ -26,7 +26,7 @@ std::vector<cli::Topic> FlagTopics() {
       {"Restarts and late members", {"--wal-bytes-max", "--replay-*", "--snapshot-*"}},
       {"Backups", {"--backup-*", "--restore-*", "--snapshot-format"}},
       {"Damage and recovery", {"--corrupt-check-*", "--heal", "--force-new-cluster"}},
-      {"Logging", {"--log-*", "--enable-log-rotation"}},
+      {"Logging", {"--log-*", "--enable-log-rotation", "--warning-*"}},
   };
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "common/formats/quantities.h"
 #include "common/url.h"
 
 namespace raftkv::server {
@@ -38,6 +39,16 @@ Status ReadRotation(const std::string& text, LogOutputs* outputs, std::vector<st
   return Status::Ok();
 }
 
+// Earlier releases started with any value, so a wrong one is no error.
+void ReadSlowLimit(const std::string& flag, const std::string& text,
+                   std::chrono::nanoseconds* limit, std::vector<std::string>* notes) {
+  if (text.empty()) return;
+  const std::optional<std::chrono::nanoseconds> given = ParseDuration(text);
+  if (!given)
+    notes->push_back(flag + " has no effect: '" + text + "' is not a duration like 300ms");
+  if (given && given->count() > 0) *limit = *given;
+}
+
 }  // namespace
 
 void DefineLogFlags(CLI::App* app, ServerOptions* options, LogFlags* flags) {
@@ -62,11 +73,21 @@ void DefineLogFlags(CLI::App* app, ServerOptions* options, LogFlags* flags) {
   app->add_option("--log-rotation-config-json", flags->rotation,
                   R"(When a log file is full, in MiB, and how many older ones stay (default: )"
                   R"({"maxsize": 100, "maxbackups": 1000}))");
+  // Not aliases, because a config file may have both names. The later definition wins.
+  app->add_option("--experimental-warning-unary-request-duration", flags->slow_request)->group("");
+  app->add_option("--experimental-warning-apply-duration", flags->slow_apply)->group("");
+  app->add_option("--warning-unary-request-duration", flags->slow_request,
+                  "Log requests that take this long (default: 300ms)");
+  app->add_option("--warning-apply-duration", flags->slow_apply,
+                  "Also log those that take this long to apply or read (default: 100ms)");
 }
 
 Status ResolveLogFlags(const LogFlags& flags, ServerOptions* options,
                        std::vector<std::string>* notes) {
   if (flags.debug) options->log_level = "debug";
+  ReadSlowLimit("--warning-unary-request-duration", flags.slow_request, &options->slow.request,
+                notes);
+  ReadSlowLimit("--warning-apply-duration", flags.slow_apply, &options->slow.apply, notes);
   LogOutputs& outputs = options->log_outputs;
   outputs.to_stderr = false;
   for (std::string output : SplitCommas(flags.outputs)) {

@@ -19,6 +19,8 @@ struct LogFlags {
   std::string outputs = "stderr";
   bool rotates = false;
   std::string rotation;
+  std::string slow_request;
+  std::string slow_apply;
 };
 
 // Adds the flags to `app`, which fills in `options` and `flags` when it parses.

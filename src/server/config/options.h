@@ -1,6 +1,7 @@
 // Reads the settings of a node from flags and the config file, and checks them.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -51,6 +52,12 @@ struct BackupOptions {
   uint64_t check_every_ms = 24ull * 3600 * 1000;
   uint64_t retention_ms = 7 * 24ull * 3600 * 1000;
   uint64_t log_bytes_max = 256ull << 20;  // that a member keeps while the backup is behind
+};
+
+// Says when a request counts as slow. The defaults are etcd's.
+struct SlowLimits {
+  std::chrono::nanoseconds request = std::chrono::milliseconds(300);
+  std::chrono::nanoseconds apply = std::chrono::milliseconds(100);  // its work in the store
 };
 
 // Says where the log goes.
@@ -151,6 +158,7 @@ struct ServerOptions {
   std::string log_level = "info";
   std::string log_format = "text";
   LogOutputs log_outputs;
+  SlowLimits slow;
 
   ClusterId cluster_id;
   NodeId id;

@@ -15,8 +15,8 @@ ClientApi::ClientApi(const Methods& methods)
     : reflection_({"etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease",
                    "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
                    "v3lockpb.Lock", "v3electionpb.Election", "raftkvpb.Monitor",
-                   "raftkvpb.Revisions", "raftkvpb.Recovery", "grpc.health.v1.Health",
-                   "grpc.reflection.v1alpha.ServerReflection"}),
+                   "raftkvpb.Activity", "raftkvpb.Revisions", "raftkvpb.Recovery",
+                   "grpc.health.v1.Health", "grpc.reflection.v1alpha.ServerReflection"}),
       methods_(methods) {
   health_.AddTo(&methods_);
   reflection_.AddTo(&methods_);

@@ -11,6 +11,7 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "server/config/etcd_version.h"
+#include "server/grpc/caller_connection.h"
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
@@ -96,7 +97,10 @@ class MethodServer::Incoming final : public rpc::Stream {
 
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
-  uint64_t connection_number() const { return caller_->connection; }
+  void NameConnection(RequestContext* context) const {
+    context->connection = caller_->connection;
+    context->client = ConnectionOf(*caller_);
+  }
   std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
   const MemoryBudget& memory() const { return server_->server_.memory(); }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
@@ -124,6 +128,7 @@ class MethodServer::Incoming final : public rpc::Stream {
       fields_.timeout = ParseTimeout(value);
       if (!fields_.timeout) has_malformed_timeout_ = true;
     } else if (name == "user-agent") {
+      MeetCaller(*caller_, value);
       fields_.is_cpp_client = value.starts_with("grpc-c++/");
       fields_.is_go_client = value.find("grpc-go/") != std::string_view::npos;
     } else if (name == "client-api-version") {
@@ -193,7 +198,7 @@ class MethodServer::Incoming final : public rpc::Stream {
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
   RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {
-    context.connection = stream->connection_number();
+    stream->NameConnection(&context);
     context.client_left = &client_left_;
     if (const auto& timeout = stream->fields().timeout) {
       deadline_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + *timeout, [this] { Expire(); });
@@ -207,6 +212,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       return;
     }
     request_ = message;
+    trace.SetRequestBytes(message.size());
     if (message.size() <= kKeptBytesMax && !stream_->fields().Token().empty()) {
       request_ = kept_request_.emplace(std::move(message));
     }
@@ -285,7 +291,7 @@ class MethodServer::UnaryCall final : public RequestCall {
     status_ = status;
     if (status.ok()) {
       answer_ = keys_.keys() == 0
-                    ? Encode(*response)
+                    ? EncodeAnswer(*response)
                     : keys_.TakeAnswer(static_cast<etcdserverpb::RangeResponse&>(*response));
     }
     if (loop_->IsThisThread()) {
@@ -419,7 +425,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
         Leave();
       });
     }
-    context.connection = stream_->connection_number();
+    stream_->NameConnection(&context);
     context.credentials = stream_->MakeCredentials();
     method.serve_stream(this);
   }

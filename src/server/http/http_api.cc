@@ -44,6 +44,7 @@ void SendError(httplib::Response& response, const Status& status) {
 // For requests without a session.
 RequestContext CallerOf(const httplib::Request& request) {
   RequestContext context;
+  context.client = ConnectionOf(*CurrentExchange().request);
   context.credentials = CredentialsOf(request);
   return context;
 }

@@ -58,6 +58,13 @@ const std::string* HttpRequest::Header(std::string_view name) const {
   return nullptr;
 }
 
+std::shared_ptr<ClientConnection> ConnectionOf(const HttpRequest& request) {
+  const std::string* const agent = request.Header("user-agent");
+  if (request.origin.client != nullptr)
+    request.origin.client->NameProgram(agent != nullptr ? *agent : std::string_view());
+  return request.origin.client;
+}
+
 Credentials CredentialsOf(const HttpRequest& request) {
   Credentials credentials{"", request.origin.certificate_name, request.origin.address};
   const std::string* token = request.Header("grpc-metadata-token");

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/activity/client_connection.h"
 #include "server/auth/credentials.h"
 
 namespace raftkv::server {
@@ -25,6 +26,7 @@ struct HttpOrigin {
   bool is_tls = false;
   bool at_client_port = false;  // the port is one that etcd has too
   uint64_t connection = 0;      // as in RequestContext
+  std::shared_ptr<ClientConnection> client;
 };
 
 struct HttpRequest {
@@ -49,6 +51,8 @@ struct HttpRequest {
 // Grpc-Metadata-Token, and the name in its certificate. A browser can't set those headers for a
 // WebSocket, so there the token may also be offered as a protocol: "Bearer, TOKEN".
 Credentials CredentialsOf(const HttpRequest& request);
+// Returns what RequestContext::client needs.
+std::shared_ptr<ClientConnection> ConnectionOf(const HttpRequest& request);
 
 // Tells a client why its request is refused.
 struct HttpRefusal {

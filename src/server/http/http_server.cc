@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "rpc/connect.h"
+#include "server/grpc/caller_connection.h"
 #include "server/http/wire/http1_connection.h"
 #include "server/http/wire/http2_request.h"
 
@@ -50,6 +51,8 @@ void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
                     .is_tls = accepted.is_tls,
                     .at_client_port = at_client_port,
                     .connection = ~connections_made_++};  // those of HTTP/2 count up from 1
+  origin.client = std::make_shared<ClientConnection>(origin.connection, origin.address,
+                                                     origin.certificate_name);
   const auto connection = std::make_shared<Http1Connection>(&resources_, &clients_,
                                                             std::move(accepted), std::move(origin));
   clients_.Add(connection, /*is_connection=*/true);
@@ -64,7 +67,8 @@ TakePlainRequest HttpServer::TakeHttp2(bool at_client_port) {
                                                      .certificate_name = caller.certificate_name,
                                                      .is_tls = caller.is_tls,
                                                      .at_client_port = at_client_port,
-                                                     .connection = caller.connection});
+                                                     .connection = caller.connection,
+                                                     .client = ConnectionOf(caller)});
   };
 }
 

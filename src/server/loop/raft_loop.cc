@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "server/peer/health_codec.h"
 #include "server/peer/peer_codec.h"
@@ -346,12 +347,12 @@ void RaftLoop::PublishStatus() {
   if (status_.lost_acknowledged != status.lost_acknowledged) {
     const LogPosition owed = replica_.core().acknowledged().owed().at_least;
     if (status.lost_acknowledged) {
-      LogError(
-          "entries are missing that this node acknowledged, up to index {} of term {}: it "
-          "does not stand for election until it has them again",
-          owed.index.value(), owed.term.value());
+      LogEvent(EventKind::kRepair, LogLevel::kError,
+               "entries are missing that this node acknowledged, up to index {} of term {}: it "
+               "does not stand for election until it has them again",
+               owed.index.value(), owed.term.value());
     } else {
-      LogInfo("what this node acknowledged is whole again");
+      LogEvent(EventKind::kRepair, LogLevel::kInfo, "what this node acknowledged is whole again");
     }
   }
   status_ = std::move(status);

@@ -36,7 +36,9 @@ class CallTimer {
  public:
   // Starts timing a call, and counts it in `counts`, which must outlive the call.
   void Start(MethodCounts* counts);
-  void End(const Status& status) const;
+  std::chrono::steady_clock::time_point start() const { return start_; }
+  // Returns the present time, if it was started.
+  std::chrono::steady_clock::time_point End(const Status& status) const;
 
  private:
   MethodCounts* counts_ = nullptr;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/coding.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/random_id.h"
 #include "common/stop.h"
@@ -192,8 +193,9 @@ class Takeover {
       RAFTKV_ASSIGN_OR_RETURN(const Origin converted,
                               etcd::Convert(directory, options_->name, engine_, &progress_));
       origin_.MergeFrom(converted);
-      LogInfo("converted etcd's data revision={} replayed_entries={}", converted.revision(),
-              directory.Tail().size());
+      LogEvent(EventKind::kStorage, LogLevel::kInfo,
+               "converted etcd's data revision={} replayed_entries={}", converted.revision(),
+               directory.Tail().size());
     }
     RAFTKV_RETURN_IF_ERROR(StoreOrigin());
     options_->data_dir = own_path_;

@@ -214,6 +214,7 @@ void Housekeeping::AddPeriodicJobs() {
   periodic_.Add([this](Time) { migration_.Step(); });
   periodic_.Add([this](Time) { member_->lanes().EndAbandonedScans(); });
   periodic_.Add([this](Time now) { RemoveBrokenBackups(now); });
+  periodic_.Add([this](Time now) { api_->activity().Step(now); });
   periodic_.Add([this](Time) { KeepTime(); });
   periodic_.Add([this](Time) {
     if (!member_->state()->is_warm() && !is_warming_up_.exchange(true)) WarmUp();

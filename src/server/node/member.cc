@@ -73,6 +73,15 @@ std::function<void(uint64_t)> ObserveMicroseconds(prometheus::Histogram* seconds
   };
 }
 
+std::function<void(uint64_t)> ObserveSyncs(Metrics* metrics, MemberListener* listener) {
+  const auto observe = ObserveMicroseconds(metrics->Durations(
+      "raftkv_log_sync_duration_seconds", "Time of one batch write and fsync of the Raft log"));
+  return [observe, listener](uint64_t microseconds) {
+    observe(microseconds);
+    listener->OnLogSynced(std::chrono::microseconds(microseconds));
+  };
+}
+
 }  // namespace
 
 Member::Member(const ServerOptions& options, const datadir::Directory& data,
@@ -101,10 +110,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       raft_loop_(OptionsForRaft(options), MakeCore(options, recovered(), commit_note_.commit()),
                  &transport_, &apply_loop_, HooksForRaft()),
       log_writer_(engine(), recovered().log_store.get(), recovered().fence.get(),
-                  std::bind_front(&Member::OnSynced, this),
-                  ObserveMicroseconds(
-                      metrics->Durations("raftkv_log_sync_duration_seconds",
-                                         "Time of one batch write and fsync of the Raft log")),
+                  std::bind_front(&Member::OnSynced, this), ObserveSyncs(metrics, listener),
                   ObserveMicroseconds(UpkeepDurations(metrics, UpkeepTask::kCut))),
       lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
                   HooksForLeases()),

@@ -39,6 +39,8 @@ class MemberListener {
   // Reports that a snapshot is about to replace the applied state.
   virtual void OnInstalling(const raft::SnapshotMeta& snapshot) = 0;
 
+  // Runs on the log's thread.
+  virtual void OnLogSynced(std::chrono::microseconds took) = 0;
   // Runs on the apply thread after each batch.
   virtual void OnApplied() = 0;
   // Reports that the cluster has removed this member. May run more than once, on any thread.

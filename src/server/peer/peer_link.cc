@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-#include "common/log.h"
+#include "common/events/events.h"
 #include "common/percent.h"
 #include "server/net/peer_metadata.h"
 
@@ -223,7 +223,8 @@ void PeerLink::OnAccepted() {
   connected_at_ = stats_.last_confirmed;
   down_since_.reset();
   unaccepted_frames_ = 0;
-  if (std::exchange(reported_down_, false)) LogInfo("peer connected peer={}", options_.name);
+  if (std::exchange(reported_down_, false))
+    LogEvent(EventKind::kNetwork, LogLevel::kInfo, "peer connected peer={}", options_.name);
 }
 
 void PeerLink::Flush() {
@@ -261,8 +262,9 @@ void PeerLink::GiveUpUrl(const std::string& reason) {
   const bool was_aborted = std::exchange(abort_reason_, nullptr) != nullptr;
   if (!stopped_ && !reported_down_ && (!options_.is_bulk || was_aborted)) {
     reported_down_ = true;
-    LogWarning("peer connection lost peer={} address={} reason=\"{}\"", options_.name,
-               options_.urls[current_].HostPort(), reason);
+    LogEvent(EventKind::kNetwork, LogLevel::kWarning,
+             "peer connection lost peer={} address={} reason=\"{}\"", options_.name,
+             options_.urls[current_].HostPort(), reason);
   }
   current_ = (current_ + 1) % options_.urls.size();
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "common/errors/reason.h"
-#include "common/log.h"
+#include "common/events/events.h"
 #include "common/log_pause.h"
 #include "server/peer/peer_codec.h"
 #include "server/peer/peer_link.h"
@@ -90,8 +90,8 @@ void Transport::SetMembers(const Membership& membership) {
     if (const auto it = links_.find(id); it != links_.end()) {
       it->second.member = true;
       if (it->second.link->urls() == urls) continue;
-      LogInfo("peer has a new address peer={} address={}", LinkName(id, initial_cluster_),
-              urls[0].HostPort());
+      LogEvent(EventKind::kNetwork, LogLevel::kInfo, "peer has a new address peer={} address={}",
+               LinkName(id, initial_cluster_), urls[0].HostPort());
       CloseLink(id);
     }
     OpenLink(id, std::move(urls), /*member=*/true);
@@ -244,7 +244,8 @@ void Transport::SendPromptly(const LinkEntry& links, const EncodedMessage& batch
   if (links.bulk->KeepOpen() && links.link->IsSettled() && !links.link->KeepOpen()) {
     static auto* const pause = new LogPause;
     if (pause->Over()) {
-      LogWarning(
+      LogEvent(
+          EventKind::kNetwork, LogLevel::kWarning,
           "entries and writes don't reach the peer at {}, so it counts as cut off. If it runs, "
           "check firewalls and the MTU",
           links.bulk->url().HostPort());

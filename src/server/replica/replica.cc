@@ -5,7 +5,7 @@
 
 #include "common/check.h"
 #include "common/etcd_errors.h"
-#include "common/log.h"
+#include "common/events/events.h"
 #include "common/mutation.h"
 #include "server/replica/batch_limits.h"
 #include "store/records/command.h"
@@ -39,6 +39,8 @@ void Replica::Start(Time now) {
 void Replica::Step(raft::Message message) {
   if (!succession_.Admit(message)) return;
   judge_.OnHeard(message.from);
+  if (std::holds_alternative<raft::TimeoutNow>(message.body))
+    election_story_.OnHandOver(message.term);
   pacer_.OnReceived(message);
   core_->Step(std::move(message));
 }
@@ -284,7 +286,8 @@ void Replica::CarryOutAll(Time now) {
 void Replica::CarryOut(raft::Output output, Time now) {
   io_->OnOutput(output);
   if (output.contradiction) {
-    LogError(
+    LogEvent(
+        EventKind::kAlarm, LogLevel::kError,
         "node {:x} leads term {}, but {}. Some member lost its data and voted all the same, so "
         "acknowledged writes may be missing there. This node keeps its data and takes nothing from "
         "that leader. Stop all members, compare their data with raftkv-dump diff, and restore the "

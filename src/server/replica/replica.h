@@ -20,6 +20,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "raft/core.h"
+#include "server/replica/election_story.h"
 #include "server/replica/member_changes.h"
 #include "server/replica/replica_io.h"
 #include "server/replica/round_pacer.h"
@@ -269,6 +270,7 @@ class Replica {
   store::ApplyBatch to_apply_;
   Time apply_due_ = Time::max();
   NodeId leader_;
+  ElectionStory election_story_;
   raft::RoleChange last_led_;  // the last change that named a leader
   Succession succession_;
   store::ClusterClock cluster_clock_;

@@ -1,5 +1,5 @@
 // A replica's part in its health: it gives the judge the facts, and acts on the verdict.
-#include "common/log.h"
+#include "common/events/events.h"
 #include "server/replica/replica.h"
 
 namespace raftkv::server {
@@ -17,9 +17,9 @@ void Replica::JudgeHealth() {
   const Health health = judge_.health();
   if (health != before) {
     if (health == Health()) {
-      LogInfo("health state=ok: this member has recovered");
+      LogEvent(EventKind::kHealth, LogLevel::kInfo, "health state=ok: this member has recovered");
     } else {
-      LogWarning("{}", LogLineFor(health));
+      LogEvent(EventKind::kHealth, LogLevel::kWarning, "{}", LogLineFor(health));
     }
     io_->OnHealthChange(health);
   }
@@ -34,8 +34,9 @@ void Replica::HandOverIfLeading() {
   const NodeId successor = judge_.TakeSuccessor(core_->Peers());
   if (successor.none() || !core_->TransferLeadership(successor).ok()) return;
   ++hand_overs_;
-  LogWarning("handing leadership to {:x}, because this member is {}", successor.value(),
-             NameOf(judge_.health().state));
+  LogEvent(EventKind::kElection, LogLevel::kWarning,
+           "handing leadership to {:x}, because this member is {}", successor.value(),
+           NameOf(judge_.health().state));
 }
 
 }  // namespace raftkv::server

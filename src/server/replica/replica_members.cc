@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "server/replica/replica.h"
 
@@ -17,6 +18,10 @@ constexpr uint32_t kFarewellTicks = 10;
 void Replica::CarryOutRole(const raft::RoleChange& change) {
   LogInfo("raft role={} term={} leader={:x}", raft::RoleName(change.role), change.term.value(),
           change.leader.value());
+  election_story_.OnLeaderGone(succession_.gone_term());
+  if (const std::string told = election_story_.Tell(core_->id(), change); !told.empty())
+    RecordEvent(EventKind::kElection, change.leader.none() ? LogLevel::kWarning : LogLevel::kInfo,
+                told);
   if (change.leader != leader_ && !change.leader.none()) ++leader_changes_;
   leader_ = change.leader;
   if (!leader_.none()) {
@@ -57,6 +62,9 @@ void Replica::TransferLeadership(LeadershipTransfer transfer) {
     transfer.done(begun);
     return;
   }
+  RecordEvent(
+      EventKind::kElection, LogLevel::kInfo,
+      fmt::format("was asked to hand leadership to {:x}", core_->transfer_target().value()));
   transfers_.push_back(std::move(transfer));
 }
 
@@ -67,8 +75,8 @@ bool Replica::OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapsho
 }
 
 void Replica::CarryOutInstall(const raft::SnapshotMeta& snapshot) {
-  LogInfo("installing a snapshot index={} term={} staged={}", snapshot.last.index.value(),
-          snapshot.last.term.value(), snapshot.id);
+  LogEvent(EventKind::kRepair, LogLevel::kInfo, "installing a snapshot index={} term={} staged={}",
+           snapshot.last.index.value(), snapshot.last.term.value(), snapshot.id);
   ++snapshots_installed_;
   // The snapshot may hold these writes, but not their answers. Of those that were sent to the
   // leader it is not even known whether they are in it or come after it.
@@ -91,7 +99,8 @@ void Replica::ChangeMembers(ConfigChange change, ConfigDone done, Time deadline)
 void Replica::CarryOutMembership(const Membership& membership) {
   membership_ = std::make_shared<const Membership>(membership);
   commit_reported_ = false;
-  LogInfo("configuration in force: {}", ToString(membership));
+  LogEvent(EventKind::kMembers, LogLevel::kInfo, "configuration in force: {}",
+           ToString(membership));
   io_->OnMembershipChange(membership);
 }
 

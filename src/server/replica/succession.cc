@@ -34,6 +34,7 @@ void Succession::OnPeerGone(NodeId peer) {
   if (!Doubts(peer)) return;
   LogInfo("the leader is gone: electing another at once leader={:x}", peer.value());
   core_->ForgetLeader();
+  gone_term_ = term_;
   state_ = State::kElecting;
   backed_ = NodeId();
   due_ = Time();

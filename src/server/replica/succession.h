@@ -35,6 +35,9 @@ class Succession {
   void Work(Time now);
   Time NextDeadline() const { return state_ == State::kIdle ? Time::max() : due_; }
 
+  // Returns the last term whose leader was found to be gone.
+  Term gone_term() const { return gone_term_; }
+
   // Returns whether a leader that was replaced early may still be renewing leases.
   bool MayOverlapFormerLeader(Time now) const { return now < overlap_until_; }
 
@@ -60,6 +63,7 @@ class Succession {
   Term term_;      // in which it led
   Time due_{};     // when to ask the leader, or the voters, again
   Time give_up_at_{};
+  Term gone_term_;
   NodeId backed_;
   // Inputs come without the time, so these two make Work set the timers.
   bool has_just_begun_ = false;

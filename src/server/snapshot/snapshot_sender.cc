@@ -7,6 +7,7 @@
 #include <future>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/random_id.h"
 #include "raft.grpc.pb.h"
@@ -210,8 +211,9 @@ void SnapshotSender::Run() {
       }
     }
     if (!sent.ok()) {
-      LogWarning("snapshot not delivered to={:x} reason=\"{}\"", request.to.value(),
-                 sent.status().message());
+      LogEvent(EventKind::kNetwork, LogLevel::kWarning,
+               "snapshot not delivered to={:x} reason=\"{}\"", request.to.value(),
+               sent.status().message());
     }
     on_sent_(request.to, sent.ok() ? *sent : Index());
   }
@@ -260,8 +262,9 @@ StatusOr<Index> SnapshotSender::Serve(const Request& request) {
             transfer.accepted, status.message());
     Pause(options_.reconnect_pause);
   }
-  LogInfo("snapshot delivered to={:x} chunks={} seconds={:.1f}", request.to.value(),
-          transfer.accepted, std::chrono::duration<double>(options_.now() - start).count());
+  LogEvent(EventKind::kRepair, LogLevel::kInfo,
+           "snapshot delivered to={:x} chunks={} seconds={:.1f}", request.to.value(),
+           transfer.accepted, std::chrono::duration<double>(options_.now() - start).count());
   return last.index;
 }
 

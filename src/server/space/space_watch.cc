@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -78,8 +79,9 @@ void SpaceWatch::Step(Clock::time_point now) {
   if (now < quiet_until_ && !(*change && has_lowered_)) return;
   has_lowered_ = !*change;
   quiet_until_ = now + kRepeatAfter;
-  LogWarning("{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}",
-             *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed);
+  LogEvent(EventKind::kAlarm, LogLevel::kWarning,
+           "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}",
+           *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed);
   hooks_.change_alarm(*change);
 }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/log.h"
+#include "common/events/events.h"
 
 namespace raftkv::server {
 namespace {
@@ -56,10 +56,11 @@ void AutoCompactor::Compact(uint64_t revision) {
   compacted_ = revision;
   hooks_.compact(revision, [this, revision](const Status& status) {
     if (status.ok()) {
-      LogInfo("compacted the history revision={}", revision);
+      LogEvent(EventKind::kStorage, LogLevel::kInfo, "compacted the history revision={}", revision);
     } else if (status.code() != Code::kOutOfRange) {  // otherwise a client has compacted more
-      LogWarning("can't compact the history revision={}: {}; trying again", revision,
-                 status.message());
+      LogEvent(EventKind::kStorage, LogLevel::kWarning,
+               "can't compact the history revision={}: {}; trying again", revision,
+               status.message());
       has_failed_ = true;
     }
     busy_ = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/events/events.h"
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -12,7 +13,8 @@ void LayoutMigration::Step() {
   const bool has_more = hooks_.has_values_to_move();
   const uint64_t moved = hooks_.moved_bytes();
   if (moved > std::exchange(moved_bytes_, moved) && !std::exchange(is_moving_, true)) {
-    LogInfo("migrating to format 2, which keeps large values apart from their keys");
+    LogEvent(EventKind::kStorage, LogLevel::kInfo,
+             "migrating to format 2, which keeps large values apart from their keys");
   }
   // Looking for values takes no space, and a store that was never of format 1 has none to move.
   const uint64_t needed = std::max(2 * reserve_bytes_, kFreeBytesMin);
@@ -22,7 +24,8 @@ void LayoutMigration::Step() {
   }
   if (has_more && !lacks_space) hooks_.move(kStepBytes);
   if (!has_more && std::exchange(is_moving_, false) && hooks_.is_complete()) {
-    LogInfo("the migration to format 2 has ended, moved_bytes={}", moved);
+    LogEvent(EventKind::kStorage, LogLevel::kInfo,
+             "the migration to format 2 has ended, moved_bytes={}", moved);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -118,7 +119,8 @@ void ReplicaCheck::Conclude() {
 
 // Whoever leads by now: a difference at a committed revision is one for good.
 void ReplicaCheck::Raise(NodeId id, const std::string& why) {
-  LogError("raising the CORRUPT alarm member={:x}: {}", id.value(), why);
+  LogEvent(EventKind::kAlarm, LogLevel::kError, "raising the CORRUPT alarm member={:x}: {}",
+           id.value(), why);
   hooks_.raise_alarm(id);
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/stop.h"
 
@@ -84,7 +85,8 @@ void Upkeep::FlushIfDue(Index applied, bool is_forced) {
   const Status flushed = hooks_.flush();
   const double seconds = Seconds(begin);
   if (!flushed.ok()) {
-    LogError("can't flush the applied state: {}", flushed.message());
+    LogEvent(EventKind::kStorage, LogLevel::kError, "can't flush the applied state: {}",
+             flushed.message());
     return;
   }
   LogDebug("flushed the applied state index={} seconds={:.3f}", applied.value(), seconds);
@@ -140,7 +142,7 @@ void Upkeep::FlushLogIfDue() {
   const auto begin = Clock::now();
   const Status flushed = hooks_.flush_log();
   if (!flushed.ok()) {
-    LogError("can't flush the log: {}", flushed.message());
+    LogEvent(EventKind::kStorage, LogLevel::kError, "can't flush the log: {}", flushed.message());
     return;
   }
   log_flushed_at_ = durable_;

@@ -135,6 +135,10 @@ class WatchHub {
   Clock::time_point NextDeadline() const;
 
   WatchStats stats() const;
+  size_t CountWatches(WatchClient* client) {
+    const WatchStream* const stream = Find(client);
+    return stream == nullptr ? 0 : stream->watches.size();
+  }
 
  private:
   using Progress = std::set<std::pair<Clock::time_point, WatchStream*>, ByKeyAndNumber>;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/events/events.h"
 #include "common/log.h"
 #include "store/engine/engine_options.h"
 #include "store/merges/tier_plan.h"
@@ -142,10 +143,10 @@ void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
   const Time::duration took = facts.now - began_at_;
   orders->has_rewritten = status.ok();
   if (status.ok()) {
-    LogInfo("{} pieces={} disk_bytes={}..{} seconds={:.3f}",
-            rewrite_->is_requested() ? "defragmented" : "freed the space of deleted data",
-            rewrite_->pieces(), bytes_before_, facts.measure_disk(),
-            std::chrono::duration<double>(took).count());
+    LogEvent(EventKind::kStorage, LogLevel::kInfo, "{} pieces={} disk_bytes={}..{} seconds={:.3f}",
+             rewrite_->is_requested() ? "defragmented" : "freed the space of deleted data",
+             rewrite_->pieces(), bytes_before_, facts.measure_disk(),
+             std::chrono::duration<double>(took).count());
     blob_bytes_in_use_ = facts.kv.blob_file_size;
     failure_.reset();
   } else {
@@ -233,14 +234,15 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
   if (stopped_bytes_ == 0 && facts.stopped_merge_bytes != 0) {
     stopped_bytes_ = facts.stopped_merge_bytes;
     level0_bytes_at_stop_ = level0.size;
-    LogWarning("pausing merges of tables until the disk has room, free_bytes_needed={}",
-               options_.reserve_bytes + stopped_bytes_);
+    LogEvent(EventKind::kStorage, LogLevel::kWarning,
+             "pausing merges of tables until the disk has room, free_bytes_needed={}",
+             options_.reserve_bytes + stopped_bytes_);
   } else if (stopped_bytes_ != 0) {
     const uint64_t needed =
         std::min(facts.kv.size, stopped_bytes_ + BytesAbove(level0.size, level0_bytes_at_stop_));
     if (!facts.is_merge_pending || facts.free_bytes >= options_.reserve_bytes + needed) {
       stopped_bytes_ = 0;
-      LogInfo("resuming merges of tables");
+      LogEvent(EventKind::kStorage, LogLevel::kInfo, "resuming merges of tables");
     }
   }
   const bool is_paused = stopped_bytes_ != 0 || (rewrite_ && rewrite_->needs_all_room());

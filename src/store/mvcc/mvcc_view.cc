@@ -157,6 +157,28 @@ void MvccView::BoundScans(std::string end) {
   bound_->slice = bound_->bytes;
 }
 
+Status MvccView::ScanVersions(const KeyRange& range, int64_t at, const Visitor& visit) {
+  rocksdb::Iterator* const it = ScanIterator();
+  BoundScans(range.unbounded ? std::string(1, kDataKind + 1) : DataPrefix(range.end));
+  std::string key;
+  for (std::string from = DataPrefix(range.key);;) {
+    for (it->Seek(from); it->Valid(); it->Next()) {
+      Revision revision;
+      KeyVersion version;
+      RAFTKV_RETURN_IF_ERROR(DecodeDataKey(it->key().ToStringView(), &key, &revision));
+      RAFTKV_RETURN_IF_ERROR(DecodeVersionAt(*it, revision, &version));
+      version.key = key;
+      if (revision.main <= at && !visit(version)) return Status::Ok();
+      RAFTKV_RETURN_IF_ERROR(AddWork(it->value().size()));
+    }
+    if (!it->status().IsIncomplete()) return FromRocksDb(it->status(), "kv: scan");
+    // RocksDB has given up in a run of removed records.
+    RAFTKV_RETURN_IF_ERROR(
+        FromRocksDb(it->GetProperty("rocksdb.iterator.internal-key", &from), "kv: scan"));
+    RAFTKV_RETURN_IF_ERROR(AddWork(/*bytes=*/0, kRemovedRunMax));
+  }
+}
+
 Status MvccView::AddWork(size_t bytes, size_t keys) {
   work_.keys += keys;
   work_.bytes += bytes;

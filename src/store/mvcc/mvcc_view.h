@@ -89,6 +89,10 @@ class MvccView {
   // valid during the call; `visit` must not read from this view, except by LoadValue.
   Status Scan(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
 
+  // Works like Scan, but visits all stored versions up to `at` with tombstones, each key's newest first.
+  // It loads no value that is kept apart. `range` must not be a single key.
+  Status ScanVersions(const KeyRange& range, int64_t at, const Visitor& visit);
+
   // Counts the keys of `range` that need no scan. Returns the key from which on they do, if any.
   StatusOr<std::optional<std::string>> CountKnown(const KeyRange& range, int64_t at,
                                                   int64_t* count);

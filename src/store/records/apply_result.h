@@ -1,6 +1,7 @@
 // Holds the result of applying one entry.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <variant>
 
@@ -22,6 +23,8 @@ struct ApplyResult {
   // If not 0, the write was applied, but its answer was given up as too large (answer_room.h). The
   // answer would have reported this revision. `status` also says that the answer was given up.
   int64_t given_up_at = 0;
+  // When the ApplyLoop got the committed entry; zero if the result does not come from there.
+  std::chrono::steady_clock::time_point committed_at;
 };
 
 }  // namespace raftkv::store

@@ -241,8 +241,9 @@ void SilenceGrpc() {
 
 // Returns whether the parsed command is known to change nothing.
 bool OnlyReads(const CLI::App& app) {
-  static const std::set<std::string> kReads = {"doctor", "get",        "hashkv", "health", "list",
-                                               "status", "timetolive", "top",    "watch"};
+  static const std::set<std::string> kReads = {"doctor",  "get",        "hashkv", "health", "list",
+                                               "status",  "timetolive", "top",    "watch",  "slow",
+                                               "clients", "usage",      "locks",  "events"};
   const std::vector<CLI::App*> given = app.get_subcommands();
   return given.empty() ? kReads.contains(app.get_name()) : OnlyReads(*given.front());
 }
@@ -253,6 +254,7 @@ std::vector<cli::Topic> Topics() {
       {"History", {"undo", "compact"}},
       {"Leases and locks", {"lease", "lock", "elect"}},
       {"Health", {"status", "health", "endpoint", "top", "doctor", "alarm", "hashkv"}},
+      {"Who, what and why", {"slow", "clients", "usage", "locks", "events"}},
       {"Members", {"member", "move-leader", "defrag"}},
       {"Backups, recovery and moving", {"snapshot", "backup", "recover", "migrate"}},
       {"Security", {"user", "role", "auth", "certs"}},
@@ -285,6 +287,7 @@ int Main(int argc, char** argv) {
   const auto certs = AddCertsCommands(&app);
   const auto auth = AddAuthCommands(&app);
   MonitorCli monitor(&app);
+  const auto activity = AddActivityCommands(&app);
   MigrateCli migrate(&app);
   const CLI::App* const version =
       AddCommand(&app, "version", "Print the version of this program", "raftkvctl version");
@@ -319,6 +322,7 @@ int Main(int argc, char** argv) {
   if (!ran) ran = admin->Run(context);
   if (!ran) ran = coordination->Run(context);
   if (!ran) ran = auth->Run(context);
+  if (!ran) ran = activity->Run(context);
   if (!ran) ran = monitor.Run(&client, output, flags.write_out == "json");
   if (!ran) ran = migrate.Run(*options, output);
   const int code = ran.value();  // parsing fails unless there is a subcommand

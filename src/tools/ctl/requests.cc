@@ -280,15 +280,4 @@ StatusOr<int64_t> ParseLeaseId(const std::string& text) {
   return id;
 }
 
-std::string PrefixEnd(std::string prefix) {
-  while (!prefix.empty()) {
-    if (static_cast<unsigned char>(prefix.back()) != 0xff) {
-      ++prefix.back();
-      return prefix;
-    }
-    prefix.pop_back();
-  }
-  return std::string(1, '\0');
-}
-
 }  // namespace raftkv::tools::ctl

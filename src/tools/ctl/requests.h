@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/status.h"
+#include "common/usage/prefix_end.h"
 #include "rpc.pb.h"
 
 namespace CLI {
@@ -106,7 +107,6 @@ StatusOr<uint64_t> ParseMemberId(const std::string& text);
 // Parses a lease id in hexadecimal, as etcdctl prints it. Returns kInvalidArgument otherwise.
 StatusOr<int64_t> ParseLeaseId(const std::string& text);
 
-// Returns the end of the range of keys that start with `prefix`, or "\0" if it has no end.
-std::string PrefixEnd(std::string prefix);
+using raftkv::PrefixEnd;
 
 }  // namespace raftkv::tools::ctl

@@ -61,6 +61,8 @@ class Subcommands {
 std::unique_ptr<Subcommands> AddCoordinationCommands(CLI::App* app);
 // Adds undo (undo/undo_cli.cc).
 std::unique_ptr<Subcommands> AddUndoCommand(CLI::App* app);
+// Adds slow, clients, usage, locks and events (activity/activity_cli.cc).
+std::unique_ptr<Subcommands> AddActivityCommands(CLI::App* app);
 // Adds member, alarm, defrag, hashkv and snapshot (admin_cli.cc).
 std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app);
 // Adds certs, which works on files alone and uses no client or printer (certs_cli.cc).

@@ -46,7 +46,7 @@ raftkv_library(raftkv_dump
     salvage/salvage_state.cc
     salvage/salvage_tables.cc
     read/input.cc
-    usage/prefix_tree.cc
+    commands/events_command.cc
     usage/usage_picture.cc
     commands/usage_command.cc
     read/account_compare.cc

@@ -110,6 +110,7 @@ StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
                                                        Metadata(request, "raftkv-sequence")));
   context.requires_leader = Metadata(request, "hasleader") == "true";
   context.credentials = CredentialsOf(request);
+  context.client = ConnectionOf(request);
   context.connection = request.origin.connection;
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);

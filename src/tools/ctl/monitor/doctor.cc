@@ -311,6 +311,11 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
+  return PrintDiagnosis(fetched, overview, output, as_json);
+}
+
+int PrintDiagnosis(const CallResult& fetched, const raftkvpb::OverviewResponse& overview,
+                   const Output& output, bool as_json) {
   if (fetched.lacks_majority) {
     return PrintFindings({{Finding::Level::kProblem, "quorum",
                            "there is no leader: the majority is missing. Logins need one, so "

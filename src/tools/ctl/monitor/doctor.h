@@ -28,5 +28,8 @@ int PrintFindings(const std::vector<Finding>& findings, const Output& output, bo
 // Examines the cluster and prints the findings. Returns kExitFailed if one is a problem, or if no
 // endpoint answers.
 int RunDoctor(Client* client, const Output& output, bool as_json);
+// Does the same with what FetchOverview has returned.
+int PrintDiagnosis(const CallResult& fetched, const raftkvpb::OverviewResponse& overview,
+                   const Output& output, bool as_json);
 
 }  // namespace raftkv::tools::ctl

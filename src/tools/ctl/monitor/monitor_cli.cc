@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/ctl/activity/bundle.h"
 #include "tools/ctl/monitor/disk_doctor.h"
 #include "tools/ctl/monitor/doctor.h"
 #include "tools/ctl/monitor/top.h"
@@ -32,12 +33,18 @@ MonitorCli::MonitorCli(CLI::App* app)
       ->check(CLI::PositiveNumber)
       ->needs("--disk")
       ->excludes("--pull-the-plug");
+  doctor_
+      ->add_option("--bundle", bundle_,
+                   "Also write events, slow requests, clients, usage, locks and logs to this JSON "
+                   "file, without values or secrets")
+      ->excludes("--disk");
 }
 
 std::optional<int> MonitorCli::Run(Client* client, const Output& output, bool as_json) const {
   if (pulls_the_plug_) return RunPullThePlug(disk_, output);
   if (confirmed_ > 0) return RunCheckAfterPowerCut(disk_, confirmed_, output, as_json);
   if (!disk_.empty()) return RunDiskDoctor(disk_, output, as_json);
+  if (bundle_) return RunDoctorWithBundle(client, output, as_json, *bundle_);
   if (*doctor_) return RunDoctor(client, output, as_json);
   if (!*top_) return std::nullopt;
   if (as_json)

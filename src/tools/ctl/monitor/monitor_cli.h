@@ -22,6 +22,7 @@ class MonitorCli {
   CLI::App* doctor_;
   std::string interval_ = "1s";
   int count_ = 0;
+  std::optional<std::string> bundle_;
   std::string disk_;
   bool pulls_the_plug_ = false;
   uint64_t confirmed_ = 0;

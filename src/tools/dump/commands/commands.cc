@@ -9,7 +9,7 @@ std::vector<std::unique_ptr<Command>> MakeCommands(CLI::App* app) {
            MakeHistoryCommand, MakeChangesCommand,  MakeUsageCommand,   MakeExportCommand,
            MakeImportCommand,  MakeReplayCommand,   MakeSalvageCommand, MakeVerifyCommand,
            MakeDiffCommand,    MakeSessionsCommand, MakeLeasesCommand,  MakeUsersCommand,
-           MakeMembersCommand, MakeWalCommand,      MakeFilesCommand,
+           MakeMembersCommand, MakeWalCommand,      MakeFilesCommand,   MakeEventsCommand,
        }) {
     commands.push_back(make(app));
     commands.back()->AddAliases();

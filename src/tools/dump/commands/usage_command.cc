@@ -1,5 +1,4 @@
 // raftkv-dump usage: which prefixes take the space and the writes.
-#include <cmath>
 #include <fstream>
 #include <memory>
 #include <string>
@@ -8,13 +7,14 @@
 #include <fmt/core.h>
 
 #include "common/formats/base64.h"
+#include "common/usage/prefix_tree.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/read/state_reader.h"
-#include "tools/dump/usage/prefix_tree.h"
 #include "tools/dump/usage/usage_picture.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
+#include "tools/support/usage_text.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -29,40 +29,6 @@ Json UsageJson(const PrefixUsage& node) {
           {"history_bytes", node.usage.history_bytes},
           {"writes", node.usage.writes},
           {"parts", parts}};
-}
-
-std::string ShareBar(uint64_t part, uint64_t whole) {
-  constexpr size_t kCells = 10;
-  const double share = whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
-  const auto filled = static_cast<size_t>(std::lround(share * kCells));
-  return fmt::format("{}{} {:3.0f}%", std::string(filled, '#'), std::string(kCells - filled, '.'),
-                     100 * share);
-}
-
-std::string UsageLine(const Usage& usage, const Usage& all, size_t level,
-                      const std::string& label) {
-  return fmt::format("\n{:>7} {} {:>7} {:>9} {:>9} {}  {}{}", HumanBytes(usage.bytes()),
-                     ShareBar(usage.bytes(), all.bytes()), HumanBytes(usage.history_bytes),
-                     usage.keys, usage.writes, ShareBar(usage.writes, all.writes),
-                     std::string(2 * level, ' '), label);
-}
-
-// Parts below one percent of both are left to the picture and to JSON.
-void AppendUsage(const PrefixUsage& node, const Usage& all, size_t level, std::string* text) {
-  *text +=
-      UsageLine(node.usage, all, level, node.prefix.empty() ? "all keys" : KeyLabel(node.prefix));
-  Usage shown;
-  for (const PrefixUsage& part : node.parts) {
-    const bool matters = 100 * part.usage.bytes() >= all.bytes() ||
-                         (part.usage.writes > 0 && 100 * part.usage.writes >= all.writes);
-    if (!matters) continue;
-    AppendUsage(part, all, level + 1, text);
-    shown.Add(part.usage);
-  }
-  const Usage& whole = node.usage;
-  const Usage rest{whole.keys - shown.keys, whole.live_bytes - shown.live_bytes,
-                   whole.history_bytes - shown.history_bytes, whole.writes - shown.writes};
-  if (shown.bytes() > 0 && rest.bytes() > 0) *text += UsageLine(rest, all, level + 1, "(the rest)");
 }
 
 class UsageCommand : public DirectoryCommand {
@@ -134,9 +100,7 @@ class UsageCommand : public DirectoryCommand {
       file << UsagePicture(all, input().given() + ", " + revisions) << std::flush;
       if (!file) return SystemError("write " + picture_);
     }
-    std::string text = fmt::format("{}\n{:>7} {:15} {:>7} {:>9} {:>9} {:15}  PREFIX", revisions,
-                                   "SPACE", "", "HISTORY", "KEYS", "WRITES", "");
-    AppendUsage(all, all.usage, 0, &text);
+    const std::string text = revisions + "\n" + UsageTable(all);
     Json json{{"type", "usage"},
               {"revision", applied.revision},
               {"compact_revision", applied.compact_revision}};

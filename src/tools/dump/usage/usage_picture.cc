@@ -9,6 +9,7 @@
 #include "common/formats/terminal.h"
 #include "common/utf8.h"
 #include "tools/support/text.h"
+#include "tools/support/usage_text.h"
 
 namespace raftkv::tools::dump {
 namespace {
@@ -97,12 +98,6 @@ class UsageChart {
 };
 
 }  // namespace
-
-std::string KeyLabel(const std::string& key) {
-  const bool is_plain =
-      IsUtf8(key) && EscapeControls(key) == key && key.find_first_of("\n\t\r") == std::string::npos;
-  return is_plain ? key : EscapeText(key);
-}
 
 std::string UsagePicture(const PrefixUsage& all, const std::string& title) {
   const double chart_height = static_cast<double>(DepthOf(all)) * kChartRow + 50;

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-namespace raftkv::tools::dump {
+namespace raftkv {
 
 // Sizes are those of keys and values, before compression.
 struct Usage {
@@ -40,11 +40,14 @@ class PrefixTree {
 
   explicit PrefixTree(Options options);
 
-  // Keys must ascend, and come once each.
+  // Keys must not descend. One that comes again is added up.
   void Add(std::string_view key, const Usage& usage);
   PrefixUsage Finish();
+  // Counts the prefixes that it holds now, by visiting them.
+  size_t CountRows() const { return CountRows(open_); }
 
  private:
+  static size_t CountRows(const std::vector<PrefixUsage>& parts);
   void CloseInnermost();
   void KeepTop(std::vector<PrefixUsage>* parts) const;
 
@@ -52,4 +55,4 @@ class PrefixTree {
   std::vector<PrefixUsage> open_;  // the prefixes of the last key, outermost first
 };
 
-}  // namespace raftkv::tools::dump
+}  // namespace raftkv

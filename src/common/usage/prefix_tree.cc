@@ -1,9 +1,9 @@
-#include "tools/dump/usage/prefix_tree.h"
+#include "common/usage/prefix_tree.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace raftkv::tools::dump {
+namespace raftkv {
 
 void Usage::Add(const Usage& other) {
   keys += other.keys;
@@ -38,6 +38,12 @@ PrefixUsage PrefixTree::Finish() {
   return std::move(open_.front());
 }
 
+size_t PrefixTree::CountRows(const std::vector<PrefixUsage>& parts) {
+  size_t rows = parts.size();
+  for (const PrefixUsage& part : parts) rows += CountRows(part.parts);
+  return rows;
+}
+
 void PrefixTree::CloseInnermost() {
   PrefixUsage closed = std::move(open_.back());
   open_.pop_back();
@@ -64,4 +70,4 @@ void PrefixTree::KeepTop(std::vector<PrefixUsage>* parts) const {
   std::ranges::stable_sort(*parts, std::greater(), by_bytes);
 }
 
-}  // namespace raftkv::tools::dump
+}  // namespace raftkv

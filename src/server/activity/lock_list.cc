@@ -1,0 +1,205 @@
+#include "server/activity/lock_list.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "common/formats/terminal.h"
+#include "common/usage/prefix_end.h"
+
+namespace raftkv::server {
+namespace {
+
+constexpr size_t kLockKeyBytesMax = 1024;
+constexpr size_t kIdentityBytesMax = 200;
+constexpr std::string_view kKubernetesMagic("k8s\0", 4);
+
+// etcd's recipes put NAME/LEASE, with the lease in hexadecimal. Returns NAME.
+std::optional<std::string_view> QueueNameOf(const store::KeyVersion& version) {
+  const std::string suffix = fmt::format("/{:x}", version.lease);
+  if (!version.key.ends_with(suffix)) return std::nullopt;
+  return version.key.substr(0, version.key.size() - suffix.size());
+}
+
+raftkvpb::LockClaim ClaimOf(const store::KeyVersion& version, std::string_view identity) {
+  raftkvpb::LockClaim claim;
+  claim.set_key(std::string(version.key.substr(0, 2 * kLockKeyBytesMax)));
+  claim.set_lease(version.lease);
+  claim.set_revision(version.create_revision);
+  if (identity.size() <= kIdentityBytesMax && EscapeControls(identity) == identity)
+    claim.set_identity(std::string(identity));
+  return claim;
+}
+
+int64_t LeaseTimeMs(const raftkvpb::StoredKubernetesLease::Time& time) {
+  return std::clamp<int64_t>(time.seconds(), 0, int64_t{1} << 40) * 1000;
+}
+
+class LockFinder {
+ public:
+  LockFinder(const store::KvStore& store, store::MvccView* view, const store::ReadBounds& bounds,
+             raftkvpb::LocksResponse* response)
+      : store_(store), view_(view), bounds_(bounds), response_(response) {}
+
+  Status Find(const std::string& prefix) {
+    const std::string end = PrefixEnd(prefix);
+    Status added;
+    RAFTKV_RETURN_IF_ERROR(view_->Scan(store::KeyRange::Of(prefix, end), bounds_.revision,
+                                       store::Values::kSome, [&](const store::KeyVersion& version) {
+                                         added = Add(version, prefix.size());
+                                         return added.ok();
+                                       }));
+    RAFTKV_RETURN_IF_ERROR(added);
+    RAFTKV_ASSIGN_OR_RETURN(times_, store_.ReadTimes());
+    for (raftkvpb::HeldLock& lock : *response_->mutable_locks())
+      RAFTKV_RETURN_IF_ERROR(Complete(&lock));
+    return Status::Ok();
+  }
+
+ private:
+  // Returns null if there are too many.
+  raftkvpb::HeldLock* NewLock(const std::string& kind, std::string_view name) {
+    if (name.size() > kLockKeyBytesMax || ++counts_[kind] > kListedLocksMax) {
+      response_->set_more(true);
+      return nullptr;
+    }
+    raftkvpb::HeldLock* const lock = response_->add_locks();
+    lock->set_kind(kind);
+    lock->set_name(std::string(name));
+    return lock;
+  }
+
+  Status Add(store::KeyVersion version, size_t prefix_bytes) {
+    if (version.lease == 0 && version.key.find("/leases/") == std::string_view::npos)
+      return Status::Ok();
+    RAFTKV_RETURN_IF_ERROR(view_->LoadValue(&version));
+    if (version.value.starts_with(kKubernetesMagic)) {
+      AddIfKubernetesLease(version);  // its events have leases too, but are no locks
+    } else if (version.lease == 0) {
+      return Status::Ok();
+    } else if (const std::optional<std::string_view> name = QueueNameOf(version)) {
+      if (name->size() + 1 < prefix_bytes) {
+        return InvalidArgument(
+            "raftkv: this prefix covers only a part of a lock's queue, so the holder can't be "
+            "told; "
+            "end it at the last slash");
+      }
+      if (!queues_.contains(*name) && NewLock("queue", *name) != nullptr) queues_.emplace(*name);
+    } else if (raftkvpb::HeldLock* const lock = NewLock("key", version.key)) {
+      *lock->mutable_holder() = ClaimOf(version, version.value);
+    }
+    return Status::Ok();
+  }
+
+  void AddIfKubernetesLease(const store::KeyVersion& version) {
+    const std::string_view body = version.value.substr(kKubernetesMagic.size());
+    raftkvpb::StoredKubernetesLease lease;
+    if (!lease.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
+    const raftkvpb::StoredKubernetesLease::Spec& spec = lease.object().spec();
+    if (lease.type().kind() != "Lease" || spec.holder().empty()) return;
+    raftkvpb::HeldLock* const lock = NewLock("kubernetes", version.key);
+    if (lock == nullptr) return;
+    *lock->mutable_holder() = ClaimOf(version, spec.holder());
+    lock->mutable_holder()->set_lease_seconds(spec.seconds());
+    lock->mutable_holder()->set_renewed_ms(LeaseTimeMs(spec.renewed()));
+    lock->set_held_since_ms(LeaseTimeMs(spec.acquired()));
+  }
+
+  // As for the recipes, every key below NAME/ stands in the queue, also a stray one without a lease.
+  Status ReadQueue(const store::KeyRange& queue, raftkvpb::HeldLock* lock) {
+    std::multimap<int64_t, raftkvpb::LockClaim> oldest;
+    uint64_t claims = 0;
+    RAFTKV_RETURN_IF_ERROR(view_->Scan(
+        queue, bounds_.revision, store::Values::kLoad, [&](const store::KeyVersion& version) {
+          ++claims;
+          oldest.emplace(version.create_revision, ClaimOf(version, version.value));
+          if (oldest.size() > 1 + kListedWaitersMax) oldest.erase(std::prev(oldest.end()));
+          return true;
+        }));
+    for (auto& [revision, claim] : oldest)
+      *(lock->has_holder() ? lock->add_waiters() : lock->mutable_holder()) = std::move(claim);
+    lock->set_waiting(claims - 1);
+    return Status::Ok();
+  }
+
+  // Returns the revision at which the last older claim was deleted, or 0 if that is compacted. Older
+  // claims only ever get fewer, so it can be found by halving.
+  StatusOr<int64_t> FindTurn(const store::KeyRange& queue, int64_t claimed) {
+    const int64_t first = std::max(claimed, bounds_.compact_revision);
+    int64_t turn = bounds_.revision;
+    for (int64_t from = first, at = first; from < turn; at = from + (turn - from) / 2) {
+      bool waits = false;
+      RAFTKV_RETURN_IF_ERROR(
+          view_->Scan(queue, at, store::Values::kSkip, [&](const store::KeyVersion& version) {
+            waits = version.create_revision < claimed;
+            return !waits;
+          }));
+      if (waits) {
+        from = at + 1;
+      } else {
+        turn = at;
+      }
+    }
+    return turn == first && claimed < first ? 0 : turn;
+  }
+
+  Status AddTimes(raftkvpb::LockClaim* claim) {
+    claim->set_is_older(claim->revision() < bounds_.compact_revision);
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t since_ms,
+                            times_->TimeOf(std::max(claim->revision(), bounds_.compact_revision)));
+    claim->set_since_ms(since_ms);
+    if (claim->lease() == 0) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<store::Lease> lease,
+                            store_.FindLease(claim->lease()));
+    if (lease) claim->set_lease_seconds(lease->ttl_s);
+    return Status::Ok();
+  }
+
+  Status Complete(raftkvpb::HeldLock* lock) {
+    if (lock->kind() == "kubernetes") return Status::Ok();
+    int64_t turn = lock->holder().revision();
+    if (lock->kind() == "queue") {
+      const std::string begin = lock->name() + "/";
+      const std::string end = PrefixEnd(begin);
+      const store::KeyRange queue = store::KeyRange::Of(begin, end);
+      RAFTKV_RETURN_IF_ERROR(ReadQueue(queue, lock));
+      RAFTKV_ASSIGN_OR_RETURN(turn, FindTurn(queue, lock->holder().revision()));
+    }
+    if (turn > 0 && turn >= bounds_.compact_revision) {
+      RAFTKV_ASSIGN_OR_RETURN(const int64_t turn_ms, times_->TimeOf(turn));
+      lock->set_held_since_ms(turn_ms);
+    }
+    for (raftkvpb::LockClaim& waiter : *lock->mutable_waiters())
+      RAFTKV_RETURN_IF_ERROR(AddTimes(&waiter));
+    return AddTimes(lock->mutable_holder());
+  }
+
+  const store::KvStore& store_;
+  store::MvccView* const view_;
+  const store::ReadBounds bounds_;
+  raftkvpb::LocksResponse* const response_;
+  std::unique_ptr<store::RevisionTimes> times_;
+  std::map<std::string, size_t> counts_;  // by kind
+  std::set<std::string, std::less<>> queues_;
+};
+
+}  // namespace
+
+StatusOr<raftkvpb::LocksResponse> ListLocks(const store::KvStore& store, const std::string& prefix,
+                                            const store::MayGoOn& may_go_on) {
+  raftkvpb::LocksResponse response;
+  RAFTKV_RETURN_IF_ERROR(
+      store.ReadView(may_go_on, [&](store::MvccView* view, const store::ReadBounds& bounds) {
+        response.mutable_header()->set_revision(bounds.revision);
+        return LockFinder(store, view, bounds, &response).Find(prefix);
+      }));
+  return response;
+}
+
+}  // namespace raftkv::server

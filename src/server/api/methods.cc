@@ -1,0 +1,48 @@
+#include "server/api/methods.h"
+
+#include <algorithm>
+#include <string>
+
+#include "store/mvcc/encoded_keys.h"
+
+namespace raftkv::server {
+namespace {
+
+// `size` is what ByteSizeLong has just returned.
+EncodedMessage EncodeMeasured(const google::protobuf::Message& message, size_t size) {
+  constexpr size_t kSharedMin = 8 << 10;
+  if (size > INT32_MAX) return {};  // protobuf's limit; those on answers are lower
+  std::string bytes(size, '\0');
+  message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes.data()));
+  if (size < kSharedMin) return {std::move(bytes), {}};
+  return {"", {std::make_shared<const std::string>(std::move(bytes))}};
+}
+
+}  // namespace
+
+void ServerCall::Finish(const Status& status, google::protobuf::Message* response) {
+  const auto now = timer.End(status);
+  const google::protobuf::Message* const answer = status.ok() ? response : nullptr;
+  if (answer != nullptr) response_bytes_ = answer->ByteSizeLong();
+  if (ActivityRecorder* const recorder = trace.recorder()) {
+    const bool has_keys_apart = answer != nullptr && context.encoded_keys != nullptr;
+    recorder->Record(&trace, SenderOf(context), status, answer,
+                     response_bytes_ + (has_keys_apart ? context.encoded_keys->bytes() : 0), now);
+  }
+  OnFinish(status, response);
+}
+
+EncodedMessage ServerCall::EncodeAnswer(const google::protobuf::Message& response) const {
+  return EncodeMeasured(response, response_bytes_);
+}
+
+EncodedMessage Encode(const google::protobuf::Message& message) {
+  return EncodeMeasured(message, message.ByteSizeLong());
+}
+
+const Method* FindMethod(const Methods& methods, std::string_view path) {
+  const auto it = std::ranges::find(methods, path, &Method::path);
+  return it == methods.end() ? nullptr : &*it;
+}
+
+}  // namespace raftkv::server

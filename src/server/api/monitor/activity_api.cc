@@ -1,0 +1,160 @@
+#include "server/api/monitor/activity_api.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <functional>
+#include <vector>
+
+#include "common/formats/moment.h"
+#include "common/formats/terminal.h"
+#include "server/activity/key_space.h"
+#include "server/activity/lock_list.h"
+#include "server/process/logging.h"
+
+namespace raftkv::server {
+namespace {
+
+void AddEvent(const TimelineEvent& event, raftkvpb::RecentResponse* response) {
+  raftkvpb::ClusterEvent* const added = response->add_events();
+  added->set_time_ms(event.time_ms);
+  added->set_kind(event.kind);
+  added->set_level(event.level);
+  added->set_text(event.text);
+}
+
+template <typename Row, typename Key>
+void SortRows(google::protobuf::RepeatedPtrField<Row>* rows, Key key) {
+  std::stable_sort(rows->pointer_begin(), rows->pointer_end(),
+                   [&key](const Row* a, const Row* b) { return key(*a) < key(*b); });
+}
+
+}  // namespace
+
+void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& context,
+                         Done<raftkvpb::RecentResponse> done) {
+  constexpr int kLeasesMax = 1000;
+  constexpr size_t kWaitingMax = 32;
+  if (!raftkvpb::RecentRequest::Subject_IsValid(request.subject()))
+    return done(InvalidArgument("raftkv: this version does not know that subject"), {});
+  if (request.leases_size() > kLeasesMax)
+    return done(InvalidArgument("raftkv: ask for at most 1,000 leases at once"), {});
+  WorkerPool& pool = request.only_own() ? answers_ : surveys_;
+  if (pool.queue_depth() >= kWaitingMax) return done(ErrTooManyRequests(), {});
+  pool.Post([this, request = std::move(request), context, done = std::move(done)] {
+    if (is_stopping_ || ReadOrigin::Of(context).has_left()) return done(ErrStopped(), {});
+    done(Status::Ok(), request.only_own() ? OwnPart(request) : AllParts(request, context));
+  });
+}
+
+raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& request) {
+  using Request = raftkvpb::RecentRequest;
+  raftkvpb::RecentResponse response;
+  parts_.path->FillHeader(response.mutable_header());
+  response.mutable_header()->set_revision(parts_.store->revision());
+  response.set_time_ms(NowMs());
+  if (request.subject() == Request::EVENTS && parts_.journal != nullptr) {
+    for (const auto& event : parts_.journal->Since(request.since_ms())) AddEvent(event, &response);
+  } else if (request.subject() == Request::LOG) {
+    for (const LoggedLine& line : RecentLogLines()) {
+      const int64_t time_ms = line.time.time_since_epoch() / std::chrono::milliseconds(1);
+      AddEvent({time_ms, "log", line.level, EscapeControls(line.text)}, &response);
+    }
+  } else if (request.subject() == Request::TRENDS) {
+    raftkvpb::Trend* const trend = response.add_trends();
+    trend->set_member_id(response.header().member_id());
+    const std::lock_guard lock(trend_mutex_);
+    trend_.CopyTo(trend);
+  } else {
+    parts_.recorder->Report(request, &response);
+  }
+  const auto sign = [name = EscapeControls(parts_.name)](auto* rows) {
+    for (auto& row : *rows) row.set_member(name);
+  };
+  sign(response.mutable_slow());
+  sign(response.mutable_clients());
+  sign(response.mutable_trends());
+  sign(response.mutable_lease_users());
+  sign(response.mutable_events());
+  return response;
+}
+
+raftkvpb::RecentResponse ActivityApi::AllParts(raftkvpb::RecentRequest request,
+                                               const RequestContext& context) {
+  request.set_only_own(true);
+  const MemberSurvey survey = parts_.monitor->SurveyFor(context);
+  std::vector<raftkvpb::RecentResponse> parts(survey.members.size());
+  survey.ForOthers([&](size_t index) {
+    raftkvpb::RecentResponse& part = parts[index];
+    const std::string error = survey.Ask(index, "/raftkvpb.Activity/Recent", request, &part,
+                                         [&part] { return part.header().member_id(); });
+    if (error.empty()) return;
+    part.Clear();
+    const etcdserverpb::Member& member = survey.members[index];
+    raftkvpb::MissingMember* const missing = part.add_missing();
+    missing->set_member(member.name().empty() ? fmt::format("{:x}", member.id())
+                                              : EscapeControls(member.name()));
+    missing->set_error(EscapeControls(error));
+  });
+  raftkvpb::RecentResponse all = OwnPart(request);
+  for (raftkvpb::RecentResponse& part : parts) {
+    part.clear_header();
+    part.clear_time_ms();
+    all.MergeFrom(std::exchange(part, {}));
+  }
+  const auto by_time = [](const auto& row) { return row.time_ms(); };
+  SortRows(all.mutable_slow(), by_time);
+  SortRows(all.mutable_events(), by_time);
+  SortRows(all.mutable_lease_users(), by_time);
+  SortRows(all.mutable_clients(), [](const raftkvpb::ClientLoad& row) {
+    return std::pair(-row.calls_per_second(), -row.bytes_per_second());
+  });
+  return all;
+}
+
+void ActivityApi::Space(raftkvpb::SpaceRequest request, const RequestContext& context,
+                        Done<raftkvpb::SpaceResponse> done) {
+  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on) {
+    return MeasureSpace(*parts_.store, request, may_go_on);
+  };
+  // A full disk may have cost the cluster its leader.
+  parts_.path->Read<raftkvpb::SpaceResponse>(
+      /*serializable=*/true,
+      {.scan = scan, .origin = ReadOrigin::Of(context), .is_large = true, .done = std::move(done)});
+}
+
+void ActivityApi::Locks(raftkvpb::LocksRequest request, const RequestContext& context,
+                        Done<raftkvpb::LocksResponse> done) {
+  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on) {
+    return ListLocks(*parts_.store, request.prefix(), may_go_on);
+  };
+  parts_.path->Read<raftkvpb::LocksResponse>(
+      /*serializable=*/false,
+      {.scan = scan, .origin = ReadOrigin::Of(context), .is_large = true, .done = std::move(done)});
+}
+
+void ActivityApi::Step(std::chrono::steady_clock::time_point now) {
+  if (now < next_step_) return;
+  next_step_ = now + std::chrono::seconds(1);
+  parts_.recorder->Step();
+  // By the time of day, so that all members take their samples together.
+  const int64_t interval = NowMs() / TrendHistory::kInterval.count();
+  if (std::exchange(sampled_interval_, interval) == interval) return;
+  if (parts_.journal != nullptr) parts_.journal->RetrySaving();
+  if (sampler_.queue_depth() > 0) return;
+  sampler_.Post([this] {
+    if (is_stopping_) return;
+    const raftkvpb::ReportResponse report = parts_.monitor->OwnFigures();
+    const std::lock_guard lock(trend_mutex_);
+    trend_.Add(report);
+  });
+}
+
+void ActivityApi::Stop() {
+  is_stopping_ = true;
+  sampler_.Stop();
+  surveys_.Stop();
+  answers_.Stop();
+}
+
+}  // namespace raftkv::server

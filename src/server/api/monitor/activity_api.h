@@ -1,0 +1,62 @@
+// Serves raftkv's own Activity service (proto/activity.proto).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "activity.pb.h"
+#include "common/worker_pool.h"
+#include "server/activity/activity_recorder.h"
+#include "server/activity/event_journal.h"
+#include "server/activity/trend_history.h"
+#include "server/api/monitor_api.h"
+#include "server/api/request_path.h"
+
+namespace raftkv::server {
+
+// All functions are thread-safe, and only Stop blocks.
+class ActivityApi {
+ public:
+  struct Parts {
+    std::string name;  // of this member
+    RequestPath* path = nullptr;
+    const store::KvStore* store = nullptr;
+    const MonitorApi* monitor = nullptr;
+    ActivityRecorder* recorder = nullptr;
+    EventJournal* journal = nullptr;  // null: there are no events
+  };
+  // Keeps the parts, which must outlive this object.
+  explicit ActivityApi(Parts parts) : parts_(std::move(parts)) {}
+
+  void Recent(raftkvpb::RecentRequest request, const RequestContext& context,
+              Done<raftkvpb::RecentResponse> done);
+  void Space(raftkvpb::SpaceRequest request, const RequestContext& context,
+             Done<raftkvpb::SpaceResponse> done);
+  void Locks(raftkvpb::LocksRequest request, const RequestContext& context,
+             Done<raftkvpb::LocksResponse> done);
+
+  // Takes the samples that are due. One thread calls it, several times a second.
+  void Step(std::chrono::steady_clock::time_point now);
+  void Stop();
+
+ private:
+  raftkvpb::RecentResponse OwnPart(const raftkvpb::RecentRequest& request);
+  raftkvpb::RecentResponse AllParts(raftkvpb::RecentRequest request, const RequestContext& context);
+
+  const Parts parts_;
+  std::chrono::steady_clock::time_point next_step_;
+  int64_t sampled_interval_ = 0;
+  std::atomic<bool> is_stopping_{false};
+  std::mutex trend_mutex_;
+  TrendHistory trend_;
+  // Apart, because a sample may wait for the disk, and a survey for the other members' answers.
+  WorkerPool sampler_{1, "activity"};
+  WorkerPool surveys_{4, "activity"};
+  WorkerPool answers_{1, "activity"};
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,42 @@
+#include "server/api/monitor/member_survey.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "server/net/member_client.h"
+
+namespace raftkv::server {
+
+void MemberSurvey::ForOthers(const std::function<void(size_t)>& ask) const {
+  std::vector<std::jthread> questions;
+  for (size_t index = 0; index < members.size(); ++index) {
+    if (members[index].id() != self) questions.emplace_back(ask, index);
+  }
+}
+
+std::string MemberSurvey::Ask(size_t index, const char* method,
+                              const google::protobuf::Message& request,
+                              google::protobuf::Message* response,
+                              const std::function<uint64_t()>& answerer) const {
+  // A stopping node waits for this, and has less than two seconds.
+  constexpr std::chrono::milliseconds kTimeout{1000};
+  const std::string url = ClientUrlOf(members[index]);
+  if (url.empty()) return "it has never started";
+  const bool has_tls = std::ranges::any_of(members, [this](const etcdserverpb::Member& member) {
+    return member.id() == self && ClientUrlOf(member).starts_with("https:");
+  });
+  if (has_tls && !token.empty() && url.starts_with("http:"))
+    return "it was not asked, because it has no https:// client URL to protect your login";
+  const Status status = AskMember(dialer, url, method, token, request, response, kTimeout);
+  if (!status.ok()) {
+    // gRPC's errors are long chains that end with the cause.
+    const std::string chain = ": " + status.message();
+    return "no report from " + url + chain.substr(chain.rfind(": "));
+  }
+  if (answerer() != members[index].id())
+    return "another member answers at " + url + "; check --advertise-client-urls";
+  return "";
+}
+
+}  // namespace raftkv::server

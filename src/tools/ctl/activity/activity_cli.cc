@@ -1,0 +1,83 @@
+// Defines the command line of slow, clients, usage, locks and events.
+#include <CLI/CLI.hpp>
+#include <functional>
+
+#include "tools/ctl/activity/reports.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+class ActivityCommands final : public Subcommands {
+ public:
+  explicit ActivityCommands(CLI::App* app) {
+    Add(app, "slow", "List the recent slow requests: who sent them, and where the time went",
+        "raftkvctl slow --since 10m",
+        WithArguments([this](const Context& context) { return RunSlow(context, since_ms_); }))
+        ->add_option("--since", since_, "Only from this time on, such as 02:50 or 1h");
+
+    Add(app, "clients", "List the connections, calls, bytes and watches of each client",
+        "raftkvctl clients", RunClients);
+
+    CLI::App* const usage =
+        Add(app, "usage", "Show which prefixes take the space, the reads and the writes",
+            "raftkvctl usage /registry/",
+            WithArguments(std::bind_front(&ActivityCommands::ShowUsage, this)));
+    usage->add_option("prefix,--prefix", prefix_, "Only keys that start so");
+    usage->add_option("--depth", depth_, "How many parts of a key to tell apart")
+        ->check(CLI::Range(1, 20))
+        ->capture_default_str();
+    usage->add_option("--top", top_, "Show so many of the largest and of the busiest prefixes")
+        ->check(CLI::Range(1, 10'000))
+        ->capture_default_str();
+    usage->add_option("--since", since_,
+                      "Count the traffic from this time on (default, and at most: 1h)");
+
+    Add(app, "locks", "Show who holds each lock or leads each election, and who waits",
+        "raftkvctl locks jobs/",
+        WithArguments([this](const Context& context) { return RunLocks(context, prefix_); }))
+        ->add_option("prefix", prefix_, "Only locks whose names start so");
+
+    events_.AddFlags(
+        Add(app, "events",
+            "Show one timeline of all members: elections, sickness, alarms, repairs, backups",
+            "raftkvctl events --since 1h",
+            WithArguments([this](const Context& context) { return RunEvents(context, events_); })));
+  }
+
+ private:
+  Runner WithArguments(Runner run) {
+    return [this, run = std::move(run)](const Context& context) {
+      const Status valid = ReadArguments(context.words);
+      return valid.ok() ? run(context) : UsageError(context.output, valid.message());
+    };
+  }
+
+  Status ReadArguments(WordEncoding words) {
+    RAFTKV_ASSIGN_OR_RETURN(since_ms_, ParseTimeFlag("--since", since_, 0));
+    RAFTKV_ASSIGN_OR_RETURN(prefix_, DecodeWord(prefix_, words));
+    return events_.Resolve();
+  }
+
+  int ShowUsage(const Context& context) const {
+    raftkvpb::SpaceRequest request;
+    request.set_prefix(prefix_);
+    request.set_depth(depth_);
+    request.set_top(top_);
+    return RunUsage(context, request, since_ms_);
+  }
+
+  std::optional<std::string> since_;
+  int64_t since_ms_ = 0;
+  std::string prefix_;
+  uint32_t depth_ = 3;
+  uint32_t top_ = 10;
+  EventFilter events_;
+};
+
+}  // namespace
+
+std::unique_ptr<Subcommands> AddActivityCommands(CLI::App* app) {
+  return std::make_unique<ActivityCommands>(app);
+}
+
+}  // namespace raftkv::tools::ctl
