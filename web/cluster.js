@@ -5,6 +5,7 @@ import {idText, sizeText} from "./bytes.js";
 import {el, repeat, report, table, update} from "./dom.js";
 import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
 import {colorOf, Plots} from "./plots.js";
+import {askRecent} from "./recent.js";
 
 const ALARMS = {
   NOSPACE: "has run out of disk space, so puts are refused. Free some space.",
@@ -70,6 +71,8 @@ export function showCluster(root, signal) {
   const summary = el("section.card.stack");
   root.append(summary);
   const plots = new Plots(root, signal);
+  // If this fails, the plots begin now, and the overview says what is wrong.
+  askRecent("TRENDS", signal).then(answer => plots.addPast(answer), () => {});
   // Rights can't be read without a leader, and that is when this view is needed most.
   let mayManage = false;
   permissions(signal).then(limits => { mayManage = !limits; }, () => {});

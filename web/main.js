@@ -1,12 +1,16 @@
 // Shows the view that the address names, or the login form.
+import {showActivity} from "./activity.js";
 import {logIn, logOut, user} from "./api.js";
 import {showCluster} from "./cluster.js";
 import {el, field, form, report} from "./dom.js";
+import {showEvents} from "./events.js";
 import {showKeys} from "./keys.js";
 import {showLeases} from "./leases.js";
+import {showLocks} from "./locks.js";
 import {showLog} from "./log.js";
 
-const VIEWS = new Map(Object.entries({cluster: showCluster, keys: showKeys, leases: showLeases, log: showLog}));
+const VIEWS = new Map(Object.entries({cluster: showCluster, keys: showKeys, leases: showLeases, locks: showLocks,
+  activity: showActivity, events: showEvents, log: showLog}));
 const logOutButton = document.getElementById("log-out");
 let shown = new AbortController();
 

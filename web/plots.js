@@ -1,8 +1,9 @@
-// Plots the members' figures since the view was opened, with dygraphs.
+// Plots the members' figures of the last hour, with dygraphs.
 import {sizeText} from "./bytes.js";
 import {el} from "./dom.js";
 
-const SAMPLES_MAX = 300;
+const HOUR_MS = 3_600_000;
+const TREND_INTERVAL_MS = 10_000;  // all members take a sample at the beginning of each
 const COLORS = ["#2f81d6", "#e08a1e", "#2aa876", "#c45ab3", "#d9534f", "#8a7fd6", "#8c8c3a"];
 
 // The table of members is the legend. That of dygraphs needs inline styles, which the page forbids.
@@ -14,7 +15,7 @@ export const colorOf = index => COLORS[index % COLORS.length];
 function p99(now, before) {
   const rank = 0.99 * ((now?.total ?? 0) - (before?.total ?? 0));
   if (rank <= 0) return null;
-  const counts = now.counts.map((count, i) => count - (before?.counts[i] ?? 0));
+  const counts = now.counts.map((count, i) => count - (before?.counts?.[i] ?? 0));
   const i = counts.findIndex(count => count >= rank);
   if (i < 0) return 1000 * now.seconds.at(-1);
   const [from, below] = i ? [now.seconds[i - 1], counts[i - 1]] : [0, 0];
@@ -48,6 +49,26 @@ export class Plots {
     signal.addEventListener("abort", () => this.#plots.forEach(plot => plot.graph?.destroy()));
   }
 
+  /**
+   * Puts what the members remember before the samples that this page has taken.
+   * @param {{time_ms: string, trends?: {member_id: string, reports?: any[]}[]}} answer
+   */
+  addPast({time_ms: now, trends = []}) {
+    const past = new Map();
+    for (const {member_id: id, reports = []} of trends) {
+      reports.slice(1).forEach((report, i) => {
+        for (const name of ["requests", "syncs"]) report[name].seconds = reports.at(-1)[name].seconds;
+        const interval = Math.floor(report.time_ms / TREND_INTERVAL_MS);
+        if (!past.has(interval)) past.set(interval, new Map());
+        past.get(interval).set(id, FIGURES.map(([, , figure]) => figure(report, reports[i])));
+      });
+    }
+    const own = this.#samples.filter(({values}) => values.size);
+    // The browser's clock may differ from the cluster's.
+    this.#samples = [...past].map(([interval, values]) => ({time: new Date(Date.now() - now + interval * TREND_INTERVAL_MS), values}))
+      .filter(({time}) => time < (own[0]?.time ?? Date.now())).sort((a, b) => a.time - b.time).concat(own);
+  }
+
   add(members) {
     const values = new Map();
     for (const {member, report} of members) {
@@ -58,7 +79,9 @@ export class Plots {
         values.set(member.ID, FIGURES.map(([, , figure]) => figure(report, before)));
       }
     }
-    this.#samples = [...this.#samples, {time: new Date(), values}].slice(-SAMPLES_MAX);
+    // The first reports give no rates yet, which is no gap in the plot.
+    if (values.size || !this.#samples.length) this.#samples.push({time: new Date(), values});
+    while (this.#samples.length > 1 && Date.now() - this.#samples[0].time > HOUR_MS) this.#samples.shift();
     this.#plots.forEach((plot, i) => this.#draw(plot, i, members.map(each => each.member.ID)));
   }
 

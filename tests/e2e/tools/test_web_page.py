@@ -3,10 +3,11 @@
 import time
 
 import pytest
+from harness.activity import claim
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
 from harness.cluster import REPO, STEADY
-from harness.gateway import ask
+from harness.gateway import ask, get
 from harness.lease import Leases
 from harness.page import Page
 from harness.slow_disk import SlowDisk
@@ -42,6 +43,33 @@ def node(make_cluster):
 def cluster(make_cluster):
     """Three nodes that keep their leader while a browser takes the processors."""
     return make_cluster(3, heartbeat_ms=100, election_ms=1500).start()
+
+
+def test_the_page_tells_who_does_what(page, make_cluster):
+    node = make_cluster(1, warning_apply_duration="1ns").start().nodes[0]
+    for identity in (b"<i>first</i>", b"second"):
+        claim(node.client, b"<img src=x>/lock", identity)
+    for view, text, selector in (("locks", "<i>first</i> at 127.0.0.1:", "tbody"),
+                                 ("events", "was elected in term", "tbody"),
+                                 ("activity", "<img src=x>/lock/\n2\n", ".heat")):
+        page.open(node, view)
+        page.shows(text, selector)
+        for width in (320, 1280):
+            page.emulate(width)
+            assert page.cut_off() == []
+    page.shows("grpc-python")
+    page.shows("Put <img src=x>/lock/")
+    page.click("Bytes read")
+    page.shows("There were none")
+
+    wait_until(lambda: len(get(node, "/v3/raftkv/recent", {"subject": "TRENDS"})["trends"][0]["reports"]) > 1,
+               "the node has two samples", 30, 0.5)
+    opened = page.run("""const update = Dygraph.prototype.updateOptions;
+        Dygraph.prototype.updateOptions = function (options) { window.rows = options.file; update.call(this, options); };
+        return Date.now()""")
+    page.click("Cluster")
+    page.wait(lambda: page.run(f"return window.rows?.some(([time, value]) => time < {opened} && value > 0)"),
+              "the plots show what was before")
 
 
 def test_the_cluster_view_follows_failures(page, cluster):
