@@ -271,7 +271,8 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
 
 void AddMetrics(Metrics* metrics, store::Engine* engine) {
   metrics->AddFromDisk([engine](Metrics* out) {
-    for (auto* family : {engine->raft_meta(), engine->raft_log(), engine->kv().get()}) {
+    const store::FamilyHandle kv = engine->kv();  // held, because a snapshot may replace it
+    for (auto* family : {engine->raft_meta(), engine->raft_log(), kv.get()}) {
       const auto size = [&](const std::string& what, const std::string& property) {
         out->SetGauge("raftkv_rocksdb_bytes", "RocksDB sizes by column family",
                       engine->IntProperty(family, property),
