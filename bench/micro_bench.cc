@@ -320,7 +320,8 @@ class ServedWork : public StoreWork, public bench::UnaryCall::Caller {
   template <typename Request>
   void Trace(server::ServerCall* call, const Request& request, server::Phase wait,
              server::Phase work) {
-    call->trace.Begin(&recorder_, methods_[0].path, request, call->timer.start());
+    call->trace.Begin(&recorder_, methods_[0].path, call->timer.start());
+    call->trace.SetRequest(request);
     call->trace.Enter(wait);
     call->trace.Enter(work);
   }

@@ -40,14 +40,14 @@ export function showActivity(root, signal, {show}) {
   let traffic = [];
   let since = 0;
   repeat(5000, signal, async (/** @type {AbortSignal} */ round) => {
-    const [fresh, {clients}, {slow}] = await Promise.all([
+    const [fresh, {clients}, {slow, starts}] = await Promise.all([
       askRecent("TRAFFIC", round, {since_ms: since}), askRecent("CLIENTS", round), askRecent("SLOW", round)]);
     const minute = fresh.time_ms - fresh.time_ms % MINUTE_MS;
     traffic = traffic.filter(({time_ms: time}) => Number(time) < since && Number(time) > minute - MINUTES * MINUTE_MS)
       .concat(fresh.traffic ?? []);
     if (!fresh.missing) since = minute - MINUTE_MS;  // earlier minutes no longer change
     report(null);
-    update(root, missingNotes(fresh),
+    update(root, missingNotes({missing: fresh.missing, starts}),
       el("section.card.stack",
         el(".row", el("h1.grow", "Prefixes in the last hour"), [...MEASURES].map(([name, title]) =>
           name === measure ? el("b", title) : el("a", {href: address("activity", {show: name})}, title))),

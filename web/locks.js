@@ -31,7 +31,7 @@ function lockRows({name, holder, waiters = [], waiting = 0, held_since_ms: heldS
       place === 0 && el("b.bytes", keyText(fromBase64(name))), place === 0 ? el("span.good", "holds") : "waits",
       el("span.bytes", who || keyText(fromBase64(claim.key))),
       since ? `${!exact && claim.is_older ? "before " : ""}${secondText(since)} (${formatSpan(ageOf(since))})`
-        : `revision ${claim.revision}`,
+        : `created at revision ${claim.revision}`,
       leaseCell(claim)];
   });
   return waiting > waiters.length ? [...rows, ["", "", `${waiting - waiters.length} more wait`, "", ""]] : rows;

@@ -71,6 +71,7 @@ export class Plots {
 
   add(members) {
     const values = new Map();
+    const isFirst = !this.#last.size;
     for (const {member, report} of members) {
       const before = this.#last.get(member.ID);
       this.#last.set(member.ID, report);
@@ -80,7 +81,7 @@ export class Plots {
       }
     }
     // The first reports give no rates yet, which is no gap in the plot.
-    if (values.size || !this.#samples.length) this.#samples.push({time: new Date(), values});
+    if (!isFirst || !this.#samples.length) this.#samples.push({time: new Date(), values});
     while (this.#samples.length > 1 && Date.now() - this.#samples[0].time > HOUR_MS) this.#samples.shift();
     this.#plots.forEach((plot, i) => this.#draw(plot, i, members.map(each => each.member.ID)));
   }

@@ -12,9 +12,11 @@ import {formatMoment} from "./moment.js";
  */
 export const askRecent = (subject, signal, more = {}) => call("raftkv/recent", {subject, ...more}, signal);
 
-/** @param {{missing?: {member: string, error: string}[]}} answer */
-export const missingNotes = ({missing = []}) =>
-  missing.map(({member, error}) => el("p.problem", `This lacks what ${member} knows: ${error}`));
+/** @param {{missing?: {member: string, error: string}[], starts?: {member: string, time_ms: string}[]}} answer */
+export const missingNotes = ({missing = [], starts = []}) => [
+  missing.map(({member, error}) => el("p.problem", `This lacks what ${member} knows: ${error}`)),
+  starts.length > 0 && el("p.muted", "Members remember only requests since their start: ",
+    starts.map(({member, time_ms: time}) => `${member} at ${secondText(time).slice(11)}`).join(", "))];
 
 /** @param {{address?: string, user?: string, certificate?: string}} client */
 export function clientText({address = "", user, certificate}) {

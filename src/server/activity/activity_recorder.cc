@@ -22,7 +22,7 @@ void ActivityRecorder::Record(CallTrace* trace, const Sender& sender, const Stat
     const std::lock_guard lock(shard.mutex);
     ClientCounts& counts = *CurrentCounts(sender);
     ++counts.calls;
-    if (response == nullptr) ++counts.failed_calls;
+    if (response == nullptr || sender.has_left) ++counts.failed_calls;
     counts.request_bytes += trace->request_bytes_;
     counts.answer_bytes += answer_bytes;
     if (kind == Kind::kRead || kind == Kind::kWrite) {
@@ -76,6 +76,7 @@ void ActivityRecorder::RecordSlow(CallTrace* trace, const Sender& sender, const 
   slow.set_answer_bytes(answer_bytes);
   // Not the message, which may quote the request.
   slow.set_result(status.ok() ? "ok" : std::string(CodeName(status.code())));
+  if (sender.has_left) slow.mutable_result()->append(", but the client had stopped waiting");
   slow.set_took_ms(Ms(now - trace->start_).count());
   for (size_t phase = 0; phase < kPhaseNames.size(); ++phase) {
     const double ms = Ms(trace->spent_[phase]).count();

@@ -30,6 +30,7 @@ class ActivityRecorder {
   struct Sender {
     ClientConnection* connection = nullptr;  // null: the member itself, which is not recorded
     std::string_view user;
+    bool has_left = false;  // it no longer waits for the answer
   };
 
   explicit ActivityRecorder(const SlowLimits& limits) : limits_(limits) {}

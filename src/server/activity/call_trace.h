@@ -28,12 +28,13 @@ class CallTrace {
   using Clock = std::chrono::steady_clock;
 
   // `path` is a literal. A trace that has not begun is not recorded.
-  template <typename Request>
-  void Begin(ActivityRecorder* recorder, std::string_view path, const Request& request,
-             Clock::time_point start) {
+  void Begin(ActivityRecorder* recorder, std::string_view path, Clock::time_point start) {
     recorder_ = recorder;
     path_ = path;
     start_ = phase_start_ = start;
+  }
+  template <typename Request>
+  void SetRequest(const Request& request) {
     if (request_bytes_ == 0) request_bytes_ = request.ByteSizeLong();
     Note(request);
   }

@@ -26,7 +26,9 @@ std::vector<std::string> DescribeGap(const StatusOr<StoredEvents>& stored) {
   if (stored->damaged_lines > 0)
     notes.push_back(fmt::format("earlier events are lost damaged_lines={}", stored->damaged_lines));
   if (!stored->events.empty() && stored->events.back().text != kCleanStopEvent)
-    notes.emplace_back("the last run recorded no clean stop: a kill, a crash or a power failure");
+    notes.emplace_back(
+        "the last run recorded no clean stop: a kill, a power failure, or a fatal error that its "
+        "log names");
   return notes;
 }
 

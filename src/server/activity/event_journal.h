@@ -1,6 +1,7 @@
 // Keeps a member's timeline in memory, and a copy in its data directory.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -55,7 +56,8 @@ class EventJournal final : public EventSink {
   bool must_rewrite_ = false;
   std::string unsaved_;       // lines to append
   size_t dropped_lines_ = 0;  // that the file still has
-  WorkerPool writer_{1, "events"};
+  // Its thread stays, so that Raft's never has to start one.
+  WorkerPool writer_{1, "events", std::chrono::years(100)};
 };
 
 }  // namespace raftkv::server

@@ -26,7 +26,9 @@ void ServerCall::Finish(const Status& status, google::protobuf::Message* respons
   if (answer != nullptr) response_bytes_ = answer->ByteSizeLong();
   if (ActivityRecorder* const recorder = trace.recorder()) {
     const bool has_keys_apart = answer != nullptr && context.encoded_keys != nullptr;
-    recorder->Record(&trace, SenderOf(context), status, answer,
+    ActivityRecorder::Sender sender = SenderOf(context);
+    sender.has_left = context.client_left != nullptr && *context.client_left;
+    recorder->Record(&trace, sender, status, answer,
                      response_bytes_ + (has_keys_apart ? context.encoded_keys->bytes() : 0), now);
   }
   OnFinish(status, response);

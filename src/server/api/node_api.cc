@@ -64,6 +64,7 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
   };
   return {
       path, use.changes, use.is_frequent, /*streams=*/false, [this, kind, serve](ServerCall* call) {
+        call->trace.Begin(&recorder_, kind.path, call->timer.start());
         const Health health = path_.health();
         if (Status status = path_.CheckLeader(call->context); !status.ok() && !health.is_stuck()) {
           call->Finish(status, nullptr);
@@ -74,7 +75,7 @@ Method NodeApi::Unary(std::string_view path, Use use, Api* api,
           call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
           return;
         }
-        call->trace.Begin(&recorder_, kind.path, request, call->timer.start());
+        call->trace.SetRequest(request);
         call->context.trace = &call->trace;
         if constexpr (requires { CheckFields(request); }) {
           if (Status status = CheckFields(request); !status.ok()) {

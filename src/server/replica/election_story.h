@@ -22,7 +22,8 @@ class ElectionStory {
     const bool had_leader = std::exchange(has_leader_, !change.leader.none());
     if (!has_leader_) {
       if (!had_leader || change.term != last_.term) return "";
-      return (last_.leader == self ? "stepped down: " : "lost its leader: ") + Cause(self);
+      return last_.leader == self ? "stepped down: it no longer had a majority behind it"
+                                  : "lost its leader: " + Cause(self);
     }
     std::string text =
         change.leader == self
@@ -35,7 +36,7 @@ class ElectionStory {
  private:
   std::string Cause(NodeId self) const {
     if (last_.leader.none()) return "it had seen no leader since its start";
-    if (last_.leader == self) return "it no longer had a majority behind it";
+    if (last_.leader == self) return "it had stepped down, and has a majority again";
     const char* what = "was not heard for an election timeout";
     if (gone_in_ == last_.term) what = "closed its connection, and its process was gone";
     if (handed_over_in_ == last_.term) what = "handed leadership over";

@@ -116,6 +116,8 @@ class Shim {
   bool Covers(const std::string& path) const {
     if (log_ < 0 || !path.starts_with(data_)) return false;
     const std::string name = path.substr(path.rfind('/') + 1);
+    // Diagnostic logs are never synced, so losing them would show nothing.
+    if (name.starts_with("raftkv.events")) return false;
     return !name.starts_with("LOG") || name == "LOG.lock";
   }
 

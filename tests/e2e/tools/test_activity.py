@@ -3,12 +3,13 @@
 import base64
 import json
 import re
+import shutil
 import time
 
 import pytest
 from harness import auth, gateway
 from harness.activity import asked, claim, wait_for_event
-from harness.client import Client, op_put, op_range, rpc
+from harness.client import Client, error_of, op_put, op_range, rpc
 from harness.dump import dumped, run_dump
 from harness.lease import Leases
 from harness.slow_disk import SlowDisk
@@ -57,6 +58,8 @@ def test_any_member_tells_who_loads_the_cluster(make_cluster):
     assert load_of(first, "script")["calls"] == 1
     assert traffic_of(first, "/app/") == {"/app/bills/": (2, 20), "/app/else/": (1, 0)}
     assert traffic_of(first, "--depth=1") == {"/app/": (3, 20), "rest/": (1, 0)}
+    notes = run_raftkvctl([second], "usage", "/app/bills/1").stderr.decode()
+    assert "may be counted under /app/bills/" in notes and f"{second.name} remembers only requests since" in notes
 
 
 def test_a_slow_put_names_its_sender_and_the_disk(make_cluster):
@@ -67,7 +70,11 @@ def test_a_slow_put_names_its_sender_and_the_disk(make_cluster):
     _, user = auth.enable(node.client)
     disk.slow(1.5, "syncs")
     user.put(b"a/\x1b[2J\n", b"v" * 5000, timeout_s=30)
+    disk.hang("syncs")
+    error_of(user.delete, b"a/late", timeout_s=2)
+    time.sleep(0.5)
     disk.heal()
+    node.wait_for_log(", but the client had stopped waiting")
     node.wait_for_log("slow request method=Put")
     assert re.search(r'method=Put took_ms=\d{4,} user="u" address="127.0.0.1:\d+" key="a/\\x1b\[2J\\n" '
                      r'request_bytes=50\d\d answer_bytes=\d+ result="ok" time=".*commit.*disk synced', node.log_text())
@@ -152,6 +159,16 @@ def test_one_timeline_tells_elections_alarms_and_backups_and_survives(make_clust
     file = old.data_dir / "raftkv.events"
     file.write_bytes(file.read_bytes().replace(b"starting", b"stArting"))
     assert run_dump("events", old.data_dir)[0] == 1
+
+
+def test_a_healed_member_keeps_its_timeline(make_cluster):
+    cluster = make_cluster(3, heal="true", **CALM).start()
+    leader, victim = cluster.leader(), cluster.follower()
+    victim.stop()
+    shutil.rmtree(victim.db_dir)
+    victim.start().wait_ready(60)
+    assert wait_for_event(leader, "start decision: heal", "--kind=repair")["member"] == victim.name
+    assert wait_for_event(leader, "stopped")["member"] == victim.name
 
 
 def test_a_member_tells_its_events_while_its_disk_hangs(make_cluster):

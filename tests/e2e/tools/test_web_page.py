@@ -65,7 +65,10 @@ def test_the_page_tells_who_does_what(page, make_cluster):
     wait_until(lambda: len(get(node, "/v3/raftkv/recent", {"subject": "TRENDS"})["trends"][0]["reports"]) > 1,
                "the node has two samples", 30, 0.5)
     opened = page.run("""const update = Dygraph.prototype.updateOptions;
-        Dygraph.prototype.updateOptions = function (options) { window.rows = options.file; update.call(this, options); };
+        Dygraph.prototype.updateOptions = function (options) {
+          window.rows = options.file;
+          update.call(this, options);
+        };
         return Date.now()""")
     page.click("Cluster")
     page.wait(lambda: page.run(f"return window.rows?.some(([time, value]) => time < {opened} && value > 0)"),

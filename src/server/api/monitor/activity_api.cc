@@ -68,9 +68,15 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
   } else {
     parts_.recorder->Report(request, &response);
   }
+  constexpr int64_t kHourMs = 3'600'000;
+  if ((request.subject() == Request::SLOW || request.subject() == Request::TRAFFIC) &&
+      start_ms_ > std::max(request.since_ms(), response.time_ms() - kHourMs)) {
+    response.add_starts()->set_time_ms(start_ms_);
+  }
   const auto sign = [name = EscapeControls(parts_.name)](auto* rows) {
     for (auto& row : *rows) row.set_member(name);
   };
+  sign(response.mutable_starts());
   sign(response.mutable_slow());
   sign(response.mutable_clients());
   sign(response.mutable_trends());

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "activity.pb.h"
+#include "common/formats/moment.h"
 #include "common/worker_pool.h"
 #include "server/activity/activity_recorder.h"
 #include "server/activity/event_journal.h"
@@ -48,13 +49,14 @@ class ActivityApi {
   raftkvpb::RecentResponse AllParts(raftkvpb::RecentRequest request, const RequestContext& context);
 
   const Parts parts_;
+  const int64_t start_ms_ = NowMs();
   std::chrono::steady_clock::time_point next_step_;
   int64_t sampled_interval_ = 0;
   std::atomic<bool> is_stopping_{false};
   std::mutex trend_mutex_;
   TrendHistory trend_;
   // Apart, because a sample may wait for the disk, and a survey for the other members' answers.
-  WorkerPool sampler_{1, "activity"};
+  WorkerPool sampler_{1, "sampler", 2 * TrendHistory::kInterval};
   WorkerPool surveys_{4, "activity"};
   WorkerPool answers_{1, "activity"};
 };

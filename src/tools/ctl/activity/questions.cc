@@ -1,6 +1,9 @@
 #include "tools/ctl/activity/questions.h"
 
+#include <algorithm>
+
 #include "activity.grpc.pb.h"
+#include "common/formats/moment.h"
 #include "tools/ctl/call.h"
 
 namespace raftkv::tools::ctl {
@@ -60,6 +63,11 @@ StatusOr<raftkvpb::LocksResponse> AskLocks(Client* client, const std::string& pr
 int ReportMissing(const raftkvpb::RecentResponse& response, const char* command,
                   const Output& output) {
   output.out->flush();
+  for (const raftkvpb::MemberStart& start : response.starts()) {
+    *output.err << "note: " << start.member() << " remembers only requests since its start, "
+                << FormatSpan(std::max<int64_t>(response.time_ms() - start.time_ms(), 0))
+                << " ago\n";
+  }
   for (const raftkvpb::MissingMember& missing : response.missing())
     Fail(output, command, "this lacks what " + missing.member() + " knows: " + missing.error());
   return response.missing().empty() ? kExitOk : kExitFailed;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include "tools/ctl/activity/questions.h"
 #include "tools/ctl/activity/report_formats.h"
@@ -50,8 +51,7 @@ std::vector<PrefixTraffic> SumTraffic(const raftkvpb::RecentResponse& recent,
 }
 
 std::string TrafficText(const std::vector<PrefixTraffic>& traffic, size_t top) {
-  if (traffic.empty())
-    return "No traffic was counted for this prefix. It is counted by a key's first three parts.\n";
+  if (traffic.empty()) return "No traffic was counted for this prefix.\n";
   std::vector<std::vector<std::string>> rows = {{"READS", "READ", "WRITES", "WRITTEN", "PREFIX"}};
   for (size_t i = 0; i < std::min(top, traffic.size()); ++i) {
     const PrefixTraffic& row = traffic[i];
@@ -62,6 +62,19 @@ std::string TrafficText(const std::vector<PrefixTraffic>& traffic, size_t top) {
   const int64_t since_ms = std::ranges::min(traffic, {}, &PrefixTraffic::time_ms).time_ms();
   return fmt::format("Traffic since {}, {} of {} prefixes\n{}", FormatMoment(since_ms),
                      rows.size() - 1, traffic.size(), AlignedColumns(rows));
+}
+
+// Wider ranges, deeper prefixes and those for which there was no room are counted further up.
+void NoteTrafficOfParent(const raftkvpb::RecentResponse& recent, const std::string& prefix,
+                         const Output& output) {
+  std::optional<std::string> parent;
+  for (const PrefixTraffic& row : recent.traffic()) {
+    if (row.prefix() != prefix && prefix.starts_with(row.prefix()) && row.prefix() > parent)
+      parent = row.prefix();
+  }
+  if (!parent) return;
+  *output.err << "note: more of this prefix's traffic may be counted under "
+              << (parent->empty() ? "(other keys)" : KeyLabel(*parent)) << "\n";
 }
 
 }  // namespace
@@ -90,6 +103,7 @@ int RunUsage(const Subcommands::Context& context, const raftkvpb::SpaceRequest& 
         space->header().revision(), UsageTable(ToPrefixUsage(space->all())),
         TrafficText(traffic, request.top()));
   }
+  NoteTrafficOfParent(*recent, request.prefix(), context.output);
   return ReportMissing(*recent, "usage", context.output);
 }
 
