@@ -38,8 +38,9 @@ std::string_view ByteQueue::Front() const {
 
 size_t ByteQueue::Fronts(std::span<iovec> pieces) const {
   const size_t count = std::min(pieces.size(), pieces_.size());
-  for (size_t i = 0; i < count; ++i) {
-    const std::string_view bytes = pieces_[i].rest();
+  auto piece = pieces_.begin();
+  for (size_t i = 0; i < count; ++i, ++piece) {
+    const std::string_view bytes = piece->rest();
     pieces[i] = {const_cast<char*>(bytes.data()), bytes.size()};
   }
   return count;

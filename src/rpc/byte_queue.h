@@ -4,7 +4,7 @@
 #include <sys/uio.h>
 
 #include <cstddef>
-#include <deque>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
@@ -47,7 +47,7 @@ class ByteQueue {
   };
   void AddShared(std::shared_ptr<const std::string> bytes, size_t begin, size_t end);
 
-  std::deque<Piece> pieces_;
+  std::list<Piece> pieces_;  // each call has a queue, and a deque allocates twice even while empty
   size_t size_ = 0;
   std::string spare_;  // memory for the next piece
 };

@@ -26,7 +26,7 @@ void ActivityRecorder::Record(CallTrace* trace, const Sender& sender, const Stat
     counts.request_bytes += trace->request_bytes_;
     counts.answer_bytes += answer_bytes;
     if (kind == Kind::kRead || kind == Kind::kWrite) {
-      shard.traffic.Add(TrafficPrefix(trace->key_.view(), trace->range_end_.view()),
+      shard.traffic.Add(TrafficPrefix(trace->kept_key(), trace->kept_end()),
                         kind == Kind::kRead
                             ? Traffic{.reads = 1, .read_bytes = answer_bytes}
                             : Traffic{.writes = 1, .written_bytes = trace->request_bytes_});
@@ -69,9 +69,9 @@ void ActivityRecorder::RecordSlow(CallTrace* trace, const Sender& sender, const 
   slow.set_time_ms(NowMs());
   *slow.mutable_client() = NameOfSender(sender);
   slow.set_method(std::string(trace->path_.substr(trace->path_.rfind('/') + 1)));
-  slow.set_key(std::string(trace->key_.view()));
-  slow.set_range_end(std::string(trace->range_end_.view()));
-  slow.set_is_key_cut(trace->key_.may_be_cut() || trace->range_end_.may_be_cut());
+  slow.set_key(std::string(trace->kept_key()));
+  slow.set_range_end(std::string(trace->kept_end()));
+  slow.set_is_key_cut(trace->may_be_cut());
   slow.set_request_bytes(trace->request_bytes_);
   slow.set_answer_bytes(answer_bytes);
   // Not the message, which may quote the request.

@@ -1,10 +1,12 @@
 // Notes what one call was about and where its time went, because its request is gone when it ends.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,7 +23,7 @@ enum class Phase : uint8_t { kOther, kCommit, kApply, kReadIndex, kQueue, kRead 
 inline constexpr std::array<const char*, 6> kPhaseNames = {"other",      "commit", "apply",
                                                            "read_index", "queue",  "read"};
 
-// Every call pays for this, so it allocates only for transactions. Only the thread that is working on
+// Every call pays for this, so it is small, and allocates only for transactions and long keys. Only the thread that is working on
 // the call may use it.
 class CallTrace {
  public:
@@ -53,16 +55,8 @@ class CallTrace {
   friend class ActivityRecorder;
   enum class Kind : uint8_t { kOther, kRead, kWrite, kTxn, kGrant };
 
-  class KeyHead {
-   public:
-    void Set(std::string_view key) { size_ = key.copy(bytes_.data(), bytes_.size()); }
-    std::string_view view() const { return {bytes_.data(), size_}; }
-    bool may_be_cut() const { return size_ == bytes_.size(); }
+  static constexpr size_t kKeyBytesMax = kTrafficPrefixBytesMax + 32;
 
-   private:
-    size_t size_ = 0;
-    std::array<char, kTrafficPrefixBytesMax + 32> bytes_;
-  };
   // What a transaction does below one prefix, in its branches for failure and for success.
   struct TxnPart {
     std::string prefix;
@@ -81,9 +75,21 @@ class CallTrace {
   void Note(const etcdserverpb::TxnRequest& request);
   void NoteKeys(Kind kind, std::string_view key, std::string_view range_end) {
     kind_ = kind;
-    key_.Set(key);
-    if (!range_end.empty()) range_end_.Set(range_end);
+    key_bytes_ = static_cast<uint16_t>(std::min(key.size(), kKeyBytesMax));
+    end_bytes_ = static_cast<uint16_t>(std::min(range_end.size(), kKeyBytesMax));
+    char* kept = short_keys_.data();
+    if (const size_t bytes = key_bytes_ + end_bytes_; bytes > short_keys_.size()) {
+      long_keys_ = std::make_unique<char[]>(bytes);
+      kept = long_keys_.get();
+    }
+    key.copy(kept, key_bytes_);
+    range_end.copy(kept + key_bytes_, end_bytes_);
   }
+  std::string_view kept_key() const {
+    return {long_keys_ != nullptr ? long_keys_.get() : short_keys_.data(), key_bytes_};
+  }
+  std::string_view kept_end() const { return {kept_key().data() + key_bytes_, end_bytes_}; }
+  bool may_be_cut() const { return std::max(key_bytes_, end_bytes_) == kKeyBytesMax; }
   void NoteOperation(const etcdserverpb::RequestOp& op, bool on_success);
   Traffic& PartFor(std::string_view key, std::string_view range_end, bool on_success);
 
@@ -94,12 +100,15 @@ class CallTrace {
   size_t request_bytes_ = 0;
   Kind kind_ = Kind::kOther;
   Phase phase_ = Phase::kOther;
+  uint16_t key_bytes_ = 0;
+  uint16_t end_bytes_ = 0;
   Clock::time_point start_;
   Clock::time_point phase_start_;
   std::array<Clock::duration, kPhaseNames.size()> spent_{};
   std::vector<TxnPart> txn_parts_;
-  KeyHead key_;
-  KeyHead range_end_;
+  // One of these has the beginnings of the key and of the range's end.
+  std::array<char, 88> short_keys_;
+  std::unique_ptr<char[]> long_keys_;
 };
 
 // Calls that the member makes for itself have no trace.

@@ -257,7 +257,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: the client has gone
-  std::optional<StallTimer> stall_timer_;
+  std::unique_ptr<StallTimer> stall_timer_;
 
  private:
   // A larger request is freed at once. It costs so much that the gate's shortcut gains nothing.
@@ -320,7 +320,8 @@ class MethodServer::UnaryCall final : public RequestCall {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
         stream_->ExemptUnsent();
         ReleaseEachPieceWhenSent();
-        stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { stream_->Cancel(); });
+        stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(),
+                                                    [this] { stream_->Cancel(); });
       }
       stream_->Send(std::exchange(answer_, {}));
       if (scan_token_ != nullptr) WatchBorrowedMemory();
@@ -374,7 +375,8 @@ class MethodServer::AnswerStream final : public RequestCall {
     loop_->Post([this, message = Encode(response)] {
       if (stream_ == nullptr || has_stalled_) return EndWrite(/*client_there=*/false);
       stream_->Send(message);
-      stall_timer_.emplace(loop_, stream_, stream_->stall_max(), [this] { OnStalled(); });
+      stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(),
+                                                  [this] { OnStalled(); });
     });
     written_.wait(lock, [this] { return !writing_; });
     return client_there_;

@@ -91,8 +91,8 @@ def test_a_slow_put_names_its_sender_and_the_disk(make_cluster):
       "warning_unary_request_duration": "1h"}, False)])
 def test_etcds_flags_say_what_is_slow(make_cluster, flags, is_slow):
     node = make_cluster(1, **flags).start().nodes[0]
-    node.client.prefix(b"k/")
-    lists = [set(each["phases_ms"]) for each in asked(node, "slow")["slow"] if each["key_text"] == "k/"]
+    node.client.prefix(b"k/" * 500)
+    lists = [set(each["phases_ms"]) for each in asked(node, "slow")["slow"] if each["key_text"] == "k/" * 80]
     assert lists == [{"other", "read_index", "queue", "read"}] * is_slow
 
 
