@@ -4,8 +4,7 @@ import base64
 import json
 import threading
 
-from harness.activity import asked, wait_for_event
-from harness.tools import run_raftkvctl
+from harness.tools import asked, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
 
 

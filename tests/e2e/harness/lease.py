@@ -57,3 +57,10 @@ class Renewals:
             return next(self.answers)
         except grpc.RpcError as error:
             raise RpcFailed(error) from None
+
+
+def claim(client, name, identity=b""):
+    """Joins a lock's queue as etcd's recipes do. Returns the lease."""
+    lease = Leases(client).grant(600).ID
+    client.put(b"%s/%x" % (name, lease), identity, lease=lease)
+    return lease

@@ -29,6 +29,29 @@ def run_raftkvctl(nodes, *args, stdin=None, timeout_s=60):
                           input=stdin, capture_output=True, timeout=timeout_s, check=False)
 
 
+def asked(node, *arguments, missing=()):
+    """Returns a command's JSON. On a busy machine a member may answer too late, so it is asked again."""
+    last = []
+
+    def attempt():
+        last[:] = [done := run_raftkvctl([node], *arguments, "-w", "json", "--command-timeout=30s")]
+        answer = json.loads(done.stdout or "{}")
+        lacks = [each["member"] for each in answer.get("missing", [])]
+        return done.returncode == bool(missing) and lacks == [each.name for each in missing] and answer
+
+    return wait_until(attempt, lambda: f"raftkvctl {arguments} is answered: {last}", 30, 0.2)
+
+
+def wait_for_event(node, text, *arguments, missing=()):
+    events = []
+
+    def find():
+        events[:] = asked(node, "events", *arguments, missing=missing)["events"]
+        return next((event for event in reversed(events) if text in event["text"]), None)
+
+    return wait_until(find, lambda: f"an event says {text!r}: {events}", 30, 0.3)
+
+
 def members(nodes):
     """The member list as raftkvctl prints it in JSON."""
     return json.loads(raftkvctl(nodes, "member", "list", "-w", "json"))["members"]

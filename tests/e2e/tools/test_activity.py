@@ -8,12 +8,11 @@ import time
 
 import pytest
 from harness import auth, gateway
-from harness.activity import asked, claim, wait_for_event
 from harness.client import Client, error_of, op_put, op_range, rpc
 from harness.dump import dumped, run_dump
-from harness.lease import Leases
+from harness.lease import Leases, claim
 from harness.slow_disk import SlowDisk
-from harness.tools import raftkvctl, run_raftkvctl
+from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
 from harness.watch import WatchStream
 

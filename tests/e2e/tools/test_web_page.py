@@ -3,12 +3,11 @@
 import time
 
 import pytest
-from harness.activity import claim
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
 from harness.cluster import REPO, STEADY
 from harness.gateway import ask, get
-from harness.lease import Leases
+from harness.lease import Leases, claim
 from harness.page import Page
 from harness.slow_disk import SlowDisk
 from harness.tools import member_by_url
