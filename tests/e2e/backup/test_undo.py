@@ -298,7 +298,8 @@ def test_only_deleted_keys_come_back_and_the_oldest_first(node, client, prefix):
     client.delete(prefix, prefix_end(prefix))
     for key in (b"0001", b"new"):
         last = client.put(prefix + key, b"since").header.revision
-    assert "200 put back, 0 changed back, 0 deleted" in undo(node, prefix, "--deleted-only", "--rev", revision, "-y")
+    text = undo(node, prefix, "--deleted-only", "--rev", revision, "-y")
+    assert "200 put back, 0 changed back, 0 deleted" in text and "raftkvctl undo" not in text
     assert contents(client, prefix) == {**before, b"0001": b"since", b"new": b"since"}
     assert client.range(prefix + b"owner").kvs[0].mod_revision == last + 1
 

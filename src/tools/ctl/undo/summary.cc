@@ -101,7 +101,7 @@ Status ShowPlan(const OldState& old, const Plan& plan, bool all_keys, std::ostre
 }
 
 void ShowOutcome(const Plan& plan, const Outcome& outcome, const KeySelection& selection,
-                 std::ostream* out) {
+                 bool deleted_only, std::ostream* out) {
   const Tally& done = outcome.done;
   const bool is_whole = outcome.stopped.ok() && outcome.changed_meanwhile + outcome.refused == 0;
   *out << (is_whole ? "Done: " : "Not finished: ") << done.put_back << " put back, "
@@ -113,9 +113,11 @@ void ShowOutcome(const Plan& plan, const Outcome& outcome, const KeySelection& s
   *out << ".\n";
   ShowLeases(done, out);
   if (const int64_t before = RevisionBefore(plan, outcome); before != 0) {
-    *out << "The revision before the undo was " << before
-         << ". To undo the undo:\n  raftkvctl undo --rev " << before << KeyArguments(selection)
-         << "\n";
+    *out << "The revision before the undo was " << before << ".";
+    // That command would also take back what others write to the keys that were left alone.
+    if (!deleted_only)
+      *out << " To undo the undo:\n  raftkvctl undo --rev " << before << KeyArguments(selection);
+    *out << "\n";
   }
 }
 

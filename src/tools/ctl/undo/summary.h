@@ -16,7 +16,7 @@ Status ShowPlan(const OldState& old, const Plan& plan, bool all_keys, std::ostre
 
 // `selection` says what was undone.
 void ShowOutcome(const Plan& plan, const Outcome& outcome, const KeySelection& selection,
-                 std::ostream* out);
+                 bool deleted_only, std::ostream* out);
 
 // Returns one line. `outcome` is null if the plan was not carried out.
 std::string SummaryAsJson(const OldState& old, const Plan& plan, const Outcome* outcome);

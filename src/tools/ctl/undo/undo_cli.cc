@@ -141,7 +141,7 @@ class UndoCli : public Subcommands {
     }
 
     const Outcome outcome = CarryOut(c.client, *plan, choices_, c.output.err);
-    ShowOutcome(*plan, outcome, *keys, text);
+    ShowOutcome(*plan, outcome, *keys, choices_.deleted_only, text);
     if (c.json) *c.output.out << SummaryAsJson(*old, *plan, &outcome);
     if (outcome.stopped.ok()) {
       return outcome.changed_meanwhile + outcome.refused == 0 ? kExitOk : kExitFailed;
