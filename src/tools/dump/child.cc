@@ -234,6 +234,8 @@ StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& 
   const std::string result = ReadAll(result_fd);
   close(result_fd);
   if (!failed.ok()) return failed;
+  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
+    return Status(Code::kUnavailable, "a child process was killed, perhaps for lack of memory");
   if (!WIFEXITED(status)) return Status(Code::kCorruption, CrashText(status, last_words));
   if (WEXITSTATUS(status) != 0) return Status(static_cast<Code>(WEXITSTATUS(status)), result);
   return result;
