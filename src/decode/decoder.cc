@@ -49,6 +49,16 @@ void SealSecret(Tree* secret) {
   }
 }
 
+// Lists and custom resources may hold whole Secrets. A mere reference to one has no data.
+void SealInnerSecrets(Tree* tree) {
+  if (tree->contains("kind") && tree->at("kind") == "Secret" &&
+      (tree->contains("data") || tree->contains("stringData"))) {
+    return SealSecret(tree);
+  }
+  if (!tree->is_structured()) return;
+  for (Tree& part : *tree) SealInnerSecrets(&part);
+}
+
 // The value begins with "k8s:enc:PROVIDER:VERSION:KEY:".
 Decoded NameEncrypted(std::string_view value) {
   const std::string head(value.substr(kEncryptedMagic.size(), 300));
@@ -132,6 +142,8 @@ Decoded Decoder::DecodeWithSeals(std::string_view value) const {
   if (decoded.format == "unreadable") Seal(&decoded.value);  // it may be a Secret
   if (decoded.format == "kubernetes" && decoded.value["kind"] == "Secret") {
     SealSecret(&decoded.value);
+  } else {
+    SealInnerSecrets(&decoded.value);
   }
   return decoded;
 }

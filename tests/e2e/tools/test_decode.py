@@ -95,6 +95,7 @@ def test_secrets_are_hidden_unless_asked_for(node):
         assert f"password: {ENCODED}" in shown(node, value, "--show-secrets")
         assert decoded(node, value[:-1])["value"] == "(hidden)"
     assert '~ data.password: "(hidden)" -> "(hidden)"' in compared(node, secret(b"old"), secret(PASSWORD))
+    assert ENCODED not in shown(node, b'{"items":[%s]}' % JSON_SECRET)
     assert ENCODED not in compared(node, b"text", secret(PASSWORD))[0]
 
 
