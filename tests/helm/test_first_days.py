@@ -43,6 +43,8 @@ def test_a_start_from_etcds_snapshot(release):
     release.wait_for_voters(1)
     release.upgrade(replicas=3, restore={})
     assert release.ctl("get", "later", pod=2) == "later\n1\n"
+    assert "a new release" in release.try_upgrade(replicas=1, restore={"snapshot": {"claimName": "old"}}).stderr
+    assert "cost the majority" in release.try_upgrade(replicas=1, restore={}, hook={"enabled": False}).stderr
 
 
 def set_domain(release, domain):

@@ -43,7 +43,17 @@
 {{- end }}
 {{- end }}
 
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if and $installed (not (dig "enabled" true (.Values.hook | default dict))) }}
+{{- if lt (int .Values.replicas) (int $installed.spec.replicas) }}
+{{- fail "without the hook, the pods that stop would stay members, which can cost the majority; set hook.enabled=true" }}
+{{- end }}
+{{- end }}
+
 {{- if (.Values.restore.snapshot).claimName }}
+{{- if and $installed (not (dig "spec" "template" "spec" "initContainers" list $installed)) }}
+{{- fail "restore.snapshot fills only an empty volume, and this release is running; install a new release" }}
+{{- end }}
 {{- if or .Values.restore.enabled .Values.restore.ifEmpty }}
 {{- fail "restore.snapshot and restoring the backup are two ways to fill a volume; set one of them" }}
 {{- end }}
