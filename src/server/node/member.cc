@@ -122,8 +122,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
   raft_loop_.SetLogWriter(&log_writer_);
   SetReplayMetrics(metrics, replay_to_ - replay_from_, 0);
   metrics_->Add([this](Metrics* out) {
-    out->SetCounter("raftkv_slow_applies_total", "Batches that took more than 100 ms to apply",
-                    slow_applies_.load());
+    out->SetCounter("raftkv_slow_applies_total",
+                    "Batches that took longer than --warning-apply-duration", slow_applies_.load());
   });
   AddMetrics(metrics, &raft_loop_);
   AddMetrics(metrics, &lease_loop_);
@@ -206,7 +206,7 @@ void Member::NoteCommit(LogPosition committed) {
 
 void Member::OnApplied(Index applied, uint64_t microseconds) {
   apply_seconds_->Observe(static_cast<double>(microseconds) * 1e-6);
-  if (microseconds > 100'000) ++slow_applies_;  // etcd's limit
+  if (std::chrono::microseconds(microseconds) > options_.slow.apply) ++slow_applies_;
   raft_loop_.OnApplied(applied);
   listener_->OnApplied();
   if (replay_to_ > replay_from_ && applied >= replay_to_) {
