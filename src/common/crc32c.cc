@@ -5,6 +5,11 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#define RAFTKV_CRC_TARGET __attribute__((target("sse4.2")))
+#elif defined(__AARCH64EL__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#define RAFTKV_CRC_TARGET __attribute__((target("+crc")))
 #endif
 
 namespace raftkv {
@@ -30,6 +35,22 @@ uint32_t ExtendPortable(uint32_t state, const char* p, size_t n) {
 }
 
 #if defined(__x86_64__)
+bool HasCrcInstruction() { return __builtin_cpu_supports("sse4.2"); }
+RAFTKV_CRC_TARGET uint64_t CrcWord(uint64_t state, uint64_t word) {
+  return _mm_crc32_u64(state, word);
+}
+RAFTKV_CRC_TARGET uint32_t CrcByte(uint32_t state, uint8_t byte) {
+  return _mm_crc32_u8(state, byte);
+}
+#elif defined(__AARCH64EL__)
+bool HasCrcInstruction() { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
+RAFTKV_CRC_TARGET uint64_t CrcWord(uint64_t state, uint64_t word) {
+  return __crc32cd(static_cast<uint32_t>(state), word);
+}
+RAFTKV_CRC_TARGET uint32_t CrcByte(uint32_t state, uint8_t byte) { return __crc32cb(state, byte); }
+#endif
+
+#ifdef RAFTKV_CRC_TARGET
 // The instruction takes three cycles, but another can begin in each. So long data is checked in three
 // lanes at once, whose states are then joined.
 constexpr size_t kLaneBytes = 256;
@@ -60,21 +81,21 @@ uint64_t WordAt(const char* p) {
   return word;
 }
 
-__attribute__((target("sse4.2"))) uint32_t ExtendSse42(uint32_t state, const char* p, size_t n) {
+RAFTKV_CRC_TARGET uint32_t ExtendInHardware(uint32_t state, const char* p, size_t n) {
   uint64_t wide = state;
   for (; n >= 3 * kLaneBytes; p += 3 * kLaneBytes, n -= 3 * kLaneBytes) {
     uint64_t second = 0;
     uint64_t third = 0;
     for (size_t i = 0; i < kLaneBytes; i += 8) {
-      wide = _mm_crc32_u64(wide, WordAt(p + i));
-      second = _mm_crc32_u64(second, WordAt(p + kLaneBytes + i));
-      third = _mm_crc32_u64(third, WordAt(p + 2 * kLaneBytes + i));
+      wide = CrcWord(wide, WordAt(p + i));
+      second = CrcWord(second, WordAt(p + kLaneBytes + i));
+      third = CrcWord(third, WordAt(p + 2 * kLaneBytes + i));
     }
     wide = PassLane(PassLane(wide) ^ second) ^ third;
   }
-  for (; n >= 8; p += 8, n -= 8) wide = _mm_crc32_u64(wide, WordAt(p));
+  for (; n >= 8; p += 8, n -= 8) wide = CrcWord(wide, WordAt(p));
   state = static_cast<uint32_t>(wide);
-  for (; n > 0; ++p, --n) state = _mm_crc32_u8(state, static_cast<uint8_t>(*p));
+  for (; n > 0; ++p, --n) state = CrcByte(state, static_cast<uint8_t>(*p));
   return state;
 }
 #endif
@@ -82,8 +103,8 @@ __attribute__((target("sse4.2"))) uint32_t ExtendSse42(uint32_t state, const cha
 using ExtendFunction = uint32_t (*)(uint32_t, const char*, size_t);
 
 ExtendFunction ChooseExtend() {
-#if defined(__x86_64__)
-  if (__builtin_cpu_supports("sse4.2")) return ExtendSse42;
+#ifdef RAFTKV_CRC_TARGET
+  if (HasCrcInstruction()) return ExtendInHardware;
 #endif
   return ExtendPortable;
 }

@@ -37,7 +37,7 @@ IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/lo
                            "common/progress/work_meter.h", "common/events/events.h", "common/events/event_file.h",
                            "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
-INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h"])
+INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h", "sys/auxv.h"])
 HASHES = frozenset(["openssl/evp.h"])
 POSIX = frozenset("""
 dirent.h fcntl.h poll.h pthread.h signal.h sys/file.h sys/resource.h sys/mman.h sys/socket.h
@@ -76,7 +76,8 @@ SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "s
           "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/activity", "server/api", "server/grpc",
           "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
-    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|unistd\.h)")
+    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|sys/syscall\.h|unistd\.h"
+    r"|google/protobuf/text_format\.h)")
 STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|(xxhash|zstd)\.h"
 
 LAYERS = {
