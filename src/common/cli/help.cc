@@ -125,6 +125,15 @@ std::string LinesOf(const HelpEntry& entry) {
   return out + Wrap(entry.description, kDescriptionColumn) + "\n";
 }
 
+// Newer versions of CLI11 also list the options that a subcommand passes on to its parent.
+std::vector<const CLI::Option*> OwnOptions(const CLI::App& app) {
+  std::vector<const CLI::Option*> options = app.get_options();
+  for (const CLI::App* above = app.get_parent(); above != nullptr; above = above->get_parent()) {
+    for (const CLI::Option* inherited : above->get_options()) std::erase(options, inherited);
+  }
+  return options;
+}
+
 class HelpWriter final : public CLI::FormatterBase {
  public:
   explicit HelpWriter(std::vector<Topic> topics) : topics_(std::move(topics)) {}
@@ -134,7 +143,7 @@ class HelpWriter final : public CLI::FormatterBase {
     std::string usage = "Usage: " + name + " [OPTIONS]";
     std::vector<HelpEntry> positionals;
     std::vector<HelpEntry> flags;
-    for (const CLI::Option* option : app->get_options()) {
+    for (const CLI::Option* option : OwnOptions(*app)) {
       if (option->get_group().empty()) continue;  // hidden
       if (option->nonpositional()) flags.push_back(EntryOf(*option, /*as_positional=*/false));
       if (!option->get_positional()) continue;

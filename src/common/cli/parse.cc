@@ -104,17 +104,40 @@ Mistake FindMistake(const CLI::App* command, const Words& words, const CLI::Pars
   return {command, "a subcommand is required: " + Join(names, ", ")};
 }
 
+// Newer versions of CLI11 take [[11]] for an escaped [1], but it may be a user's JSON.
+std::string EscapeBrackets(const std::string& value) {
+  if (!value.starts_with("[[")) return value;
+  CLI::App probe;
+  if (probe.add_option("value")->add_result(value)->results() == Words{value}) return value;
+  std::string doubled;
+  for (const char c : value) doubled.append(2, c);
+  return doubled;
+}
+
 }  // namespace
+
+Words ForCli11(Words words) {
+  bool is_after_dashes = false;
+  for (std::string& word : words) {
+    is_after_dashes = is_after_dashes || word == "--";
+    const size_t value = !is_after_dashes && word.starts_with("--") ? word.find('=') + 1 : 0;
+    word = word.substr(0, value) + EscapeBrackets(word.substr(value));
+  }
+  std::ranges::reverse(words);
+  return words;
+}
 
 std::optional<int> Parse(CLI::App* app, int argc, const char* const* argv,
                          const std::vector<Topic>& topics) {
   SetHelp(app, topics);
+  const Words words(argv + std::min(argc, 1), argv + argc);
+  if (app->get_name().empty() && argc > 0) app->name(argv[0]);
   try {
-    app->parse(argc, argv);
+    app->parse(ForCli11(words));
     return std::nullopt;
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app->exit(error);
-    const Mistake mistake = FindMistake(app, Words(argv + std::min(argc, 1), argv + argc), error);
+    const Mistake mistake = FindMistake(app, words, error);
     const std::string name = FullName(mistake.command);
     std::cerr << name << ": " << mistake.message << "\nSee '" << name << " --help'.\n";
     return error.get_exit_code();

@@ -2,11 +2,16 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "common/cli/help.h"
 
 namespace raftkv::cli {
+
+// Returns the arguments as CLI::App::parse needs them: the last one first, and escaped where CLI11
+// would change them.
+std::vector<std::string> ForCli11(std::vector<std::string> words);
 
 // Calls SetHelp, and parses the arguments. Returns nothing if the program should go on. Otherwise it
 // has printed the help or the version and returns 0, or a mistake and returns CLI11's number for it.

@@ -2,8 +2,7 @@
 #include <functional>
 #include <string>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "tools/client/password.h"
 #include "tools/ctl/auth_commands.h"
 #include "tools/ctl/subcommands.h"

@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "common/formats/quantities.h"
 #include "tools/ctl/lease_commands.h"
 #include "tools/ctl/locks/lock_commands.h"

@@ -1,5 +1,4 @@
 // raftkvctl: client and operator's tool. Also works against etcd, except for what is raftkv's own.
-#include <grpc/support/log.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +18,7 @@
 #include "common/standard_streams.h"
 #include "tls/resolver.h"
 #include "tools/client/client.h"
+#include "tools/client/grpc_log.h"
 #include "tools/client/password.h"
 #include "tools/client/tls_flags.h"
 #include "tools/ctl/call.h"
@@ -233,12 +233,6 @@ size_t WordsAfterDashes(int argc, char** argv) {
   return dashes == end ? 0 : static_cast<size_t>(end - dashes - 1);
 }
 
-// Hides gRPC's log messages about failed handshakes, because the command itself says what is
-// wrong. Setting GRPC_VERBOSITY shows them again.
-void SilenceGrpc() {
-  if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
-}
-
 // Returns whether the parsed command is known to change nothing.
 bool OnlyReads(const CLI::App& app) {
   static const std::set<std::string> kReads = {"doctor",  "get",        "hashkv", "health", "list",
@@ -277,6 +271,8 @@ int Main(int argc, char** argv) {
   Flags flags;
   CLI::App app("raftkvctl: read, change and inspect a raftkv cluster", "raftkvctl");
   app.fallthrough();  // the options below may also stand behind the command
+  // Otherwise CLI11 2.7 refuses the argument `key` beside --key, since a config file would mix them up.
+  app.option_defaults()->configurable(false);
   AddGlobalOptions(&app, &flags);
   Subcommands basic;
   AddKeyCommands(&app, &flags, &basic);

@@ -5,8 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "common/formats/moment.h"
 #include "tools/support/text.h"
 

@@ -7,6 +7,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "common/cli/parse.h"
 #include "common/formats/saved_text.h"
 
 namespace raftkv::tools::ctl {
@@ -167,8 +168,7 @@ Status ParseArguments(const std::vector<std::string>& words, void (*add)(CLI::Ap
   app.set_help_flag();
   add(&app, flags);
   try {
-    // CLI11 takes the words from the back.
-    app.parse(std::vector<std::string>(words.rbegin(), words.rend() - 1));
+    app.parse(cli::ForCli11({words.begin() + 1, words.end()}));
   } catch (const CLI::ParseError& error) {
     return InvalidArgument(words.front() + ": " + error.what());
   }

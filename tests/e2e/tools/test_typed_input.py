@@ -35,6 +35,15 @@ def on_terminal(*command):
     return shown.decode()
 
 
+@pytest.mark.journey
+def test_arguments_that_mean_something_to_the_parser_stay_as_they_are(alone):
+    for text in ("", "[[]]", "[[11]]", "[[1,2]]", "[1,2]", "{}", "%%"):
+        raftkvctl([alone], "put", "put" + text, text, stdin=b"not this")
+        raftkvctl([alone], "txn", stdin=f'\nput "txn{text}" "{text}"\n\n\n'.encode())
+        for command in ("put", "txn"):
+            assert alone.client.range((command + text).encode()).kvs[0].value == text.encode()
+
+
 def test_lists_durations_and_passwords(alone):
     subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints=127.0.0.1:{free_port()}, {alone.address}",
                     "--command-timeout=1m30s", "put", "k", "v"], check=True)

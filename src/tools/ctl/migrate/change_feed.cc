@@ -47,7 +47,7 @@ void ChangeFeed::Follow(const ClientOptions& source, int64_t revision,
 Status ChangeFeed::Store(const etcdserverpb::WatchResponse& response) {
   const uint64_t size = response.ByteSizeLong();
   std::string bytes(reinterpret_cast<const char*>(&size), sizeof(size));
-  response.AppendToString(&bytes);
+  (void)response.AppendToString(&bytes);
   for (size_t done = 0; done < bytes.size();) {
     const ssize_t written =
         pwrite(file_->fd(), &bytes[done], bytes.size() - done, stored_ + static_cast<off_t>(done));

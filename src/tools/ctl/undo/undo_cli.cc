@@ -4,8 +4,8 @@
 #include <string>
 
 #include <absl/strings/ascii.h>
-#include <CLI/CLI.hpp>
 
+#include "common/cli/cli11.h"
 #include "common/formats/moment.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/subcommands.h"

@@ -11,8 +11,7 @@
 #include <string>
 #include <vector>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "common/status.h"
 #include "tools/dump/read/input.h"
 #include "tools/dump/report.h"

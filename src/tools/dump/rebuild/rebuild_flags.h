@@ -6,9 +6,8 @@
 #include <optional>
 #include <string>
 
-#include <CLI/CLI.hpp>
-
 #include "backup/rebuild.h"
+#include "common/cli/cli11.h"
 #include "common/status.h"
 #include "tools/dump/rebuild/rebuild.h"
 #include "tools/dump/rebuild/timeline.h"
