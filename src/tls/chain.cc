@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/files/system_cas.h"
 #include "common/text.h"
 #include "tls/lenient.h"
 
@@ -183,6 +184,9 @@ TrustStore SystemTrust() {
   static const auto* const system = [] {
     auto* store = new TrustStore(TrustOnly({}));
     X509_STORE_set_default_paths(store->get());
+    if (const char* const file = CaFileInPlaceOf(X509_get_default_cert_file())) {
+      X509_STORE_load_file(store->get(), file);
+    }
     // Programs that use gRPC are given their CAs this way.
     if (const char* const file = std::getenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH")) {
       X509_STORE_load_file(store->get(), file);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/files/system_cas.h"
 
 namespace raftkv::backup {
 namespace {
@@ -145,8 +146,10 @@ HttpAnswer HttpClient::Send(const HttpCall& call) {
   curl_slist* headers = HeaderList(call);
   SetRequestOptions(&transfer);
   curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-  if (!ca_file_.empty()) {
-    curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_.c_str());
+  char* built_in = nullptr;
+  curl_easy_getinfo(easy, CURLINFO_CAINFO, &built_in);
+  if (const char* const cas = ca_file_.empty() ? CaFileInPlaceOf(built_in) : ca_file_.c_str()) {
+    curl_easy_setopt(easy, CURLOPT_CAINFO, cas);
     curl_easy_setopt(easy, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
   }
 
