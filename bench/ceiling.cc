@@ -168,7 +168,7 @@ class Server {
         },
         [this](PutCall* call) {
           waiting_.push_back(call);
-          call->request().AppendToString(&bytes_);
+          (void)call->request().AppendToString(&bytes_);
         });
     loop_.Start();
   }

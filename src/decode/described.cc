@@ -41,7 +41,7 @@ Tree ReflectValue(const pb::Message& message, const pb::FieldDescriptor* field, 
 Tree Reflect(const pb::Message& message, int depth, Budget* budget) {
   const pb::Reflection& access = *message.GetReflection();
   std::string unknown;
-  access.GetUnknownFields(message).SerializeToString(&unknown);
+  (void)access.GetUnknownFields(message).SerializeToString(&unknown);
   const std::optional<WireMessage> wire = ReadWire(unknown, depth, budget);
   Tree tree = wire ? ByNumber(*wire, depth, budget) : Tree{{"?", "base64:" + ToBase64(unknown)}};
   std::vector<const pb::FieldDescriptor*> fields;

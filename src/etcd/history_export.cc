@@ -67,7 +67,7 @@ Status HistoryExport::MakeItem(std::string_view data_key, std::string_view recor
   } else if (apart_bytes != 0) {
     RAFTKV_RETURN_IF_ERROR(LoadValue(data_key, apart_bytes, /*may_be_next=*/true));
   }
-  version_.AppendToString(&item_);
+  (void)version_.AppendToString(&item_);
   return Status::Ok();
 }
 
@@ -136,7 +136,7 @@ Status HistoryExport::WriteItem(store::Revision revision, std::string_view item,
   } else {
     version_.mutable_value()->resize(bytes);
   }
-  version_.SerializeToString(&bytes_);
+  (void)version_.SerializeToString(&bytes_);
   return out->Add(bolt_key_, bytes_);
 }
 

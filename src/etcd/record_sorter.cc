@@ -7,6 +7,7 @@
 
 #include "store/engine/iterator.h"
 #include "store/files/engine_files.h"
+#include "store/files/open_database.h"
 #include "store/files/rocksdb_status.h"
 
 namespace raftkv::etcd {
@@ -49,10 +50,8 @@ Status RecordSorter::Spill() {
   const std::string what = "sorting records in " + path_;
   if (db_ == nullptr) {
     RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path_));
-    rocksdb::DB* db = nullptr;
     RAFTKV_RETURN_IF_ERROR(
-        store::FromRocksDb(rocksdb::DB::Open(SorterOptions(), path_, &db), what));
-    db_.reset(db);
+        store::FromRocksDb(rocksdb::DB::Open(SorterOptions(), path_, store::OpenInto(&db_)), what));
   }
   rocksdb::WriteBatch batch;
   for (const auto& [key, value] : held_) {

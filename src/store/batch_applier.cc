@@ -131,7 +131,7 @@ void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResul
 
 template <typename Request>
 const Request& BatchApplier::Parse(const Command& command) {
-  auto* request = google::protobuf::Arena::CreateMessage<Request>(&arena_);
+  auto* request = Request::default_instance().New(&arena_);
   RAFTKV_CHECK(request->ParseFromArray(command.body.data(), static_cast<int>(command.body.size())),
                "a " + std::string(CommandTypeName(command.type)) + " command can't be parsed");
   return *request;
@@ -159,7 +159,7 @@ void BatchApplier::Write(const Command& command, bool answer_wanted,
 }
 
 void BatchApplier::ExecutePut(const Command& command, bool answer_wanted, ApplyResult* result) {
-  auto* request = google::protobuf::Arena::CreateMessage<etcdserverpb::PutRequest>(&arena_);
+  auto* request = etcdserverpb::PutRequest::default_instance().New(&arena_);
   const std::optional<std::string_view> value = ParsePutBody(command.body, request);
   RAFTKV_CHECK(value.has_value(), "a put command can't be parsed");
   result->status = rights_applier_.Check(command, *request);

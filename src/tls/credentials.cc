@@ -172,6 +172,10 @@ StatusOr<SslContextPtr> MakeContext(const SSL_METHOD* method, const CertificateF
 
 }  // namespace
 
+// New versions of gRPC deprecate these ways to set a provider, and Debian's has no other.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(const CertificateFiles* files) {
   AllowWeakKeyInGrpc(*files);
   const auto provider = std::make_shared<grpc_tls::FileWatcherCertificateProvider>(
@@ -209,6 +213,8 @@ std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const Certifica
   }
   return grpc_tls::TlsCredentials(options);
 }
+
+#pragma GCC diagnostic pop
 
 std::string ChannelTarget(const Url& url, grpc::ChannelArguments* arguments) {
   if (!url.is_unix()) return url.HostPort();

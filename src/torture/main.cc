@@ -1,11 +1,9 @@
 // raftkv-torture: does it hold what it promises, on this machine?
-#include <grpc/support/log.h>
-
-#include <cstdlib>
 #include <utility>
 
 #include "common/formats/terminal.h"
 #include "common/standard_streams.h"
+#include "tools/client/grpc_log.h"
 #include "torture/foreign/compare.h"
 #include "torture/options.h"
 #include "torture/run.h"
@@ -14,7 +12,7 @@ int main(int argc, char** argv) {
   raftkv::OpenStandardStreams();
   raftkv::ProtectTerminal();
   // gRPC logs the connections that our faults break. The report has the errors that clients got.
-  if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
+  raftkv::tools::SilenceGrpc();
   raftkv::torture::ParsedOptions parsed = raftkv::torture::ParseOptions(argc, argv);
   if (parsed.exit_code) return *parsed.exit_code;
   if (parsed.options.compare) return raftkv::torture::CompareSystems(std::move(parsed.options));

@@ -49,7 +49,7 @@ std::string FrameRecords(std::string_view input) {
     crc = ExtendCrc32c(crc, piece);
     record.set_crc(crc);
     AppendLittleEndian64(&file, record.ByteSizeLong());
-    record.AppendToString(&file);
+    (void)record.AppendToString(&file);
   }
   return file;
 }

@@ -84,7 +84,7 @@ Seeds PeerFrames() {
     EncodedMessage sent;
     server::EncodeMessage({NodeId(1), NodeId(2), Term(4), body}, &sent);
     peer::v1::FrameBatch batch;
-    batch.ParseFromString(Join(sent));
+    (void)batch.ParseFromString(Join(sent));
     seeds[name] = batch.frames(0).SerializeAsString();
   }
   return seeds;

@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <pthread.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -32,7 +33,7 @@ bool IsRocksDbThread() {
 }
 
 unsigned RandomBelow(unsigned end) {
-  thread_local std::minstd_rand random(static_cast<unsigned>(gettid()));
+  thread_local std::minstd_rand random(static_cast<unsigned>(syscall(SYS_gettid)));
   return static_cast<unsigned>(random() % end);
 }
 

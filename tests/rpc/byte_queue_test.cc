@@ -1,10 +1,10 @@
 #include "rpc/byte_queue.h"
 
 #include <gtest/gtest.h>
-#include <malloc.h>
 
 #include <algorithm>
 
+#include "common/heap_bytes.h"
 #include "common/rng.h"
 
 namespace raftkv::rpc {
@@ -52,13 +52,13 @@ TEST(ByteQueueTest, AQueueThatIsNeverEmptyFreesWhatWasSent) {
   ByteQueue queue;
   const std::string bytes(1000, 'x');
   queue.Add(bytes);
-  const size_t before = mallinfo2().uordblks;
+  const size_t before = HeapBytesInUse();
   for (int i = 0; i < 20'000; ++i) {
     queue.Add(bytes);
     queue.Pop(bytes.size());
   }
   EXPECT_EQ(queue.size(), bytes.size());
-  EXPECT_LT(mallinfo2().uordblks, before + (1 << 20));
+  EXPECT_LT(HeapBytesInUse(), before + (1 << 20));
 }
 
 TEST(ByteQueueTest, ALongPieceIsNotCopied) {

@@ -13,6 +13,8 @@
 
 #include "sim/machine/env.h"
 #include "sim/machine/seams.h"
+#include "store/engine/engine_options.h"
+#include "store/files/open_database.h"
 
 namespace raftkv::sim {
 namespace {
@@ -23,9 +25,13 @@ constexpr char kOutsideTable[] = "/outside";
 
 std::unique_ptr<rocksdb::DB> Open(SimEnv* env, uint64_t manifest_bytes_max) {
   rocksdb::Options options;
+  options.table_factory = store::StagedTableOptions(env, false).table_factory;  // raftkv's format
   options.env = env;
   options.create_if_missing = true;
   options.max_manifest_file_size = manifest_bytes_max;
+#if ROCKSDB_MAJOR >= 11
+  options.max_manifest_space_amp_pct = 0;  // or RocksDB would raise that limit
+#endif
   options.enable_blob_files = true;
   options.enable_blob_garbage_collection = true;  // so that a merge writes a blob file too
   options.blob_garbage_collection_age_cutoff = 1;
@@ -33,10 +39,10 @@ std::unique_ptr<rocksdb::DB> Open(SimEnv* env, uint64_t manifest_bytes_max) {
   options.max_file_opening_threads = 1;
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
-  rocksdb::DB* db = nullptr;
-  const rocksdb::Status status = rocksdb::DB::Open(options, "/db", &db);
+  std::unique_ptr<rocksdb::DB> db;
+  const rocksdb::Status status = rocksdb::DB::Open(options, "/db", store::OpenInto(&db));
   EXPECT_TRUE(status.ok()) << status.ToString();
-  return std::unique_ptr<rocksdb::DB>(db);
+  return db;
 }
 
 std::vector<std::string> ListedTables(rocksdb::DB* db) {

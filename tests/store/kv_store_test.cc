@@ -13,6 +13,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/rng.h"
+#include "store/files/open_database.h"
 #include "store/mvcc/take_view.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -564,8 +565,9 @@ TEST(Prefix, PutsOfNewKeysAreFilteredAndTheDatabaseOpensWithoutTheExtractor) {
     families.emplace_back(name, rocksdb::ColumnFamilyOptions());
   }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* plain = nullptr;
-  const auto opened = rocksdb::DB::OpenForReadOnly(db_options, path, families, &handles, &plain);
+  std::unique_ptr<rocksdb::DB> plain;
+  const auto opened =
+      rocksdb::DB::OpenForReadOnly(db_options, path, families, &handles, OpenInto(&plain));
   ASSERT_TRUE(opened.ok()) << opened.ToString();
   size_t keys = 0;
   {
@@ -576,7 +578,6 @@ TEST(Prefix, PutsOfNewKeysAreFilteredAndTheDatabaseOpensWithoutTheExtractor) {
   }
   EXPECT_EQ(keys, 5u);  // the applied record, two versions, two index entries
   for (auto* handle : handles) plain->DestroyColumnFamilyHandle(handle);
-  delete plain;
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "server/eventually.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
+#include "store/files/open_database.h"
 #include "wal/merge_driver.h"
 #include "wal/wal_testing.h"
 
@@ -279,10 +280,10 @@ TEST_F(BlobFileTest, OlderVersionsReadThemAndGoOn) {
   families[3].options.enable_blob_files = false;
   families[3].options.blob_cache = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  ASSERT_TRUE(
-      rocksdb::DB::Open(store::DatabaseOptions(options), path_, families, &handles, &opened).ok());
-  const std::unique_ptr<rocksdb::DB> db(opened);
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(rocksdb::DB::Open(store::DatabaseOptions(options), path_, families, &handles,
+                                store::OpenInto(&db))
+                  .ok());
   std::string value;
   ASSERT_TRUE(db->Get({}, handles[3], "key", &value).ok());
   EXPECT_EQ(value, LargeValue(8));

@@ -12,6 +12,7 @@
 #include "store/engine/directory_lock.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/files/open_database.h"
 #include "wal/hooked_fs.h"
 #include "wal/keys.h"
 #include "wal/wal_testing.h"
@@ -37,9 +38,8 @@ void ExpectRefused(const std::string& path, Code code, const std::string& says) 
 void MakeForeignDatabase(const std::string& path, const std::vector<std::string>& families) {
   rocksdb::Options options;
   options.create_if_missing = true;
-  rocksdb::DB* raw = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(options, path, &raw).ok());
-  const std::unique_ptr<rocksdb::DB> db(raw);
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(rocksdb::DB::Open(options, path, store::OpenInto(&db)).ok());
   for (const std::string& family : families) {
     rocksdb::ColumnFamilyHandle* handle = nullptr;
     ASSERT_TRUE(db->CreateColumnFamily({}, family, &handle).ok());
@@ -300,10 +300,11 @@ TEST(Engine, OpensWithoutOurOptions) {
     descriptors.emplace_back(family, rocksdb::ColumnFamilyOptions());
   }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* raw = nullptr;
-  ASSERT_TRUE(rocksdb::DB::OpenForReadOnly({}, dir.Sub("db"), descriptors, &handles, &raw).ok());
+  std::unique_ptr<rocksdb::DB> raw;
+  ASSERT_TRUE(
+      rocksdb::DB::OpenForReadOnly({}, dir.Sub("db"), descriptors, &handles, store::OpenInto(&raw))
+          .ok());
   for (rocksdb::ColumnFamilyHandle* handle : handles) raw->DestroyColumnFamilyHandle(handle);
-  delete raw;
 }
 
 // Guards that others stand in front of: no test of behaviour would miss them.

@@ -210,7 +210,7 @@ void CompactNothingOnABadDisk(const std::string& path) {
 // A compaction of a log that is all cut has nothing to write, and begins a table all the same. If
 // the disk fails then, Debian's build ends the process with an assertion, on its way to say why.
 TEST(RocksDbFactsDeathTest, ACompactionThatCanNotWriteNothingEndsTheProcess) {
-  if (RAFTKV_FAST) GTEST_SKIP() << "this build's RocksDB has no assertions";
+  if (!RAFTKV_ROCKSDB_ASSERTS) GTEST_SKIP() << "this build's RocksDB has no assertions";
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   // The process that dies runs this test from its beginning, and can't remove what it made.
   constexpr const char* kPath = "RAFTKV_FACTS_PATH";

@@ -10,6 +10,7 @@
 #include "common/coding.h"
 #include "common/crc32c.h"
 #include "common/rng.h"
+#include "store/files/open_database.h"
 #include "store/files/wal_format.h"
 #include "wal/keys.h"
 #include "wal/wal_testing.h"
@@ -456,9 +457,8 @@ TEST(WalScanner, ReadsCompressedAndRecycledFiles) {
     } else {
       options.wal_compression = rocksdb::kZSTD;
     }
-    rocksdb::DB* raw = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options, dir.Sub("db"), &raw).ok());
-    std::unique_ptr<rocksdb::DB> db(raw);
+    std::unique_ptr<rocksdb::DB> db;
+    ASSERT_TRUE(rocksdb::DB::Open(options, dir.Sub("db"), store::OpenInto(&db)).ok());
     Rng rng(5);
     // Enough for files to be used a second time.
     for (int round = 0; round < 6; ++round) {

@@ -49,9 +49,10 @@ std::string FolderAbove(const std::string& path) {
 
 // Linux tells this since 5.8.
 bool IsMountPoint(const std::string& path) {
+  constexpr uint64_t kMountRoot = 0x2000;  // STATX_ATTR_MOUNT_ROOT, which older headers lack
   struct statx facts = {};
   return statx(AT_FDCWD, path.c_str(), 0, 0, &facts) == 0 &&
-         (facts.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+         (facts.stx_attributes & kMountRoot) != 0;
 }
 
 struct FolderEntry {

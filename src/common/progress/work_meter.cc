@@ -1,5 +1,6 @@
 #include "common/progress/work_meter.h"
 
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -35,7 +36,7 @@ struct MeteredThread {
     AllMeteredThreads().all.erase(this);
   }
 
-  const int id = gettid();
+  const int id = static_cast<pid_t>(syscall(SYS_gettid));
   // By kind: counts beginnings and ends, so it is odd during an operation.
   std::array<std::atomic<uint64_t>, kWorkKinds> steps{};
 };

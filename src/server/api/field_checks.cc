@@ -46,8 +46,8 @@ Status CheckCompareFields(const etcdserverpb::Compare& compare) {
     return UnknownEnumNumber("compare.target", compare.target());
   }
   if (!IgnoresOperand(compare)) return Status::Ok();
-  const std::string& operand =
-      Compare::descriptor()->FindFieldByNumber(compare.target_union_case())->name();
+  const std::string operand(
+      Compare::descriptor()->FindFieldByNumber(compare.target_union_case())->name());
   return InvalidArgument("raftkv: compare." + operand + " is set, but compare.target is " +
                          Compare::CompareTarget_Name(compare.target()) +
                          "; set the target that goes with it");

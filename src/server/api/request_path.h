@@ -126,7 +126,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
   // value.
   std::string command =
       store::EncodeCommand(type, NextRequestId(), context.session, "", ToLog(context.caller));
-  request.AppendToString(&command);
+  (void)request.AppendToString(&command);
   if (Status status = CheckApplicable(type, command); !status.ok()) {
     done(std::move(status), {});
     return;

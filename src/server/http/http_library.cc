@@ -21,7 +21,11 @@ class MemoryStream : public httplib::Stream {
   explicit MemoryStream(std::string input) : input_(std::move(input)) {}
 
   bool is_readable() const override { return true; }
-  bool is_writable() const override { return true; }
+  // Not marked as overrides, because each version of the library has only some of these four.
+  bool is_writable() const { return true; }
+  bool wait_readable() const { return true; }
+  bool wait_writable() const { return true; }
+  time_t duration() const { return 0; }
   ssize_t read(char* data, size_t size) override {
     size = std::min(size, input_.size() - used_);
     std::memcpy(data, input_.data() + used_, size);

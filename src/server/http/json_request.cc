@@ -20,7 +20,8 @@ namespace {
 using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 
-std::string WithoutCaseAndUnderscores(std::string name) {
+std::string WithoutCaseAndUnderscores(std::string_view spelt) {
+  std::string name(spelt);
   std::erase(name, '_');
   absl::AsciiStrToLower(&name);
   return name;
@@ -170,7 +171,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
     if (absl::SimpleAtoi(text, &number) && type->FindValueByNumber(number) != nullptr) return true;
     std::string names;
     for (int i = 0; i < type->value_count(); ++i) {
-      names += (i == 0 ? "" : ", ") + type->value(i)->name();
+      names.append(i == 0 ? "" : ", ").append(type->value(i)->name());
     }
     constexpr size_t kQuotedMax = 40;
     return Refuse("can't be \"" + text.substr(0, kQuotedMax) + "\": use one of " + names);
@@ -183,7 +184,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
       if (level.is_list) {
         path += "[" + std::to_string(level.values - 1) + "]";
       } else {
-        path += (path.empty() ? "" : ".") + level.field->name();
+        path.append(path.empty() ? "" : ".").append(level.field->name());
       }
     }
     status_ = InvalidArgument("raftkv: " + (path.empty() ? "the request" : path) + " " + problem);

@@ -1,7 +1,16 @@
 #include "server/process/logging.h"
 
+// Newer versions of protobuf and gRPC log through Abseil.
+#if __has_include(<google/protobuf/stubs/logging.h>)
 #include <google/protobuf/stubs/logging.h>
 #include <grpc/support/log.h>
+#else
+#define RAFTKV_ABSEIL_LOG
+#include <absl/log/globals.h>
+#include <absl/log/initialize.h>
+#include <absl/log/log_sink.h>
+#include <absl/log/log_sink_registry.h>
+#endif
 #include <unistd.h>
 
 #include <atomic>
@@ -110,6 +119,29 @@ bool IsOneTooMany(std::string_view file) {
   return last_second.exchange(second) == second;
 }
 
+#ifdef RAFTKV_ABSEIL_LOG
+// The libraries' errors are about single connections or requests, so they are warnings to a node.
+class LibrarySink : public absl::LogSink {
+ public:
+  void Send(const absl::LogEntry& entry) override {
+    const std::string_view file = entry.source_filename();
+    const bool is_error = entry.log_severity() >= absl::LogSeverity::kError;
+    if (is_error && IsOneTooMany(file)) return;
+    spdlog::log(is_error ? spdlog::level::warn : spdlog::level::debug, "{}: {}",
+                file.find("google/protobuf") == file.npos ? "grpc" : "protobuf",
+                entry.text_message());
+  }
+};
+
+void TakeOverLibraryLogs() {
+  static std::once_flag once;
+  std::call_once(once, [] {
+    absl::InitializeLog();
+    absl::SetStderrThreshold(absl::LogSeverityAtLeast::kFatal);
+    absl::AddLogSink(new LibrarySink);  // never freed, because gRPC's threads outlive main
+  });
+}
+#else
 // gRPC's own messages, in our form: its errors are about single connections and are warnings to a
 // node.
 void LogFromGrpc(gpr_log_func_args* args) {
@@ -126,6 +158,12 @@ void LogFromProtobuf(google::protobuf::LogLevel severity, const char*, int,
       severity >= google::protobuf::LOGLEVEL_ERROR ? spdlog::level::warn : spdlog::level::debug;
   spdlog::log(level, "protobuf: {}", message);
 }
+
+void TakeOverLibraryLogs() {
+  gpr_set_log_function(LogFromGrpc);
+  google::protobuf::SetLogHandler(LogFromProtobuf);
+}
+#endif
 
 const std::shared_ptr<spdlog::sinks::ringbuffer_sink_mt>& RecentLinesSink() {
   constexpr size_t kLines = 500;
@@ -146,8 +184,7 @@ void SetUpLogging(const std::string& level, const std::string& format) {
   }
   logger->set_level(spdlog::level::from_str(level));
   spdlog::set_default_logger(logger);
-  gpr_set_log_function(LogFromGrpc);
-  google::protobuf::SetLogHandler(LogFromProtobuf);
+  TakeOverLibraryLogs();
   WatchStderrRelay([sink] { sink->flush(); }, [](uint64_t lines) { lines_lost += lines; });
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/formats/message_text.h"
 #include "sim/judges/checker.h"
 #include "sim/units.h"
 
@@ -45,7 +46,7 @@ std::string CheckRange(const KeyHistory& history, const etcdserverpb::RangeReque
   return fmt::format(
       "the range {{{}}} at revision {} counted {} keys and gave {}, instead of {} and {}, or gave "
       "other keys or values",
-      range.ShortDebugString(), at, response.count(), response.kvs_size(), expected.count(),
+      MessageText(range), at, response.count(), response.kvs_size(), expected.count(),
       expected.kvs_size());
 }
 
@@ -147,7 +148,7 @@ void ListClients::TakeAnswer(const Host& host, const etcdserverpb::RangeRequest&
   if (result.was_cancelled || !result.status.ok()) return;
   if (world_->is_traced()) {
     world_->Trace(fmt::format("{} counts {} keys for {{{}}}", host.node.name(),
-                              result.response.count(), range.ShortDebugString()));
+                              result.response.count(), MessageText(range)));
   }
   if (const std::string wrong = CheckRange(*history_, range, result.response); !wrong.empty()) {
     throw Violation(host.node.name() + ": " + wrong);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/formats/message_text.h"
 #include "sim/units.h"
 
 namespace raftkv::sim {
@@ -84,7 +85,7 @@ void WatchClients::TakeOutput(Host* host, WatchOutput output) {
     const etcdserverpb::WatchResponse response = std::move(client->responses.front());
     client->responses.pop_front();
     if (world_->is_traced()) {
-      world_->Trace("stream " + std::to_string(stream) + " says " + response.ShortDebugString());
+      world_->Trace("stream " + std::to_string(stream) + " says " + MessageText(response));
     }
     SendRequests(client, client->watcher.Take(response, RevisionOf(*client->host)));
   });

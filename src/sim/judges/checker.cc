@@ -389,7 +389,7 @@ void Checker::CheckRights(const SimNode& node, const Entry& entry,
   }
   if (command.type != store::CommandType::kAuth || !expected.ok()) return;
   rights::Change change;
-  change.ParseFromString(std::string(command.body));
+  (void)change.ParseFromString(std::string(command.body));
   if (const Status changed = rights_.Apply(change); changed != result.status) {
     Fail(node, "changed users by " + what + ": " + result.status.ToString() + ", expected was " +
                    changed.ToString());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/formats/message_text.h"
 #include "store/records/lease.h"
 
 namespace raftkv::sim {
@@ -82,7 +83,7 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
   const std::string body(command.body);
   if (const auto* put = std::get_if<etcdserverpb::PutResponse>(&result.response)) {
     etcdserverpb::PutRequest request;
-    request.ParseFromString(body);
+    (void)request.ParseFromString(body);
     if (request.lease() != 0 && !leases_.contains(request.lease())) {
       return "a put was attached to the lease " + std::to_string(request.lease()) +
              ", which does not exist";
@@ -91,12 +92,12 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
     revision = put->header().revision();
   } else if (const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response)) {
     etcdserverpb::TxnRequest request;
-    request.ParseFromString(body);
+    (void)request.ParseFromString(body);
     const bool holds = std::ranges::all_of(request.compare(), [this](const auto& compare) {
       return ValueAt(compare.key(), revision_) == compare.value();
     });
     if (txn->succeeded() != holds) {
-      return "the compare of a transaction came out wrong: " + request.ShortDebugString();
+      return "the compare of a transaction came out wrong: " + MessageText(request);
     }
     if (!txn->succeeded()) return std::nullopt;
     for (const etcdserverpb::RequestOp& op : request.success()) writer.Put(op.request_put());
@@ -104,7 +105,7 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
   } else if (const auto* removed =
                  std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) {
     etcdserverpb::DeleteRangeRequest request;
-    request.ParseFromString(body);
+    (void)request.ParseFromString(body);
     const int64_t deleted = writer.Delete(request);
     if (removed->deleted() != deleted) {
       return "a delete from " + request.key() + " on found " + std::to_string(removed->deleted()) +
@@ -114,7 +115,7 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
     revision = removed->header().revision();
   } else if (std::holds_alternative<etcdserverpb::CompactionResponse>(result.response)) {
     etcdserverpb::CompactionRequest request;
-    request.ParseFromString(body);
+    (void)request.ParseFromString(body);
     compacted_ = std::max(compacted_, request.revision());
     return std::nullopt;
   } else if (const auto* granted =
@@ -124,7 +125,7 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
   } else if (const auto* revoked =
                  std::get_if<etcdserverpb::LeaseRevokeResponse>(&result.response)) {
     etcdserverpb::LeaseRevokeRequest request;
-    request.ParseFromString(body);
+    (void)request.ParseFromString(body);
     EndLease(request.id());
     if (revoked->header().revision() == revision_) return std::nullopt;
     return "a revoke made revision " + std::to_string(revoked->header().revision()) + ", not " +

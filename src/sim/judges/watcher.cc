@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/formats/message_text.h"
 #include "sim/judges/checker.h"
 
 namespace raftkv::sim {
@@ -32,7 +33,7 @@ void WatchCounts::Add(const WatchCounts& other) {
 }
 
 void Watcher::Fail(const Watch& watch, const std::string& what) const {
-  throw Violation("a watch of " + watch.request.ShortDebugString() + ", served up to revision " +
+  throw Violation("a watch of " + MessageText(watch.request) + ", served up to revision " +
                   std::to_string(watch.next - 1) + ": " + what);
 }
 
@@ -116,13 +117,13 @@ std::vector<etcdserverpb::WatchRequest> Watcher::Take(const etcdserverpb::WatchR
   const auto it = watches_.find(id);
   if (it == watches_.end()) {
     throw Violation("a response for the watch " + std::to_string(id) +
-                    ", which does not exist: " + response.ShortDebugString());
+                    ", which does not exist: " + MessageText(response));
   }
   Watch& watch = it->second;
   if (response.canceled()) {
     const int64_t compacted = response.compact_revision();
     if (watch.next >= compacted || compacted > history_->compacted()) {
-      Fail(watch, "cancelled without need: " + response.ShortDebugString());
+      Fail(watch, "cancelled without need: " + MessageText(response));
     }
     ++counts_->compacted;
     Watch again = std::move(watch);
@@ -232,8 +233,8 @@ void Watcher::CheckEvent(const Watch& watch, const mvccpb::Event& event,
     expected.mutable_prev_kv()->set_lease(before.lease);
   }
   if (event.SerializeAsString() != expected.SerializeAsString()) {
-    Fail(watch, "got the event " + event.ShortDebugString() + ", by the log it is " +
-                    expected.ShortDebugString());
+    Fail(watch,
+         "got the event " + MessageText(event) + ", by the log it is " + MessageText(expected));
   }
 }
 
@@ -252,8 +253,8 @@ std::string Watcher::ToString() const {
   for (const auto& [id, watch] : watches_) {
     const int64_t missing = NextWanted(watch, history_->revision());
     if (missing != 0) {
-      text += " " + watch.request.ShortDebugString() + " waits for revision " +
-              std::to_string(missing) + ";";
+      text +=
+          " " + MessageText(watch.request) + " waits for revision " + std::to_string(missing) + ";";
     }
   }
   return text;

@@ -18,6 +18,7 @@
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
+#include "store/files/open_database.h"
 #include "store/files/scan_file_system.h"
 #include "store/files/wal_file_system.h"
 
@@ -283,25 +284,24 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
   const std::vector<rocksdb::ColumnFamilyDescriptor> families =
       ColumnFamilies(options, kv_families);
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
   rocksdb::Status status;
   switch (access) {
     case Access::kWrite:
-      status = rocksdb::DB::Open(with_listener, options.path, families, &handles, &db);
+      status = rocksdb::DB::Open(with_listener, options.path, families, &handles, OpenInto(&db_));
       break;
     case Access::kRead:
-      status = rocksdb::DB::OpenForReadOnly(with_listener, options.path, families, &handles, &db);
+      status = rocksdb::DB::OpenForReadOnly(with_listener, options.path, families, &handles,
+                                            OpenInto(&db_));
       break;
     case Access::kReadWhileRunning:
       status = rocksdb::DB::OpenAsSecondary(with_listener, options.path, options.secondary_path,
-                                            families, &handles, &db);
+                                            families, &handles, OpenInto(&db_));
       break;
   }
   if (!status.ok()) return OpenFailed(options.path, status);
-  db_.reset(db);
   // In the order of ColumnFamilies. The default family is not used.
   constexpr size_t kFirstKv = 3;
-  db->DestroyColumnFamilyHandle(handles[0]);
+  db_->DestroyColumnFamilyHandle(handles[0]);
   raft_meta_ = handles[1];
   raft_log_ = handles[2];
   std::map<uint64_t, FamilyHandle> kv;

@@ -5,6 +5,7 @@
 
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 
 #include "store/engine/kv_prefix.h"
 #include "store/files/wal_file_system.h"
@@ -56,9 +57,11 @@ void SetDurability(const EngineOptions& options, rocksdb::DBOptions* db) {
   db->paranoid_checks = true;
   // After a failed sync nobody knows what is on the disk: the process ends, it does not resume.
   db->max_bgerror_resume_count = 0;
+#if ROCKSDB_MAJOR < 10
   // A node starts without the OPTIONS file. If RocksDB 9.10 can't write it, it reports by default
   // that creating or dropping a column family failed, although the change took effect.
   db->fail_if_options_file_error = false;
+#endif
 }
 
 void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {

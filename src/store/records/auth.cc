@@ -31,7 +31,7 @@ Status DecodeUserKey(std::string_view key, std::string_view* name) {
 std::string EncodeAuthRecord(std::string_view key, const google::protobuf::MessageLite& message) {
   std::string out;
   BeginRecord(&out);
-  message.AppendToString(&out);
+  (void)message.AppendToString(&out);
   SealRecord(key, &out);
   return out;
 }

@@ -47,7 +47,7 @@ SessionRecord ToSessionRecord(const ApplyResult& result) {
       [&](const auto& response) {
         if constexpr (!std::is_same_v<std::decay_t<decltype(response)>, std::monostate>) {
           if (response.ByteSizeLong() <= kSessionAnswerBytesMax) {
-            response.SerializeToString(&record.answer);
+            (void)response.SerializeToString(&record.answer);
           } else {
             too_large(response.header().revision());
           }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/errors/wire_texts.h"
+#include "common/formats/message_text.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
@@ -44,7 +45,7 @@ StatusOr<StoreHistory> ReadHistory(tools::ctl::Client* client, const std::string
   std::atomic<bool> is_complete = false;
   std::string refusal;
   const auto on_response = [&](const etcdserverpb::WatchResponse& response) {
-    if (response.canceled()) refusal = response.ShortDebugString();
+    if (response.canceled()) refusal = MessageText(response);
     for (const Event& event : EventsOf(response, pool, NowNs())) {
       if (event.now->mod_revision <= last) history.events.push_back(event);
       if (event.now->mod_revision >= last) is_complete = true;

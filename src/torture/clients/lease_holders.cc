@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/errors/wire_texts.h"
+#include "common/formats/message_text.h"
 #include "common/rng.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
@@ -113,8 +114,8 @@ class LeaseHolders::Holder {
     if (result.verdict != Verdict::kDone) return false;
     if (response.ttl() < ttl_s_ || response.id() == 0 ||
         (request.id() != 0 && response.id() != request.id())) {
-      all_->recorder_->AddMalformed("the grant " + request.ShortDebugString() + " was answered " +
-                                    response.ShortDebugString());
+      all_->recorder_->AddMalformed("the grant " + MessageText(request) + " was answered " +
+                                    MessageText(response));
     }
     lease_.id = response.id();
     Promise(asked, response.ttl(), "grant");
@@ -151,7 +152,7 @@ class LeaseHolders::Holder {
         if (!stream->Write(request) || !stream->Read(&response)) return stream->Finish();
         if (response.id() != lease_.id || response.ttl() < 0) {
           all_->recorder_->AddMalformed("a renewal of lease " + std::to_string(lease_.id) +
-                                        " was answered " + response.ShortDebugString());
+                                        " was answered " + MessageText(response));
         }
         if (response.ttl() == 0) Lost("a renewal said that there is no such lease");
         if (response.ttl() > 0) Promise(asked, response.ttl(), "renewal");
@@ -210,7 +211,7 @@ class LeaseHolders::Holder {
     if (looked.verdict == Verdict::kDone && found.kvs_size() > 0) {
       all_->recorder_->AddMalformed(
           "lease " + std::to_string(lease_.id) +
-          " was revoked, but its key was read after that: " + found.ShortDebugString());
+          " was revoked, but its key was read after that: " + MessageText(found));
     }
   }
 

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/formats/message_text.h"
 #include "lock.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
@@ -104,7 +105,7 @@ void Lockers::CheckAlone(Client* client, const std::string& lock_key, Rng* rng) 
   }
   recorder_->AddMalformed("the holder of the lock " + lock_key + " wrote its name at revision " +
                           std::to_string(written) + ", and while it still held the lock, it read " +
-                          response.ShortDebugString());
+                          MessageText(response));
 }
 
 Status Lockers::Finish(double seconds) {
@@ -122,7 +123,7 @@ Status Lockers::Finish(double seconds) {
     const auto result = client.Read(Bind<KV>(&KV::Stub::Range, request, &response));
     if (result.verdict == Verdict::kDone && response.kvs().empty()) return Status::Ok();
     return {Code::kUnavailable, "the lock is not free after its clients have gone: " +
-                                    result.error + response.ShortDebugString()};
+                                    result.error + MessageText(response)};
   });
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/errors/wire_texts.h"
+#include "common/formats/message_text.h"
 #include "common/rng.h"
 #include "tools/client/client.h"
 #include "tools/ctl/requests.h"
@@ -169,7 +170,7 @@ class Watchers::Watcher {
 
   void Problem(const std::string& what, const WatchResponse& response) {
     all_->recorder_->AddMalformed(name_ + " at " + endpoint() + ": " + what + ": " +
-                                  response.ShortDebugString());
+                                  MessageText(response));
   }
 
   void OnResponse(const WatchResponse& response) {

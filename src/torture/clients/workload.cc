@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/errors/wire_texts.h"
+#include "common/formats/message_text.h"
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/requests.h"
@@ -157,8 +158,7 @@ class Workload::Worker {
     const std::string wrong = WrongWith(request, response);
     if (wrong.empty()) return;
     w_->recorder_->AddMalformed(name_ + " got a malformed answer: " + wrong + "; to " +
-                                request.ShortDebugString() + " came " +
-                                response.ShortDebugString());
+                                MessageText(request) + " came " + MessageText(response));
   }
 
   // A write: once, or again and again in a session that makes it one.

@@ -66,7 +66,13 @@ int clock_gettime(clockid_t clock, struct timespec* time) {
   return result;
 }
 
-int gettimeofday(struct timeval* time, void*) {
+#if __GLIBC_PREREQ(2, 31)
+using ZoneArgument = void*;
+#else
+using ZoneArgument = struct timezone*;
+#endif
+
+int gettimeofday(struct timeval* time, ZoneArgument) {
   struct timespec now;
   if (clock_gettime(CLOCK_REALTIME, &now) != 0) return -1;
   time->tv_sec = now.tv_sec;

@@ -1,4 +1,5 @@
 #include "torture/judges/store_history.h"
+#include "common/formats/message_text.h"
 
 #include <algorithm>
 #include <functional>
@@ -105,7 +106,7 @@ std::string DifferenceOf(const KeyState& state, const etcdserverpb::RangeRespons
     if (known == left.end()) return "there is no event of " + check::Quote(kv.key());
     if (VersionOf(kv, /*is_delete=*/false) != *known->second) {
       return "the events end with " + Describe(*known->second) + ", but there was " +
-             kv.ShortDebugString();
+             MessageText(kv);
     }
     left.erase(known);
   }

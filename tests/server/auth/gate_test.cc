@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "common/formats/message_text.h"
 #include "server/api/local_stream.h"
 #include "server/api/node_api.h"
 #include "server/eventually.h"
@@ -58,7 +59,7 @@ class TextCall final : public ServerCall {
   }
   bool Write(const Message&) override { return true; }
   void OnFinish(const Status& status, Message* message) override {
-    if (status.ok() && message != nullptr) response = message->ShortDebugString();
+    if (status.ok() && message != nullptr) response = MessageText(*message);
     answer.set_value(status);
   }
 
@@ -601,7 +602,7 @@ class BareGateTest : public GateTest {
     gate_->Pass<Response>(
         &call, kind, request,
         [&](const Request& admitted, const RequestContext&, const Done<Response>& done) {
-          EXPECT_EQ(admitted.ShortDebugString(), request.ShortDebugString());
+          EXPECT_EQ(MessageText(admitted), MessageText(request));
           ++served_;
           if (meanwhile_) std::exchange(meanwhile_, nullptr)();
           Response response;

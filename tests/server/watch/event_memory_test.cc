@@ -1,7 +1,6 @@
 // Measures the heap while clients don't read their events, and compares it with the limit and with
 // what the hub reports. Sanitizers hide the heap, so only the hub's figure is checked with them.
 #include <gtest/gtest.h>
-#include <malloc.h>
 
 #include <cstdint>
 #include <deque>
@@ -10,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "common/heap_bytes.h"
 #include "server/watch/hub_node.h"
 
 namespace raftkv::server {
@@ -34,10 +34,7 @@ class EventMemoryTest : public testing::Test {
     options.kv_memtable_bytes = 64 << 20;
     return options;
   }
-  static int64_t Heap() {
-    const struct mallinfo2 heap = mallinfo2();
-    return static_cast<int64_t>(heap.uordblks + heap.hblkhd);
-  }
+  static int64_t Heap() { return static_cast<int64_t>(HeapBytesInUse()); }
   static std::string Key(int folder, int number) {
     return std::to_string(100 + folder) + "/" + std::to_string(100 + number);
   }

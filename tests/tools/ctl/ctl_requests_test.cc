@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/formats/message_text.h"
 #include "tools/ctl/txn_parser.h"
 
 namespace raftkv::tools::ctl {
@@ -136,7 +137,7 @@ TEST(TxnParser, WordsAndQuotes) {
 
 TEST(TxnParser, Compares) {
   const auto text = [](std::string_view line) {
-    return ParseCompare(line, kBytes).value().ShortDebugString();
+    return MessageText(ParseCompare(line, kBytes).value());
   };
   EXPECT_EQ(text(R"(mod("k") > "0")"), "result: GREATER target: MOD key: \"k\" mod_revision: 0");
   EXPECT_EQ(text(R"(m("k")>"7")"), "result: GREATER target: MOD key: \"k\" mod_revision: 7");

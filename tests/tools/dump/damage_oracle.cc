@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/crc32c.h"
+#include "store/files/open_database.h"
 #include "tools/dump/child.h"
 #include "tools/run_program.h"
 
@@ -35,10 +36,9 @@ class PlainReader {
     if (!status.ok()) return Status(Code::kCorruption, status.ToString());
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const std::string& name : names) families.emplace_back(name, options);
-    rocksdb::DB* db = nullptr;
-    status = rocksdb::DB::OpenForReadOnly(options, path, families, &handles_, &db);
+    status =
+        rocksdb::DB::OpenForReadOnly(options, path, families, &handles_, store::OpenInto(&db_));
     if (!status.ok()) return Status(Code::kCorruption, status.ToString());
-    db_.reset(db);
     return Status::Ok();
   }
 

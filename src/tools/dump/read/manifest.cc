@@ -11,6 +11,7 @@
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/files/manifest_check.h"
+#include "store/files/open_database.h"
 #include "tools/dump/child.h"
 #include "tools/support/scratch.h"
 
@@ -82,10 +83,10 @@ StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& 
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const std::string& name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  status = rocksdb::DB::OpenForReadOnly(db_options, db_path, families, &handles, &opened);
+  std::unique_ptr<rocksdb::DB> db;
+  status =
+      rocksdb::DB::OpenForReadOnly(db_options, db_path, families, &handles, store::OpenInto(&db));
   if (!status.ok()) return failed(status);
-  const std::unique_ptr<rocksdb::DB> db(opened);
   Json ids = Json::array();
   Json blob_files = Json::array();
   for (rocksdb::ColumnFamilyHandle* handle : handles) {

@@ -12,6 +12,7 @@
 #include "store/engine/identity_codec.h"
 #include "store/files/database_copy.h"
 #include "store/files/engine_files.h"
+#include "store/files/open_database.h"
 #include "store/files/wal_file_system.h"
 #include "store/files/wal_format.h"
 #include "tools/dump/child.h"
@@ -208,11 +209,9 @@ Status SalvagedDatabase::Open(const std::string& path) {
   // Tables may be there that compaction had replaced. What they share with others in blob files
   // would be counted as garbage twice, and the files be removed too early.
   for (auto& family : families) family.options.disable_auto_compactions = true;
-  rocksdb::DB* opened = nullptr;
-  RAFTKV_RETURN_IF_ERROR(
-      store::FromRocksDb(rocksdb::DB::Open(RepairOptions(), path, families, &handles_, &opened),
-                         "opening what was repaired"));
-  db_.reset(opened);
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
+      rocksdb::DB::Open(RepairOptions(), path, families, &handles_, store::OpenInto(&db_)),
+      "opening what was repaired"));
   return Status::Ok();
 }
 
