@@ -31,10 +31,39 @@ build: ## Install what is missing and build everything (build/release/bin)
 	@scripts/install-deps --test
 	@scripts/build release
 
-package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages)
+package image bench bench-page: export RAFTKV_LIBRARIES = system
+package: BUILD = fast
+package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages): make package [BUILD=release]
+	@[[ '$(BUILD)' =~ ^(fast|release)$$ ]] || { echo "raftkv: BUILD is '$(BUILD)'; choose fast or release" >&2; exit 1; }
 	@scripts/install-deps
-	@scripts/build fast packaged
-	@umask 022 && cpack --config build/fast/CPackConfig.cmake -B build/packages
+	@scripts/build $(BUILD) packaged
+	@umask 022 && cpack --config build/$(BUILD)/CPackConfig.cmake -B build/packages
+
+.PHONY: dist test-dist test-conda arm64 test-arm64
+dist: ## Build an archive that runs on any x86-64 Linux with glibc 2.28 (build/dist); needs micromamba, mamba or conda
+	@scripts/build conda packaged
+	@build/conda-clients/bin/python3 packaging/dist.py build/dist
+
+test-dist: dist ## Use that archive in a root that has only glibc 2.28 and a shell; needs bubblewrap
+	@scripts/conda-env --shell
+	@cd tests/e2e && ../../build/conda-clients/bin/python3 -B -m pytest -q platforms/test_dist.py
+
+test-conda test-arm64: export RAFTKV_LIBRARIES = system
+test-conda: ## On Debian: make test with conda-forge's libraries; then that build and Debian's share directories and a cluster
+	@RAFTKV_LIBRARIES=conda scripts/test-tiers test
+	@scripts/install-deps --test
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
+	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k conda
+
+arm64: ## Cross-compile the server and tools for this Debian on arm64 (build/arm64/bin)
+	@scripts/install-deps --arm64
+	@scripts/build arm64 raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench
+
+test-arm64: arm64 ## Under qemu-user: the store's tests, crashes, and directories and a cluster shared with x86-64
+	@scripts/build arm64 common_test wal_test store_test store_threads_test
+	@scripts/test arm64 -L '^(common|wal|store|store_threads)_test$$'
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
+	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k arm64
 
 .PHONY: install uninstall image test-packaging
 PREFIX ?= /usr/local
@@ -152,7 +181,7 @@ tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: ma
 	@scripts/tidy --advice $(or $(FILES),src)
 
 clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/fast build/packages build/image build/tmp build/debug build/dev build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
+	@rm -rf build/release build/fast build/conda build/arm64 build/dist build/packages build/image build/tmp build/debug build/dev build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
 
 help: ## This list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 17

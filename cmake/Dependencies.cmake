@@ -1,9 +1,17 @@
-# Everything comes from Debian (scripts/install-deps); docs/internals/dependencies.md says what each is for.
+# Everything comes from Debian or conda-forge (scripts/install-deps); docs/internals/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
+if(RAFTKV_CONDA)
+  link_libraries(Threads::Threads ${CMAKE_DL_LIBS})  # not part of libc before glibc 2.34
+endif()
 find_package(PkgConfig REQUIRED)
 include(StaticLibraries)
 set(Protobuf_USE_STATIC_LIBS ${RAFTKV_FAST})
-find_package(Protobuf REQUIRED)
+if(RAFTKV_CONDA)
+  enable_language(C)  # for wslay
+  find_package(Protobuf CONFIG REQUIRED)  # CMake's own module does not know that it needs Abseil
+else()
+  find_package(Protobuf REQUIRED)
+endif()
 include(Re2)
 find_package(gRPC CONFIG REQUIRED)
 find_package(RocksDB CONFIG REQUIRED)

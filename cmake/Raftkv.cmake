@@ -167,11 +167,13 @@ function(raftkv_add_cases program tier patterns timeout)
 endfunction()
 include(GoogleTest)
 
-# raftkv_pytest(name file timeout [argument...]): one ctest test that runs a file with Debian's pytest.
+set(RAFTKV_PYTHON /usr/bin/python3 CACHE FILEPATH "The Python that has pytest and etcd's client")
+
+# raftkv_pytest(name file timeout [argument...]): one ctest test that runs a file with pytest.
 # The results of the single tests go to <build>/pytest-results, so that they can be counted.
 function(raftkv_pytest name file timeout)
   add_test(NAME ${name}
-    COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+    COMMAND ${RAFTKV_PYTHON} -B -m pytest -q -p no:cacheprovider
             --junitxml=${CMAKE_BINARY_DIR}/pytest-results/${name}.xml ${file} ${ARGN}
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${file})

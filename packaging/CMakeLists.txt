@@ -9,7 +9,8 @@ set(tools_contain libcli11-dev nlohmann-json3-dev ${RAFTKV_STATIC_PACKAGES})
 set(server_contain ${tools_contain} libjs-dygraphs)
 
 # Under a sanitizer, reading each subcommand's help takes long, and nobody installs such a build.
-if(RAFTKV_SANITIZE)
+# Cross-compiled programs can't be asked for it.
+if(RAFTKV_SANITIZE OR CMAKE_CROSSCOMPILING)
   add_custom_target(packaged)
 else()
   add_custom_target(packaged ALL)
@@ -31,7 +32,7 @@ foreach(component server tools)
     add_custom_command(OUTPUT ${staged}/share/man/man1/${program}.1.gz
       COMMAND ${CMAKE_COMMAND} -E make_directory ${staged}/bin
       COMMAND ${CMAKE_COMMAND} -E create_symlink ../lib/raftkv/${program} ${staged}/bin/${program}
-      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/from-help ${built} ${PROJECT_VERSION} ${staged}/share
+      COMMAND ${RAFTKV_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/from-help ${built} ${PROJECT_VERSION} ${staged}/share
       DEPENDS ${program} ${built} from-help ../scripts/cli_help.py VERBATIM)
     target_sources(packaged PRIVATE ${staged}/share/man/man1/${program}.1.gz)
     # File by file, because installing a directory sets its mode, also if it is the user's own.
@@ -41,6 +42,9 @@ foreach(component server tools)
       install(FILES ${staged}/${file} DESTINATION ${folder} COMPONENT ${component})
     endforeach()
   endforeach()
+  if(RAFTKV_CONDA)
+    continue()  # dist.py collects the licences of that build
+  endif()
   # Written again after an update of any package, so that the versions are right.
   set(notices ${CPACK_RAFTKV_NOTICES}/${component})
   file(GLOB installed_packages /var/lib/dpkg/status)
@@ -60,12 +64,14 @@ install(FILES ../README.md ../CHANGELOG.md ../CONTRIBUTING.md DESTINATION share/
 install(DIRECTORY ../docs DESTINATION share/doc/raftkv-server COMPONENT server)
 install(DIRECTORY ../config/monitoring DESTINATION share/raftkv COMPONENT server)
 
-# The component `local` is in no package. raftkv-local knows that it is installed by the raftkvd beside it.
+# The component `local` is in no package.
 install(FILES server/raftkv.service server/raftkv.toml DESTINATION share/raftkv/examples COMPONENT local)
-install(PROGRAMS ../scripts/run-cluster DESTINATION lib/raftkv RENAME raftkv-local COMPONENT local)
+
+# raftkv-local knows that it is installed by the raftkvd beside it.
+install(PROGRAMS ../scripts/run-cluster DESTINATION lib/raftkv RENAME raftkv-local COMPONENT server)
 file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/local)
 file(CREATE_LINK ../lib/raftkv/raftkv-local ${CMAKE_CURRENT_BINARY_DIR}/local/raftkv-local SYMBOLIC)
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/local/raftkv-local DESTINATION bin COMPONENT local)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/local/raftkv-local DESTINATION bin COMPONENT server)
 
 # A package needs the libraries of the system that built it, so its version names that system.
 cmake_host_system_information(RESULT system QUERY DISTRIB_ID)
@@ -82,9 +88,10 @@ set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_SOURCE_DIR}/BuiltUsing.cmake)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_DEBIAN_SERVER_DESCRIPTION "This package has the server, raftkvd, and its systemd unit.")
+set(CPACK_DEBIAN_SERVER_DESCRIPTION "This package has the server, raftkvd, its systemd unit, and raftkv-local.")
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS adduser)
-set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS raftkv-tools)
+# Only raftkv-local needs curl.
+set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS "raftkv-tools, curl")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/server/)
 set(CPACK_DEBIAN_TOOLS_DESCRIPTION "This package has raftkvctl, and tools to inspect, measure and test nodes.")

@@ -2,13 +2,19 @@
 set(generated ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated})
 
+if(CMAKE_CROSSCOMPILING)
+  find_program(RAFTKV_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
+else()
+  set(RAFTKV_GRPC_PLUGIN $<TARGET_FILE:gRPC::grpc_cpp_plugin>)
+endif()
+
 set(messages "")
 foreach(name auth kv rpc rights lock election monitor activity revisions recovery raft health reflection etcd_files)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
-    # protoc gives two static variables the same names in every file, so they could not share a unit.
-    COMMAND sed -i -E "/^static |^    schemas, /s/\\b(schemas|file_default_instances)\\b/\\1_${name}/g"
+    # protoc gives some static variables the same names in every file, so they could not share a unit.
+    COMMAND sed -i -E "s/\\b(schemas|file_default_instances|file_message_globals|_static_init2_)\\b/\\1_${name}/g"
             ${generated}/${name}.pb.cc
     DEPENDS ${name}.proto VERBATIM)
   list(APPEND messages ${generated}/${name}.pb.cc)
@@ -18,7 +24,7 @@ foreach(name rpc lock monitor activity revisions recovery health raft)
   add_custom_command(
     OUTPUT ${generated}/${name}.grpc.pb.cc ${generated}/${name}.grpc.pb.h
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}
-            --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin> ${name}.proto
+            --plugin=protoc-gen-grpc=${RAFTKV_GRPC_PLUGIN} ${name}.proto
     DEPENDS ${name}.proto ${generated}/${name}.pb.h VERBATIM)
   list(APPEND headers ${generated}/${name}.grpc.pb.h)
 endforeach()

@@ -12,6 +12,10 @@ endforeach()
 
 file(GLOB modules CONFIGURE_DEPENDS *.py *.tar.xz)
 set(program ${CMAKE_BINARY_DIR}/bin/raftkv-powercut)
+set(interpreter /usr/bin/python3)
+if(RAFTKV_CONDA)
+  set(interpreter "/usr/bin/env python3")  # the system's own may be too old
+endif()
 file(CONFIGURE OUTPUT __main__.py
   CONTENT "from powercut.main import main\n\nraise SystemExit(main(\"${PROJECT_VERSION}\"))\n")
 add_custom_command(OUTPUT ${program}
@@ -19,7 +23,7 @@ add_custom_command(OUTPUT ${program}
   COMMAND ${CMAKE_COMMAND} -E make_directory archive/powercut
   COMMAND ${CMAKE_COMMAND} -E copy __main__.py archive
   COMMAND ${CMAKE_COMMAND} -E copy ${modules} archive/powercut
-  COMMAND /usr/bin/python3 -B -m zipapp archive --python /usr/bin/python3 --output ${program}
+  COMMAND ${RAFTKV_PYTHON} -B -m zipapp archive --python ${interpreter} --output ${program}
   COMMAND chmod 755 ${program}
   DEPENDS ${modules} ${CMAKE_CURRENT_BINARY_DIR}/__main__.py VERBATIM)
 add_custom_target(raftkv-powercut ALL DEPENDS ${program})

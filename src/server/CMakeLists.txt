@@ -1,7 +1,5 @@
-pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
-pkg_check_modules(TOML REQUIRED IMPORTED_TARGET tomlplusplus)
+include(ServerLibraries)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-cpp)
-find_library(WSLAY wslay REQUIRED)
 
 # The flags. In one unit with hot code, CLI11 would use up the compiler's budget for inlining.
 raftkv_library(raftkv_server_flags
@@ -9,7 +7,7 @@ raftkv_library(raftkv_server_flags
           config/environment.cc config/etcd_flags.cc config/etcd_yaml.cc config/log_flags.cc
           config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/tls_flags.cc
           config/recovery_flags.cc config/toml_file.cc config/flag_topics.cc
-  DEPENDS raftkv_cli raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::TOML PkgConfig::YAML)
+  DEPENDS raftkv_cli raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json ${TOML} PkgConfig::YAML)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 
@@ -77,7 +75,7 @@ raftkv_library(raftkv_server
     http/rest_decode.cc
   DEPENDS
     raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
-    raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places PkgConfig::HTTPLIB prometheus-cpp::core CLI11::CLI11
+    raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places ${HTTPLIB} prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

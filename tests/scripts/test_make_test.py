@@ -8,7 +8,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPIED = ["Makefile", "CMakePresets.json", "cmake/Raftkv.cmake", ".ci/run", "scripts/test", "scripts/test-tiers",
-          "scripts/test-report", "scripts/sanitizers", "tests/testdata/releases/commits.txt"]
+          "scripts/test-report", "scripts/sanitizers", "scripts/libraries.sh", "tests/testdata/releases/commits.txt"]
 
 # Unit.Passes has a label that both sanitizers select, so it runs three times.
 PROJECT = r"""

@@ -8,7 +8,7 @@ raftkv_test(wal_test
           log_store_test.cc rocksdb_facts_test.cc start_check_test.cc table_file_system_test.cc
           scan_file_system_test.cc tier_plan_test.cc wal_file_system_test.cc
   DEPENDS wal_testing)
-target_compile_definitions(wal_test PRIVATE RAFTKV_FAST=$<BOOL:${RAFTKV_FAST}>)
+target_compile_definitions(wal_test PRIVATE RAFTKV_ROCKSDB_ASSERTS=$<NOT:$<OR:$<BOOL:${RAFTKV_FAST}>,$<BOOL:${RAFTKV_CONDA}>>>)
 
 # The parts that have threads.
 raftkv_test(wal_threads_test

@@ -22,7 +22,7 @@ def test_the_packages_name_what_they_contain(tmp_path):
         run("dpkg-deb", "--extract", package, tmp_path / name)
         licences = (tmp_path / name / "usr/share/doc" / name / "copyright").read_text()
         assert sources == re.findall(r"^(\S+ \(= \S+\)): ", licences, re.M)
-    for file in ("etc/raftkv/raftkv.toml", "usr/lib/systemd/system/raftkv.service"):
+    for file in ("etc/raftkv/raftkv.toml", "usr/lib/systemd/system/raftkv.service", "usr/bin/raftkv-local"):
         assert (tmp_path / "raftkv-server" / file).is_file()
 
 

@@ -1,0 +1,10 @@
+# The basic commands of the root in which make test-dist runs the archive. Unlike the system's, they run on glibc 2.28.
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - sysroot_linux-64=2.28
+  - bash
+  - coreutils
+  - sed
+  - util-linux
