@@ -82,6 +82,8 @@ add_dependencies(main_tier change_value)
 file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 # These compile, so `make test-packaging` runs them.
 list(REMOVE_ITEM files packaging/test_archives.py packaging/test_from_source.py)
+# These need other builds: make test-conda, test-dist and test-arm64.
+list(FILTER files EXCLUDE REGEX "^platforms/")
 if(RAFTKV_SANITIZE)
   list(FILTER files EXCLUDE REGEX "^packaging/")
 endif()

@@ -72,6 +72,7 @@ class S3Mock:
     lose_answers = False       # a request that makes an object takes effect, but its connection breaks
     web_token = "a.web.token"  # the only one that STS accepts
     session_s = 3600
+    tls = None                 # an ssl.SSLContext, from the start
 
     def __init__(self, **modes):
         self.objects = {}
@@ -92,6 +93,8 @@ class S3Mock:
 
     def __enter__(self):
         self._server = _Server(("127.0.0.1", 0), _Handler)
+        if self.tls:
+            self._server.socket = self.tls.wrap_socket(self._server.socket, server_side=True)
         self._server.store, self._server.connections = self, set()
         self.port = self._server.server_port
         threading.Thread(target=self._server.serve_forever, args=[0.05], daemon=True).start()
@@ -108,7 +111,8 @@ class S3Mock:
     @property
     def endpoint(self):
         # curl takes every name below localhost for loopback, without asking a name server.
-        return f"http://{'localhost' if self.virtual_host_only else '127.0.0.1'}:{self.port}"
+        scheme = "https" if self.tls else "http"
+        return f"{scheme}://{'localhost' if self.virtual_host_only else '127.0.0.1'}:{self.port}"
 
     def place(self, prefix):
         return f"s3://{self.bucket}/{prefix}"
