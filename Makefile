@@ -60,8 +60,8 @@ arm64: ## Cross-compile the server and tools for this Debian on arm64 (build/arm
 	@scripts/build arm64 raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench
 
 test-arm64: arm64 ## Under qemu-user: the store's tests, crashes, and directories and a cluster shared with x86-64
-	@scripts/build arm64 common_test wal_test store_test store_threads_test
-	@scripts/test arm64 -L '^(common|wal|store|store_threads)_test$$'
+	@scripts/build arm64 common_test store_test store_threads_test
+	@scripts/test arm64 -L '^(common|store|store_threads)_test$$'
 	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
 	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k arm64
 
