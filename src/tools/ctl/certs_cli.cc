@@ -7,8 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "common/text.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"

@@ -11,8 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "common/cli/parse.h"
 #include "common/formats/terminal.h"
 #include "common/standard_streams.h"

@@ -3,13 +3,13 @@
 
 #include <fmt/core.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "common/cli/cli11.h"
 #include "common/events/events.h"
 #include "common/formats/moment.h"
 #include "common/formats/terminal.h"

@@ -1,7 +1,7 @@
 // Defines the command line of slow, clients, usage, locks and events.
-#include <CLI/CLI.hpp>
 #include <functional>
 
+#include "common/cli/cli11.h"
 #include "tools/ctl/activity/reports.h"
 
 namespace raftkv::tools::ctl {

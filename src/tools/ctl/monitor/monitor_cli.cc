@@ -1,7 +1,6 @@
 #include "tools/ctl/monitor/monitor_cli.h"
 
-#include <CLI/CLI.hpp>
-
+#include "common/cli/cli11.h"
 #include "tools/ctl/activity/bundle.h"
 #include "tools/ctl/monitor/disk_doctor.h"
 #include "tools/ctl/monitor/doctor.h"
