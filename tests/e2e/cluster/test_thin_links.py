@@ -33,14 +33,19 @@ def test_a_thin_link_stays_open_and_carries_everything_once(make_cluster):
     ways = [(leader.name, by_snapshot.name), (leader.name, by_entries.name), (forwarder.name, leader.name)]
     for way in ways:
         network.wires[way].bytes_per_s, network.wires[way].bytes = MB / 25, 0
-    connections = [network.links[way].connections for way in ways[1:]]
+
+    def losses():
+        """The proxy's count of connections would include the short calls in which members compare their clocks."""
+        return [cluster[source].log_text().count(f"connection lost peer={target}") for source, target in ways[1:]]
+
+    losses_before = losses()
     by_snapshot.start()
     leader.wait_for_log("sending a snapshot")
     leader.client.put(b"new", os.urandom(MB // 2))
     attempt(forwarder.client.put, b"forwarded", os.urandom(MB // 2), timeout_s=30)  # outlasts the member's timeout
     wait_until(lambda: has(by_snapshot, b"old") and has(by_entries, b"new") and has(leader, b"forwarded"),
                "all three have arrived")
-    assert [network.links[way].connections for way in ways[1:]] == connections
+    assert losses() == losses_before
     assert "snapshot connection lost" not in leader.log_text()
     network.heal()
     cluster.assert_same_contents()

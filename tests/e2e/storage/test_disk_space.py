@@ -143,16 +143,16 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
 
     def leave_little():
         with open(ballast, "ab") as file:
-            file.write(bytes(free_bytes(node.data_dir) - 10 * _MIB))
+            file.write(bytes(max(free_bytes(node.data_dir) - 10 * _MIB, 0)))
 
     leave_little()
     node.start().wait_ready()
     last_group(node)  # after a range, RocksDB wants to copy the log's tables
-    # A slow run has already cut the log down to its tail of 16 MiB.
-    wait_until(lambda: free_bytes(node.data_dir) > 24 * _MIB, "the log is freed under the alarm", 30)
-    leave_little()
+    # The log goes in several steps, and any that came later would give the defragmentation room.
+    wait_until(lambda: leave_little() or log_is_freed(node), "the log is freed under the alarm", 30)
     kept = last_group(node)
     delete_and_compact(node, 1)
+    leave_little()
     assert "too full to defragment" in raftkvctl([node], "defrag", code=1)
     ballast.unlink()
     raftkvctl([node], "defrag")
