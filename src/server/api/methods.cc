@@ -13,7 +13,7 @@ EncodedMessage EncodeMeasured(const google::protobuf::Message& message, size_t s
   constexpr size_t kSharedMin = 8 << 10;
   if (size > INT32_MAX) return {};  // protobuf's limit; those on answers are lower
   std::string bytes(size, '\0');
-  message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes.data()));
+  (void)message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes.data()));
   if (size < kSharedMin) return {std::move(bytes), {}};
   return {"", {std::make_shared<const std::string>(std::move(bytes))}};
 }

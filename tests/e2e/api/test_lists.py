@@ -86,7 +86,8 @@ def test_a_sort_target_without_an_order_gets_the_answer_of_range(pods, limit):
 
 @pytest.mark.parametrize("fields, code, text", [
     ({"sort_order": "DESCEND"}, "UNIMPLEMENTED", "RangeStream does not support custom sort orders"),
-    ({"sort_target": "MOD", "sort_order": "ASCEND"}, "UNIMPLEMENTED", "RangeStream does not support custom sort orders"),
+    ({"sort_target": "MOD", "sort_order": "ASCEND"}, "UNIMPLEMENTED",
+     "RangeStream does not support custom sort orders"),
     ({"min_mod_revision": 2}, "UNIMPLEMENTED", "RangeStream does not support revision filters"),
     ({"max_create_revision": 2}, "UNIMPLEMENTED", "RangeStream does not support revision filters"),
     ({"key": b""}, "INVALID_ARGUMENT", "etcdserver: key is not provided"),
