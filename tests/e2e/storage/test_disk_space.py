@@ -138,12 +138,12 @@ def test_space_comes_back_with_no_alarm_and_nobody_asking(on_volume, value_bytes
 def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
     node = on_volume(200, free_space_reserve_bytes=32 * _MIB)
     fill(node, 100 << 10, 30 * _MIB)
-    node.stop()  # which puts all values into one file
+    node.stop()  # which puts all values into files of up to 8 MiB
     ballast = node.data_dir / "ballast"
 
-    def leave_little():
+    def leave_little(mib=10):
         with open(ballast, "ab") as file:
-            file.write(bytes(max(free_bytes(node.data_dir) - 10 * _MIB, 0)))
+            file.write(bytes(max(free_bytes(node.data_dir) - mib * _MIB, 0)))
 
     leave_little()
     node.start().wait_ready()
@@ -152,7 +152,7 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
     wait_until(lambda: leave_little() or log_is_freed(node), "the log is freed under the alarm", 30)
     kept = last_group(node)
     delete_and_compact(node, 1)
-    leave_little()
+    leave_little(5)  # less than what is in use of one such file
     assert "too full to defragment" in raftkvctl([node], "defrag", code=1)
     ballast.unlink()
     raftkvctl([node], "defrag")
