@@ -8,7 +8,6 @@ namespace raftkv::server {
 KeyCounter::KeyCounter(const store::KvStore* state, WorkerPool* background, Metrics* metrics)
     : state_(state), background_(background) {
   metrics->AddFamilies([this] {
-    is_wanted_ = true;
     prometheus::MetricFamily family{.name = "raftkv_keys",
                                     .help = "Live keys; absent until they are counted",
                                     .type = prometheus::MetricType::Gauge,
@@ -21,8 +20,7 @@ KeyCounter::KeyCounter(const store::KvStore* state, WorkerPool* background, Metr
 }
 
 void KeyCounter::Step(Time now) {
-  const Time due = next_step_;
-  if (now < due || (due != Time() && !is_wanted_)) return;
+  if (now < next_step_.load()) return;
   if (!state_->is_warm() || state_->key_total().has_value()) return;
   next_step_ = Time::max();
   background_->Post([this] {

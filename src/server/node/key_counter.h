@@ -25,8 +25,6 @@ class KeyCounter {
  private:
   const store::KvStore* const state_;
   WorkerPool* const background_;
-  // Beyond the first step, a store is read only if somebody collects the metrics.
-  std::atomic<bool> is_wanted_{false};
   std::atomic<bool> is_stopped_{false};
   std::atomic<Time> next_step_{Time()};
 };
