@@ -31,18 +31,26 @@ std::span<const Entry> FirstEntries(std::span<const Entry> entries, uint64_t rev
   return entries.first(std::max<size_t>(count, 1));
 }
 
+// Drops the results of each batch, because all of them together can be much larger than the entries.
+void ApplyUnanswered(std::span<const Entry> entries, store::KvStore* kv) {
+  std::vector<store::ApplyResult> results(entries.size());
+  const std::vector<bool> nobody(entries.size(), false);  // waits for an answer
+  for (size_t next = 0; next < entries.size();) {
+    const size_t end = kv->ApplySome(entries, next, nobody, &results);
+    while (next < end) results[next++] = {};
+  }
+}
+
 void ApplyEntries(std::span<const Entry> all, const Options& options, store::KvStore* kv) {
-  std::vector<store::ApplyResult> results;
-  const std::vector<bool> nobody(all.size(), false);  // waits for an answer
   size_t begin = 0;
   for (size_t i = 0; options.alone && i < all.size(); ++i) {
     if (!options.alone(all[i])) continue;
-    kv->Apply(all.subspan(begin, i - begin), nobody, &results);
-    kv->Apply(all.subspan(i, 1), nobody, &results);
+    ApplyUnanswered(all.subspan(begin, i - begin), kv);
+    ApplyUnanswered(all.subspan(i, 1), kv);
     options.after_alone(all[i]);
     begin = i + 1;
   }
-  kv->Apply(all.subspan(begin), nobody, &results);
+  ApplyUnanswered(all.subspan(begin), kv);
 }
 
 }  // namespace

@@ -174,6 +174,11 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
     node.counts = ChooseCountLimits(&rng);
     // With equally tiny limits, the index of live keys splits, joins and forgets its leaves.
     node.live = {node.counts->memory_bytes, node.counts->span_keys + 1};
+    // A batch of more than a few changes is written in slices.
+    node.slices = {.first_slice_bytes = 4 * (store::kVersionBytes + plan.value_bytes),
+                   .slice_bytes = 1,
+                   .block_bytes = 100,
+                   .table_bytes = 400};
   }
   sometimes(Fault::kBackup, 20, 200 * kMillisecond, 2 * kSecond);
   sometimes(Fault::kHeal, 50, 200 * kMillisecond, 2 * kSecond);

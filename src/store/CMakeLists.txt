@@ -5,7 +5,7 @@ raftkv_library(raftkv_engine
     files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
     files/wal_presence.cc files/wal_scanner.cc
-    engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
+    engine/added_tables.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc
     engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc
     merges/rewrite.cc merges/tier_plan.cc files/reserve_file_system.cc
@@ -32,4 +32,5 @@ raftkv_library(raftkv_store
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc snapshot/stream_digest.cc
     snapshot/zstd_stream.cc
     records/calendar.cc records/times.cc tables/revision_times.cc
+    mvcc/sliced_versions.cc slices/sliced_batch.cc slices/sorted_run.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto PkgConfig::ZSTD)

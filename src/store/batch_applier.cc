@@ -20,6 +20,9 @@
 namespace raftkv::store {
 namespace {
 
+// A parsed response takes up to about this many times the size of its encoding.
+constexpr size_t kParsedPerByte = 20;
+
 std::string Name(const Entry& entry) {
   return "entry " + std::to_string(entry.index.value()) + " of term " +
          std::to_string(entry.term.value());
@@ -55,16 +58,20 @@ void SetStatus(Status status, ApplyResult* result) {
 
 BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases,
                            ClusterState* cluster, LiveIndex* live, const AppliedRecord& before,
-                           std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
+                           std::shared_ptr<const AuthState> auth, bool may_keep_values_apart,
+                           rocksdb::WriteBatch* batch, SlicedBatch* slices,
                            std::vector<Change>* changes)
     : sessions_(sessions),
       leases_(leases),
       cluster_(cluster),
       applied_(before),
-      writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, changes),
+      bytes_max_(slices->limits().batch_bytes),
+      writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, slices, changes),
       lease_applier_(leases, &writer_, &applied_),
       rights_applier_(std::move(auth), leases, &applied_),
-      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_) {}
+      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_) {
+  writer_.AllowApartValues(may_keep_values_apart);
+}
 
 void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) {
   RAFTKV_CHECK(entry.index == applied_.position.index + 1,
@@ -84,6 +91,8 @@ void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) 
   } else if (entry.kind == EntryKind::kConfig) {
     Configure(entry);
   }
+  // This entry may be the one that says that a member is older.
+  if (cluster_changed_ && applied_.layout == ValueLayout::kInline) writer_.AllowApartValues(false);
 }
 
 void BatchApplier::TimeRevisions(const Command& command, int64_t revision_before) {
@@ -116,6 +125,7 @@ void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResul
     result->status = std::move(verdict.refused);
   } else if (verdict.answer) {
     *result = FromSessionRecord(*verdict.answer);
+    answer_bytes_ += kParsedPerByte * verdict.answer->answer.size();
     if (rights_applier_.enabled() && verdict.answer->user != user) Withhold(result);
   } else {
     // Wanted by the session, on every member.
@@ -134,6 +144,7 @@ const Request& BatchApplier::Parse(const Command& command) {
   auto* request = Request::default_instance().New(&arena_);
   RAFTKV_CHECK(request->ParseFromArray(command.body.data(), static_cast<int>(command.body.size())),
                "a " + std::string(CommandTypeName(command.type)) + " command can't be parsed");
+  parsed_bytes_ = arena_.SpaceAllocated();
   return *request;
 }
 
@@ -343,7 +354,8 @@ void BatchApplier::Configure(const Entry& entry) {
 void BatchApplier::ChangeAlarms(const etcdserverpb::AlarmRequest& request,
                                 etcdserverpb::AlarmResponse* response) {
   response->mutable_header()->set_revision(writer_.begin_revision());
-  const auto answer = [response](const Alarm& alarm) {
+  const auto answer = [this, response](const Alarm& alarm) {
+    answer_bytes_ += sizeof(etcdserverpb::AlarmMember);
     etcdserverpb::AlarmMember* member = response->add_alarms();
     member->set_memberid(alarm.member.value());
     member->set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
@@ -390,9 +402,9 @@ void BatchApplier::Delete(const std::string& key) {
   RAFTKV_CHECK(status.ok(), status.ToString());
 }
 
-void BatchApplier::Finish(bool may_keep_values_apart) {
+void BatchApplier::Finish() {
   applied_.revision = writer_.begin_revision();
-  if (writer_.Finish(may_keep_values_apart) && applied_.layout == ValueLayout::kInline) {
+  if (writer_.Finish() && applied_.layout == ValueLayout::kInline) {
     applied_.layout = ValueLayout::kMixed;
   }
   StoreTimes();

@@ -32,11 +32,12 @@ namespace raftkv::store {
 class BatchApplier {
  public:
   // Starts a batch. `before` and `auth` are the state before the batch. `cluster` and `live` are
-  // kept up to date. `batch` must be empty, and receives the changes. `changes` is as for
-  // BatchWriter.
+  // kept up to date. `batch` must be empty, and receives the changes. `slices` and `changes`
+  // are as for BatchWriter.
   BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
                LiveIndex* live, const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
-               rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
+               bool may_keep_values_apart, rocksdb::WriteBatch* batch, SlicedBatch* slices,
+               std::vector<Change>* changes);
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. `awaited`
   // says whether somebody waits for the answer. If nobody does, `result` may lack the parts that
@@ -45,15 +46,16 @@ class BatchApplier {
 
   // Returns whether the next entry should go into another batch, because much memory is in use: by
   // the changes until this batch is written, or by the answers until they are delivered.
-  bool full() const { return writer_.overlay_bytes() + answer_bytes_ >= kBatchBytesMax; }
+  bool full() {
+    const size_t changes = writer_.overlay_bytes() + writer_.batch()->GetDataSize();
+    return writer_.is_sliced() || changes + parsed_bytes_ + answer_bytes_ >= bytes_max_;
+  }
 
   // Adds what remains to the batch, including the applied record. Call this once, last.
-  void Finish(bool may_keep_values_apart);
+  void Finish();
 
   const AppliedRecord& applied() const { return applied_; }
-  // Returns the versions that the batch has written.
-  const Overlay& written() { return *writer_.overlay(); }
-  const MvccView& view() { return *writer_.view(); }
+  BatchWriter& writer() { return writer_; }
   // Returns whether the batch changed the configuration or the alarms.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns the start of the last term that began in this batch, if one did.
@@ -66,8 +68,6 @@ class BatchApplier {
   std::shared_ptr<const AuthState> ChangedAuth() { return rights_applier_.Changed(); }
 
  private:
-  static constexpr size_t kBatchBytesMax = 64 << 20;
-
   void ApplyCommand(const Command& command, bool awaited, ApplyResult* result);
   void Execute(const Command& command, bool answer_wanted, ApplyResult* result);
   template <typename Request, typename Response>
@@ -102,6 +102,8 @@ class BatchApplier {
   bool cluster_changed_ = false;
   std::optional<TermStart> term_start_;
   TimedRevisions timed_;  // the last revisions, whose record is not in the batch yet
+  const size_t bytes_max_;
+  size_t parsed_bytes_ = 0;  // in the arena, when a request other than a put was last parsed
   size_t answer_bytes_ = 0;
   google::protobuf::Arena arena_;  // requests: the writer's overlay points into them
   BatchWriter writer_;

@@ -106,11 +106,11 @@ StatusOr<const raftkvpb::CopiedRevision*> CopyApplier::ReadPart(uint32_t number)
   if (!found.ok()) return BadRecord(key, found.ToString());
   std::string_view body;
   RAFTKV_RETURN_IF_ERROR(OpenRecord(key, record, &body));
-  raftkvpb::CopiedRevision& part = parts_read_.emplace_back();
-  if (!part.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+  part_read_ = {};  // parsing would keep the memory of each earlier change
+  if (!part_read_.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
     return BadRecord(key, "is malformed");
   }
-  return &part;
+  return &part_read_;
 }
 
 Status CopyApplier::AppendAll(const raftkvpb::CopyRequest& request) {
@@ -158,13 +158,16 @@ Status CopyApplier::Append(const raftkvpb::CopiedRevision& revision, uint32_t pa
 
 Status CopyApplier::Change(const raftkvpb::CopiedChange& change, bool is_compacted,
                            bool keeps_deletion) {
+  writer_->MakeRoom();
+  Overlay* const overlay = writer_->overlay();
   std::optional<KeyVersion> live;
   RAFTKV_RETURN_IF_ERROR(
       writer_->view()->GetWithoutValue(change.key(), writer_->revision(), &live));
   KeyVersion previous = live.value_or(KeyVersion());
   if (change.version() == 0) {
     // A watch may begin at the compact revision, and must then see its deletions.
-    if (live || keeps_deletion) writer_->Delete(change.key(), previous.mod, previous.lease);
+    if (live || keeps_deletion)
+      writer_->Delete(overlay->Keep(change.key()), previous.mod, previous.lease);
     return Status::Ok();
   }
   if (is_compacted) {
@@ -172,7 +175,7 @@ Status CopyApplier::Change(const raftkvpb::CopiedChange& change, bool is_compact
     previous.create_revision = change.create_revision();
     previous.version = change.version() - 1;
   }
-  writer_->Put(change.key(), change.value(), change.lease(),
+  writer_->Put(overlay->Keep(change.key()), overlay->Keep(change.value()), change.lease(),
                live || is_compacted ? &previous : nullptr);
   return Status::Ok();
 }

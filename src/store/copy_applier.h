@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 
@@ -17,7 +16,7 @@
 
 namespace raftkv::store {
 
-// One revision is applied at once, so this bounds the memory for it.
+// Bounds the time and the disk space that one revision takes.
 inline constexpr uint32_t kCopyPartsMax = 512;
 
 // Checks a request by the rules that need no state.
@@ -53,9 +52,8 @@ class CopyApplier {
   AppliedRecord* const applied_;
   bool is_mark_loaded_ = false;
   std::optional<CopyMark> mark_;
-  // The writer points into the parts until the batch is written.
   std::map<uint32_t, const raftkvpb::CopiedRevision*> parts_of_batch_;
-  std::deque<raftkvpb::CopiedRevision> parts_read_;
+  raftkvpb::CopiedRevision part_read_;  // the last one that came from the disk
   bool has_gaps_ = false;
 };
 

@@ -16,6 +16,7 @@
 #include "store/batch_applier.h"
 #include "store/engine/iterator.h"
 #include "store/records/mvcc.h"
+#include "store/slices/state_write.h"
 #include "store/tables/auth_reader.h"
 #include "store/tables/member_reader.h"
 
@@ -101,7 +102,8 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
 }
 
 StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountLimits& counts,
-                                                 std::optional<LiveIndexLimits> live) {
+                                                 std::optional<LiveIndexLimits> live,
+                                                 const SliceLimits& slices) {
   FamilyHandle kv = engine->kv();
   RAFTKV_ASSIGN_OR_RETURN(Contents contents, ReadContents(engine, kv));
   if (!live) live = LiveIndexLimits{engine->live_index_bytes()};
@@ -109,12 +111,12 @@ StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountL
   fitted.memory_bytes = std::min<size_t>(counts.memory_bytes,
                                          std::max<size_t>(engine->live_index_bytes() / 2, 2 << 20));
   return std::unique_ptr<KvStore>(
-      new KvStore(engine, fitted, *live, std::move(kv), std::move(contents)));
+      new KvStore(engine, fitted, *live, slices, std::move(kv), std::move(contents)));
 }
 
 KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
-                 FamilyHandle kv, Contents contents)
-    : engine_(engine), count_limits_(counts), live_limits_(live) {
+                 const SliceLimits& slices, FamilyHandle kv, Contents contents)
+    : engine_(engine), count_limits_(counts), live_limits_(live), slices_(engine, slices) {
   Install(std::move(kv), std::move(contents));
 }
 
@@ -125,7 +127,7 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   mover_.emplace(engine_->db(), kv);
   auto served = std::make_shared<Served>(std::move(kv), live_limits_, count_limits_, current_);
   sessions_.emplace(engine_->db(), served->kv, &served->unversioned);
-  leases_.emplace(engine_->db(), served->kv, &served->unversioned);
+  leases_.emplace(engine_->db(), served->kv, &served->unversioned, &slices_);
   served->may_keep_values_apart = contents.may_keep_values_apart;
   served->may_have_large_inline_values = current_.layout == ValueLayout::kMixed;
   applying_ = served.get();
@@ -201,17 +203,23 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const bool observed = is_observed();
   changes_.clear();
   BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, &applying_->keys, current_,
-                       auth(), &batch_, observed ? &changes_ : nullptr);
+                       auth(), applying_->may_keep_values_apart, &batch_, &slices_,
+                       observed ? &changes_ : nullptr);
   size_t next = first;
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
   } while (++next < entries.size() && !applier.full());
-  // This batch may be the one that says that a member is older.
-  const bool may_be_mixed = current_.layout == ValueLayout::kInline && applier.cluster_changed();
-  applier.Finish(applying_->may_keep_values_apart && !may_be_mixed);
+  applier.Finish();
   const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
   if (changed_auth) PublishAuth(changed_auth);
-  Write(&batch_);
+  BatchWriter& writer = applier.writer();
+  const bool is_sliced = writer.is_sliced();
+  if (is_sliced) {
+    CommitSlices(applier.applied());
+    writer.IndexEmptiedRanges();
+  } else {
+    Write(&batch_);
+  }
   ClearForReuse(&batch_);
   if (Mutated(Mutation::kAppliedApart) && entries[next - 1].index.value() % 2 == 0) {
     rocksdb::WriteBatch apart;
@@ -223,13 +231,15 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to || applier.has_gaps();
   const ValueLayout layout_before = current_.layout;
   current_ = applier.applied();
-  if (applier.has_gaps()) applying_->counts.ForgetBefore(current_.revision);
-  applying_->counts.Follow(applier.written(), current_.revision);
+  const bool has_gaps = applier.has_gaps();
+  if (has_gaps || is_sliced) applying_->counts.ForgetBefore(current_.revision);
+  applying_->counts.Follow(*writer.overlay(), current_.revision);
   const KeyWrites writes =
-      applying_->total.Follow(applier.written(), current_.revision, applier.has_gaps());
+      is_sliced ? applying_->total.Follow(writer.sliced_writes(), current_.revision, has_gaps)
+                : applying_->total.Follow(*writer.overlay(), current_.revision, has_gaps);
   puts_ += writes.puts;
   deletes_ += writes.deletes;
-  NoteLayout(applier.view(), applying_);
+  NoteLayout(*writer.view(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.term_start()) {
     std::lock_guard lock(mutex_);
@@ -238,9 +248,28 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
   if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
-  Report(before, changes_, observed && !was_raised);
+  Report(before, changes_, observed && !was_raised && !is_sliced);
   TellLeaseObserver(std::move(applier.lease_events()));
   return next;
+}
+
+// The indexes did not get the changes of the slices, so they forget the keys around each.
+void KvStore::CommitSlices(const AppliedRecord& after) {
+  const auto index = static_cast<int64_t>(after.position.index.value());
+  std::string forgotten_to;  // a key of kv
+  slices_.Add(&batch_);
+  slices_.Commit([&](std::string_view key) {
+    if (key.front() == kDataKind && key >= forgotten_to) {
+      std::string user_key;
+      Revision unused;
+      CheckStateWritten(DecodeDataKey(key, &user_key, &unused));
+      const std::string end = applying_->keys.Forget(user_key, after.revision);
+      forgotten_to = end.empty() ? std::string(1, kDataKind + 1) : DataPrefix(end);
+    } else if (key.front() == kLeaseKeyKind && key >= forgotten_to) {
+      const std::string end = applying_->unversioned.Forget(key, index);
+      forgotten_to = end.empty() ? std::string(1, kLeaseKeyKind + 1) : end;
+    }
+  });
 }
 
 void KvStore::Apply(std::span<const Entry> entries, const std::vector<bool>& awaited,
@@ -322,9 +351,7 @@ void KvStore::Write(rocksdb::WriteBatch* batch) {
   options.disableWAL = true;
   const rocksdb::Status status = engine_->db()->Write(options, batch);
   // Whether any of it is readable now is unknown. The restart starts from what is flushed.
-  RAFTKV_CHECK(status.ok(), "writing applied state: " + status.ToString() +
-                                "; nothing acknowledged is lost, once the cause is gone (a full "
-                                "disk: make room) start the node again");
+  CheckStateWritten(status);
 }
 
 void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {

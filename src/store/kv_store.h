@@ -37,6 +37,7 @@
 #include "store/records/apply_result.h"
 #include "store/records/lease.h"
 #include "store/rights/auth_state.h"
+#include "store/slices/sliced_batch.h"
 #include "store/tables/cluster_state.h"
 #include "store/tables/lease_table.h"
 #include "store/tables/revision_times.h"
@@ -60,7 +61,8 @@ class KvStore {
   // the revision index. Returns kCorruption when the record is damaged or of a newer format.
   // Without `live`, the index gets its share of the engine's cache.
   static StatusOr<std::unique_ptr<KvStore>> Open(Engine* engine, const KeyCountLimits& counts = {},
-                                                 std::optional<LiveIndexLimits> live = {});
+                                                 std::optional<LiveIndexLimits> live = {},
+                                                 const SliceLimits& slices = {});
 
   // Return the state as of the last Apply that returned. Any thread.
   AppliedRecord applied() const;
@@ -75,7 +77,7 @@ class KvStore {
   // same positions in `results`, which has one element for each entry, empty before the call
   // (monostate for no-ops). Requests that fail (compacted, key not found...) are results. An entry
   // that can't be decoded, or a RocksDB error, aborts the process, because going on would let this
-  // replica diverge.
+  // replica diverge. A batch that does not fit into memory is written in slices, just as atomically.
   //
   // `awaited` says for each position whether somebody waits for the answer. Other answers may lack
   // the parts that need extra reads, so that a follower or a replay does not pay for those reads.
@@ -290,7 +292,7 @@ class KvStore {
   };
 
   KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
-          FamilyHandle kv, Contents contents);
+          const SliceLimits& slices, FamilyHandle kv, Contents contents);
 
   static StatusOr<Contents> ReadContents(Engine* engine, const FamilyHandle& kv);
   std::shared_ptr<Served> Serve() const;
@@ -312,6 +314,7 @@ class KvStore {
   bool GetRemembered(const etcdserverpb::RangeRequest& request, const rocksdb::ReadOptions& options,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
+  void CommitSlices(const AppliedRecord& after);
   void TellLeaseObserver(std::vector<LeaseEvent> events) const;
   void Publish(const AppliedRecord& applied, bool cluster_changed);
   void PublishAlarms();
@@ -330,6 +333,7 @@ class KvStore {
   // and are made anew for another.
   AppliedRecord current_;
   rocksdb::WriteBatch batch_;  // kept, so that the next batch reuses its memory
+  SlicedBatch slices_;
   ClusterState cluster_;
   std::optional<SessionTable> sessions_;
   std::optional<LeaseTable> leases_;

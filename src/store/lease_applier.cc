@@ -1,6 +1,8 @@
 #include "store/lease_applier.h"
 
+#include <algorithm>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "common/check.h"
@@ -53,29 +55,67 @@ void LeaseApplier::Checkpoint(const LeaseCheckpoint& checkpoint) {
   }
 }
 
+// `keys` must be in order.
+void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys) {
+  std::vector<Revision> mods;
+  const auto note = [&](const KeyVersion& version) {
+    if (version.lease == id && version.key == keys[mods.size()]) mods.push_back(version.mod);
+  };
+  // The keys of a large lease mostly lie together, and then one scan is much faster than a search for
+  // each. The scan gives up if it meets too many others.
+  constexpr size_t kKeysForScan = 1000;
+  constexpr size_t kStepsPerSearch = 8;
+  MvccView* const view = writer_->view();
+  Status status;
+  if (keys.size() >= kKeysForScan) {
+    size_t steps = 0;
+    const MayGoOn pays = [&](const ScanWork&) {
+      return ++steps < kKeysForScan + kStepsPerSearch * mods.size();
+    };
+    view->Supervise(&pays);
+    status = view->Scan({.key = keys.front(), .end = keys.back()}, writer_->begin_revision(),
+                        Values::kSkip, [&](const KeyVersion& version) {
+                          note(version);
+                          return true;
+                        });
+    view->Supervise(nullptr);
+    if (status.code() == Code::kCancelled) status = Status::Ok();
+  }
+  for (size_t i = mods.size(); i < keys.size() && status.ok(); ++i) {
+    std::optional<KeyVersion> version;
+    status = view->GetWithoutValue(keys[i], writer_->begin_revision(), &version);
+    if (version) note(*version);
+  }
+  RAFTKV_CHECK(status.ok(), "reading applied state: " + status.message());
+  RAFTKV_CHECK(mods.size() == keys.size(), "a key is listed under a lease that it does not have");
+  for (size_t i = 0; i < keys.size(); ++i) writer_->Delete(keys[i], mods[i], id);
+}
+
 // Deletes as many keys as there is room for, and takes that off the room.
 void LeaseApplier::End(Lease lease, DeleteLimits* room) {
-  // Found first, then deleted: the table must not change while it is read.
-  std::vector<std::string_view> keys;
   bool all = true;
-  leases_->ForEachKey(lease.id, [&](std::string_view key) {
-    all = room->keys_max > 0 && room->key_bytes_max >= key.size();
-    if (!all) return false;
-    --room->keys_max;
-    room->key_bytes_max -= key.size();
-    keys.push_back(writer_->overlay()->Keep(key));
-    return true;
-  });
+  std::string next_key;
   writer_->Begin();
-  for (const std::string_view key : keys) {
-    std::optional<KeyVersion> version;
-    const Status status =
-        writer_->view()->GetWithoutValue(key, writer_->begin_revision(), &version);
-    RAFTKV_CHECK(status.ok(), "reading applied state: " + status.message());
-    RAFTKV_CHECK(version && version->lease == lease.id,
-                 "a key is listed under a lease that it does not have");
-    writer_->Delete(key, version->mod, version->lease);
-  }
+  do {
+    // Found first, then deleted: the table must not change while it is read.
+    std::vector<std::string_view> keys;
+    size_t free_bytes = writer_->MakeRoom();
+    const auto take = [&](std::string_view key) {
+      all = room->keys_max > 0 && room->key_bytes_max >= key.size();
+      if (!all) return false;
+      if (free_bytes == 0) {
+        next_key = key;
+        return false;
+      }
+      --room->keys_max;
+      room->key_bytes_max -= key.size();
+      free_bytes -= std::min(free_bytes, VersionBytes(key));
+      keys.push_back(writer_->overlay()->Keep(key));
+      return true;
+    };
+    leases_->ForEachKey(lease.id, take, std::exchange(next_key, {}));
+    DeleteKeys(lease.id, keys);
+  } while (!next_key.empty());
   writer_->End();
   if (all) {
     leases_->Remove(lease.id);

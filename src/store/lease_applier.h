@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
+#include <string_view>
 #include <vector>
 
 #include "common/status.h"
@@ -41,6 +43,7 @@ class LeaseApplier {
 
  private:
   void End(Lease lease, DeleteLimits* room);
+  void DeleteKeys(int64_t id, std::span<const std::string_view> keys);
 
   LeaseTable* const leases_;
   BatchWriter* const writer_;

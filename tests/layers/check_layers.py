@@ -68,8 +68,8 @@ class Layer:
 
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
-STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/tables", "store/mvcc",
-         "store/snapshot", "store"]
+STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/slices", "store/tables",
+         "store/mvcc", "store/snapshot", "store"]
 MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
           "server/space", "server/replica", "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",

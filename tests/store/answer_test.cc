@@ -292,7 +292,7 @@ TEST(SessionAnswers, OneNestedBeyondProtobufsLimitIsRepeated) {
 
 TEST(Batches, EndWhereAnswersOrChangesTakeMuchMemory) {
   TestNode node;
-  PutValues(&node, 40);
+  PutValues(&node, 5);
   std::vector<Entry> entries;
   const auto add = [&](CommandType type, const google::protobuf::MessageLite& request) {
     entries.push_back(MakeEntry(Index(node.last_index() + entries.size() + 1), type, request));
@@ -301,11 +301,11 @@ TEST(Batches, EndWhereAnswersOrChangesTakeMuchMemory) {
   std::vector<ApplyResult> results(entries.size());
   std::vector<bool> awaited(entries.size(), true);
   EXPECT_EQ(node.store().ApplySome(entries, 0, awaited, &results), 2u);
-  EXPECT_EQ(node.store().revision(), 43);
-  EXPECT_EQ(RangeIn(results[1]).kvs_size(), 40);
+  EXPECT_EQ(node.store().revision(), 8);
+  EXPECT_EQ(RangeIn(results[1]).kvs_size(), 5);
   awaited.assign(entries.size(), false);
   EXPECT_EQ(node.store().ApplySome(entries, 2, awaited, &results), 5u);
-  EXPECT_EQ(node.store().revision(), 46);
+  EXPECT_EQ(node.store().revision(), 11);
 }
 
 }  // namespace

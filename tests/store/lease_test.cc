@@ -390,14 +390,14 @@ class LargeLeaseTest : public LeaseTest {
   // Applies what `change` does as the next entry, with room for two keys.
   template <typename ChangeFunction>
   std::vector<LeaseEvent> With(const ChangeFunction& change) {
-    LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_);
+    LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_, &slices_);
     rocksdb::WriteBatch batch;
     BatchWriter writer(node_.engine().db(), node_.engine().kv(), &no_index_, &leases,
-                       applied_.revision, &batch);
+                       applied_.revision, &batch, &slices_);
     LeaseApplier applier(&leases, &writer, &applied_, {.keys_max = 2});
     change(&applier);
     applied_.revision = writer.begin_revision();
-    writer.Finish(/*may_keep_apart=*/true);
+    writer.Finish();
     leases.Flush(applied_.position.index, &batch);
     rocksdb::WriteOptions options;
     options.disableWAL = true;
@@ -411,6 +411,7 @@ class LargeLeaseTest : public LeaseTest {
   }
 
   AppliedRecord applied_;
+  SlicedBatch slices_{&node_.engine()};
   LiveIndex no_index_{{}, 1000};  // it has no memory
 };
 
@@ -428,7 +429,7 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
   EXPECT_EQ(response.header().revision(), before + 1);
   EXPECT_TRUE(Find(7).ending);
   EXPECT_THAT(StoredKeys(7), ElementsAre("c", "d", "e"));
-  LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_);
+  LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_, &slices_);
   EXPECT_FALSE(leases.Takes(7)) << "it takes no more keys";
   EXPECT_TRUE(leases.Takes(8));
 

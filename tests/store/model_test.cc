@@ -19,6 +19,15 @@ LiveIndexLimits IndexLimitsOf(uint64_t seed) {
   return {size_t{1000} << (seed % 3 * 3), 2 + seed % 7};
 }
 
+// With every fourth seed, a batch of more than a few changes is written in tiny slices.
+SliceLimits SliceLimitsOf(uint64_t seed) {
+  if (seed % 4 != 2) return {};
+  return {.first_slice_bytes = (1 + seed % 5) * kVersionBytes,
+          .slice_bytes = 1 + seed % 3 * kVersionBytes,
+          .block_bytes = 60,
+          .table_bytes = 1000};
+}
+
 std::string Text(const ApplyResult& result) {
   std::string text = result.status.ToString() + (result.from_session ? " again " : " ");
   std::visit(
@@ -40,7 +49,7 @@ class ModelRun {
   explicit ModelRun(uint64_t seed)
       : requests_(seed),
         rng_(seed * 31 + 7),
-        node_(nullptr, {.span_keys = 1}, IndexLimitsOf(seed)) {}
+        node_(nullptr, {.span_keys = 1}, IndexLimitsOf(seed), SliceLimitsOf(seed)) {}
 
   void Run(int steps) {
     SetSessionLimits({.sessions_max = 4, .ttl_ms = 5'000});

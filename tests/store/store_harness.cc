@@ -41,8 +41,8 @@ Entry MakeRawEntry(Index index, CommandType type, std::string_view body, const S
 }
 
 TestNode::TestNode(AdjustEngine adjust, const KeyCountLimits& counts,
-                   std::optional<LiveIndexLimits> live)
-    : adjust_(adjust), counts_(counts), live_(live) {
+                   std::optional<LiveIndexLimits> live, const SliceLimits& slices)
+    : adjust_(adjust), counts_(counts), live_(live), slices_(slices) {
   NodeIdentity identity;
   identity.cluster = ClusterId(1);
   identity.node = NodeId(1);
@@ -56,7 +56,7 @@ Status TestNode::TryOpen() {
   auto engine = Engine::Open(OpenOptions());
   if (!engine.ok()) return engine.status();
   engine_ = std::move(engine).value();
-  auto store = KvStore::Open(engine_.get(), counts_, live_);
+  auto store = KvStore::Open(engine_.get(), counts_, live_, slices_);
   if (!store.ok()) {
     engine_.reset();
     return store.status();

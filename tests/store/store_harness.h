@@ -46,7 +46,7 @@ class TestNode {
   // `adjust` may change how the engine is opened, every time.
   using AdjustEngine = EngineOptions (*)(EngineOptions);
   explicit TestNode(AdjustEngine adjust = nullptr, const KeyCountLimits& counts = {},
-                    std::optional<LiveIndexLimits> live = {});
+                    std::optional<LiveIndexLimits> live = {}, const SliceLimits& slices = {});
 
   const std::string& directory() const { return dir_.path(); }
   KvStore& store() { return *store_; }
@@ -112,6 +112,7 @@ class TestNode {
   AdjustEngine adjust_;
   KeyCountLimits counts_;
   std::optional<LiveIndexLimits> live_;
+  SliceLimits slices_;
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<KvStore> store_;
   std::vector<Entry> log_;

@@ -60,10 +60,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
        .trace = context.trace},
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
-        store::DeleteLimits limits;
-        limits.memory_max =
-            std::max(lanes_->memory().pool_bytes(), lanes_->memory().HeadroomBytes());
-        return store_->CheckDeletes(*shared, may_go_on, limits);
+        return store_->CheckDeletes(*shared, may_go_on);
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {
         if (checked.ok()) {

@@ -124,9 +124,9 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
   process->recovered = std::move(opened.recovered);
   if (options_.counts) {
     process->recovered.kv_store.reset();
-    RAFTKV_ASSIGN_OR_RETURN(
-        process->recovered.kv_store,
-        store::KvStore::Open(process->engine.get(), *options_.counts, options_.live));
+    RAFTKV_ASSIGN_OR_RETURN(process->recovered.kv_store,
+                            store::KvStore::Open(process->engine.get(), *options_.counts,
+                                                 options_.live, options_.slices));
   }
   return Status::Ok();
 }

@@ -41,6 +41,7 @@ struct NodeOptions {
   server::ScanLimits scans;
   std::optional<store::KeyCountLimits> counts;  // none: the product's
   store::LiveIndexLimits live;                  // used only with `counts`
+  store::SliceLimits slices;                    // used only with `counts`
   uint64_t request_timeout_us = 2'500'000;
   uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
   uint32_t page_bytes = 4096;

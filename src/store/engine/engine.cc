@@ -206,6 +206,7 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
         std::make_shared<MergeGuard>(options.reserve_bytes, options.merges_tables);
     db_options.listeners.push_back(engine->merge_guard_);
   }
+  RAFTKV_RETURN_IF_ERROR(engine->RemoveSlices(db_options.env));  // opening may need their space
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, Access::kWrite));
   RAFTKV_ASSIGN_OR_RETURN(engine->identity_,
                           ReadIdentity(engine->db(), engine->raft_meta(), options.path));

@@ -156,6 +156,12 @@ class Engine {
   // when the record names another family.
   Status AdoptStagedKv(uint64_t id);
 
+  // Returns the path for a temporary file of a batch that is written in slices. Open deletes such files.
+  std::string SlicePath(uint64_t number) const;
+  // Moves tables (added_tables.h) into kv, durably and all at once, as if they were its newest write.
+  // Their keys must not overlap. Only the thread that writes kv may call this.
+  Status AddKvTables(const std::vector<std::string>& tables);
+
   // Makes a hard-linked copy of the current database in `path`, which must not exist. Flushes kv
   // first, and does not hold up writes. Open the copy with OpenReadOnly; remove it with RemoveTree.
   Status MakeCheckpoint(const std::string& path);
@@ -194,6 +200,7 @@ class Engine {
   Status CheckBlobFiles() const;
   Status FindBlobFiles() const;
   Status ChooseKv(const std::map<uint64_t, FamilyHandle>& families);
+  Status RemoveSlices(rocksdb::Env* env) const;
   Status DropUnusedKv();
   StatusOr<uint64_t> KvFamilyOnRecord() const;
   StatusOr<FamilyHandle> TakeStaged(uint64_t id);

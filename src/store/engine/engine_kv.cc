@@ -5,12 +5,14 @@
 #include <utility>
 
 #include <rocksdb/metadata.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include "common/log.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/files/table_file_system.h"
 
 namespace raftkv::store {
 namespace {
@@ -250,6 +252,33 @@ Status Engine::AdoptStagedKv(uint64_t id) {
     std::swap(kv_, family);
   }
   return FromRocksDb(db_->DropColumnFamily(family.get()), "dropping " + family->GetName());
+}
+
+std::string Engine::SlicePath(uint64_t number) const {
+  return path_ + "/" + kSliceFilePrefix + std::to_string(number);
+}
+
+Status Engine::RemoveSlices(rocksdb::Env* env) const {
+  std::vector<std::string> names;
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->GetChildren(path_, &names), "listing " + path_));
+  for (const std::string& name : names) {
+    if (!name.starts_with(kSliceFilePrefix)) continue;
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->DeleteFile(path_ + "/" + name), "deleting " + name));
+  }
+  return Status::Ok();
+}
+
+Status Engine::AddKvTables(const std::vector<std::string>& tables) {
+  // The tables are durable at once, so all earlier writes must be. If RocksDB had to flush them
+  // itself, it would hold up the log meanwhile.
+  RAFTKV_RETURN_IF_ERROR(FlushKv());
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;
+  options.write_global_seqno = false;
+  options.verify_checksums_before_ingest = true;  // or a bad first block would pass for no keys
+  // While there is a snapshot, every table gets a new sequence number, and so level 0 stays in order.
+  const rocksdb::ManagedSnapshot snapshot(db_.get());
+  return FromRocksDb(db_->IngestExternalFile(kv().get(), tables, options), "adding tables to kv");
 }
 
 Status Engine::MakeCheckpoint(const std::string& path) {

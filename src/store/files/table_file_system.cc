@@ -177,15 +177,46 @@ class TableTail {
   std::string tail_;
 };
 
+// RocksDB 7.8 ignores a read error while it looks for the first key of a table that it is to add, and
+// adds the table as an empty one. It links the table only afterwards, so that step reports the error.
+thread_local std::string unreadable_slice;
+
+class SliceFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  SliceFile(std::unique_ptr<FSRandomAccessFile> file, std::string path)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)) {
+    if (unreadable_slice == path_) unreadable_slice.clear();
+  }
+
+  IOStatus Read(uint64_t offset, size_t bytes, const IOOptions& options, Slice* result,
+                char* scratch, IODebugContext* debug) const override {
+    IOStatus status = target()->Read(offset, bytes, options, result, scratch, debug);
+    if (!status.ok()) unreadable_slice = path_;
+    return status;
+  }
+
+ private:
+  const std::string path_;
+};
+
 class TableFileSystem : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "raftkv.TableFileSystem"; }
 
+  IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions& options,
+                    IODebugContext* debug) override {
+    if (from == unreadable_slice) return IOStatus::IOError(from, "a read of it has failed");
+    return FileSystemWrapper::LinkFile(from, to, options, debug);
+  }
+
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
                                std::unique_ptr<FSRandomAccessFile>* out,
                                IODebugContext* debug) override {
     IOStatus status = FileSystemWrapper::NewRandomAccessFile(path, options, out, debug);
+    if (status.ok() && path.substr(path.rfind('/') + 1).starts_with(kSliceFilePrefix)) {
+      *out = std::make_unique<SliceFile>(std::move(*out), path);
+    }
     if (!status.ok() || !path.ends_with(".sst")) return status;
     uint64_t bytes = 0;
     status = GetFileSize(path, options.io_options, &bytes, debug);

@@ -15,6 +15,9 @@
 
 namespace raftkv::store {
 
+// Begins the names of the temporary files of a batch that is written in slices.
+inline constexpr char kSliceFilePrefix[] = "slice.";
+
 // Returns a file system that checks each table file when it is opened for random access, which is
 // how RocksDB opens tables except to copy them. The opening fails with Corruption, with the file's
 // name, if the properties or the footer are damaged, or if the table does not have the format that

@@ -98,6 +98,16 @@ void LiveIndex::Store(const KeyVersion& version) {
   KeepWithinMemory();
 }
 
+std::string LiveIndex::Forget(std::string_view key, int64_t revision) {
+  const std::lock_guard lock(mutex_);
+  revision_ = std::max(revision_, revision);
+  const auto leaf = LeafOf(key);
+  std::string end(EndOf(leaf, ""));
+  Change(leaf, [this](LiveLeaf& changed) { changed.Forget(revision_); });
+  Balance(leaf);
+  return end;
+}
+
 bool LiveIndex::Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found,
                      std::string* value) {
   constexpr uint32_t kCallsAveraged = 1024;

@@ -42,6 +42,9 @@ class LiveIndex {
 
   // Records a put or a delete. The versions of each key must come in order.
   void Store(const KeyVersion& version);
+  // Stands in for Store where that would take too long: drops all knowledge of the keys around `key`,
+  // which may change up to `revision`. Returns where these keys end.
+  std::string Forget(std::string_view key, int64_t revision);
 
   // Returns whether the index knows the key's state at `at`. If so, `found` is its version, or empty.
   // A value that the index has is copied to `value`, unless that is null.

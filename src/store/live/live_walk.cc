@@ -38,7 +38,7 @@ Status LiveWalk::VisitPiece() {
 }
 
 bool LiveWalk::Found(const KeyVersion& version) {
-  if (index_ == nullptr) return visit_(version);
+  if (index_ == nullptr || !learns_) return goes_on_ = visit_(version);
   if (piece_.is_full() || piece_.versions.size() >= index_->leaf_keys()) LearnUpTo(version.key);
   piece_.Add(version.value.size() <= LiveEntry::kValueBytesMax ? version : version.WithoutValue());
   goes_on_ = visit_(version);
@@ -58,7 +58,7 @@ void LiveWalk::LearnUpTo(std::string_view end) {
     pieces_to_insist_on_ = wants_values_ && index_->DrawLot() ? kLuckyPieces : 0;
   const bool insists = *pieces_to_insist_on_ > 0;
   if (insists) --*pieces_to_insist_on_;
-  index_->Learn(piece_, at_, wants_values_, insists);
+  if (learns_) index_->Learn(piece_, at_, wants_values_, insists);
   piece_.MoveOn();
 }
 

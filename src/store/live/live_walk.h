@@ -46,6 +46,7 @@ class LiveWalk {
 
   // Has the index keep all that this walk finds on disk.
   void Insist() { pieces_to_insist_on_ = SIZE_MAX; }
+  void LearnNothing() { learns_ = false; }
   int64_t at() const { return at_; }
 
  private:
@@ -59,6 +60,7 @@ class LiveWalk {
   LivePiece piece_;
   std::optional<size_t> pieces_to_insist_on_;
   bool goes_on_ = true;
+  bool learns_ = true;
 };
 
 }  // namespace raftkv::store

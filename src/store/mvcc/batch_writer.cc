@@ -8,13 +8,16 @@
 namespace raftkv::store {
 
 BatchWriter::BatchWriter(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live, LeaseTable* leases,
-                         int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes)
+                         int64_t revision, rocksdb::WriteBatch* batch, SlicedBatch* slices,
+                         std::vector<Change>* changes)
     : kv_(kv),
       live_(live),
       leases_(leases),
       revision_(revision),
       batch_(batch),
+      slices_(slices),
       changes_(changes),
+      sliced_(slices),
       view_(MvccView::ForApply(db, std::move(kv), &overlay_, live)) {}
 
 void BatchWriter::Begin() { sub_ = 0; }
@@ -24,15 +27,51 @@ void BatchWriter::End() {
   sub_ = 0;
 }
 
+size_t BatchWriter::MakeRoom() {
+  const SliceLimits& limits = slices_->limits();
+  const size_t limit = is_sliced() ? limits.slice_bytes : limits.first_slice_bytes;
+  if (overlay_.bytes() < limit) return limit - overlay_.bytes();
+  AddVersions(/*is_slice=*/true);
+  leases_->FlushKeys(/*now=*/{}, batch_);
+  slices_->Add(batch_);
+  if (changes_ != nullptr) *std::exchange(changes_, nullptr) = std::vector<Change>();
+  overlay_.Clear();
+  view_.Include(&sliced_);
+  return limits.slice_bytes;
+}
+
+bool BatchWriter::Finish() {
+  AddVersions(is_sliced());
+  return has_apart_;
+}
+
+void BatchWriter::NoteEmptied(const KeyRange& range, uint64_t keys) {
+  if (is_sliced() && !range.single) emptied_.emplace_back(range, keys);
+}
+
+void BatchWriter::IndexEmptiedRanges() {
+  for (const auto& [range, keys] : emptied_) {
+    LivePiece piece;
+    piece.begin = range.key;
+    piece.end = range.end;
+    piece.dead_records = 2 * keys;
+    live_->Learn(piece, revision_, /*wants_values=*/false);
+  }
+}
+
 // In the order of their keys, as the memtable is: it then starts each search at the place it found
 // last (kv_prefix.h).
-bool BatchWriter::Finish(bool may_keep_apart) {
-  bool has_apart = false;
+void BatchWriter::AddVersions(bool is_slice) {
   const auto add = [&](const KeyVersion& version) {
-    const bool is_apart = may_keep_apart && version.value.size() >= kApartValueBytes;
-    has_apart = has_apart || is_apart;
+    const bool is_apart = may_keep_apart_ && version.value.size() >= kApartValueBytes;
+    has_apart_ = has_apart_ || is_apart;
     AddToBatch(version, is_apart);
-    live_->Store(version);
+    if (is_slice) {
+      sliced_.Note(version.key);
+      sliced_writes_.Add(version);
+    } else {
+      live_->Store(version);
+    }
   };
   for (const auto& [key, versions] : overlay_.versions()) {
     data_key_.clear();
@@ -40,11 +79,11 @@ bool BatchWriter::Finish(bool may_keep_apart) {
     for (const KeyVersion& version : versions.older) add(version);
     add(versions.newest);
   }
-  return has_apart;
 }
 
 void BatchWriter::Put(std::string_view key, std::string_view value, int64_t lease,
                       const KeyVersion* previous) {
+  emptied_.clear();
   const Revision mod{revision_ + 1, sub_};
   KeyVersion version{.key = key,
                      .mod = mod,

@@ -1,11 +1,12 @@
 // Collects the changes of consecutive entries in one RocksDB batch, and lets later entries see
-// them.
+// them. Changes that don't fit into memory go to slices (slices/sliced_batch.h).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <rocksdb/db.h>
@@ -13,21 +14,25 @@
 
 #include "store/engine/engine.h"
 #include "store/mvcc/changes.h"
+#include "store/mvcc/key_total.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/overlay.h"
+#include "store/mvcc/sliced_versions.h"
 #include "store/tables/lease_table.h"
 
 namespace raftkv::store {
 
 // The apply thread owns this object, which lives for one batch. The keys and values passed in must
-// live as long as this object.
+// live as long as this object, or come from Overlay::Keep.
 class BatchWriter {
  public:
   // Starts a batch. `revision` and `live` describe the store before the batch; Finish updates
   // `live`. `leases` learns which keys change their lease. Changes are written to `batch`, and
   // listed in `changes` unless that is null; the list's views live as long as the batch's.
+  // Once there are `slices`, the list stays empty, and the caller must make `live` forget their keys.
   BatchWriter(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live, LeaseTable* leases,
-              int64_t revision, rocksdb::WriteBatch* batch, std::vector<Change>* changes = nullptr);
+              int64_t revision, rocksdb::WriteBatch* batch, SlicedBatch* slices,
+              std::vector<Change>* changes = nullptr);
 
   BatchWriter(const BatchWriter&) = delete;
   BatchWriter& operator=(const BatchWriter&) = delete;
@@ -38,6 +43,12 @@ class BatchWriter {
   // rule, a transaction's own reads see and report this revision.
   int64_t revision() const { return revision_ + (sub_ > 0 ? 1 : 0); }
   int64_t begin_revision() const { return revision_; }
+
+  // Moves the changes to a slice if they take too much memory. Returns how many more bytes fit
+  // (VersionBytes). This ends the life of all that the view and the overlay have returned, so call it
+  // before reading for a change.
+  size_t MakeRoom();
+  void AllowApartValues(bool allowed) { may_keep_apart_ = allowed; }
 
   // Writes a key. `previous` is what view()->Get found at revision(), null if there is no such key.
   // It may still point into the view.
@@ -50,8 +61,16 @@ class BatchWriter {
   void SkipTo(int64_t revision) { revision_ = revision; }
 
   // Adds the versions to the batch. Call this once, last, before the batch is written. Returns
-  // whether a value was kept apart, which happens only if `may_keep_apart`.
-  bool Finish(bool may_keep_apart);
+  // whether a value was kept apart, which happens only while that is allowed.
+  bool Finish();
+
+  bool is_sliced() const { return !slices_->empty(); }
+  const KeyWrites& sliced_writes() const { return sliced_writes_; }
+  // Says that all `keys` of a range were deleted. The range must live as long as this object.
+  void NoteEmptied(const KeyRange& range, uint64_t keys);
+  // Tells `live` about these ranges, after it has forgotten the keys of the slices. The next read
+  // would otherwise have to pass all their deletions on disk.
+  void IndexEmptiedRanges();
 
   MvccView* view() { return &view_; }
   Overlay* overlay() { return &overlay_; }
@@ -62,6 +81,7 @@ class BatchWriter {
   rocksdb::WriteBatch* batch() { return batch_; }
 
  private:
+  void AddVersions(bool is_slice);
   void Write(const KeyVersion& version, Revision previous);
   void AddToBatch(const KeyVersion& version, bool is_apart);
 
@@ -71,7 +91,13 @@ class BatchWriter {
   int64_t revision_;
   uint32_t sub_ = 0;  // Revision::sub of the next change
   rocksdb::WriteBatch* batch_;
-  std::vector<Change>* const changes_;
+  SlicedBatch* const slices_;
+  std::vector<Change>* changes_;
+  bool may_keep_apart_ = false;
+  bool has_apart_ = false;
+  SlicedVersions sliced_;
+  KeyWrites sliced_writes_;
+  std::vector<std::pair<KeyRange, uint64_t>> emptied_;  // since the last put
   Overlay overlay_;
   MvccView view_;
   std::string data_key_;  // scratch

@@ -19,7 +19,9 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
   }
   const BoundedIterator it(db_, kv_.get(), RevisionKey({target_ + 1, 0}));
   it->Seek(RevisionKey(next_));
-  for (size_t i = 0; i < entries_max && it->Valid(); ++i, it->Next()) {
+  constexpr size_t kKeyBytesMax = 1 << 20;  // a single key can be as large as a request
+  size_t key_bytes = 0;
+  for (size_t i = 0; i < entries_max && key_bytes < kKeyBytesMax && it->Valid(); ++i, it->Next()) {
     const std::string_view key(it->key().data(), it->key().size());
     Revision revision;
     RevisionRecord record;
@@ -28,6 +30,7 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
       status = DecodeRevisionRecord(key, {it->value().data(), it->value().size()}, &record);
     }
     RAFTKV_CHECK(status.ok(), status.ToString());
+    key_bytes += record.user_key.size();
     if (revision.main > applied->compacted_to && !record.previous.none()) {
       Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline);
     }

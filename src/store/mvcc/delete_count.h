@@ -1,6 +1,6 @@
-// Limits how many keys a write may delete at once. Every member holds everything that a write
-// deletes in memory until its batch is written, so deleting an unlimited range could crash all
-// members.
+// Limits how many keys a write may delete at once. A deletion takes disk space until it is compacted,
+// and is allowed on a nearly full disk, so deleting an unlimited range could fill every member's disk.
+// Members up to version 0.4.0 also hold all of a write's deletions in memory.
 //
 // The member that receives a request checks the limit against its own state, before it proposes
 // anything. Once a write is in the log it is applied, however many keys it deletes by then.
@@ -14,12 +14,10 @@
 
 namespace raftkv::store {
 
-// Limits the keys that one write deletes. A deleted key takes 350 bytes and five times its own
-// length in memory (kVersionBytes, overlay.h), so these limits allow 850 MB.
+// These also decide where the end of a large lease is split, so all members must have the same.
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
-  uint64_t memory_max = UINT64_MAX;  // for a member with a memory limit
 };
 
 // Returns ErrTooManyDeletes if `request` would delete more at revision `at`. Looks at keys until

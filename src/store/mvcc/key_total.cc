@@ -8,7 +8,7 @@ KeyWrites KeyTotal::Follow(const Overlay& batch, int64_t revision, bool has_gaps
   revision_ = revision;
   KeyWrites writes;
   const auto add = [&](const KeyVersion& version) {
-    ++(version.tombstone ? writes.deletes : writes.puts);
+    writes.Add(version);
     if (!version.tombstone && version.version != 1) return;
     const int difference = version.tombstone ? -1 : 1;
     if (IsCounted(version.key)) {
@@ -27,6 +27,15 @@ KeyWrites KeyTotal::Follow(const Overlay& batch, int64_t revision, bool has_gaps
     counted_ = {.keys = 0, .next = std::string()};
     journal_.reset();
   }
+  return writes;
+}
+
+KeyWrites KeyTotal::Follow(const KeyWrites& writes, int64_t revision, bool has_gaps) {
+  const std::lock_guard lock(mutex_);
+  revision_ = revision;
+  counted_.keys += static_cast<int64_t>(writes.created) - static_cast<int64_t>(writes.deletes);
+  if (has_gaps || counted_.next) counted_ = {.keys = 0, .next = std::string()};
+  journal_.reset();
   return writes;
 }
 

@@ -22,6 +22,12 @@ namespace raftkv::store {
 struct KeyWrites {
   uint64_t puts = 0;
   uint64_t deletes = 0;
+  uint64_t created = 0;  // the puts of keys that did not exist
+
+  void Add(const KeyVersion& version) {
+    ++(version.tombstone ? deletes : puts);
+    if (version.version == 1) ++created;
+  }
 };
 
 // Belongs to one column family. Thread-safe.
@@ -42,6 +48,8 @@ class KeyTotal {
   // Takes note of a batch that was written, and has brought the store to `revision`. If it `has_gaps`,
   // its versions don't tell which keys are new. Returns what it wrote.
   KeyWrites Follow(const Overlay& batch, int64_t revision, bool has_gaps);
+  // Does the same for a batch whose keys are no longer in memory. An unfinished count begins again.
+  KeyWrites Follow(const KeyWrites& writes, int64_t revision, bool has_gaps);
 
   // Counts the next stretch. One thread at a time.
   Status Step(const Count& count);

@@ -7,8 +7,10 @@
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/iterator.h"
+#include "store/live/merged_scan.h"
 #include "store/mvcc/history.h"
 #include "store/mvcc/key_cursor.h"
+#include "store/mvcc/sliced_versions.h"
 #include "store/records/value_record.h"
 
 namespace raftkv::store {
@@ -193,6 +195,7 @@ Status MvccView::Get(std::string_view key, int64_t at, std::optional<KeyVersion>
 
 Status MvccView::LoadValue(KeyVersion* version) {
   if (version->apart_bytes == 0) return Status::Ok();
+  if (sliced_ != nullptr && sliced_->LoadValue(version, &value_)) return Status::Ok();
   bool is_loaded = false;
   if (version->apart_bytes >= kApartValueBytes &&
       (live_ == nullptr || !has_met_large_inline_value_)) {
@@ -275,6 +278,10 @@ Status MvccView::Find(std::string_view key, int64_t at, Values values,
 
 Status MvccView::FindStored(std::string_view key, int64_t at, Values values,
                             std::optional<KeyVersion>* found) {
+  if (sliced_ != nullptr && (*found = sliced_->Find(key, at, &value_))) {
+    if ((*found)->tombstone) found->reset();
+    return Status::Ok();
+  }
   std::string* const value = values == Values::kSkip ? nullptr : &value_;
   if (live_ != nullptr && live_->Find(key, at, found, value)) return Status::Ok();
   return FindOnDisk(key, at, found);
@@ -335,7 +342,7 @@ Status MvccView::ScanKeys(const KeyRange& range, int64_t at, Values values, cons
   stubs_passed_ += 2;
   Status status = overlay_ != nullptr && !overlay_->versions().empty()
                       ? ScanMerged(range, at, values, visit)
-                      : Cursor(this, at, values, visit).Run(range.key, range.end);
+                      : ScanBelowOverlay(range, at, values, visit);
   scanned_at_ = 0;
   return status;
 }
@@ -344,32 +351,34 @@ Status MvccView::ScanMerged(const KeyRange& range, int64_t at, Values values,
                             const Visitor& visit) {
   auto written = overlay_->versions().lower_bound(range.key);
   const auto last = overlay_->versions().end();
-  bool goes_on = true;
-  const auto pass_on = [&](const KeyVersion* version) {
-    if (goes_on && version != nullptr && !version->tombstone) goes_on = visit(*version);
-  };
-  const auto visit_written_below = [&](std::string_view end) {
-    for (; goes_on && written != last && IsBelowEnd(written->first, end); ++written) {
-      pass_on(written->second.At(at));
-    }
-  };
-  const Visitor merge = [&](const KeyVersion& stored) {
-    if (!stored.key.empty()) visit_written_below(stored.key);
+  const auto next_written = [&] {
     // A version of this batch hides every stored one; if all of them are too new, none does.
-    const bool is_written = written != last && written->first == stored.key;
-    const KeyVersion* const version = is_written ? (written++)->second.At(at) : nullptr;
-    pass_on(version != nullptr ? version : &stored);
-    return goes_on;
+    const KeyVersion* version = nullptr;
+    while (version == nullptr && written != last && IsBelowEnd(written->first, range.end)) {
+      version = (written++)->second.At(at);
+    }
+    return version;
   };
-  RAFTKV_RETURN_IF_ERROR(Cursor(this, at, values, merge).Run(range.key, range.end));
-  visit_written_below(range.end);
-  return Status::Ok();
+  const auto scan_older = [&](const Visitor& to) {
+    return ScanBelowOverlay(range, at, values, to);
+  };
+  return MergedScan(next_written, scan_older, visit);
+}
+
+Status MvccView::ScanBelowOverlay(const KeyRange& range, int64_t at, Values values,
+                                  const Visitor& visit) {
+  const auto scan_stored = [&](const Visitor& to) {
+    return Cursor(this, at, values, to).Run(range.key, range.end);
+  };
+  if (sliced_ == nullptr) return scan_stored(visit);
+  SlicedVersions::Reader sliced(*sliced_, range.key, range.end, at);
+  return MergedScan([&] { return sliced.Next(); }, scan_stored, visit);
 }
 
 StatusOr<std::optional<std::string>> MvccView::CountKnown(const KeyRange& range, int64_t at,
                                                           int64_t* count) {
   if (!IsBelowEnd(range.key, range.end)) return std::optional<std::string>();
-  if (live_ == nullptr) return std::optional<std::string>(range.key);
+  if (live_ == nullptr || sliced_ != nullptr) return std::optional<std::string>(range.key);
   std::optional<std::string> rest = live_->Count(range.key, range.end, at, count);
   if (overlay_ == nullptr || rest == range.key) return rest;
   const std::string_view end = rest ? *rest : range.end;

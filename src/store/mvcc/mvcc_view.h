@@ -24,6 +24,8 @@
 
 namespace raftkv::store {
 
+class SlicedVersions;
+
 // Holds the user keys of a request, from etcd's (key, range_end) pair.
 struct KeyRange {
   std::string_view key;
@@ -69,6 +71,9 @@ class MvccView {
   // see the same state, as nobody else writes.
   static MvccView ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* overlay,
                            LiveIndex* live);
+
+  // Makes such a view also see `sliced`, which is older than the overlay and newer than RocksDB.
+  void Include(const SlicedVersions* sliced) { sliced_ = sliced; }
 
   // Finds the newest version of `key` at or below revision `at`. `found` is empty if there is no
   // such version or it is a tombstone. `found` stays valid until the next read from this view.
@@ -135,11 +140,13 @@ class MvccView {
   Status FindOnDisk(std::string_view key, int64_t at, std::optional<KeyVersion>* found);
   Status ScanKeys(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
   Status ScanMerged(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
+  Status ScanBelowOverlay(const KeyRange& range, int64_t at, Values values, const Visitor& visit);
 
   rocksdb::DB* db_;
   FamilyHandle kv_;         // declared before the iterators, which must be destroyed first
   const Overlay* overlay_;  // null: none
   LiveIndex* live_;         // null: none
+  const SlicedVersions* sliced_ = nullptr;
   // Makes all iterators see the same state; null if there is only one, or nobody else writes.
   std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
   bool bulk_ = false;

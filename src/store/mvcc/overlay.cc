@@ -16,10 +16,20 @@ void Overlay::Add(const KeyVersion& version) {
   const auto it = versions_.try_emplace(versions_.end(), version.key);
   if (versions_.size() == keys_before) it->second.older.push_back(it->second.newest);
   it->second.newest = version;
-  bytes_ += kVersionBytes + kVersionKeys * version.key.size() + version.value.size();
+  bytes_ += VersionBytes(version.key) + version.value.size();
 }
 
-std::string_view Overlay::Keep(std::string_view bytes) { return kept_.emplace_back(bytes); }
+std::string_view Overlay::Keep(std::string_view bytes) {
+  if (bytes.empty()) return {};
+  char* const copy = static_cast<char*>(memory_.allocate(bytes.size(), 1));
+  return {copy, bytes.copy(copy, bytes.size())};
+}
+
+void Overlay::Clear() {
+  versions_.clear();
+  memory_.release();
+  bytes_ = 0;
+}
 
 const Overlay::Versions* Overlay::Find(std::string_view key) const {
   auto it = versions_.find(key);

@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory_resource>
 #include <string>
@@ -21,6 +20,9 @@ namespace raftkv::store {
 // 10 bytes, 550 with 100, 4,800 with 1,000.
 inline constexpr size_t kVersionBytes = 350;
 inline constexpr size_t kVersionKeys = 5;
+inline size_t VersionBytes(std::string_view key) {
+  return kVersionBytes + kVersionKeys * key.size();
+}
 
 // The apply thread owns this object.
 class Overlay {
@@ -39,11 +41,12 @@ class Overlay {
   Overlay() : versions_(&memory_) {}
 
   // Adds `version`, which must be newer than the versions of its key added before. Its key and
-  // value must live as long as the overlay.
+  // value must live until Clear.
   void Add(const KeyVersion& version);
 
-  // Returns a copy of `bytes` that lives as long as the overlay.
+  // Returns a copy of `bytes` that lives until Clear.
   std::string_view Keep(std::string_view bytes);
+  void Clear();
 
   const Versions* Find(std::string_view key) const;
   const Map& versions() const { return versions_; }
@@ -52,9 +55,9 @@ class Overlay {
   size_t bytes() const { return bytes_; }
 
  private:
-  std::pmr::monotonic_buffer_resource memory_;  // for the map's nodes, all freed together
+  std::pmr::monotonic_buffer_resource
+      memory_;  // for the map's nodes and for Keep, all freed together
   Map versions_;
-  std::deque<std::string> kept_;
   size_t bytes_ = 0;
 };
 

@@ -90,6 +90,7 @@ Status Transaction::Put(const etcdserverpb::PutRequest& request, std::string_vie
 
 Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request, std::string_view value,
                                etcdserverpb::PutResponse* response) {
+  writer_->MakeRoom();
   std::optional<KeyVersion> previous;
   const bool answers = request.prev_kv() && room_.open();
   const bool needs_value = answers || request.ignore_value();
@@ -118,6 +119,22 @@ Status Transaction::ExecutePut(const etcdserverpb::PutRequest& request, std::str
 
 Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                                 etcdserverpb::DeleteRangeResponse* response) {
+  const KeyRange range = KeyRange::Of(request.key(), request.range_end());
+  int64_t deleted = 0;
+  std::string next_key;
+  for (KeyRange rest = range;; rest.key = next_key) {
+    RAFTKV_ASSIGN_OR_RETURN(next_key, DeleteSome(rest, request.prev_kv(), &deleted, response));
+    if (next_key.empty()) break;
+  }
+  writer_->NoteEmptied(range, static_cast<uint64_t>(deleted));
+  response->set_deleted(deleted);
+  response->mutable_header()->set_revision(bounds().revision);
+  return Status::Ok();
+}
+
+// Deletes as many keys as the writer has room for. Returns the first key that is left, or "" if none is.
+StatusOr<std::string> Transaction::DeleteSome(const KeyRange& range, bool prev_kv, int64_t* deleted,
+                                              etcdserverpb::DeleteRangeResponse* response) {
   // Found first, then deleted: a scan must not see the writes it causes.
   struct Found {
     std::string_view key;
@@ -125,26 +142,31 @@ Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
     int64_t lease;
   };
   std::vector<Found> found;
+  std::string next_key;
+  size_t free_bytes = writer_->MakeRoom();
   Status loaded = Status::Ok();
-  const Values values = request.prev_kv() && room_.open() ? Values::kSome : Values::kSkip;
-  RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()),
-                                     bounds().revision, values, [&](KeyVersion version) {
-                                       found.push_back({writer_->overlay()->Keep(version.key),
-                                                        version.mod, version.lease});
-                                       if (!request.prev_kv() || !room_.open()) return true;
-                                       if (room_.Take(AnswerBytes(version))) {
-                                         loaded = view_->LoadValue(&version);
-                                         ToKeyValue(version, response->add_prev_kvs());
-                                       } else {
-                                         *response = {};  // unlike Clear, frees what it held
-                                       }
-                                       return loaded.ok();
-                                     }));
+  const auto take = [&](KeyVersion version) {
+    if (free_bytes == 0) {
+      next_key = version.key;
+      return false;
+    }
+    free_bytes -= std::min(free_bytes, VersionBytes(version.key));
+    found.push_back({writer_->overlay()->Keep(version.key), version.mod, version.lease});
+    if (!prev_kv || !room_.open()) return true;
+    if (room_.Take(AnswerBytes(version))) {
+      loaded = view_->LoadValue(&version);
+      ToKeyValue(version, response->add_prev_kvs());
+    } else {
+      *response = {};  // unlike Clear, frees what it held
+    }
+    return loaded.ok();
+  };
+  const Values values = prev_kv && room_.open() ? Values::kSome : Values::kSkip;
+  RAFTKV_RETURN_IF_ERROR(view_->Scan(range, bounds().revision, values, take));
   RAFTKV_RETURN_IF_ERROR(loaded);
   for (const Found& one : found) writer_->Delete(one.key, one.mod, one.lease);
-  response->set_deleted(static_cast<int64_t>(found.size()));
-  response->mutable_header()->set_revision(bounds().revision);
-  return Status::Ok();
+  *deleted += std::ssize(found);
+  return next_key;
 }
 
 Status Transaction::Run(const TxnRequest& request, etcdserverpb::TxnResponse* response) {

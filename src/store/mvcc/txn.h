@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -64,6 +65,8 @@ class Transaction {
   Status ExecuteOp(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp* response);
   Status ExecutePut(const etcdserverpb::PutRequest& request, std::string_view value,
                     etcdserverpb::PutResponse* response);
+  StatusOr<std::string> DeleteSome(const KeyRange& range, bool prev_kv, int64_t* deleted,
+                                   etcdserverpb::DeleteRangeResponse* response);
   void FreeAnswers();
 
   MvccView* view_;

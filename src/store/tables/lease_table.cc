@@ -7,7 +7,9 @@
 #include <rocksdb/options.h>
 
 #include "common/check.h"
+#include "store/live/merged_scan.h"
 #include "store/records/mvcc.h"
+#include "store/slices/sliced_batch.h"
 #include "store/tables/lease_reader.h"
 
 namespace raftkv::store {
@@ -46,33 +48,41 @@ bool LeaseTable::Takes(int64_t id) const {
 }
 
 void LeaseTable::Move(std::string_view user_key, int64_t from, int64_t to) {
-  if (from != 0) changed_keys_[{from, user_key}] = false;
+  if (from != 0) changed_keys_.insert_or_assign(changed_keys_.end(), {from, user_key}, false);
   if (to != 0) changed_keys_[{to, user_key}] = true;
 }
 
-// Merges two sorted lists: what is on disk, and what this batch changed.
+// Merges three sorted lists: what is stored, the slices of this batch, and its changes in memory.
 void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_view)>& take,
                             std::string_view first) const {
-  auto change = changed_keys_.lower_bound({id, first});
-  const auto has_change = [&] {
-    return change != changed_keys_.end() && change->first.first == id;
+  const auto scan_stored = [&](const VersionVisitor& visit) {
+    // The index is about to forget the keys of a sliced batch, so it need not learn them.
+    return UnversionedRecords(db_, kv_, slices_->empty() ? index_ : nullptr)
+        .ForEachLeaseKey(id, first, [&](std::string_view key) { return visit({.key = key}); });
   };
-  bool goes_on = true;
-  const auto take_changes_below = [&](std::string_view end) {
-    for (; goes_on && has_change() && IsBelowEnd(change->first.second, end); ++change) {
-      if (change->second) goes_on = take(change->first.second);
-    }
+  const auto scan_sliced = [&](const VersionVisitor& visit) {
+    const std::string prefix = LeaseAttachmentKey(id, "");
+    RunReader records(slices_->RunsOf(kLeaseKeyKind), LeaseAttachmentKey(id, first));
+    KeyVersion sliced;
+    const auto next_sliced = [&]() -> const KeyVersion* {
+      const RunRecord* const record = records.Next();
+      if (record == nullptr || !record->key.starts_with(prefix)) return nullptr;
+      sliced = {.key = record->key.substr(prefix.size()), .tombstone = record->is_deletion()};
+      return &sliced;
+    };
+    return MergedScan(next_sliced, scan_stored, visit);
+  };
+  auto change = changed_keys_.lower_bound({id, first});
+  KeyVersion changed;
+  const auto next_changed = [&]() -> const KeyVersion* {
+    if (change == changed_keys_.end() || change->first.first != id) return nullptr;
+    changed = {.key = change->first.second, .tombstone = !change->second};
+    ++change;
+    return &changed;
   };
   const Status status =
-      UnversionedRecords(db_, kv_, index_).ForEachLeaseKey(id, first, [&](std::string_view stored) {
-        take_changes_below(stored);
-        // What the batch says holds.
-        const bool exists = !has_change() || change->first.second != stored || (change++)->second;
-        if (goes_on && exists) goes_on = take(stored);
-        return goes_on;
-      });
+      MergedScan(next_changed, scan_sliced, [&](const KeyVersion& one) { return take(one.key); });
   RAFTKV_CHECK(status.ok(), "reading the keys of a lease: " + status.ToString());
-  take_changes_below("");
 }
 
 bool LeaseTable::HasKeyOutside(int64_t id, const KeySet& keys) const {
@@ -103,13 +113,17 @@ void LeaseTable::Flush(Index applied, rocksdb::WriteBatch* batch) {
     CheckWritten(lease ? batch->Put(kv_.get(), key, record) : batch->Delete(kv_.get(), key));
     index_->Store({.key = key, .mod = now, .tombstone = !lease, .value = record});
   }
+  changed_.clear();
+  FlushKeys(now, batch);
+}
+
+void LeaseTable::FlushKeys(Revision now, rocksdb::WriteBatch* batch) {
   for (const auto& [attachment, exists] : changed_keys_) {
     const std::string key = LeaseAttachmentKey(attachment.first, attachment.second);
     CheckWritten(exists ? batch->Put(kv_.get(), key, EncodeEmptyRecord(key))
                         : batch->Delete(kv_.get(), key));
-    index_->Store({.key = key, .mod = now, .tombstone = !exists});
+    if (!now.none()) index_->Store({.key = key, .mod = now, .tombstone = !exists});
   }
-  changed_.clear();
   changed_keys_.clear();
 }
 

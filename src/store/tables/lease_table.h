@@ -19,12 +19,14 @@
 
 namespace raftkv::store {
 
+class SlicedBatch;
+
 // The apply thread owns this object. Its functions abort on a RocksDB error or a damaged record.
 class LeaseTable {
  public:
-  // `index` is as in unversioned_records.h; Flush keeps it up to date.
-  LeaseTable(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index)
-      : db_(db), kv_(std::move(kv)), index_(index) {}
+  // `index` is as in unversioned_records.h; Flush keeps it up to date. Reads also see `slices`.
+  LeaseTable(rocksdb::DB* db, FamilyHandle kv, LiveIndex* index, const SlicedBatch* slices)
+      : db_(db), kv_(std::move(kv)), index_(index), slices_(slices) {}
 
   std::optional<Lease> Find(int64_t id) const;
   // Returns whether keys may be attached to the lease: it exists, and is not ending.
@@ -48,6 +50,8 @@ class LeaseTable {
 
   // Adds the changes to `batch`, which ends with the entry `applied`, and forgets them.
   void Flush(Index applied, rocksdb::WriteBatch* batch);
+  // Does that only for the attached keys. For a slice, `now` is none, and the index is left alone.
+  void FlushKeys(Revision now, rocksdb::WriteBatch* batch);
 
  private:
   using Attachment = std::pair<int64_t, std::string_view>;  // lease and key
@@ -55,6 +59,7 @@ class LeaseTable {
   rocksdb::DB* db_;
   FamilyHandle kv_;
   LiveIndex* index_;
+  const SlicedBatch* slices_;
 
   // Changes in the current batch: leases (none: removed), and attachments (false: removed).
   std::map<int64_t, std::optional<Lease>> changed_;

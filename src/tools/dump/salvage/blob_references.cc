@@ -11,6 +11,7 @@
 
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "store/engine/added_tables.h"
 #include "store/engine/engine_options.h"
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
@@ -30,8 +31,10 @@ enum EditTag : uint64_t {
   kLogNumber = 2,
   kNextFileNumber = 3,
   kLastSequence = 4,
+  kDeletedFile = 6,
   kPrevLogNumber = 9,
   kMinLogNumberToKeep = 10,
+  kNewFile = 100,
   kColumnFamily = 200,
   kColumnFamilyAdd = 201,
   kMaxColumnFamily = 203,
@@ -146,6 +149,47 @@ Status ListBlobFilesAgain(const std::string& db_path) {
   });
   if (stop) return {Code::kCorruption, manifest->path + " is damaged"};
   return store::ReplaceFile(manifest->path, file);
+}
+
+StatusOr<std::vector<std::string>> RecordsForAddedTables(
+    rocksdb::DB* db, const std::vector<rocksdb::ColumnFamilyHandle*>& families) {
+  uint64_t last_sequence = db->GetLatestSequenceNumber();
+  std::vector<std::string> records;
+  const auto append = [&records](std::initializer_list<uint64_t> numbers) {
+    for (const uint64_t number : numbers) AppendVarint(&records.back(), number);
+  };
+  constexpr uint64_t kLevel = 0;  // RepairDB uses no other
+  for (rocksdb::ColumnFamilyHandle* const family : families) {
+    rocksdb::TablePropertiesCollection properties;
+    RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(db->GetPropertiesOfAllTables(family, &properties),
+                                              "reading the properties of the tables"));
+    rocksdb::ColumnFamilyMetaData tables;
+    db->GetColumnFamilyMetaData(family, &tables);
+    for (const rocksdb::SstFileMetaData& table : tables.levels[kLevel].files) {
+      const auto sequence = store::SequenceOfAddedTable(*properties.at(table.db_path + table.name));
+      if (!sequence) continue;
+      last_sequence = std::max(last_sequence, *sequence);
+      records.emplace_back();
+      append({kColumnFamily, family->GetID(), kDeletedFile, kLevel, table.file_number});
+      records.emplace_back();
+      append({kColumnFamily, family->GetID(), kLastSequence, last_sequence});
+      append({kNewFile, kLevel, table.file_number, table.size});
+      // The low byte is the type of the record. A put (1) sorts before a deletion (0).
+      for (auto [key, type] : {std::pair(table.smallestkey, 1U), std::pair(table.largestkey, 0U)}) {
+        AppendLittleEndian64(&key, *sequence << 8 | type);
+        AppendLengthPrefixed(&records.back(), key);
+      }
+      append({*sequence, *sequence});
+    }
+  }
+  return records;
+}
+
+Status AppendToManifest(const std::string& db_path, const std::vector<std::string>& records) {
+  std::optional<store::ManifestFile> manifest = store::ReadManifest(db_path);
+  if (!manifest) return {Code::kIoError, "there is no MANIFEST in " + db_path};
+  for (const std::string& record : records) AppendLogRecord(record, &manifest->bytes);
+  return store::ReplaceFile(manifest->path, manifest->bytes);
 }
 
 StatusOr<std::vector<std::string>> DropUnreadableValues(rocksdb::DB* db, const std::string& db_path,

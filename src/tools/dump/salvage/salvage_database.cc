@@ -185,6 +185,13 @@ StatusOr<std::unique_ptr<SalvagedDatabase>> SalvagedDatabase::Make(
   RAFTKV_RETURN_IF_ERROR(ListBlobFilesAgain(path));
   std::unique_ptr<SalvagedDatabase> database(new SalvagedDatabase());
   RAFTKV_RETURN_IF_ERROR(database->Open(path));
+  RAFTKV_ASSIGN_OR_RETURN(const auto records,
+                          RecordsForAddedTables(database->db(), database->handles_));
+  if (!records.empty()) {
+    database.reset(new SalvagedDatabase());
+    RAFTKV_RETURN_IF_ERROR(AppendToManifest(path, records));
+    RAFTKV_RETURN_IF_ERROR(database->Open(path));
+  }
   RAFTKV_RETURN_IF_ERROR(database->ReadWal(db_path));
   if (rocksdb::ColumnFamilyHandle* const kv = database->family(database->KvFamily())) {
     RAFTKV_ASSIGN_OR_RETURN(database->lost_values_, DropUnreadableValues(database->db(), path, kv));
