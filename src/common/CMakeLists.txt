@@ -2,7 +2,7 @@ raftkv_library(raftkv_common
   SOURCES check.cc coding.cc crc32c.cc etcd_errors.cc identity.cc log.cc membership.cc
           membership_codec.cc percent.cc random_id.cc standard_streams.cc status.cc text.cc url.cc utf8.cc worker_pool.cc
           formats/base64.cc formats/moment.cc formats/quantities.cc formats/saved_text.cc formats/terminal.cc
-          formats/written_time.cc errors/wire_texts.cc files/new_file.cc ids/cluster_history.cc progress/work_meter.cc
+          formats/written_time.cc errors/wire_texts.cc files/new_file.cc ids/cluster_history.cc progress/work_judge.cc progress/work_meter.cc
           events/event_file.cc events/events.cc usage/prefix_tree.cc
   DEPENDS Threads::Threads OpenSSL::Crypto spdlog::spdlog absl::strings absl::time)
 # The simulator puts its own CheckFailed in place of this one, so it needs an object file of its own.

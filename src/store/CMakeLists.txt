@@ -9,7 +9,7 @@ raftkv_library(raftkv_engine
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc
     engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc
     merges/rewrite.cc merges/tier_plan.cc files/reserve_file_system.cc
-    files/scan_file_system.cc files/metered_file_system.cc
+    files/scan_file_system.cc files/metered_file_system.cc engine/write_room.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.

@@ -349,6 +349,7 @@ void KvStore::Write(rocksdb::WriteBatch* batch) {
   // The Raft log brings back what a crash takes from the memtable, and the applied record in this
   // very batch says from where; writing it to RocksDB's log as well would double the bytes.
   options.disableWAL = true;
+  engine_->AwaitRoomInKv(batch->GetDataSize());
   const rocksdb::Status status = engine_->db()->Write(options, batch);
   // Whether any of it is readable now is unknown. The restart starts from what is flushed.
   CheckStateWritten(status);

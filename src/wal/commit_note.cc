@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "common/coding.h"
+#include "common/progress/work_meter.h"
 #include "common/sealed_record.h"
 #include "store/files/rocksdb_status.h"
 
@@ -52,6 +53,7 @@ Status CommitNote::Write(LogPosition committed) {
   AppendLittleEndian64(&bytes, committed.term.value());
   AppendLittleEndian64(&bytes, committed.index.value());
   Seal(kCommitNoteKey, &bytes);
+  const MeteredIo io;
   const rocksdb::Status written = file_->Write(kCommitNoteOffset, bytes);
   return written.ok() ? Status::Ok() : store::FromRocksDb(written, "writing to the fence");
 }

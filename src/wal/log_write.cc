@@ -1,5 +1,7 @@
 #include "wal/log_write.h"
 
+#include "common/progress/work_meter.h"
+
 namespace raftkv::wal {
 namespace {
 
@@ -22,6 +24,7 @@ Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
   }
   const raft::AppendTask& newest = tasks.back();
   if (fence != nullptr) {
+    const MeteredIo io;
     const HardState& now = log->hard_state();
     RAFTKV_RETURN_IF_ERROR(
         Named(fence->Cover(now.term, now.vote, newest.last, newest.owed), "guarding"));
@@ -36,6 +39,7 @@ Status WriteToLog(store::Engine* engine, LogStore* log, Fence* fence,
   RAFTKV_RETURN_IF_ERROR(
       Named(store::FromRocksDb(engine->db()->Write(write, batch), "write"), "writing to"));
   if (batch->GetDataSize() > kBatchBytesKept) *batch = rocksdb::WriteBatch();
+  const MeteredIo io;
   RAFTKV_RETURN_IF_ERROR(Named(store::FromRocksDb(sync(), "sync"), "syncing"));
   return fence == nullptr ? Status::Ok() : Named(fence->Note(newest.last), "guarding");
 }

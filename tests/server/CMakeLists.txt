@@ -14,7 +14,7 @@ raftkv_test(server_auth_test
           activity/activity_tables_test.cc activity/event_journal_test.cc
   DEPENDS raftkv_server wal_testing)
 raftkv_test(health_test
-  SOURCES health/health_judge_test.cc health/work_meter_test.cc
+  SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc
   DEPENDS raftkv_replica)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc

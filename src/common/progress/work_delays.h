@@ -17,8 +17,7 @@ enum class WorkKind : uint8_t {
 inline constexpr size_t kWorkKinds = 3;
 
 struct WorkDelays {
-  // By kind: the longest that an operation has been blocked. Using a processor, or waiting for one,
-  // does not count.
+  // By kind: the longest that an operation has been blocked, as work_judge.h defines it.
   std::array<std::chrono::milliseconds, kWorkKinds> blocked{};
   // The age of the oldest operation, blocked or not.
   std::chrono::milliseconds oldest{0};

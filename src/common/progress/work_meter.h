@@ -6,10 +6,9 @@
 #pragma once
 
 #include <chrono>
-#include <cstdint>
-#include <map>
 
 #include "common/progress/work_delays.h"
+#include "common/progress/work_judge.h"
 
 namespace raftkv {
 
@@ -28,6 +27,24 @@ class MeteredWork {
   const WorkKind kind_;
 };
 
+// Marks a call of this thread to the file system for as long as it lives. Marks may nest.
+class MeteredIo {
+ public:
+  MeteredIo();
+  ~MeteredIo();
+  MeteredIo(const MeteredIo&) = delete;
+  MeteredIo& operator=(const MeteredIo&) = delete;
+};
+
+// Says, for as long as it lives, that this thread waits for flushes or for merges.
+class MeteredWait {
+ public:
+  explicit MeteredWait(Worker awaited);
+  ~MeteredWait();
+  MeteredWait(const MeteredWait&) = delete;
+  MeteredWait& operator=(const MeteredWait&) = delete;
+};
+
 // Not thread-safe.
 class WorkSampler {
  public:
@@ -36,18 +53,7 @@ class WorkSampler {
   WorkDelays Sample(std::chrono::milliseconds interval);
 
  private:
-  struct Operation {
-    int thread = 0;
-    WorkKind kind = WorkKind::kRead;
-    uint64_t number = 0;
-    auto operator<=>(const Operation&) const = default;
-  };
-  struct Times {
-    std::chrono::milliseconds age{0};
-    std::chrono::milliseconds blocked{0};
-  };
-
-  std::map<Operation, Times> unfinished_;
+  WorkJudge judge_;
 };
 
 }  // namespace raftkv

@@ -34,6 +34,7 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_
   engine.open_tables_max = tables_max;
   engine.reserve_bytes = options.free_space_reserve_bytes;
   engine.has_merge_planner = true;
+  engine.has_log_writer = true;
   return engine;
 }
 

@@ -15,6 +15,7 @@
 #include "store/engine/identity_codec.h"
 #include "store/engine/info_log.h"
 #include "store/engine/merge_guard.h"
+#include "store/engine/write_room.h"
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
@@ -277,6 +278,11 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
                             const std::vector<std::string>& kv_families, Access access) {
   rocksdb::DBOptions with_listener = db_options;
   with_listener.listeners.push_back(std::make_shared<BackgroundErrorLog>());
+  if (options.has_log_writer) {
+    // It comes after the listener above, which clears the errors that do no harm.
+    write_room_ = std::make_shared<WriteRoom>(options.kv_memtable_bytes);
+    with_listener.listeners.push_back(write_room_);
+  }
   // A read-only open must change nothing, and a test's own environment should hold only data. So
   // neither gets RocksDB's LOG file.
   const bool keep_log = access == Access::kWrite && options.env == nullptr;

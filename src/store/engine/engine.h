@@ -27,6 +27,7 @@
 namespace raftkv::store {
 
 class MergeGuard;
+class WriteRoom;
 
 // The directory's format. A directory with a higher number is refused.
 inline constexpr uint32_t kFormatVersion = 1;
@@ -67,6 +68,8 @@ struct EngineOptions {
   uint64_t reserve_bytes = 0;
   // If set, they also wait until the planner allows them (merges/merge_planner.h).
   bool has_merge_planner = false;
+  // Set if the log has a thread of its own, which writes of kv must not stall (write_room.h).
+  bool has_log_writer = false;
   bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
   // The place where OpenReadOnly may write its own info log while a node runs on the database.
@@ -123,6 +126,11 @@ class Engine {
   // Returns how much memory the index of live keys may take (live/live_index.h).
   uint64_t live_index_bytes() const { return live_index_bytes_; }
   int open_tables_max() const { return open_tables_max_; }
+
+  // Blocks until a batch of `bytes` can be written to kv without stalling the log.
+  void AwaitRoomInKv(uint64_t bytes);
+  // Returns what to add to RocksDB's limits on level 0 of kv.
+  int spare_level0_tables() const;
 
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
   Status FlushKv();
@@ -212,6 +220,7 @@ class Engine {
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a planner
+  std::shared_ptr<WriteRoom> write_room_;    // null without a log writer
   std::unique_ptr<rocksdb::Env> scan_env_;   // null unless it is scanned; must outlive db_
   std::unique_ptr<rocksdb::DB> db_;
   rocksdb::ColumnFamilyHandle* raft_meta_ = nullptr;

@@ -1,7 +1,9 @@
 // The applied state's column family: which one it is, and putting another in its place.
 #include <charconv>
+#include <chrono>
 #include <filesystem>
 #include <set>
+#include <thread>
 #include <utility>
 
 #include <rocksdb/metadata.h>
@@ -9,9 +11,11 @@
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include "common/log.h"
+#include "common/progress/work_meter.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/engine/write_room.h"
 #include "store/files/table_file_system.h"
 
 namespace raftkv::store {
@@ -292,7 +296,18 @@ Status Engine::MakeCheckpoint(const std::string& path) {
                      "making a checkpoint in " + path);
 }
 
+void Engine::AwaitRoomInKv(uint64_t bytes) {
+  if (write_room_) write_room_->AwaitWrite(db_.get(), kv().get(), bytes);
+}
+
+int Engine::spare_level0_tables() const { return write_room_ ? WriteRoom::kSpareTables : 0; }
+
 Status Engine::FlushKv() {
+  while (write_room_ && !write_room_->MayFlush(db_.get(), kv().get())) {
+    const MeteredWait wait(Worker::kMerge);
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  const MeteredWait wait(Worker::kFlush);
   rocksdb::FlushOptions flush;
   flush.wait = true;
   for (;;) {

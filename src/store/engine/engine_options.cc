@@ -8,6 +8,7 @@
 #include <rocksdb/version.h>
 
 #include "store/engine/kv_prefix.h"
+#include "store/engine/write_room.h"
 #include "store/files/wal_file_system.h"
 
 namespace raftkv::store {
@@ -184,7 +185,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   rocksdb::ColumnFamilyOptions family;
   family.disable_auto_compactions = !options.merges_tables || options.has_merge_planner;
   family.write_buffer_size = options.kv_memtable_bytes;
-  family.max_write_buffer_number = 3;
+  family.max_write_buffer_number = kKvMemtables;
   // Levels sized from the bottom up keep the space overhead near 10% whatever the data's size.
   family.level_compaction_dynamic_level_bytes = true;
   family.max_bytes_for_level_base = kLevelBaseMemtables * options.kv_memtable_bytes;
@@ -194,6 +195,11 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   family.level0_file_num_compaction_trigger = kLevel0Trigger;
   family.level0_slowdown_writes_trigger = kLevel0SlowsWrites;
   family.level0_stop_writes_trigger = kLevel0StopsWrites;
+  if (options.has_log_writer) {
+    family.max_write_buffer_number += WriteRoom::kSpareMemtables;
+    family.level0_slowdown_writes_trigger += WriteRoom::kSpareTables;
+    family.level0_stop_writes_trigger += WriteRoom::kSpareTables;
+  }
   family.target_file_size_base = kKvFileMebibytes << 20;
   // None where tables live for seconds, cheap on the way down, tight at the bottom where most of
   // the data rests. With dynamic levels the second one is that of every level below 0.

@@ -20,6 +20,8 @@ namespace raftkv::store {
 inline constexpr int kLevel0Trigger = 20;
 inline constexpr int kLevel0SlowsWrites = 48;
 inline constexpr int kLevel0StopsWrites = 60;
+// Writes of kv wait while it has this many full memtables.
+inline constexpr int kKvMemtables = 3;
 inline constexpr uint64_t kLevelBaseMemtables = 4;
 inline constexpr uint64_t kKvFileMebibytes = 64;
 

@@ -33,6 +33,42 @@ class MeteredFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
 };
 
+class MeteredWritableFile : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  using FSWritableFileOwnerWrapper::Append;
+  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    return target()->Append(data, options, debug);
+  }
+
+  rocksdb::IOStatus Flush(const rocksdb::IOOptions& options,
+                          rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    return target()->Flush(options, debug);
+  }
+
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
+                         rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    return target()->Sync(options, debug);
+  }
+
+  rocksdb::IOStatus RangeSync(uint64_t offset, uint64_t bytes, const rocksdb::IOOptions& options,
+                              rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    return target()->RangeSync(offset, bytes, options, debug);
+  }
+
+  rocksdb::IOStatus Close(const rocksdb::IOOptions& options,
+                          rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    return target()->Close(options, debug);
+  }
+};
+
 class MeteredFileSystem : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
@@ -48,6 +84,15 @@ class MeteredFileSystem : public rocksdb::FileSystemWrapper {
     const MeteredWork work(WorkKind::kRead);
     rocksdb::IOStatus status = target()->NewRandomAccessFile(path, options, out, debug);
     if (status.ok()) *out = std::make_unique<MeteredFile>(std::move(*out));
+    return status;
+  }
+
+  rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* out,
+                                    rocksdb::IODebugContext* debug) override {
+    const MeteredIo io;
+    rocksdb::IOStatus status = target()->NewWritableFile(path, options, out, debug);
+    if (status.ok()) *out = std::make_unique<MeteredWritableFile>(std::move(*out));
     return status;
   }
 };

@@ -1,4 +1,5 @@
-// Shows the reads of tables and blob files to the work meter (common/progress/work_meter.h).
+// Shows the reads of tables and blob files, and all writes and syncs, to the work meter
+// (common/progress/work_meter.h).
 #pragma once
 
 #include <memory>

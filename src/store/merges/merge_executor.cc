@@ -105,7 +105,8 @@ Status MergeExecutor::Apply(const MergeSettings& settings) {
   const std::tuple wanted(kv->GetName(), settings);
   if (std::exchange(applied_, wanted) == wanted) return Status::Ok();
   const auto limit = [&](int usual) {
-    return std::to_string(settings.may_stall_writes ? usual : 1'000'000);
+    return std::to_string(settings.may_stall_writes ? usual + engine_->spare_level0_tables()
+                                                    : 1'000'000);
   };
   const bool is_paused = settings.is_paused || !AllowsMerges(*engine_);
   const rocksdb::Status status = engine_->db()->SetOptions(
