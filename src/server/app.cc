@@ -217,7 +217,9 @@ void App::OnHealthChange(Health health) {
 
 void App::UpdateGrpcHealth() {
   const std::lock_guard lock(grpc_health_mutex_);
-  front_ends_->SetServing(knows_leader_ && !member_->raft_loop().health().is_sick() && !stopping_);
+  const RaftLoop& raft = member_->raft_loop();
+  front_ends_->SetServing(knows_leader_ && raft.has_replayed() && !raft.health().is_sick() &&
+                          !stopping_);
 }
 
 void App::OnMembershipCommitted(const Membership& membership) {
@@ -236,6 +238,7 @@ bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
 
 void App::LookForLeader() {
   api_->leases().LookForLeader();
+  api_->lock_retries().Tick();
   // Clients that share the loop notice a hang by themselves, because their pings get no answer.
   if (!client_loops_.empty() && !stopping_ && member_->raft_loop().LookForHang())
     OnHealthChange(member_->raft_loop().health());

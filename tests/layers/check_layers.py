@@ -110,7 +110,7 @@ LAYERS = {
                            not_own=IMPURE_COMMON),
     "server/space": Layer(["common", "server/space"], r"(?!)"),
     "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
-    "server/lease": Layer([*STORE, "server/lease"], r"(?!)"),
+    "server/lease": Layer([*STORE, "server/replica", "server/lease"], r"(?!)", MESSAGES),
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[3:]},

@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "store/store_harness.h"
 
@@ -14,47 +16,100 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
  protected:
   static constexpr int64_t kLease = 7;
 
+  using enum store::CommandType;
+
   LeaseMemberTest() {
     node_.store().SetLeaseObserver([this](const auto& events) { member_.OnEvents(events); });
-    etcdserverpb::LeaseGrantRequest grant;
-    grant.set_id(kLease);
-    grant.set_ttl(60);
-    node_.Apply(store::CommandType::kLeaseGrant, grant);
-    member_.OnRole(Term(1), NodeId(1));
+    LogGrant(kLease, 60);
+    Apply();
+    Lead();
+  }
+
+  void Lead() {
+    member_.OnRole(Term(), NodeId());
+    member_.OnRole(term(), NodeId(1));
     Settle();
+  }
+  Term term() { return node_.store().applied().position.term; }
+  void Report() {
+    const Index applied = node_.store().applied().position.index;
+    if (auto update = backlog_.TakeUpdate(true, commit_, applied)) member_.OnBacklog(*update);
+  }
+  // Shows a command to the backlog. The store never applies it.
+  void Show(Index index, const std::string& command) {
+    raft::AppendTask task;
+    Entry& entry = task.entries.emplace_back();
+    entry.index = last_ = index;
+    entry.term = term();
+    entry.kind = EntryKind::kCommand;
+    entry.payload = std::make_shared<const std::string>(command);
+    backlog_.OnAppend(task);
+    Report();
+  }
+  void Log(store::CommandType type, const std::string& body,
+           const store::SessionRef& session = {}) {
+    Show(node_.AppendRaw(type, body, session), store::EncodeCommand(type, 1, session, body));
+  }
+  Index LogGrant(int64_t id, int64_t ttl_s) {
+    etcdserverpb::LeaseGrantRequest grant;
+    grant.set_id(id);
+    grant.set_ttl(ttl_s);
+    Log(kLeaseGrant, grant.SerializeAsString());
+    return last_;
+  }
+  static std::string Revocation(int64_t id) {
+    etcdserverpb::LeaseRevokeRequest revoke;
+    revoke.set_id(id);
+    return revoke.SerializeAsString();
+  }
+  void Commit() {
+    commit_ = last_;
+    Report();
+    Settle();
+  }
+  void Apply() {
+    node_.ApplyPending();
+    Commit();
   }
 
   void Turn() {
-    now_ += std::chrono::milliseconds(1);
+    now_ += std::chrono::milliseconds(10);
     member_.SetTime(now_);
     member_.Work();
   }
-  // Answers the questions for a quorum, which includes applying what is committed.
-  void Settle() {
-    for (int turns = 0; turns < 3; ++turns) {
+  // Lets time pass, and answers the questions for a quorum.
+  void Settle(int ms = 30) {
+    for (; ms > 0; ms -= 10) {
       Turn();
-      if (!quorum_) continue;
-      node_.ApplyPending();
-      std::exchange(quorum_, nullptr)(Status::Ok());
+      if (quorum_) std::exchange(quorum_, nullptr)(Status::Ok());
     }
   }
-  void Renew() {
+  std::optional<int64_t> Renew(int64_t id = kLease) {
     ttl_.reset();
     const auto note = [this](const StatusOr<LeaseStanding>& standing) { ttl_ = standing->ttl_s; };
-    member_.Ask({kLease, /*renew=*/true, note, now_ + std::chrono::seconds(5)});
-    Turn();
+    member_.Ask({id, /*renew=*/true, note, now_ + std::chrono::seconds(5)});
+    Settle();
+    return ttl_;
   }
 
   store::TestNode node_;
   LeaseMember member_{{}, 1, &node_.store(), this};
   std::optional<int64_t> ttl_;
+  Backlog backlog_{Index()};
+  Index last_;
+  Index commit_;
+  std::vector<store::CommandType> proposed_;
+  std::function<void(const Status&)> end_proposal_;
 
  private:
   void SendQuestions(NodeId, const std::vector<LeaseRelay::Sent>&) override {}
   void SendAnswers(NodeId, const std::vector<LeaseAnswer>&) override {}
   void AskQuorum(std::function<void(const Status&)> done) override { quorum_ = std::move(done); }
-  void Propose(Term, store::CommandType, const std::string&,
-               std::function<void(const Status&)>) override {}
+  void Propose(Term, store::CommandType type, const std::string&,
+               std::function<void(const Status&)> done) override {
+    proposed_.push_back(type);
+    end_proposal_ = std::move(done);
+  }
   std::chrono::microseconds LastExpiryCost() override { return {}; }
   bool IsReadOnly() override { return false; }
 
@@ -63,23 +118,106 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
 };
 
 TEST_F(LeaseMemberTest, ALeaseIsNotRenewedWhileItsRevocationWaitsToBeApplied) {
-  Renew();
-  ASSERT_EQ(ttl_, 60);
-  etcdserverpb::LeaseRevokeRequest revoke;
-  revoke.set_id(kLease);
-  node_.Append(store::CommandType::kLeaseRevoke, revoke);
-  member_.OnRevocationCommitted(kLease);
-  Renew();
-  EXPECT_EQ(ttl_, std::nullopt);
-  Settle();
+  ASSERT_EQ(Renew(), 60);
+  Log(kLeaseRevoke, Revocation(kLease));
+  EXPECT_EQ(Renew(), std::nullopt);
+  Commit();
   EXPECT_EQ(ttl_, 0);
 }
 
 TEST_F(LeaseMemberTest, ARevocationThatFailsOnlyDelaysARenewal) {
-  member_.OnRevocationCommitted(kLease);
-  Renew();
-  Settle();
+  Log(kLeaseRevoke, Revocation(8), {"client", 1});
+  Apply();
+  Settle(58'000);
+  Log(kLeaseRevoke, Revocation(kLease), {"client", 1});
+  Commit();
+  EXPECT_EQ(Renew(), std::nullopt);
+  Settle(4000);
+  Apply();
   EXPECT_EQ(ttl_, 60);
+  EXPECT_TRUE(proposed_.empty());
+}
+
+TEST_F(LeaseMemberTest, ANewLeaderThatIsBehindRenewsAllButTheLeasesThatItsLogEnds) {
+  const Index granted = LogGrant(8, 60);
+  LogGrant(9, 60);
+  Apply();
+  Log(kLeaseExpire, store::EncodeLeaseExpiry({term(), {{8, granted}}}));
+  Log(kLeaseRevoke, Revocation(9));
+  LogGrant(10, 30);
+  Commit();
+  Lead();
+  EXPECT_EQ(Renew(kLease), 60);
+  EXPECT_EQ(Renew(8), 0);
+  EXPECT_EQ(Renew(9), 0);
+  EXPECT_EQ(Renew(10), 30);
+  EXPECT_EQ(Renew(11), 0);
+}
+
+TEST_F(LeaseMemberTest, ALeaseThatIsGrantedAgainIsNotSaidToBeOver) {
+  Log(kLeaseRevoke, Revocation(kLease));
+  LogGrant(kLease, 30);
+  Commit();
+  EXPECT_EQ(Renew(), std::nullopt);
+  Apply();
+  EXPECT_EQ(ttl_, 30);
+}
+
+TEST_F(LeaseMemberTest, AFormerLeadersGrantGetsTheGracePeriodWhenItIsApplied) {
+  LogGrant(8, 2);
+  Lead();
+  Apply();
+  Settle(2900);
+  EXPECT_TRUE(proposed_.empty());
+  Settle(1000);
+  EXPECT_EQ(proposed_, std::vector{kLeaseExpire});
+}
+
+TEST_F(LeaseMemberTest, ANewLeaderIgnoresARemainingTimeThatItsLogClears) {
+  const Index granted = LogGrant(8, 600);
+  Log(kLeaseCheckpoint, store::EncodeLeaseCheckpoint({term(), {{8, granted, 1}}}));
+  Apply();
+  Log(kLeaseCheckpoint, store::EncodeLeaseCheckpoint({term(), {{8, granted, 0}}}));
+  Lead();
+  Settle(5000);
+  EXPECT_EQ(Renew(8), std::nullopt);
+  ASSERT_EQ(proposed_, std::vector{kLeaseCheckpoint});
+  end_proposal_(Status::Ok());
+  Settle();
+  EXPECT_EQ(ttl_, 600);
+}
+
+TEST_F(LeaseMemberTest, AnOverwrittenRevocationIsForgotten) {
+  Show(last_ + 1, store::EncodeCommand(kLeaseRevoke, 1, {}, Revocation(kLease)));
+  raft::AppendTask task;
+  task.truncate_from = last_;
+  backlog_.OnAppend(task);
+  Report();
+  Lead();
+  EXPECT_EQ(Renew(), 60);
+}
+
+TEST_F(LeaseMemberTest, EntriesFromBeforeTheStartMayRevokeAnyLease) {
+  last_ = node_.AppendRaw(kLeaseRevoke, Revocation(kLease));
+  backlog_ = Backlog(last_);
+  Commit();
+  Lead();
+  EXPECT_EQ(Renew(), std::nullopt);
+  Apply();
+  Settle();
+  EXPECT_EQ(ttl_, 0);
+}
+
+TEST_F(LeaseMemberTest, ARevocationThatDoesNotFitTheBacklogStillCounts) {
+  store::LeaseExpiry many{term(), {}};
+  many.leases.assign(LeaseBacklog::kChangesMax, {8, Index(1)});
+  Show(node_.AppendNoop(),
+       store::EncodeCommand(kLeaseExpire, 1, {}, store::EncodeLeaseExpiry(many)));
+  Log(kLeaseRevoke, Revocation(kLease));
+  Commit();
+  EXPECT_EQ(Renew(), std::nullopt);
+  Apply();
+  EXPECT_EQ(ttl_, 0);
 }
 
 }  // namespace

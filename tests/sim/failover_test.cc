@@ -122,6 +122,7 @@ class SteppedCluster {
   static constexpr int64_t kLease = 7;
   std::set<int> cut_off;  // their messages are held, in both directions
   uint64_t delay_ms = 1;
+  bool applies = true;
   std::map<uint64_t, Answer> answers;
 
  private:
@@ -137,7 +138,7 @@ class SteppedCluster {
     if (each->HasLeaseWork()) each->WorkOnLeases();
     each->Wake();
     if (each->HasLogWork()) each->WriteLog();
-    while (each->HasApplyWork()) each->ApplySome();
+    while (applies && each->HasApplyWork()) each->ApplySome();
     if (each->HasReports()) each->Report();
     for (Packet& packet : each->TakeOutbox())
       packets_.emplace(now_us_ + delay_ms * 1000, std::move(packet));
@@ -253,6 +254,40 @@ TEST(Failover, ASuccessorThatMissedTheQuickElectionHoldsRevocationsBackToo) {
   revoke.set_id(SteppedCluster::kLease);
   EXPECT_LT(cluster.Await(cluster.Write(5, store::CommandType::kLeaseRevoke, revoke)), 1200);
   EXPECT_FALSE(cluster.RenewsAtOnce(1));
+}
+
+TEST(Failover, ALeaderThatIsCutOffWhileItHandsOverRenewsNoLeaseThatWasRevoked) {
+  SteppedCluster cluster(3);
+  cluster.Grant(60);
+  cluster.Run(1100);
+  cluster.Await(cluster.Renew(1));
+  cluster.node(1).TransferLeadership(NodeId(2));
+  cluster.Until([&] { return cluster.node(2).core().role() != raft::Role::kFollower; });
+  cluster.cut_off = {1};
+  ASSERT_TRUE(cluster.RenewsAtOnce(1));
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(SteppedCluster::kLease);
+  EXPECT_LT(cluster.Await(cluster.Write(2, store::CommandType::kLeaseRevoke, revoke)), 1200);
+  EXPECT_FALSE(cluster.RenewsAtOnce(1));
+}
+
+TEST(Failover, RenewalsDoNotWaitForApplyEvenIfTheyMustClearACheckpoint) {
+  SteppedCluster cluster(3);
+  cluster.Grant(600);
+  SimNode& first = cluster.node(1);
+  const store::Lease lease = *first.store().FindLease(SteppedCluster::kLease).value();
+  const std::string checkpoint =
+      store::EncodeLeaseCheckpoint({first.core().term(), {{lease.id, lease.granted, 300}}});
+  first.Write(1000,
+              store::EncodeCommand(store::CommandType::kLeaseCheckpoint, 1000, {}, checkpoint));
+  cluster.Run(100);
+  ASSERT_EQ(first.store().FindLease(lease.id).value()->remaining_s, 300);
+  cluster.applies = false;
+  cluster.Put(1);
+  cluster.Lead(2);
+  for (const int at : {1, 2, 3}) EXPECT_TRUE(cluster.RenewsAtOnce(at));
+  cluster.applies = true;
+  cluster.Until([&] { return first.store().FindLease(lease.id).value()->remaining_s == 0; });
 }
 
 TEST(Failover, WhatWaitsForASilentLeaderIsAnsweredRightAfterTheElectionAndAppliedOnce) {

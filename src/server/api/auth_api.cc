@@ -98,14 +98,14 @@ void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request,
     done(std::move(status), {});
     return;
   }
-  path_->Barrier(
-      [this, request = std::move(request), done = std::move(done)](raftkv::Status confirmed) {
-        if (!confirmed.ok()) {
-          done(std::move(confirmed), {});
-          return;
-        }
-        readers_->Post([this, request, done] { LogIn(request, done); });
-      });
+  path_->Barrier(ReadNeeds::kSettings, [this, request = std::move(request),
+                                        done = std::move(done)](raftkv::Status confirmed) {
+    if (!confirmed.ok()) {
+      done(std::move(confirmed), {});
+      return;
+    }
+    readers_->Post([this, request, done] { LogIn(request, done); });
+  });
 }
 
 void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,

@@ -108,7 +108,7 @@ void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
     done(std::move(status), {});
     return;
   }
-  path_->Barrier([answer, done = std::move(done)](Status status) {
+  path_->Barrier(ReadNeeds::kSettings, [answer, done = std::move(done)](Status status) {
     if (status.ok()) {
       answer();
     } else {

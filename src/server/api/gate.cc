@@ -191,7 +191,7 @@ void Gate::DecideAfterReplay(const RequestRules& rules, RequestContext* context,
       return then(Status::Ok());
     DecideAfterCatchUp(rules, context, request, then);
   };
-  parts_.path->AwaitReplay([this, decide](const Status& replayed) {
+  parts_.path->AwaitStart(*context, [this, decide](const Status& replayed) {
     parts_.readers->Post([decide, replayed] { decide(replayed); });
   });
 }
@@ -259,7 +259,7 @@ void Gate::CatchUp(std::function<void(const Status&)> then) const {
     // A new leader may have overwritten the entry that has_replayed_rights waits for. So a learner
     // catches up in the background, which opens the gate for later calls.
     if (!KnowsRights()) {
-      parts_.path->Barrier([this](const Status& caught_up) {
+      parts_.path->Barrier(ReadNeeds::kSettings, [this](const Status& caught_up) {
         if (caught_up.ok()) knows_rights_ = true;
       });
     }
@@ -267,7 +267,7 @@ void Gate::CatchUp(std::function<void(const Status&)> then) const {
     return;
   }
   // Checking a token may take too long for the event loop, on which the barrier ends.
-  parts_.path->Barrier([this, then = std::move(then)](const Status& status) {
+  parts_.path->Barrier(ReadNeeds::kSettings, [this, then = std::move(then)](const Status& status) {
     if (status.ok()) knows_rights_ = true;
     parts_.readers->Post([then, status] { then(status); });
   });

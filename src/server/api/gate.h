@@ -73,7 +73,7 @@ class Gate {
   // they stay open when rights change.
   StatusOr<std::shared_ptr<const store::Rights>> RightsOf(RequestContext* context) const;
 
-  // Calls `then` on another thread when this member has applied everything that was committed
+  // Calls `then` on another thread when this member has applied the changes of rights committed
   // before this call. Learners may be far behind, so they don't wait, and call `then` at once.
   void CatchUp(std::function<void(const Status&)> then) const;
 
@@ -145,7 +145,7 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
     };
     serve(static_cast<Request&&>(admitted), call->context, finish);
   };
-  if (kWaitsForReplay<Request> && !parts_.path->has_replayed()) {
+  if (kWaitsForReplay<Request> && parts_.path->IsStartingFor(call->context)) {
     PrepareFullCheck(call, request);
     AdmitLater(&Gate::DecideAfterReplay, call, request, serve_and_finish);
   } else if (AdmitAtOnce(call, request)) {
@@ -158,7 +158,7 @@ void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const S
 template <typename Request, typename Then>
 void Gate::Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const {
   const RequestRules& rules = kRulesOf<std::remove_const_t<Request>>;
-  if (!parts_.path->has_replayed()) {
+  if (parts_.path->IsStartingFor(*context)) {
     DecideAfterReplay(rules, context, std::move(request), std::move(then));
   } else if (!rules.needs_latest_rights && Decide(rules, context, *request).ok()) {
     then(Status::Ok());

@@ -93,7 +93,7 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
     parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(done));
     return;
   }
-  parts_.raft_loop->ReadBarrier([this, request, done = std::move(done)](raftkv::Status status) {
+  const auto list = [this, request, done = std::move(done)](raftkv::Status status) {
     etcdserverpb::AlarmResponse response;
     parts_.path->FillHeader(response.mutable_header());
     response.mutable_header()->set_revision(parts_.store->revision());
@@ -101,7 +101,8 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
       if (AsksForAlarm(request, alarm)) *response.add_alarms() = std::move(alarm);
     }
     done(std::move(status), std::move(response));
-  });
+  };
+  parts_.raft_loop->ReadBarrier(list, {}, /*internal=*/false, ReadNeeds::kSettings);
 }
 
 void MaintenanceApi::MoveLeader(etcdserverpb::MoveLeaderRequest request,
@@ -260,7 +261,7 @@ void MaintenanceApi::Ready(std::function<void(raftkv::Status)> done) {
     done(std::move(status));
     return;
   }
-  parts_.path->Barrier(std::move(done), ready_timeout_);
+  parts_.path->Barrier(ReadNeeds::kReadiness, std::move(done), ready_timeout_);
 }
 
 raftkv::Status MaintenanceApi::ReadOwnState() const {

@@ -91,7 +91,7 @@ class MaintenanceApi {
   void StopHashing() { stop_hashing_ = true; }
 
   // Answers OK when this node hears from a leader that a quorum follows, and has caught up with
-  // applying the log.
+  // applying the log or is only busy (ReadNeeds::kReadiness).
   void Ready(std::function<void(raftkv::Status)> done);
 
   // Reads from this member's own state, without asking other members and in spite of alarms. May
@@ -111,6 +111,7 @@ class MaintenanceApi {
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
   etcdserverpb::StatusResponse NodeStatus(int client_minor = 0) const;
   bool has_leader() const { return parts_.raft_loop->has_leader(); }
+  bool is_behind() const { return parts_.raft_loop->status().apply_lag.count() > 0; }
   Health health() const { return parts_.raft_loop->HealthFromOutside(); }
   // Returns the threads for calls that tell how the member is. The readers may all wait for a sick disk.
   WorkerPool* StatusThreads() const {

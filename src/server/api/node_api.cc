@@ -143,7 +143,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                 parts.dialer, parts.metrics, parts.complete_report, options.id}),
       activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
       revisions_(&path_, &alarms_, parts.store),
-      queue_parts_{&path_, &gate_, &methods_, &local_events_},
+      queue_parts_{&path_, &gate_, &methods_, &local_events_, &lock_retries_},
       methods_(WithMetrics(MakeMethods(), &calls_)) {}
 
 Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {

@@ -65,6 +65,7 @@ class NodeApi {
   RevisionApi& revisions() { return revisions_; }
   WatchApi& watch() { return watch_; }
   LeaseApi& leases() { return leases_; }
+  RetryQueue& lock_retries() { return lock_retries_; }
   const Methods& methods() const { return methods_; }
   const CallMetrics& calls() const { return calls_; }
   // Returns the pool that delivers the events of LocalStream calls.
@@ -77,6 +78,7 @@ class NodeApi {
   // Ends all watch and lease renewal streams, including those that are opened later. They would
   // otherwise go on for ever.
   void StopStreams() {
+    lock_retries_.Stop();
     watch_.StopStreams();
     leases_.StopStreams();
   }
@@ -126,6 +128,7 @@ class NodeApi {
   MonitorApi monitor_;
   ActivityApi activity_;
   RevisionApi revisions_;
+  RetryQueue lock_retries_;
   const QueueParts queue_parts_;
   LockApi locks_{&queue_parts_};
   ElectionApi elections_{&queue_parts_};

@@ -44,6 +44,7 @@ struct RequestContext {
   bool is_go_client = false;
   int client_minor = 0;         // 7 for etcd's Go client 3.7; 0 if the client does not say
   bool waits_in_queue = false;  // it is the watch of a Lock or Election call
+  bool leaves_queue = false;    // it deletes the key of such a call, even at a stuck member
   // When the client stops waiting.
   std::chrono::system_clock::time_point deadline = std::chrono::system_clock::time_point::max();
   // Is set when the client has gone, or has stopped waiting. Valid until the call is finished; null

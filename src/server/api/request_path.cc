@@ -34,7 +34,8 @@ void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
       /*internal=*/true, only_in);
 }
 
-void RequestPath::Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout) {
+void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
+                          std::chrono::milliseconds timeout) {
   // Asks after the barrier, so that a member that starts late finds the raise in the log.
   auto raise_if_awaited = [this, done = std::move(done)](Status confirmed) {
     const store::AppliedRecord applied = store_->applied();
@@ -47,7 +48,7 @@ void RequestPath::Barrier(std::function<void(Status)> done, std::chrono::millise
     raise.set_restored_at(applied.bumped_to);
     SubmitOwn(store::CommandType::kRaiseRevision, raise.SerializeAsString(), done);
   };
-  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout);
+  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, /*internal=*/false, needs);
 }
 
 Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {
@@ -66,7 +67,8 @@ Status RequestPath::CheckVoting() const {
 }
 
 Status RequestPath::CheckLeader(const RequestContext& context) const {
-  return context.requires_leader && !raft_loop_->has_leader() ? ErrNoLeader() : Status::Ok();
+  if (!context.requires_leader || raft_loop_->awaits_first_leader()) return Status::Ok();
+  return raft_loop_->has_leader() ? Status::Ok() : ErrNoLeader();
 }
 
 }  // namespace raftkv::server

@@ -71,19 +71,27 @@ class RequestPath {
   template <typename Response>
   void Read(bool serializable, Reading<Response> reading);
 
-  // Calls `done` with OK when this node has applied everything that was committed before the call.
-  // In a cluster that was just restored, it first has the revision raised. `timeout` is as for
-  // RaftLoop::ReadBarrier.
-  void Barrier(std::function<void(Status)> done, std::chrono::milliseconds timeout = {});
+  // Calls `done` with OK when this node has applied what it `needs` of the entries that were committed
+  // before the call. In a cluster that was just restored, it first has the revision raised. `timeout`
+  // is as for RaftLoop::ReadBarrier.
+  void Barrier(ReadNeeds needs, std::function<void(Status)> done,
+               std::chrono::milliseconds timeout = {});
 
-  // These three are as in RaftLoop.
   Health health() const { return raft_loop_->health(); }
-  bool has_replayed() const { return raft_loop_->has_replayed(); }
-  void AwaitReplay(std::function<void(Status)> done) { raft_loop_->AwaitReplay(std::move(done)); }
+  // Returns whether a call must wait with AwaitStart: for the replay of the log, or for the first
+  // election if it requires a leader.
+  bool IsStartingFor(const RequestContext& context) const {
+    return !raft_loop_->has_replayed() ||
+           (context.requires_leader && raft_loop_->awaits_first_leader());
+  }
+  void AwaitStart(const RequestContext& context, std::function<void(Status)> done) {
+    raft_loop_->AwaitStart(context.requires_leader, std::move(done));
+  }
 
   // Returns the error for requests that only voting members serve, or OK.
   Status CheckVoting() const;
   // Returns the error for a request that wants a leader while this node knows none, or OK.
+  // During the first election it returns OK, and leaves the decision to AwaitStart.
   Status CheckLeader(const RequestContext& context) const;
 
  private:

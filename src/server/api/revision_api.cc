@@ -80,7 +80,8 @@ void RevisionApi::Times(raftkvpb::TimesRequest request, const RequestContext& /*
 }
 
 void RevisionApi::RaiseIfRestored() {
-  if (store_->applied().awaits_raise) path_->Barrier([](const Status& /*status*/) {});
+  if (store_->applied().awaits_raise)
+    path_->Barrier(ReadNeeds::kEverything, [](const Status& /*status*/) {});
 }
 
 }  // namespace raftkv::server

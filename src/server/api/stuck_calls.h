@@ -11,6 +11,7 @@ namespace raftkv::server {
 // A member that is cut off can't tell whether others serve. So it sends away only the clients that
 // keep trying, and lets the rest wait for a leader.
 inline bool SendsAway(Health health, const RequestContext& context) {
+  if (context.leaves_queue) return false;
   return health.is_stuck() || (health.state == HealthState::kCutOff && context.is_go_client);
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "server/api/field_checks.h"
 #include "server/api/local_stream.h"
@@ -141,11 +142,12 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     return;
   }
   // A watch from "now" would otherwise get the events of the replay.
-  if (!parts_.path->has_replayed()) {
+  if (parts_.path->IsStartingFor(client->context)) {
     if (caught_up) return hub->Close(client, ErrCatchingUp());
     client->is_waiting = true;
-    parts_.path->AwaitReplay([this, client,
-                              request = std::move(request)](const Status& status) mutable {
+    parts_.path->AwaitStart(client->context, [this, client, request = std::move(request)](
+                                                 const Status& status) mutable {
+      if (status.reason() == Reason::kNoLeader) PostClose(client, status);
       PostRequest(client, std::move(request), status.ok() ? std::nullopt : std::optional(status));
     });
     return;
@@ -204,7 +206,7 @@ void WatchApi::CheckRights(WatchHub* hub) {
 }
 
 void WatchApi::CloseUnservableStreams(WatchHub* hub) {
-  if (leader_loss_.Tick(parts_.raft_loop->has_leader(),
+  if (leader_loss_.Tick(parts_.raft_loop->awaits_first_leader() || parts_.raft_loop->has_leader(),
                         parts_.raft_loop->status().leader_changes)) {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
   }

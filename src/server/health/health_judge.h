@@ -58,6 +58,8 @@ class HealthJudge {
   NodeId TakeSuccessor(std::span<const raft::PeerStatus> followers);
 
   Health health() const { return health_; }
+  // Returns whether the member may still be behind after a start, a snapshot or a broken link.
+  bool is_catching_up() const { return is_catching_up_; }
   const HealthLimits& limits() const { return limits_; }
   // Returns the members from which nothing arrives. Versions without notes are silent as followers.
   std::vector<NodeId> UnheardMembers() const;

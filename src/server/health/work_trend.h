@@ -18,6 +18,8 @@ struct HealthLimits {
   Millis hangs_after = unit * 3 / 2;
   // A member that catches up applies large batches with a cold cache.
   Millis catch_up_hangs_after = unit * 10;
+  // A member is no longer ready once a committed entry has waited this long to be applied.
+  Millis busy_max = unit * 30;
   // The time in slow operations after which the work counts as slow. A leader must give up before
   // its renewals are so late that a lease of 5 s ends.
   Millis slow_total = unit * 3 / 2;

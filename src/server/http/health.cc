@@ -119,8 +119,11 @@ std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
   const Status ready = AwaitReady(api);
   if (ready.ok()) return "";
   const Health health = api->maintenance().health();
-  return api->maintenance().has_leader() && health != Health() ? ErrorFor(health).message()
-                                                               : "RAFT NO LEADER";
+  if (api->maintenance().has_leader()) {
+    if (health != Health()) return ErrorFor(health).message();
+    if (api->maintenance().is_behind()) return ErrCatchingUp().message();
+  }
+  return "RAFT NO LEADER";
 }
 
 bool IsOrIsBelow(std::string_view path, std::string_view top) {

@@ -62,9 +62,9 @@ class LeaseKeeper {
 
   explicit LeaseKeeper(const LeaseKeeperOptions& options) : options_(options) {}
 
-  // Begins to keep the leases, as the leader of `term`. Call it when this node has applied an entry
-  // of that term. Pass the leases that exist to Load, and everything that happens to them to
-  // OnEvent; an event that the loaded lease already reflects does no harm.
+  // Begins to keep the leases, as the leader of `term`. Pass the leases that exist to Load, and
+  // everything that happens to them to OnEvent; an event that the loaded lease already reflects does
+  // no harm.
   void Lead(Term term, Time now);
   // Forgets everything.
   void StepDown();
@@ -94,6 +94,9 @@ class LeaseKeeper {
   // Returns a lease's TTL and remaining time, or nothing if the keeper does not have the lease
   // (which may not have been loaded yet).
   std::optional<LeaseStanding> Find(int64_t id, Time now);
+
+  // Returns whether the keeper has the lease that the entry `granted` has made.
+  bool Has(int64_t id, Index granted) { return Look(id, granted) != nullptr; }
 
   // Notices deadlines that have passed.
   void Tick(Time now);

@@ -54,16 +54,20 @@ void LeaseMember::OnRole(Term leads_in, NodeId leader) {
 }
 
 void LeaseMember::OnEvents(const std::vector<store::LeaseEvent>& events) {
-  for (const store::LeaseEvent& event : events) keeper_.OnEvent(event, now_);
+  using Kind = store::LeaseEvent::Kind;
+  for (const store::LeaseEvent& event : events) {
+    if (event.kind == Kind::kGranted && event.lease.granted <= inherited_to_) {
+      Load(event.lease);
+    } else if (event.kind != Kind::kCheckpointed) {  // checkpoints count from their commit
+      keeper_.OnEvent(event, now_);
+    }
+  }
   try_again_ = true;
 }
 
-void LeaseMember::OnRevocationCommitted(int64_t id) {
-  constexpr size_t kRememberedMax = 1000;
-  // A new leader applies all that is committed before it answers.
-  if (leads_in_.none()) return;
-  revoked_at_[id] = now_;
-  if (revoked_at_.size() > kRememberedMax) wants_quorum_ = true;
+void LeaseMember::OnBacklog(const BacklogUpdate& update) {
+  backlog_.Update(update);
+  try_again_ = true;
 }
 
 void LeaseMember::Ask(LeaseQuestion question) {
@@ -132,6 +136,7 @@ LeaseMember::Time LeaseMember::Lead() {
   keeper_.Tick(now_);
   if (now_ >= next_tick_) {
     next_tick_ = now_ + LeaseKeeper::kTick;
+    try_again_ = true;
     std::erase_if(waiting_, [this](const Waiting& waiting) {
       if (waiting.question.deadline > now_) return false;
       waiting.question.done(ErrTimeout());
@@ -141,7 +146,9 @@ LeaseMember::Time LeaseMember::Lead() {
   if (loading_ && now_ >= next_load_) LoadSome();
   if (try_again_) ServeWaiting();
   if (!keeper_.term().none() && !io_->IsReadOnly()) Propose();
-  if (keeper_.term().none() || wants_quorum_ || keeper_.WantsQuorum(now_)) AskQuorum();
+  if (keeper_.term().none() ? backlog_.is_complete() : wants_quorum_ || keeper_.WantsQuorum(now_)) {
+    AskQuorum();
+  }
   if (loading_ && now_ >= next_load_) return now_;
   const std::optional<Time> command = keeper_.NextCommand();
   if (!command || !keeper_.HasQuorum(now_) || io_->IsReadOnly()) return next_tick_;
@@ -149,6 +156,7 @@ LeaseMember::Time LeaseMember::Lead() {
 }
 
 void LeaseMember::Serve(Waiting waiting) {
+  waiting.pending = backlog_.Of(waiting.question.id);
   if (!TryToServe(waiting)) waiting_.push_back(std::move(waiting));
 }
 
@@ -162,13 +170,9 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
   // Asked for in time, so that a steady stream of renewals never has to wait for a quorum.
   if (now_ >= quorum_asked_ + options_.election_timeout / 2) wants_quorum_ = true;
   if (keeper_.term().none() || !keeper_.HasQuorum(now_)) return false;
-  if (revoked_at_.contains(question.id)) {
-    wants_quorum_ = true;
-    return false;
-  }
   std::optional<LeaseStanding> standing = keeper_.Find(question.id, now_);
   if (!standing) {
-    // It may have been granted a moment ago, and not be applied here.
+    // A newer leader may have granted it.
     if (quorum_asked_ < waiting.came) {
       wants_quorum_ = true;
       return false;
@@ -180,13 +184,17 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
         question.done(lease.status());
         return true;
       }
-      if (*lease) keeper_.Load(**lease, now_);
+      if (*lease) Load(**lease);
       standing = keeper_.Find(question.id, now_);
     }
-    if (!standing) {
-      question.done(LeaseStanding());
-      return true;
-    }
+  }
+  // Another member may have applied and acknowledged what is only in the log here.
+  if (!backlog_.IsApplied(standing ? waiting.pending.end : waiting.pending.grant)) {
+    return question.renew && TryToServeFromLog(question, standing.has_value());
+  }
+  if (!standing) {
+    question.done(LeaseStanding());
+    return true;
   }
   if (!question.renew) {
     question.done(*standing);
@@ -207,6 +215,32 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
   return true;
 }
 
+// A stream's responses are sent in order, so one renewal that waits holds up those of other leases.
+bool LeaseMember::TryToServeFromLog(const LeaseQuestion& question, bool exists) {
+  using enum store::CommandType;
+  // The lease must not run out while its renewal waits for a revocation that then fails.
+  if (exists) keeper_.Renew(question.id, now_);
+  const LeaseBacklog::Change* const change = backlog_.FindDecisive(question.id, *store_->auth());
+  // If the change is applied by now, the users may be newer than it, and its event is on the way.
+  if (change == nullptr || store_->applied().position.index >= change->index) return false;
+  if (change->type == kLeaseGrant) {
+    if (exists) return false;
+    ++renewals_;  // its TTL begins only when the grant is applied
+    question.done(LeaseStanding{change->ttl_s, change->ttl_s});
+    return true;
+  }
+  if (change->type == kLeaseExpire && !keeper_.Has(question.id, change->granted)) return false;
+  question.done(LeaseStanding());
+  return true;
+}
+
+// An unapplied checkpoint may set or clear the remaining time. To be safe in both cases, the lease
+// gets its full TTL, and its next renewal clears the remaining time.
+void LeaseMember::Load(store::Lease lease) {
+  if (!backlog_.IsApplied(backlog_.Of(lease.id).checkpoint)) lease.remaining_s = lease.ttl_s;
+  keeper_.Load(lease, now_);
+}
+
 // What is applied meanwhile comes as an event, after the page that is read here.
 void LeaseMember::LoadSome() {
   const StatusOr<std::vector<store::Lease>> leases = store_->Leases(loaded_to_, kLoadSize);
@@ -217,7 +251,7 @@ void LeaseMember::LoadSome() {
     next_load_ = now_ + options_.election_timeout;
     return;
   }
-  for (const store::Lease& lease : *leases) keeper_.Load(lease, now_);
+  for (const store::Lease& lease : *leases) Load(lease);
   if (leases->size() < kLoadSize) {
     loading_ = false;
     LogDebug("loaded the leases count={}", keeper_.counts().leases);
@@ -243,11 +277,11 @@ void LeaseMember::OnQuorum(Term term, Time asked, const Status& status) {
   if (!status.ok()) return;  // the next turn asks again
   if (keeper_.term().none()) {
     keeper_.Lead(term, now_);
+    inherited_to_ = backlog_.last();
     loading_ = true;
     loaded_to_.reset();
   }
   quorum_asked_ = asked;
-  std::erase_if(revoked_at_, [asked](const auto& revoked) { return revoked.second < asked; });
   keeper_.OnQuorum(asked);
   try_again_ = true;
 }
@@ -262,7 +296,15 @@ void LeaseMember::Propose() {
   }
   if (const std::optional<store::LeaseCheckpoint> checkpoint = keeper_.TakeCheckpoint(now_)) {
     ProposeOne(store::CommandType::kLeaseCheckpoint, store::EncodeLeaseCheckpoint(*checkpoint),
-               [this](LeaseFate fate) { keeper_.OnCheckpointEnd(fate, now_); });
+               [this, leases = checkpoint->leases](LeaseFate fate) {
+                 keeper_.OnCheckpointEnd(fate, now_);
+                 if (fate != LeaseFate::kApplied) return;
+                 for (const store::LeaseCheckpoint::One& one : leases) {
+                   const store::Lease lease{
+                       .id = one.id, .remaining_s = one.remaining_s, .granted = one.granted};
+                   keeper_.OnEvent({store::LeaseEvent::Kind::kCheckpointed, lease}, now_);
+                 }
+               });
   }
 }
 

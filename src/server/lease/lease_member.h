@@ -16,6 +16,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "server/lease/lease_backlog.h"
 #include "server/lease/lease_keeper.h"
 #include "server/lease/lease_relay.h"
 #include "store/kv_store.h"
@@ -42,11 +43,16 @@ class LeaseIo {
   virtual ~LeaseIo() = default;
   virtual void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) = 0;
   virtual void SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) = 0;
-  // Asks a quorum whether this node still leads, and waits until everything committed is applied.
+  // Asks a quorum whether this node still leads. Does not wait for anything to be applied.
   virtual void AskQuorum(std::function<void(const Status&)> done) = 0;
   // Writes a command to the log, if this node still leads in `term`.
   virtual void Propose(Term term, store::CommandType type, const std::string& body,
                        std::function<void(const Status&)> done) = 0;
+  // Returns whether Propose must answer when the command is committed, and not when it is applied.
+  // Renewals wait for checkpoints.
+  static bool EndsAtCommit(store::CommandType type) {
+    return type == store::CommandType::kLeaseCheckpoint;
+  }
   // Returns how long the apply thread worked on the last command that ended leases.
   virtual std::chrono::microseconds LastExpiryCost() = 0;
   // Returns whether an alarm forbids changes of the data. No lease ends meanwhile.
@@ -80,9 +86,9 @@ class LeaseMember {
   // is none unless this node leads.
   void OnRole(Term leads_in, NodeId leader);
   void OnEvents(const std::vector<store::LeaseEvent>& events);
-  // Reports that a revocation is committed. Another member may apply and acknowledge it before this
-  // one, so the lease is not renewed until it is applied here.
-  void OnRevocationCommitted(int64_t id);
+  // Reports what is in the log and not yet applied. Pass every update, in order, and after the
+  // events of the entries that it calls applied.
+  void OnBacklog(const BacklogUpdate& update);
   // Handles a question from another member. OnAnswer handles the leader's answer.
   void OnQuestion(NodeId from, const LeaseRelay::Sent& question);
   void OnAnswer(const LeaseAnswer& answer);
@@ -101,6 +107,7 @@ class LeaseMember {
     LeaseQuestion question;
     NodeId from;  // none: a client of this node
     Time came;
+    LeaseBacklog::Pending pending = {};  // when the question came
   };
 
   void SendQuestions();
@@ -111,6 +118,8 @@ class LeaseMember {
   void Serve(Waiting waiting);
   bool TryToServe(const Waiting& waiting);
   void ServeWaiting();
+  bool TryToServeFromLog(const LeaseQuestion& question, bool exists);
+  void Load(store::Lease lease);
   void LoadSome();
   void AskQuorum();
   void OnQuorum(Term term, Time asked, const Status& status);
@@ -127,6 +136,8 @@ class LeaseMember {
   NodeId leader_;
   LeaseKeeper keeper_;
   LeaseRelay relay_;
+  LeaseBacklog backlog_;
+  Index inherited_to_;  // a former leader may have renewed the leases granted up to here
   std::vector<Waiting> waiting_;
   bool try_again_ = false;  // something has happened that waiting_ may have waited for
   bool loading_ = false;
@@ -135,8 +146,6 @@ class LeaseMember {
   bool wants_quorum_ = false;
   bool asking_quorum_ = false;
   Time quorum_asked_{};  // when the last quorum check that succeeded began
-  // When revocations were committed that no quorum check has waited for yet, by lease.
-  std::map<int64_t, Time> revoked_at_;
   Time next_tick_{};
   Time next_expiry_{};  // when to look for questions whose time is up
   std::map<NodeId, std::vector<LeaseAnswer>> answers_;  // to send at the end of the turn

@@ -52,12 +52,8 @@ void LeaseLoop::OnRoleChange(const raft::RoleChange& change) {
   Post([this, leads_in, leader = change.leader] { member_.OnRole(leads_in, leader); });
 }
 
-void LeaseLoop::OnRevocationCommitted(const Entry& entry) {
-  const StatusOr<store::Command> command = store::DecodeCommand(entry.bytes());
-  etcdserverpb::LeaseRevokeRequest request;
-  // The apply thread ends the process if it can't be decoded.
-  if (!command.ok() || !request.ParseFromString(std::string(command->body))) return;
-  Post([this, id = request.id()] { member_.OnRevocationCommitted(id); });
+void LeaseLoop::OnBacklog(BacklogUpdate update) {
+  Post([this, update = std::move(update)] { member_.OnBacklog(update); });
 }
 
 void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
@@ -128,7 +124,7 @@ void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) 
 void LeaseLoop::AskQuorum(std::function<void(const Status&)> done) {
   raft_loop_->ReadBarrier([this, done = std::move(done)](
                               const Status& status) { Post([done, status] { done(status); }); },
-                          2 * options_.election_timeout, /*internal=*/true);
+                          2 * options_.election_timeout, /*internal=*/true, ReadNeeds::kNothing);
 }
 
 void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& body,
@@ -138,7 +134,7 @@ void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& b
       [this, done = std::move(done)](const store::ApplyResult& result) {
         Post([done, status = result.status] { done(status); });
       },
-      /*internal=*/true, term);
+      /*internal=*/true, term, EndsAtCommit(type));
 }
 
 std::chrono::microseconds LeaseLoop::LastExpiryCost() {

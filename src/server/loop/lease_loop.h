@@ -54,10 +54,10 @@ class LeaseLoop final : private LeaseIo {
   // Asks the leader for a lease's TTL and remaining time. `done` is called as for Renew.
   void Find(int64_t id, Done done) { Ask(id, /*renew=*/false, std::move(done)); }
 
-  // Pass role changes, revocations and other members' frames to the lease thread. The raft thread calls them, in
+  // Pass role changes, the backlog and other members' frames to the lease thread. The raft thread calls them, in
   // order.
   void OnRoleChange(const raft::RoleChange& change);
-  void OnRevocationCommitted(const Entry& entry);
+  void OnBacklog(BacklogUpdate update);
   void OnFrame(NodeId from, peer::v1::Frame&& frame);
 
   LeaseStats stats() const;

@@ -128,7 +128,8 @@ void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
   done(std::move(result));
 }
 
-void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal, Term only_in) {
+void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal, Term only_in,
+                     bool ends_at_commit) {
   const size_t bytes = command.size();
   const bool is_over_limit = !internal && inflight_bytes_ >= write_bytes_limit_;
   if (is_over_limit || !Admit(bytes, internal)) {
@@ -149,19 +150,24 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
   };
   write.deadline = Clock::now() + options_.request_timeout;
   write.only_in = only_in;
+  write.ends_at_commit = ends_at_commit;
   Mail mail(std::move(write));
   if (!Post(std::move(mail))) Refuse(std::get<ReplicaWrite>(mail).done, ErrStopped());
 }
 
-void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal) {
+void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal,
+                           ReadNeeds needs) {
   if (const Health now = health(); now.is_stuck() && !internal) return ready(ErrorFor(now));
-  if (!Admit(0, internal)) {
-    ready(ErrTooManyRequests());
-    return;
+  // Probes and logins have a limit of their own, because waiting writes may use up the other.
+  std::atomic<size_t>* const count = needs == ReadNeeds::kEverything ? &inflight_ : &partial_reads_;
+  if (count->fetch_add(1, std::memory_order_relaxed) >= options_.inflight_max && !internal) {
+    count->fetch_sub(1, std::memory_order_relaxed);
+    return ready(ErrTooManyRequests());
   }
   ReplicaRead read;
-  read.ready = [this, ready = std::move(ready)](Status status) {
-    Depart(0);
+  read.needs = needs;
+  read.ready = [count, ready = std::move(ready)](Status status) {
+    count->fetch_sub(1, std::memory_order_relaxed);
     ready(std::move(status));
   };
   read.deadline = Clock::now() + (timeout.count() > 0 ? timeout : options_.request_timeout);
@@ -189,14 +195,14 @@ void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready) {
   });
 }
 
-void RaftLoop::AwaitReplay(ReadCallback ready) {
+void RaftLoop::AwaitStart(bool requires_leader, ReadCallback ready) {
   if (!Admit(0, /*internal=*/false)) return ready(ErrTooManyRequests());
   const auto depart = [this, ready = std::move(ready)](Status status) {
     Depart(0);
-    if (status.ok()) has_replayed_ = true;  // the caller may look before this turn has ended
     ready(std::move(status));
   };
-  if (!Post(ReplayWaiter{{depart, Clock::now() + options_.request_timeout}})) depart(ErrStopped());
+  if (!Post(ReplayWaiter{{depart, Clock::now() + options_.request_timeout}, requires_leader}))
+    depart(ErrStopped());
 }
 
 void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
@@ -261,7 +267,6 @@ RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
     for (Mail& item : mail_) Handle(std::move(item));
     mail_.clear();
     replica_.Work(now, WallClockMs());
-    if (!has_replayed_) has_replayed_ = replica_.has_replayed();
     awaits_appended_ = replica_.AwaitsAppended();
     awaits_applied_ = replica_.AwaitsApplied();
     PublishStatus();
@@ -298,7 +303,7 @@ void RaftLoop::Handle(Mail&& mail) {
   } else if (auto* sent = std::get_if<SnapshotSent>(&mail)) {
     replica_.OnSnapshotSent(sent->to, sent->last);
   } else if (auto* waiter = std::get_if<ReplayWaiter>(&mail)) {
-    replica_.AwaitReplay(std::move(waiter->read));
+    replica_.AwaitStart(std::move(waiter->read), waiter->requires_leader);
   }
 }
 
@@ -342,6 +347,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
 void RaftLoop::PublishStatus() {
   RaftStatus status{replica_.status()};
   has_leader_ = replica_.has_leader();
+  if (awaits_first_leader_) awaits_first_leader_ = replica_.awaits_first_leader();
   term_.store(status.term.value(), std::memory_order_relaxed);
   std::lock_guard lock(status_mutex_);
   if (status_.lost_acknowledged != status.lost_acknowledged) {
@@ -384,13 +390,7 @@ void RaftLoop::SendSnapshot(NodeId to, Term term, Index first_index) {
 
 void RaftLoop::Apply(store::ApplyBatch batch) {
   uint64_t bytes = 0;
-  for (const Entry& entry : batch.entries) {
-    bytes += entry.bytes().size();
-    if (entry.kind == EntryKind::kCommand && hooks_.revocation_committed &&
-        store::HasCommandType(entry.bytes(), store::CommandType::kLeaseRevoke)) {
-      hooks_.revocation_committed(entry);
-    }
-  }
+  for (const Entry& entry : batch.entries) bytes += entry.bytes().size();
   bytes_applied_.fetch_add(bytes, std::memory_order_relaxed);
   apply_loop_->Submit(std::move(batch));
 }
@@ -416,8 +416,18 @@ void RaftLoop::OnHealthChange(Health health) {
   if (hooks_.health_changed) hooks_.health_changed(health);
 }
 
+void RaftLoop::OnBacklog(BacklogUpdate update) {
+  if (hooks_.backlog_changed) hooks_.backlog_changed(std::move(update));
+}
+
+void RaftLoop::OnReplayed() {
+  has_replayed_ = true;
+  if (hooks_.replayed) hooks_.replayed();
+}
+
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
   has_leader_ = replica_.has_leader();
+  awaits_first_leader_ = replica_.awaits_first_leader();
   if (hooks_.role_changed) hooks_.role_changed(change);
 }
 

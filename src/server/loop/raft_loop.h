@@ -63,8 +63,8 @@ struct RaftLoopHooks {
   std::function<void()> removed;
   // Receives another member's questions or answers about leases.
   std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
-  // Receives each committed revocation of a lease, before it is applied.
-  std::function<void(const Entry&)> revocation_committed;
+  std::function<void(BacklogUpdate)> backlog_changed;
+  std::function<void()> replayed;
 };
 
 // Public methods are thread-safe and never block, except Stop.
@@ -89,9 +89,9 @@ class RaftLoop final : private ReplicaIo {
   //
   // `done` runs on the apply thread or the raft thread, or immediately if the command is refused.
   // `internal` marks a command of the node itself, which is accepted regardless of the limit on
-  // requests. `only_in` is as in ReplicaWrite.
+  // requests. `only_in` and `ends_at_commit` are as in ReplicaWrite.
   void Write(std::string command, store::ApplyCallback done, bool internal = false,
-             Term only_in = {});
+             Term only_in = {}, bool ends_at_commit = false);
 
   // Sets the feature level that all members have (store/records/command.h). While this node leads
   // it refuses writes that need a higher one. The level is 1 until the first call.
@@ -103,15 +103,16 @@ class RaftLoop final : private ReplicaIo {
   // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
   // `internal` is as for Write.
   void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
-                   bool internal = false);
+                   bool internal = false, ReadNeeds needs = ReadNeeds::kEverything);
 
   // Does the same for a call on the thread of `loop`, and calls `ready` there. All such calls of one
   // round cost the raft thread as much as one.
   void ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready);
 
-  // These two are as in Replica. `ready` is called as by ReadBarrier.
+  // These three are as in Replica. `ready` is called as by ReadBarrier.
   bool has_replayed() const { return has_replayed_; }
-  void AwaitReplay(ReadCallback ready);
+  bool awaits_first_leader() const { return awaits_first_leader_; }
+  void AwaitStart(bool requires_leader, ReadCallback ready);
 
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
@@ -182,6 +183,7 @@ class RaftLoop final : private ReplicaIo {
   };
   struct ReplayWaiter {
     ReplicaRead read;
+    bool requires_leader = false;
   };
   struct Appended {
     raft::AppendSeq seq;
@@ -243,6 +245,8 @@ class RaftLoop final : private ReplicaIo {
   WorkDelays SampleWork() override;
   void SendHealthNote(NodeId to, const HealthNote& note) override;
   void OnHealthChange(Health health) override;
+  void OnBacklog(BacklogUpdate update) override;
+  void OnReplayed() override;
   void OnRoleChange(const raft::RoleChange& change) override;
   void OnMembershipChange(const Membership& membership) override;
   void OnMembershipCommitted(const Membership& membership) override;
@@ -260,6 +264,7 @@ class RaftLoop final : private ReplicaIo {
   Mailbox<Mail> mailbox_;
   std::atomic<uint64_t> term_{0};
   std::atomic<bool> has_leader_{false};
+  std::atomic<bool> awaits_first_leader_{true};  // cleared only after has_leader_ is set
   std::atomic<bool> has_replayed_{false};
   std::atomic<Health> health_;
   std::atomic<Clock::time_point> verdict_expires_{Clock::time_point::max()};
@@ -273,6 +278,7 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<uint64_t> bytes_applied_{0};
   std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<size_t> inflight_{0};
+  std::atomic<size_t> partial_reads_{0};
   std::atomic<size_t> inflight_bytes_{0};
   std::atomic<uint64_t> write_bytes_limit_{UINT64_MAX};
   std::atomic<size_t> peer_batches_{0};

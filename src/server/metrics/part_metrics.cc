@@ -84,6 +84,9 @@ void CollectRaft(Metrics* out, const RaftStatus& status) {
                   "Client writes that ended without a result from apply", status.proposals_failed);
   out->SetGauge("raftkv_raft_proposals_pending", "Client writes that wait for their outcome",
                 status.proposals_pending);
+  out->SetGauge("raftkv_apply_lag_seconds",
+                "Time for which a committed entry has been waiting to be applied",
+                std::chrono::duration<double>(status.apply_lag).count());
   out->SetCounter("raftkv_raft_forwarded_total", "Client writes sent on to the leader",
                   status.forwarded);
   out->SetCounter("raftkv_raft_reads_total", "Linearizable reads confirmed", status.reads);

@@ -152,9 +152,10 @@ RaftLoopHooks Member::HooksForRaft() {
   hooks.lease_frame = [this](NodeId from, peer::v1::Frame&& frame) {
     lease_loop_.OnFrame(from, std::move(frame));
   };
-  hooks.revocation_committed = [this](const Entry& entry) {
-    lease_loop_.OnRevocationCommitted(entry);
+  hooks.backlog_changed = [this](BacklogUpdate update) {
+    lease_loop_.OnBacklog(std::move(update));
   };
+  hooks.replayed = [this] { listener_->OnHealthChange(raft_loop_.health()); };
   return hooks;
 }
 

@@ -72,6 +72,8 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   CarryOutAll(now);
   SendIfDue(now);
   ApplyIfDue(now);
+  ReportBacklog();
+  AnswerCommitted();
   NoticeEndOfReplay();
   AnswerReads();
 }
@@ -84,13 +86,14 @@ Replica::Time Replica::NextDeadline() const {
 
 bool Replica::AwaitsAnyCompletion() const {
   return core_->log().applying() < core_->commit() || core_->log().Installing() ||
-         !confirmed_reads_.empty() || !member_changes_.idle();
+         !confirmed_reads_.empty() || !partial_reads_.empty() || !member_changes_.idle();
 }
 
 bool Replica::AwaitsAppended() const { return AwaitsAnyCompletion() || core_->WaitsForOwnDisk(); }
 
 bool Replica::AwaitsApplied() const {
-  return AwaitsAnyCompletion() || !cluster_clock_.known() || !has_replayed_;
+  return AwaitsAnyCompletion() || !cluster_clock_.known() || !has_replayed_ ||
+         (core_->role() == raft::Role::kLeader && backlog_.awaits_applied());
 }
 
 void Replica::CatchUpTicks(Time now) {
@@ -103,6 +106,7 @@ void Replica::CatchUpTicks(Time now) {
   if (next_tick_ <= now) next_tick_ = now + options_.tick;
   Unpark();
   ExpireRequests(now);
+  backlog_.OnTick(core_->commit(), io_->applied());
   JudgeHealth();
   member_changes_.OnTick(now);
   NoticeRemoval();
@@ -235,6 +239,7 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       if (first.ok()) {
         proposed_.push_back(
             {{first->index + i, first->term}, std::move(write.done), write.deadline});
+        if (write.ends_at_commit) ending_at_commit_.push_back(proposed_.back().position);
       } else {
         FailWrite(write.done, ErrTooManyRequests());
       }
@@ -242,6 +247,17 @@ void Replica::ProposeWrites(uint64_t time_ms) {
     }
     if (first.ok()) proposals_ += payloads.size();
   }
+}
+
+void Replica::AnswerCommitted() {
+  std::erase_if(ending_at_commit_, [this](const LogPosition& position) {
+    if (position.index > core_->commit()) return false;
+    const auto proposed = std::ranges::find(proposed_, position, &Proposed::position);
+    if (proposed != proposed_.end() && proposed->done && core_->log().Contains(position)) {
+      std::exchange(proposed->done, nullptr)(store::ApplyResult());
+    }
+    return true;
+  });
 }
 
 void Replica::ExpireRequests(Time now) {
@@ -295,6 +311,8 @@ void Replica::CarryOut(raft::Output output, Time now) {
         output.contradiction->leader.value(), output.contradiction->term.value(),
         output.contradiction->what);
   }
+  if (output.append) backlog_.OnAppend(*output.append);
+  ReportBacklog();
   if (output.role) CarryOutRole(*output.role);
   if (output.role && Mutated(Mutation::kResendEarly)) SettleForwardsBefore(core_->term(), now);
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
@@ -308,11 +326,18 @@ void Replica::CarryOut(raft::Output output, Time now) {
   if (output.membership) CarryOutMembership(*output.membership);
   if (!output.dropped.empty()) FailDropped(output.dropped);
   if (output.install) CarryOutInstall(*output.install);
+  AnswerCommitted();
   if (output.apply) CarryOutApply(*std::move(output.apply), now);
   CarryOutReads(output);
   for (const NodeId to : output.snapshots_wanted) {
     io_->SendSnapshot(to, core_->term(), core_->first_index());
   }
+}
+
+void Replica::ReportBacklog() {
+  std::optional<BacklogUpdate> update =
+      backlog_.TakeUpdate(core_->role() == raft::Role::kLeader, core_->commit(), core_->applied());
+  if (update) io_->OnBacklog(*std::move(update));
 }
 
 void Replica::SendIfDue(Time now) {
@@ -391,6 +416,7 @@ ReplicaStatus Replica::status() const {
   status.hand_overs = hand_overs_;
   status.unheard_members = judge_.UnheardMembers();
   status.clock = cluster_clock_;
+  status.apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
   return status;
 }
 
@@ -404,6 +430,8 @@ void Replica::FailEverything() {
   }
   MoveAll(&parked_reads_, &waiting_reads_);
   MoveAll(&replay_waiters_, &waiting_reads_);
+  MoveAll(&leader_waiters_, &waiting_reads_);
+  for (auto& [index, read] : partial_reads_) waiting_reads_.push_back(std::move(read));
   for (auto& [token, reads] : reads_) MoveAll(&reads, &waiting_reads_);
   for (auto& [index, reads] : confirmed_reads_) MoveAll(&reads, &waiting_reads_);
   for (ReplicaRead& read : waiting_reads_) read.ready(ErrStopped());

@@ -67,6 +67,7 @@ struct ReplicaStatus {
   uint64_t hand_overs = 0;  // begun because this member was sick
   std::vector<NodeId> unheard_members;
   store::ClusterClock clock;
+  std::chrono::milliseconds apply_lag{0};  // Backlog::lag_ticks
 };
 
 // Holds a client's write: an encoded command, and the function that receives its result. `done` is
@@ -80,6 +81,18 @@ struct ReplicaWrite {
   // forwarded, and `done` gets ErrNotLeader unless this node leads in that term. If it is none, any
   // leader may propose the write.
   Term only_in = {};
+  // If set, `done` gets OK and no response as soon as the write is committed. Needs `only_in`.
+  bool ends_at_commit = false;
+};
+
+// Says which of the committed entries must be applied here before a read is ready.
+enum class ReadNeeds : uint8_t {
+  kEverything,
+  // This is for probes. It is like kSettings while the member is healthy and only busy for a while,
+  // and like kEverything otherwise.
+  kReadiness,
+  kSettings,  // all but changes of keys and leases
+  kNothing,   // the read only proves that the leader has a quorum
 };
 
 // Holds a client's linearizable read. `ready` is called exactly once, with OK when the applied
@@ -88,6 +101,7 @@ struct ReplicaRead {
   std::function<void(Status)> ready;
   std::chrono::steady_clock::time_point deadline;
   size_t count = 1;  // of the clients' reads that wait for it
+  ReadNeeds needs = ReadNeeds::kEverything;
 };
 
 struct LeadershipTransfer {
@@ -113,7 +127,10 @@ class Replica {
   void Write(ReplicaWrite write) { waiting_writes_.push_back(std::move(write)); }
   void Read(ReplicaRead read) { waiting_reads_.push_back(std::move(read)); }
   // Calls `read.ready` once has_replayed() is true, or with ErrCatchingUp at the deadline.
-  void AwaitReplay(ReplicaRead read) { replay_waiters_.push_back(std::move(read)); }
+  // If it `requires_leader`, it first waits while awaits_first_leader(), and may get ErrNoLeader.
+  void AwaitStart(ReplicaRead read, bool requires_leader) {
+    (requires_leader ? leader_waiters_ : replay_waiters_).push_back(std::move(read));
+  }
   void TransferLeadership(LeadershipTransfer transfer);
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
@@ -166,6 +183,8 @@ class Replica {
   // Returns whether a leader is known, or was a moment ago. Clients that require one should not get
   // errors from an election that succeeds at once.
   bool has_leader() const;
+  // Returns whether the member has just started, and its first election may still be under way.
+  bool awaits_first_leader() const;
 
   const raft::Core& core() const { return *core_; }
   const HealthJudge& judge() const { return judge_; }
@@ -213,6 +232,8 @@ class Replica {
   void CarryOutApply(raft::ApplyTask task, Time now);
   void ApplyIfDue(Time now);
   void ApplyNow();
+  void ReportBacklog();
+  void AnswerCommitted();
   bool AwaitsAnyCompletion() const;
   void CatchUpTicks(Time now);
   void PaceCatchUp(Time now);
@@ -237,6 +258,7 @@ class Replica {
   // In replica_reads.cc.
   void DispatchReads();
   void AnswerReads();
+  bool IsOnlyBusy() const;
   void NoticeEndOfReplay();
   void ExpireReads(Time now);
   void CarryOutReads(const raft::Output& output);
@@ -260,6 +282,8 @@ class Replica {
   bool has_replayed_;
   uint64_t ticks_without_leader_ = 0;
   std::vector<ReplicaRead> replay_waiters_;
+  std::vector<ReplicaRead> leader_waiters_;
+  Backlog backlog_{last_at_start_.index};
 
   Time next_tick_;
   Time next_catch_up_{};
@@ -280,6 +304,7 @@ class Replica {
   std::deque<ReplicaWrite> parked_writes_;
   std::vector<ForwardedHere> forwarded_here_;
   std::deque<Proposed> proposed_;
+  std::vector<LogPosition> ending_at_commit_;  // among proposed_
   std::map<uint64_t, Forwarded> forwarded_;
   Term binding_term_;  // see OnLeaderTakesBoundWrites
   Term settled_term_;  // of the last entry that was handed out to be applied
@@ -287,6 +312,8 @@ class Replica {
   std::vector<ReplicaRead> parked_reads_;
   std::map<raft::ReadToken, std::vector<ReplicaRead>> reads_;
   std::multimap<Index, std::vector<ReplicaRead>> confirmed_reads_;  // until that index is applied
+  // Confirmed reads that may be ready before their read index is applied.
+  std::vector<std::pair<Index, ReplicaRead>> partial_reads_;
   std::vector<LeadershipTransfer> transfers_;
   MemberChanges member_changes_;
   std::shared_ptr<const Membership> membership_;

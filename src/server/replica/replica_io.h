@@ -10,6 +10,7 @@
 #include "common/types.h"
 #include "raft/core.h"
 #include "server/health/health_judge.h"
+#include "server/replica/backlog.h"
 #include "store/apply_loop.h"
 
 namespace raftkv::server {
@@ -60,6 +61,10 @@ class ReplicaIo {
   virtual void OnHealthChange(Health) {}
 
   // --- Events. ---
+  // Reports new commands about leases, before this member sends or acknowledges them.
+  virtual void OnBacklog(BacklogUpdate update) = 0;
+  // Reports that Replica::has_replayed has become true.
+  virtual void OnReplayed() {}
   // Reports that the role, the term or the known leader has changed.
   virtual void OnRoleChange(const raft::RoleChange& change) = 0;
   // Reports that the configuration in force has changed. Also called once at the start.

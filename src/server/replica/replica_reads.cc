@@ -8,6 +8,12 @@
 #include "server/replica/replica.h"
 
 namespace raftkv::server {
+namespace {
+
+// How long a member that starts waits for a leader, before it acts as if there were none.
+constexpr uint64_t kElectionTimeoutsToWait = 3;
+
+}  // namespace
 
 void Replica::DispatchReads() {
   if (waiting_reads_.empty()) return;
@@ -27,13 +33,38 @@ void Replica::AnswerReads() {
     const auto node = confirmed_reads_.extract(confirmed_reads_.begin());
     for (const ReplicaRead& read : node.mapped()) read.ready(Status::Ok());
   }
+  std::erase_if(partial_reads_, [&](const std::pair<Index, ReplicaRead>& each) {
+    const auto& [index, read] = each;
+    // Only a log that has the committed entries can tell which of them are settings.
+    const bool has_settings = core_->commit() >= index && applied >= backlog_.last_setting();
+    const bool is_ready =
+        applied >= index || (has_settings && (read.needs == ReadNeeds::kSettings || IsOnlyBusy()));
+    if (is_ready) read.ready(Status::Ok());
+    return is_ready;
+  });
+}
+
+// All members apply a large entry at the same time. If that failed their probes, a load balancer
+// would drop them all, and their clients' renewals with them.
+bool Replica::IsOnlyBusy() const {
+  const auto lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
+  return lag >= options_.tick && lag < judge_.limits().busy_max && !judge_.is_catching_up() &&
+         judge_.health() == Health();
+}
+
+bool Replica::awaits_first_leader() const {
+  return last_led_.leader.none() &&
+         ticks_without_leader_ < kElectionTimeoutsToWait * options_.election_ticks;
 }
 
 // After a power failure, any entry of the log may have been applied before, and only a leader can
 // tell which. If none appears, the member goes by what it knows to be committed, because operators
 // need its data most when the majority is gone.
 void Replica::NoticeEndOfReplay() {
-  constexpr uint64_t kElectionTimeoutsToWait = 3;
+  if (!awaits_first_leader()) {
+    if (has_leader()) MoveAll(&leader_waiters_, &replay_waiters_);
+    for (const ReplicaRead& read : std::exchange(leader_waiters_, {})) read.ready(ErrNoLeader());
+  }
   if (!has_replayed_) {
     const Index applied = io_->applied();
     // An entry of a later term follows all committed entries of earlier terms.
@@ -51,6 +82,7 @@ void Replica::NoticeEndOfReplay() {
                  applied.value());
     }
     has_replayed_ = true;
+    io_->OnReplayed();
   }
   for (const ReplicaRead& read : std::exchange(replay_waiters_, {})) read.ready(Status::Ok());
 }
@@ -60,7 +92,12 @@ void Replica::CarryOutReads(const raft::Output& output) {
     auto node = reads_.extract(ready.token);
     if (node.empty()) continue;
     for (const ReplicaRead& read : node.mapped()) reads_confirmed_ += read.count;
-    confirmed_reads_.emplace(ready.index, std::move(node.mapped()));
+    std::erase_if(node.mapped(), [&](const ReplicaRead& read) {
+      if (read.needs == ReadNeeds::kEverything) return false;
+      partial_reads_.emplace_back(read.needs == ReadNeeds::kNothing ? Index() : ready.index, read);
+      return true;
+    });
+    if (!node.mapped().empty()) confirmed_reads_.emplace(ready.index, std::move(node.mapped()));
   }
   for (const raft::ReadToken token : output.failed_reads) {
     auto node = reads_.extract(token);
@@ -78,6 +115,12 @@ void Replica::ExpireReads(Time now) {
     return reads->empty();
   };
   expire(&replay_waiters_, ErrCatchingUp());
+  expire(&leader_waiters_, ErrNoLeader());
+  std::erase_if(partial_reads_, [now](const std::pair<Index, ReplicaRead>& each) {
+    if (each.second.deadline > now) return false;
+    each.second.ready(ErrTimeout());
+    return true;
+  });
   expire(&waiting_reads_, core_->leader().none() ? ErrNoLeader() : ErrTimeout());
   // Kept even when nobody waits any more: the core still has the token.
   for (auto& [token, reads] : reads_) expire(&reads, ErrTimeout());

@@ -41,7 +41,21 @@ void Succession::OnPeerGone(NodeId peer) {
   has_just_begun_ = awaits_successor_ = true;
 }
 
+// A leader that is cut off just after it has handed over goes on renewing leases.
+void Succession::FollowHandOver(const raft::Message& message) {
+  if (std::holds_alternative<raft::TimeoutNow>(message.body) && message.term >= core_->term()) {
+    predecessor_ = message.from;
+    predecessor_term_ = message.term;
+  } else if (message.from == predecessor_ && message.term > predecessor_term_) {
+    // A pre-vote names a term that its sender has not reached.
+    const auto* vote = std::get_if<raft::VoteResponse>(&message.body);
+    const auto* request = std::get_if<raft::VoteRequest>(&message.body);
+    if ((vote == nullptr || !vote->pre_vote) && request == nullptr) predecessor_ = NodeId();
+  }
+}
+
 bool Succession::Admit(const raft::Message& message) {
+  FollowHandOver(message);
   if (Doubts(message.from) && message.term == term_) {
     const auto* read = std::get_if<raft::ReadIndexResponse>(&message.body);
     if (read != nullptr && read->index.none()) {
@@ -78,6 +92,7 @@ void Succession::FollowLeaders(Time now) {
     return;
   if (core_->leader() == core_->id()) {
     overlap_until_ = std::max(overlap_until_, other_leader_settled_at_);
+    predecessor_until_ = now + election_timeout_;
   } else {
     other_leader_settled_at_ = now + election_timeout_;
   }

@@ -39,7 +39,9 @@ class Succession {
   Term gone_term() const { return gone_term_; }
 
   // Returns whether a leader that was replaced early may still be renewing leases.
-  bool MayOverlapFormerLeader(Time now) const { return now < overlap_until_; }
+  bool MayOverlapFormerLeader(Time now) const {
+    return now < overlap_until_ || (!predecessor_.none() && now < predecessor_until_);
+  }
 
  private:
   enum class State : uint8_t {
@@ -48,6 +50,7 @@ class Succession {
     kElecting,
   };
 
+  void FollowHandOver(const raft::Message& message);
   void FollowLeaders(Time now);
   bool Doubts(NodeId peer) const;
   bool Backs(NodeId candidate, const raft::VoteRequest& request);
@@ -72,6 +75,10 @@ class Succession {
   Time overlap_until_{};
   Term last_led_term_;
   Time other_leader_settled_at_{};  // by then, whoever led before that one renews nothing more
+  // The leader that has asked this member to take over, until it is heard from in a later term.
+  NodeId predecessor_;
+  Term predecessor_term_;
+  Time predecessor_until_{};
 };
 
 }  // namespace raftkv::server

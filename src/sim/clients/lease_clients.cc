@@ -42,7 +42,11 @@ void LeaseClients::ActOnLease(LeaseHolder* holder) {
     promises_.erase(holder->id);
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(std::exchange(holder->id, 0));
-    WriteForLease(holder, store::CommandType::kLeaseRevoke, revoke, [](const Answer&) {});
+    WriteForLease(holder, store::CommandType::kLeaseRevoke, revoke,
+                  [this, holder, id = revoke.id()](const Answer& answer) {
+                    // A slow clock lets a former leader renew for longer than its successor expects.
+                    if (answer.status.ok() && plan_.of(Fault::kSkew) == 0) RenewRevoked(holder, id);
+                  });
   } else if (dice < 30) {
     etcdserverpb::PutRequest put;
     put.set_key("k" + std::to_string(rng_.Below(plan_.keys + 2)));
@@ -97,6 +101,17 @@ void LeaseClients::Renew(LeaseHolder* holder) {
     const auto promise = promises_.find(id);
     if (promise != promises_.end() && world_->now() < promise->second) {
       throw Violation("the lease " + std::to_string(id) + " was said to be over before its time");
+    }
+  });
+  world_->On(host, network_->Latency(),
+             [host, request, id] { host->node.RenewLease(request, id); });
+}
+
+void LeaseClients::RenewRevoked(LeaseHolder* holder, int64_t id) {
+  Host* const host = hosts_.Any(&rng_);
+  const uint64_t request = Expect(holder, [id](const Answer& answer) {
+    if (answer.status.ok() && answer.lease_ttl_s > 0) {
+      throw Violation("the lease " + std::to_string(id) + " was renewed after its revocation");
     }
   });
   world_->On(host, network_->Latency(),

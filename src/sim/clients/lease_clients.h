@@ -48,6 +48,7 @@ class LeaseClients {
   void ActOnLease(LeaseHolder* holder);
   void Grant(LeaseHolder* holder);
   void Renew(LeaseHolder* holder);
+  void RenewRevoked(LeaseHolder* holder, int64_t id);
   void WriteForLease(LeaseHolder* holder, store::CommandType type,
                      const google::protobuf::MessageLite& body, Requests::Done done);
   uint64_t Expect(LeaseHolder* holder, Requests::Done done);

@@ -27,6 +27,10 @@ void LeaseService::OnRole(Term leads_in, NodeId leader) {
   inbox_.push_back([this, leads_in, leader] { member_.OnRole(leads_in, leader); });
 }
 
+void LeaseService::OnBacklog(server::BacklogUpdate update) {
+  inbox_.push_back([this, update = std::move(update)] { member_.OnBacklog(update); });
+}
+
 void LeaseService::OnFrame(NodeId from, LeaseFrame frame) {
   inbox_.push_back([this, from, frame = std::move(frame)] {
     for (const server::LeaseRelay::Sent& question : frame.questions) {
@@ -67,6 +71,7 @@ void LeaseService::AskQuorum(std::function<void(const Status&)> done) {
     inbox_.push_back([done, status] { done(status); });
   };
   read.deadline = now_ + 2 * options_.election_timeout;
+  read.needs = server::ReadNeeds::kNothing;
   replica_->Read(std::move(read));
 }
 
@@ -74,6 +79,7 @@ void LeaseService::Propose(Term term, store::CommandType type, const std::string
                            std::function<void(const Status&)> done) {
   server::ReplicaWrite write;
   write.id = rng_.Next();
+  write.ends_at_commit = EndsAtCommit(type);
   write.command = store::EncodeCommand(type, write.id, {}, body);
   write.done = [this, done = std::move(done)](const store::ApplyResult& result) {
     inbox_.push_back([done, status = result.status] { done(status); });

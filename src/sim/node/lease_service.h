@@ -33,6 +33,7 @@ class LeaseService final : private server::LeaseIo {
   void Ask(int64_t id, bool renew, Time now,
            std::function<void(StatusOr<server::LeaseStanding>)> done);
   void OnRole(Term leads_in, NodeId leader);
+  void OnBacklog(server::BacklogUpdate update);
   void OnFrame(NodeId from, LeaseFrame frame);
 
   bool HasWork() const { return !inbox_.empty(); }

@@ -316,6 +316,9 @@ class SimNode : private server::ReplicaIo {
     process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
                              change.leader);
   }
+  void OnBacklog(server::BacklogUpdate update) override {
+    process_->leases->OnBacklog(std::move(update));
+  }
   WorkDelays SampleWork() override;
   void SendHealthNote(NodeId to, const server::HealthNote& note) override {
     process_->outbox.push_back({id_, to, note});

@@ -10,6 +10,7 @@ import pytest
 from harness.client import Client, attempt, error_of
 from harness.cluster import STEADY
 from harness.lease import Leases, Renewals
+from harness.services import Service
 from harness.slow_disk import SlowDisk
 from harness.tiers import assert_below, generous
 from harness.tools import raftkvctl, run_raftkvctl
@@ -189,6 +190,26 @@ def test_a_lock_that_waits_on_a_stuck_member_is_sent_away(start):
         node.disk.hang("syncs")
         leader.client.put(b"k", b"v")
         assert "this member is stuck" in waiter.result()[1]
+    wait_until(lambda: leader.client.prefix(b"l/").count == 1, "the key of the failed call is gone")
+
+
+@pytest.mark.parametrize("pause_begins", ["while it waits", "before it asks"])
+def test_a_lock_outlasts_a_pause_of_its_members_disk(start, pause_begins):
+    cluster = start()
+    leader, node = cluster.leader(), cluster.follower()
+    locks = Service(leader.client, "v3lockpb.Lock")
+    held = locks.Lock(name=b"l").key
+    lease = Leases(node.client).grant(600).ID
+    if pause_begins == "before it asks":
+        node.disk.hang("syncs")
+    waiter = Service(node.client, "v3lockpb.Lock").start("Lock", name=b"l", lease=lease)
+    if pause_begins == "while it waits":
+        wait_until(lambda: node.metric("raftkv_watches") > 0, "the second client waits")
+        node.disk.hang("syncs")
+    locks.Unlock(key=held)
+    node.wait_for_log("health state=stuck")
+    node.disk.heal()
+    assert [waiter.result().key] == [kv.key for kv in leader.client.prefix(b"l/").kvs]
 
 
 def test_a_member_that_is_cut_off_sends_away_only_clients_that_keep_trying(start):

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/errors/reason.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -15,6 +17,12 @@ using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 
 constexpr int64_t kDefaultTtlS = 60;  // as etcd's
+// A waiter that never learns that it has the lock blocks all behind it. So it stays at a stuck member
+// only for as long as a disk may pause.
+constexpr auto kStuckWaitMax = std::chrono::seconds(4);
+// The key of a failed call stays for a moment, so that its client can keep its place by asking
+// another member.
+constexpr int kTicksToAskAgain = 3;
 
 // As Go prints it.
 std::string HexOf(int64_t lease) {
@@ -41,6 +49,29 @@ etcdserverpb::WatchCreateRequest Deletion(const std::string& key, int64_t first_
   watch.set_start_revision(first_revision);
   watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
   return watch;
+}
+
+bool IsPassingQueueError(const Status& status) {
+  if (status.reason() == Reason::kNoLeader || status.reason() == Reason::kStopped) return false;
+  return status.code() == Code::kUnavailable || status.code() == Code::kOutcomeUnknown ||
+         status.code() == Code::kDropped;
+}
+
+// Repeats the deletion until it is applied, or refused for good.
+void RemoveFromQueue(const QueueParts* parts, const TxnRequest& removal,
+                     const RequestContext& context, int delay_ticks) {
+  if (delay_ticks > 0) {
+    parts->retries->Add([=](bool is_stopping) {
+      if (!is_stopping) RemoveFromQueue(parts, removal, context, delay_ticks - 1);
+    });
+    return;
+  }
+  parts->Txn(removal, context, [=](const Status& status, TxnResponse&&) {
+    if (IsPassingQueueError(status) || status.reason() == Reason::kNoLeader ||
+        status.code() == Code::kResourceExhausted) {
+      RemoveFromQueue(parts, removal, context, /*delay_ticks=*/1);
+    }
+  });
 }
 
 }  // namespace
@@ -100,13 +131,40 @@ void ContendCall::Enter() {
               });
 }
 
+// For a client that has left, a second put could overwrite what it has proclaimed since. So the key
+// is only read, and then treated as one that another call may share.
+void ContendCall::EnterAgain() {
+  if (!HasLeft()) return Enter();
+  RangeRequest request;
+  request.set_key(place_.key);
+  parts_->Range(std::move(request), Context(),
+                [this, self = shared_from_this()](const Status& status, auto&& response) {
+                  if (!status.ok())
+                    return RetryOrGiveUp(status, IsPassingQueueError(status),
+                                         &ContendCall::EnterAgain);
+                  if (!response.kvs().empty()) {
+                    may_have_entered_ = false;
+                    joined_ = true;
+                    written_ = response.kvs(0).mod_revision();
+                    place_.created = response.kvs(0).create_revision();
+                  }
+                  OnLeft();
+                });
+}
+
 void ContendCall::OnEntered(const Status& status, const TxnResponse& response) {
   if (!status.ok()) {
     // Without its lease the key went while this waited.
     const bool expired = waited_ && status.code() == Code::kNotFound;
+    if (status.code() == Code::kOutcomeUnknown) may_have_entered_ = true;
+    if (may_have_entered_ && !expired) {
+      return RetryOrGiveUp(AsQueueError(status), IsPassingQueueError(status),
+                           &ContendCall::EnterAgain);
+    }
     call()->Finish(expired ? Expired() : AsQueueError(status));
     return;
   }
+  may_have_entered_ = false;
   written_ = response.header().revision();
   place_.created = response.responses(1).response_range().kvs(0).create_revision();
   place_.entered = response.header();
@@ -137,9 +195,10 @@ void ContendCall::Look() {
 
 void ContendCall::OnLooked(const Status& status, const TxnResponse& response) {
   if (!status.ok()) {
-    call()->Finish(AsQueueError(status));
-    return;
+    const bool may_pass = IsPassingQueueError(status) || status.code() == Code::kResourceExhausted;
+    return RetryOrGiveUp(AsQueueError(status), may_pass, &ContendCall::Look);
   }
+  stuck_since_.reset();
   const auto& own = response.responses(0).response_range().kvs();
   const auto& before = response.responses(1).response_range().kvs();
   if (own.empty() || own[0].create_revision() != place_.created) {
@@ -166,7 +225,37 @@ void ContendCall::Own(const ResponseHeader& header) {
   call()->Finish(Status::Ok());
 }
 
-void ContendCall::OnLeft() {
+void ContendCall::OnLeft() { GiveUp({Code::kCancelled, "the client has gone"}, /*delay_ticks=*/0); }
+
+void ContendCall::OnWatchFailed(const Status& status) {
+  RetryOrGiveUp(status, status.reason() == Reason::kMemberStuck, &ContendCall::Look);
+}
+
+void ContendCall::RetryOrGiveUp(const Status& status, bool may_pass, void (ContendCall::*step)()) {
+  const Health health = parts_->path->health();
+  const auto now = std::chrono::steady_clock::now();
+  if (!health.misses_changes()) stuck_since_.reset();
+  if (health.misses_changes() && !stuck_since_) stuck_since_ = now;
+  if ((!may_pass && !health.is_stuck()) || now - stuck_since_.value_or(now) >= kStuckWaitMax) {
+    return GiveUp(status, kTicksToAskAgain);
+  }
+  parts_->retries->Add([this, self = shared_from_this(), step](bool is_stopping) {
+    return is_stopping ? GiveUp(ErrStopped(), kTicksToAskAgain) : (this->*step)();
+  });
+}
+
+void ContendCall::GiveUp(const Status& status, int delay_ticks) {
+  // Without the revision of its put, this call can't tell its key from that of a later call, which
+  // may own the lock.
+  if (may_have_entered_) return call()->Finish(OutcomeUnknown(status));
+  RequestContext context = Context();
+  context.requires_leader = false;
+  context.leaves_queue = true;
+  RemoveFromQueue(parts_, KeyRemoval(), context, delay_ticks);
+  call()->Finish(status);
+}
+
+TxnRequest ContendCall::KeyRemoval() const {
   TxnRequest request;
   Compare* compare = request.add_compare();
   compare->set_key(place_.key);
@@ -188,10 +277,7 @@ void ContendCall::OnLeft() {
     deletion = if_waiting->add_failure();
   }
   deletion->mutable_request_delete_range()->set_key(place_.key);
-  parts_->Txn(std::move(request), Context(),
-              [this, self = shared_from_this()](const Status&, TxnResponse&&) {
-                call()->Finish({Code::kCancelled, "the client has gone"});
-              });
+  return request;
 }
 
 }  // namespace raftkv::server

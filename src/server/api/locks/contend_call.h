@@ -6,7 +6,9 @@
 // watches only the next older key, so a deletion wakes only one of them.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/status.h"
@@ -48,19 +50,29 @@ class ContendCall : public WaitingCall {
     Look();
   }
   void OnLeft() final;
+  void OnWatchFailed(const Status& status) final;
 
   void Enter();
+  // Continues after a put whose outcome is unknown.
+  void EnterAgain();
   void OnEntered(const Status& status, const etcdserverpb::TxnResponse& response);
   // Reads the key that is just before this client's in the queue.
   void Look();
   void OnLooked(const Status& status, const etcdserverpb::TxnResponse& response);
   void Own(const etcdserverpb::ResponseHeader& header);
+  // Repeats `step` in a moment if the error `may_pass` or the member is stuck, and otherwise gives up.
+  void RetryOrGiveUp(const Status& status, bool may_pass, void (ContendCall::*step)());
+  // Ends the call with an error, and deletes its key after `delay_ticks` ticks of the RetryQueue.
+  void GiveUp(const Status& status, int delay_ticks);
+  etcdserverpb::TxnRequest KeyRemoval() const;
 
   Claim claim_;
   Place place_;
   int64_t written_ = 0;  // the revision of this call's own change of the key
   bool joined_ = false;  // the key was there before this call
   bool waited_ = false;
+  bool may_have_entered_ = false;  // a put of the key has ended with an unknown outcome
+  std::optional<std::chrono::steady_clock::time_point> stuck_since_;
 };
 
 // Returns a request that reads the oldest key in the queue for `name`, which is the owner's.

@@ -65,8 +65,7 @@ void WaitingCall::OnWaited(const Status& status, etcdserverpb::WatchResponse&& c
   } else if (status.ok()) {
     OnChanged(std::move(change));
   } else {
-    // The client may ask another member: its place in the queue, if it has one, stays.
-    call_->Finish(status);
+    OnWatchFailed(status);
   }
 }
 

@@ -9,6 +9,7 @@
 #include "rpc.pb.h"
 #include "server/api/gate.h"
 #include "server/api/locks/change_waiter.h"
+#include "server/api/locks/retry_queue.h"
 #include "server/api/methods.h"
 
 namespace raftkv::server {
@@ -19,6 +20,7 @@ struct QueueParts {
   const Gate* gate = nullptr;
   const Methods* methods = nullptr;  // called on behalf of the client
   WorkerPool* events = nullptr;      // for LocalStream
+  RetryQueue* retries = nullptr;
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
              Done<etcdserverpb::RangeResponse> done) const {
@@ -49,6 +51,8 @@ class WaitingCall : public StreamCall::Handler, public std::enable_shared_from_t
   virtual void OnChanged(etcdserverpb::WatchResponse&& change) = 0;
   // Ends the call after the client has gone away during a wait.
   virtual void OnLeft() = 0;
+  // Continues after the watch of WaitFor has failed.
+  virtual void OnWatchFailed(const Status& status) { call_->Finish(status); }
   void OnWritten() override {}
 
   // --- For steps to use. ---

@@ -197,6 +197,11 @@ class Examination {
       Warning(fmt::format("{} is {} entries behind", NameOf(member), behind),
               "Its clients wait until it has caught up. If 'raftkvctl top' shows no progress, "
               "check its disk and network.");
+    } else if (const double lag = MetricOf(member, "raftkv_apply_lag_seconds"); lag >= 2) {
+      Warning(fmt::format("{} is at least {} s behind in applying writes", NameOf(member),
+                          static_cast<int64_t>(lag)),
+              "Its writes and linearizable reads wait meanwhile. A large delete, a burst of writes "
+              "or the replay after a start can cause this; see 'raftkvctl slow'.");
     }
   }
 

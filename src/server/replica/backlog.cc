@@ -1,0 +1,69 @@
+#include "server/replica/backlog.h"
+
+#include <algorithm>
+#include <initializer_list>
+
+#include "store/records/command.h"
+
+namespace raftkv::server {
+namespace {
+
+bool IsCommandAmong(const Entry& entry, std::initializer_list<store::CommandType> types) {
+  return entry.kind == EntryKind::kCommand &&
+         std::ranges::any_of(types, [&entry](store::CommandType type) {
+           return store::HasCommandType(entry.bytes(), type);
+         });
+}
+
+}  // namespace
+
+Backlog::Backlog(Index last_at_start) : last_noted_(last_at_start) {
+  update_.unseen_to = update_.last_setting = last_at_start;
+}
+
+void Backlog::OnAppend(const raft::AppendTask& task) {
+  using enum store::CommandType;
+  if (task.install || !task.truncate_from.none()) {
+    const Index from = task.install ? Index(1) : task.truncate_from;
+    for (Index* index : {&update_.unseen_to, &update_.last_setting, &last_noted_}) {
+      *index = task.install ? task.install->last.index : std::min(*index, from - 1);
+    }
+    std::erase_if(update_.lease_commands, [from](const Entry& each) { return each.index >= from; });
+    if (update_.truncate_from.none() || from < update_.truncate_from) update_.truncate_from = from;
+    has_news_ = true;
+  }
+  for (const Entry& entry : task.entries) {
+    if (entry.kind == EntryKind::kNoop ||
+        IsCommandAmong(entry, {kPut, kTxn, kDeleteRange, kCompact}))
+      continue;
+    if (IsCommandAmong(entry, {kLeaseGrant, kLeaseRevoke, kLeaseExpire, kLeaseCheckpoint, kCopy})) {
+      update_.lease_commands.push_back(entry);
+    } else {
+      update_.last_setting = entry.index;
+    }
+    last_noted_ = entry.index;
+    has_news_ = true;
+  }
+}
+
+void Backlog::OnTick(Index commit, Index applied) {
+  ++lag_ticks_;
+  if (applied < lag_target_) return;
+  lag_target_ = commit;
+  lag_ticks_ = 0;
+}
+
+std::optional<BacklogUpdate> Backlog::TakeUpdate(bool leads, Index commit, Index applied) {
+  const bool has_progress = update_.commit < std::min(commit, last_noted_) ||
+                            update_.applied < std::min(applied, last_noted_);
+  if (!has_news_ && !(leads && has_progress)) return std::nullopt;
+  has_news_ = false;
+  update_.commit = commit;
+  update_.applied = applied;
+  std::optional<BacklogUpdate> taken = update_;
+  update_.truncate_from = Index();
+  update_.lease_commands.clear();
+  return taken;
+}
+
+}  // namespace raftkv::server
