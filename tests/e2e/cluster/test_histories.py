@@ -77,6 +77,9 @@ def wait_logged(node, text, times=1):
 
 def boot_without_volumes(cluster, older=None):
     """Founds the cluster twice, and gives the stopped n1 its first volume back. Returns the keys of both."""
+    flags = cluster.extra_flags
+    if older:
+        cluster.extra_flags = {}  # It does not know --heal.
     for node in cluster.nodes:
         node.binary = older
     old = put(cluster.start().leader(), b"old", 20)
@@ -85,6 +88,7 @@ def boot_without_volumes(cluster, older=None):
     for node in cluster.nodes:
         node.data_dir.rename(f"{node.data_dir}.volume")
         node.binary = None
+    cluster.extra_flags = flags
     cluster.leader_of_term.clear()
     new = put(cluster.start().leader(), b"new", 60)
     first = cluster["n1"]
@@ -111,7 +115,7 @@ def test_a_volume_that_comes_back_does_not_mix_with_the_cluster_founded_meanwhil
 
 def test_a_volume_of_a_version_without_history_ids_does_not_mix_either(make_cluster):
     try:
-        older = releases.build(next(each for each in releases.commits() if each.startswith("ffaae1e"))) / "raftkvd"
+        older = releases.build("6c7ff7cab396") / "raftkvd"
     except releases.NoSuchCommit as error:
         unavailable(str(error))
     cluster = make_cluster(3, heal="true")

@@ -17,6 +17,7 @@ from harness.tools import raftkvctl, restore
 pytestmark = pytest.mark.raftkv_only
 
 _WITH_CONTINUOUS_BACKUP = releases.commits()[3:]  # The feature came with the fourth release.
+_WITH_HISTORY_IDS = releases.commits()[4:]
 
 
 @pytest.fixture(params=releases.commits())
@@ -105,6 +106,22 @@ def test_its_continuous_backup_goes_on_after_an_upgrade(release, make_cluster, t
     wait_backed_up(node)
     for flags, keys in (((), golden.describe_keys(client)), (("--to", midway["revision"]), midway["keys"])):
         assert golden.describe_keys(log_in_root(restored_node(make_cluster, backup, *flags).client)) == keys
+
+
+@pytest.mark.parametrize("release", _WITH_HISTORY_IDS, indirect=True)
+def test_its_directory_and_its_continuous_backup_keep_their_history_id(release, make_cluster, tmp_path):
+    recorded, backup = golden.served_by(release)["history"], tmp_path / "backup"
+    (node,) = make_cluster(1, backup_to=backup, backup_retention="876000h", **QUICK).nodes
+    golden.unpack_directory(release, node.data_dir)
+    golden.unpack_continuous_backup(release, "plain", backup)
+
+    def ids():
+        return {golden.history_id(BIN_DIR, node.data_dir), *(series["history"]["id"] for series in series_in(backup))}
+
+    assert recorded and ids() == {recorded}
+    wait_backed_up(node.start().wait_ready())
+    assert node.stop()[0] == 0
+    assert ids() == {recorded}
 
 
 @pytest.mark.journey

@@ -85,6 +85,12 @@ def _fill(node, **backup_flags):
             "rights": describe_rights(node.client) if has_users else None, "midway": midway}
 
 
+def history_id(bin_dir, data_dir):
+    """Returns the id of the cluster history in a stopped node's directory."""
+    meta = subprocess.check_output([bin_dir / "raftkv-dump", "meta", data_dir, "-o", "json"])
+    return json.loads(meta)["history"]["id"]
+
+
 def _anonymous(member):
     """Leaves out RocksDB's diary, which has the paths of this machine, and the owner of the files."""
     if member.name.rpartition("/")[2].startswith("LOG"):
@@ -122,6 +128,7 @@ def write(bin_dir, out):
         _pack(node.data_dir, out / "directory.tar.xz")
         _pack(cluster.dir / "backup", out / "continuous-plain.tar.xz")
         subprocess.run([bin_dir / "raftkv-dump", "export", node.data_dir, "--out", out / "export.jsonl"], check=True)
+        history = history_id(bin_dir, node.data_dir)
         # This comes last, because a backup flushes the log to tables.
         node.start().wait_ready()
         login = [f"--user=root:{ROOT_PASSWORD}"] if served["rights"] else []
@@ -131,6 +138,7 @@ def write(bin_dir, out):
     times = {"plain": served["midway"].pop("time"), "encrypted": encrypted["midway"].pop("time")}
     assert encrypted == served
     served["midway"]["times"] = times
+    served["history"] = history
     (out / "served.json").write_text(json.dumps(served, indent=1) + "\n", encoding="ascii")
 
 
