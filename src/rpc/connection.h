@@ -49,8 +49,13 @@ class Stream {
  public:
   virtual ~Stream() = default;
 
-  // Sends a message after the earlier ones. Ignored after the end of the stream.
+  // Sends a message after the earlier ones. Ignored after the end of the stream. The message must be
+  // in memory.
   void Send(const EncodedMessage& message);
+  // These two send a message whose bytes come later. Until all have come, Finish with OK waits for
+  // them, and Finish with an error cuts the message off.
+  void BeginMessage(size_t size);
+  void ContinueMessage(const SharedBytes& bytes);
   // Ends the call after the messages that wait to be sent; servers only. `message` explains an
   // error; `trailers` are sent with it. No more incoming messages are reported.
   void Finish(int code, std::string_view message = {}, const Fields& trailers = {});
@@ -75,7 +80,7 @@ class Stream {
   // the server, because the caller limits them itself. Call it before the first Send.
   void ExemptUnsent() { is_exempt_ = true; }
   // Returns how many bytes of messages wait to be sent.
-  size_t unsent_bytes() const { return unsent_.size(); }
+  size_t unsent_bytes() const { return unsent_.size() + owed_bytes_; }
   // Returns the stream's connection, or null after OnClosed.
   Connection* connection() const { return connection_; }
 
@@ -111,6 +116,7 @@ class Stream {
   void Refuse(int code, const std::string& message);
   // Returns whether a server has ended the call. It takes no more messages then.
   bool is_finished() const;
+  void AddPrefix(size_t size);
   // Makes the connection send what was added.
   void Resume();
 
@@ -127,6 +133,9 @@ class Stream {
   unsigned char prefix_[5] = {};
 
   ByteQueue unsent_;
+  size_t owed_bytes_ = 0;  // that ContinueMessage has yet to bring
+  bool ends_after_message_ = false;
+
   int http_status_ = 200;
   int code_ = kOkCode;
   std::string code_message_;

@@ -127,16 +127,36 @@ void Stream::Refuse(int code, const std::string& message) {
   }
 }
 
-void Stream::Send(const EncodedMessage& message) {
-  if (connection_ == nullptr || is_ended_) return;
-  const size_t unsent = unsent_.size();
-  size_t size = message.head.size();
-  for (const auto& bytes : message.rest) size += bytes->size();
+void Stream::AddPrefix(size_t size) {
   if (Traffic* traffic = connection_->options_.traffic) traffic->sent.Add(size);
   const char prefix[kPrefixBytes] = {0, static_cast<char>(size >> 24),
                                      static_cast<char>(size >> 16), static_cast<char>(size >> 8),
                                      static_cast<char>(size)};
   unsent_.Add({prefix, kPrefixBytes});
+}
+
+void Stream::BeginMessage(size_t size) {
+  if (connection_ == nullptr || is_ended_) return;
+  AddPrefix(size);
+  owed_bytes_ = size;
+  if (!is_exempt_) connection_->unsent_bytes_ += kPrefixBytes;
+  Resume();
+}
+
+void Stream::ContinueMessage(const SharedBytes& bytes) {
+  if (connection_ == nullptr || is_ended_) return;
+  unsent_.Add(bytes);
+  owed_bytes_ -= bytes->size();
+  if (!is_exempt_) connection_->unsent_bytes_ += bytes->size();
+  is_ended_ = ends_after_message_ && owed_bytes_ == 0;
+  Resume();
+}
+
+void Stream::Send(const EncodedMessage& message) {
+  if (connection_ == nullptr || is_ended_) return;
+  RAFTKV_CHECK(message.deferred.empty() && owed_bytes_ == 0, "a message would lack some bytes");
+  const size_t unsent = unsent_.size();
+  AddPrefix(message.size());
   unsent_.Add(message.head);
   for (const auto& bytes : message.rest) {
     const size_t others_share = is_exempt_ ? 0 : bytes->size() - bytes->size() / bytes.use_count();
@@ -170,7 +190,8 @@ void Stream::Finish(int code, std::string_view message, const Fields& trailers) 
   code_ = code;
   code_message_ = message;
   trailers_ = trailers;
-  EndMessages();
+  ends_after_message_ = code == kOkCode && owed_bytes_ > 0;
+  if (!ends_after_message_) EndMessages();
 }
 
 void Stream::EndMessages() {

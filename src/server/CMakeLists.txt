@@ -22,7 +22,7 @@ raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc space/space_watch.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
           replica/replica_forwards.cc replica/succession.cc replica/backlog.cc lease/lease_backlog.cc
-          watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc
+          watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
           scan/scan_scheduler.cc
@@ -67,6 +67,7 @@ raftkv_library(raftkv_server
     node/backup_disk.cc node/restore_report.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
+    grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc
     api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc

@@ -27,6 +27,11 @@ server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
   if (rng->Percent(20)) options.limits.events_bytes_max = rng->Between(1, 5000);
   if (rng->Percent(50)) options.limits.fragment_bytes = rng->Between(1, 500);
   if (rng->Percent(30)) options.limits.answers_max = rng->Between(1, 3);
+  // With little memory for recent changes, revisions of a few changes are streamed too.
+  if (options.recent_bytes_max < 2500) {
+    options.revision_bytes_max = options.recent_bytes_max / 10;
+    options.step_bytes_max = options.recent_bytes_max + 300;
+  }
   return options;
 }
 

@@ -48,7 +48,7 @@ namespace raftkv::store {
 struct ReadLimits {
   size_t answer_bytes_max = kReadAnswerBytesMax;
   MayGoOn may_go_on = nullptr;
-  // These two are only for Range; see RangeShortcuts.
+  // See RangeShortcuts. Only Range has pages.
   size_t page_bytes = 0;
   EncodedKeys* encoded = nullptr;
 };
@@ -239,6 +239,8 @@ class KvStore {
   // take more memory than kReadAnswerBytesMax.
   StatusOr<std::vector<std::string>> LeaseKeys(int64_t id,
                                                const MayGoOn& may_go_on = nullptr) const;
+  // Does the same, but writes them to `keys`.
+  Status EncodeLeaseKeys(int64_t id, const MayGoOn& may_go_on, EncodedKeys* keys) const;
   // Returns whether the lease has a key that is not in `keys`.
   StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;
   // Sets a function that the apply thread calls with what happened to leases: in order, when the

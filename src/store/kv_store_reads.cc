@@ -76,7 +76,7 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
     shortcuts.encoded = limits.encoded;
     return ReadRange(view, bounds, request, &room, &response, shortcuts);
   };
-  if (limits.encoded != nullptr) *limits.encoded = {};
+  if (limits.encoded != nullptr) limits.encoded->Clear();
   Status status;
   if (request.range_end().empty()) {
     StopCountingOnThisThread();
@@ -90,7 +90,6 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
     status = ReadRanges(limits.may_go_on, read);
   }
   if (status.ok() && room.given_up()) status = ErrReadTooLarge(limits.answer_bytes_max);
-  if (!status.ok() && limits.encoded != nullptr) *limits.encoded = {};
   RAFTKV_RETURN_IF_ERROR(status);
   return response;
 }
@@ -138,6 +137,7 @@ StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::Txn
   RAFTKV_CHECK(IsReadOnly(request), "a transaction with writes was not proposed");
   etcdserverpb::TxnResponse response;
   const auto read = [&](MvccView* view, const ReadBounds& bounds, RangeShortcuts shortcuts) {
+    shortcuts.encoded = limits.encoded;
     Transaction transaction(view, bounds, AnswerRoom::ForRead(limits.answer_bytes_max),
                             std::move(shortcuts));
     RAFTKV_RETURN_IF_ERROR(transaction.Run(request, &response));
@@ -245,6 +245,19 @@ StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn&
   RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, WithLeases(read_keys));
   if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
   return std::move(read.keys);
+}
+
+Status KvStore::EncodeLeaseKeys(int64_t id, const MayGoOn& may_go_on, EncodedKeys* keys) const {
+  const auto add = [&](std::string_view key) -> StatusOr<bool> {
+    keys->AddLeaseKey(key);
+    if (keys->bytes() > kReadAnswerBytesMax) return ErrReadTooLarge(kReadAnswerBytesMax);
+    if (may_go_on({.keys = static_cast<size_t>(keys->keys()), .kept = keys->bytes()})) return true;
+    return ErrReadCancelled();
+  };
+  RAFTKV_RETURN_IF_ERROR(WithLeases(
+      [&](const UnversionedRecords& records) { return records.ForEachLeaseKey(id, "", add); }));
+  keys->EndList();
+  return Status::Ok();
 }
 
 StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {

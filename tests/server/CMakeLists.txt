@@ -21,5 +21,6 @@ raftkv_test(stderr_relay_test
   DEPENDS raftkv_server)
 raftkv_test(watch_hub_test
   SOURCES watch_hub_test.cc watch/catch_up_test.cc watch/event_memory_test.cc lease_member_test.cc
+          watch/large_revision_test.cc
           ${CMAKE_SOURCE_DIR}/tests/store/random_requests.cc
   DEPENDS raftkv_replica raftkv_store_harness)

@@ -376,7 +376,7 @@ TEST_F(NodeApiTest, EveryMethodIsServed) {
       // It goes on until the client leaves.
       std::promise<Status> end;
       const auto stream = LocalStream::Start(
-          api_.local_events(), method, {}, [](const std::string&) {},
+          api_.local_events(), method, {}, [](const EncodedMessage&) {},
           [&end](const Status& status) { end.set_value(status); });
       stream->Cancel();
       EXPECT_FALSE(Await(end.get_future()).ok()) << method.path;

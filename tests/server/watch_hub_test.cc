@@ -256,7 +256,7 @@ struct RandomWatch {
 
 class RandomRun {
  public:
-  explicit RandomRun(uint64_t seed) : rng_(seed), requests_(seed), node_(Options()) {
+  explicit RandomRun(uint64_t seed) : rng_(seed), requests_(seed), node_(Options(seed)) {
     node_.entries_max = 1 + rng_.Below(20);
     for (auto& client : clients_) {
       node_.hub.Open(&client.fake, false);
@@ -288,8 +288,9 @@ class RandomRun {
     std::vector<RandomWatch> former;
   };
 
-  static WatchHubOptions Options() {
+  static WatchHubOptions Options(uint64_t seed) {
     WatchHubOptions options;  // small, so that limits are met
+    if (seed % 2 == 0) options.revision_bytes_max = 0;
     options.limits.stream_bytes_max = 200;
     options.limits.events_bytes_max = 1000;
     options.recent_bytes_max = 5000;

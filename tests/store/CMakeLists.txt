@@ -18,7 +18,7 @@ raftkv_test(store_threads_test
   DEPENDS raftkv_store_harness)
 
 raftkv_test(store_model_test
-  SOURCES model_test.cc random_requests.cc reference_model.cc rights_model_test.cc
+  SOURCES model_test.cc random_requests.cc reference_model.cc rights_model_test.cc spilled_reads_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/judges/rights_model.cc
   DEPENDS raftkv_store_harness
   E2E *

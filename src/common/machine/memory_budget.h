@@ -38,6 +38,7 @@ class MemoryBudget {
 
   // Each of these returns `usual`, or less if the budget is too small for that.
   uint64_t ForWatchEvents(uint64_t usual) const { return Share(usual, 12); }
+  uint64_t ForWatches(uint64_t usual) const { return Share(usual, 3); }
   uint64_t ForUncommittedEntries(uint64_t usual) const { return Share(usual, 4); }
   uint64_t ForHttp(uint64_t usual) const { return Share(usual, 16); }
   // For each queue or cache of entries or changes, and each buffer of a backup.

@@ -143,10 +143,10 @@ Status Gate::Limit(RequestContext* context, Message* response, AnswerLimiter lim
   // Skip the limit only if authentication is known to be off. A replay may yet turn it on.
   if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
   const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
-  if (!user.ok()) return limit(nullptr, *parts_.store, response);
+  if (!user.ok()) return LimitWhole(limit, nullptr, *parts_.store, response, context->encoded_keys);
   if (*user == nullptr) return Status::Ok();
   const NonRootUser caller{context->caller->user, **user};
-  return limit(&caller, *parts_.store, response);
+  return LimitWhole(limit, &caller, *parts_.store, response, context->encoded_keys);
 }
 
 // --- Deciding by the rights -------------------------------------------------------------------

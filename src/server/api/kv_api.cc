@@ -90,9 +90,11 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
       limits.encoded = context.encoded_keys;
       limits.answer_bytes_max = store::kEncodedAnswerBytesMax;
     }
-    reading.scan = [this, shared, limits](const store::MayGoOn& may_go_on) {
+    reading.scan = [this, shared, limits,
+                    keys = context.encoded_keys](const store::MayGoOn& may_go_on) {
       store::ReadLimits supervised = limits;
       supervised.may_go_on = may_go_on;
+      if (supervised.encoded == nullptr) supervised.encoded = IfSpilling(keys);
       return store_->Range(*shared, supervised);
     };
     reading.is_large = context.page_bytes > ReadLanes::kSmallBytesMax;
@@ -134,8 +136,8 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     const bool serializable = store::IsSerializable(request);
     RequestPath::Reading<etcdserverpb::TxnResponse> reading;
     const auto shared = std::make_shared<const etcdserverpb::TxnRequest>(std::move(request));
-    reading.scan = [this, shared](const store::MayGoOn& may_go_on) {
-      return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on});
+    reading.scan = [this, shared, keys = context.encoded_keys](const store::MayGoOn& may_go_on) {
+      return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on, .encoded = IfSpilling(keys)});
     };
     reading.origin = ReadOrigin::Of(context);
     reading.done = std::move(done);

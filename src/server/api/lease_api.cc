@@ -118,7 +118,7 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
                             Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
   const auto read =
-      [this, with_keys, response = std::move(response)](
+      [this, with_keys, encoded = origin.encoded_keys, response = std::move(response)](
           const store::MayGoOn& may_go_on) -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
     etcdserverpb::LeaseTimeToLiveResponse confirmed = response;
     confirmed.mutable_header()->set_revision(parts_.store->revision());
@@ -127,6 +127,8 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
     if (!lease) {
       confirmed.set_grantedttl(0);
       confirmed.set_ttl(-1);
+    } else if (with_keys && IfSpilling(encoded) != nullptr) {
+      RAFTKV_RETURN_IF_ERROR(parts_.store->EncodeLeaseKeys(response.id(), may_go_on, encoded));
     } else if (with_keys) {
       RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys,
                               parts_.store->LeaseKeys(response.id(), may_go_on));

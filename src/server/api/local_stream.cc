@@ -132,7 +132,7 @@ void LocalStream::StartWrite(EncodedMessage message) {
   if (cancelled) {
     Next();
   } else {
-    on_answer_(Join(std::move(message)));
+    on_answer_(std::move(message));
   }
 }
 

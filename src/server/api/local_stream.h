@@ -20,8 +20,8 @@ namespace raftkv::server {
 class LocalStream final : public StreamCall, public std::enable_shared_from_this<LocalStream> {
  public:
   // Receives one encoded answer. The next one comes only after Next is called, which this callback
-  // may do itself.
-  using OnAnswer = std::function<void(std::string message)>;
+  // may do itself. Only the events of a watch can be deferred.
+  using OnAnswer = std::function<void(EncodedMessage message)>;
   // Receives the final status, once.
   using OnEnd = std::function<void(const Status&)>;
 

@@ -20,6 +20,8 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
+  watch.memory = options.memory.get();
+  watch.revision_bytes_max = options.memory->ForBuffer(watch.revision_bytes_max);
   const size_t usual = watch.limits.events_bytes_max;
   watch.limits.events_bytes_max = options.memory->ForWatchEvents(usual);
   if (watch.limits.events_bytes_max < usual) {

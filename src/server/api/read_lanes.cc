@@ -12,7 +12,7 @@ Status ErrBeyondMemory(uint64_t limit_bytes) {
   return {Code::kResourceExhausted,
           "raftkv: the answer does not fit this member's memory limit of " +
               std::to_string(limit_bytes >> 20) +
-              " MiB; read in parts, with a limit, or give it more memory"};
+              " MiB; read in parts, with a limit, or give it more memory or free disk space"};
 }
 
 }  // namespace
@@ -21,6 +21,19 @@ Status ReadLanes::CheckWanted(const Job& job) const {
   if (is_stopping_.load(std::memory_order_relaxed)) return ErrStopped();
   if (job.origin.has_left()) return store::ErrReadCancelled();
   return Status::Ok();
+}
+
+// Sorting takes twice as much again, so together they stay below ScanLimits::answer_bytes_max.
+void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
+  encoded->Clear();
+  if (spill_ != nullptr && memory_->is_limited())
+    encoded->SpillTo(spill_, memory_->pool_bytes() / 4);
+}
+
+void ReadLanes::CountRefusal() {
+  const std::lock_guard lock(mutex_);
+  ++too_large_;
+  last_too_large_s_ = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
 }
 
 void ReadLanes::Run(Job job) {
@@ -141,8 +154,8 @@ size_t ReadLanes::MemoryOf(const Job& job, const store::ScanWork& work) const {
   constexpr size_t kCopiesForJson = 5;
   if (!memory_->is_limited()) return work.kept;
   const store::EncodedKeys* const encoded = job.origin.encoded_keys;
-  if (encoded != nullptr && encoded->keys() > 0) return encoded->bytes();
-  return work.kept * (job.origin.unsent_answer != nullptr ? kCopiesForGrpc : kCopiesForJson);
+  if (encoded != nullptr && encoded->memory_bytes() > 0) return encoded->memory_bytes();
+  return work.kept * (job.origin.is_grpc ? kCopiesForGrpc : kCopiesForJson);
 }
 
 // Returns false if the scan has to begin again later. It has the turn before and after.
@@ -154,13 +167,18 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   const auto may_go_on = [&](const store::ScanWork& work) {
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
       const size_t bytes = MemoryOf(job, work);
-      const bool fits = bytes <= limits_.answer_bytes_max ||
-                        bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes();
+      // An answer that can't go to a file, as on a full disk, may borrow memory that is free.
+      const bool may_borrow =
+          job.origin.encoded_keys == nullptr || !job.origin.encoded_keys->has_spilled();
+      const bool fits =
+          bytes <= limits_.answer_bytes_max ||
+          (may_borrow && bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes());
       EnterPhase(job.origin.trace, Phase::kQueue);
       if (fits) has_place = Pause(self, id, bytes);
       if (has_place) EnterPhase(job.origin.trace, Phase::kRead);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
       if (self->has_given_up) wanted = ErrTooManyRequests();
+      if (!fits || self->has_given_up) CountRefusal();
     }
     return has_place && wanted.ok();
   };
@@ -244,7 +262,11 @@ Status ReadLanes::CheckProgress(Clock::time_point now) const {
 
 ScanStats ReadLanes::stats() const {
   const std::lock_guard lock(mutex_);
-  return scheduler_.stats();
+  ScanStats stats = scheduler_.stats();
+  stats.refused += too_large_;
+  stats.last_too_large_s = last_too_large_s_;
+  stats.spilled_bytes = spill_ != nullptr ? spill_->used_bytes() : 0;
+  return stats;
 }
 
 void ReadLanes::Stop() {

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/files/spill_files.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "server/activity/call_trace.h"
@@ -38,17 +39,25 @@ struct ReadOrigin {
   const std::atomic<bool>* client_left = nullptr;
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   bool continues_scan = false;
-  const store::EncodedKeys* encoded_keys = nullptr;
+  store::EncodedKeys* encoded_keys = nullptr;
   CallTrace* trace = nullptr;
+  bool is_grpc = false;
 
   static ReadOrigin Of(const RequestContext& context) {
     return {context.connection,     context.client_left,  context.unsent_answer,
-            context.continues_scan, context.encoded_keys, context.trace};
+            context.continues_scan, context.encoded_keys, context.trace,
+            context.is_grpc};
   }
   bool has_left() const {
     return client_left != nullptr && client_left->load(std::memory_order_relaxed);
   }
 };
+
+// Returns `keys` if they may go to a file, or else null. Only a Range in key order gains anything
+// from being encoded without that. Call it within Job::read.
+inline store::EncodedKeys* IfSpilling(store::EncodedKeys* keys) {
+  return keys != nullptr && keys->may_spill() ? keys : nullptr;
+}
 
 // Thread-safe. Only Stop blocks.
 class ReadLanes {
@@ -64,7 +73,7 @@ class ReadLanes {
   struct Job {
     ReadOrigin origin;
     bool is_large = false;  // skips the try
-    // Reads, passing its argument on to the store, keeps the result, and returns the size of the
+    // Reads, passing its argument on to the store, keeps the result, and returns the memory of the
     // answer in bytes. May be called several times, or never.
     std::function<size_t(const store::MayGoOn&)> read;
     // Is called once: with OK if the last read ran to its end, or else with the reason why not.
@@ -76,6 +85,9 @@ class ReadLanes {
                      MemoryBudget* memory = NoMemoryLimit())
       : tries_(tries), memory_(memory), limits_(FitScansTo(*memory, limits)), scheduler_(limits_) {}
   ~ReadLanes() { Stop(); }
+
+  // Lets answers that are too large for the memory go to files. Call it before the first read.
+  void SpillTo(SpillSpace* space) { spill_ = space; }
 
   void Run(Job job);
   // Runs `read`, which takes a store::MayGoOn, and gives its result to `done`. The result is a Status,
@@ -109,6 +121,8 @@ class ReadLanes {
   };
 
   Status CheckWanted(const Job& job) const;
+  void Prepare(store::EncodedKeys* encoded) const;
+  void CountRefusal();
   Job TakeNextTry();
   void Try(Job job);
   void AddScan(Job job);
@@ -125,6 +139,7 @@ class ReadLanes {
   MemoryBudget* const memory_;
   const ScanLimits limits_;
   std::atomic<bool> is_stopping_{false};
+  SpillSpace* spill_ = nullptr;
 
   std::mutex tries_mutex_;
   std::map<uint64_t, std::deque<Job>> untried_;  // by connection
@@ -135,6 +150,8 @@ class ReadLanes {
   std::map<ScanId, Scan> scans_;
   std::condition_variable scan_ended_;  // or has given up its place
   Clock::time_point last_turn_at_;
+  uint64_t too_large_ = 0;  // reads that were refused after they had begun
+  int64_t last_too_large_s_ = 0;
   int64_t counted_bytes_ = 0;  // in `memory_`
   WorkerPool threads_{limits_.short_places + limits_.long_places, "scanner"};
 };
@@ -144,13 +161,18 @@ void ReadLanes::Run(const ReadOrigin& origin, bool is_large, Read read, Then don
   using Result = std::invoke_result_t<Read, const store::MayGoOn&>;
   const auto result = std::make_shared<std::optional<Result>>();
   Job job{.origin = origin, .is_large = is_large};
-  job.read = [result, encoded = origin.encoded_keys,
+  job.read = [this, result, encoded = origin.encoded_keys,
               read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
+    if (encoded != nullptr) Prepare(encoded);
     const Result& made = result->emplace(read(may_go_on));
     if constexpr (std::is_same_v<Result, Status>) {
       return 0;
     } else {
-      return made.ok() ? made->ByteSizeLong() + (encoded != nullptr ? encoded->bytes() : 0) : 0;
+      if (made.ok())
+        return made->ByteSizeLong() + (encoded != nullptr ? encoded->memory_bytes() : 0);
+      if (encoded != nullptr) encoded->Clear();
+      if (made.status().code() == Code::kResourceExhausted) CountRefusal();
+      return 0;
     }
   };
   job.done = [result, done = std::move(done)](const Status& status) {

@@ -7,6 +7,15 @@
 
 namespace raftkv::server {
 
+void ReleaseEachPieceWhenSent(const std::shared_ptr<UnsentAnswer>& token, EncodedMessage* message) {
+  for (SharedBytes& piece : message->rest)
+    piece = {piece.get(), [piece, token](const std::string*) { token->Release(piece->size()); }};
+  // What is left of the token stands for the memory that reading the deferred bytes takes.
+  if (message->deferred.empty()) return;
+  std::shared_ptr<const DeferredBytes>& last = message->deferred.back().bytes;
+  last = {last.get(), [last, token](const DeferredBytes*) {}};
+}
+
 RequestContext ContextOnBehalfOf(const RequestContext& stream) {
   RequestContext context;
   context.requires_leader = stream.requires_leader;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string_view>
 
+#include "common/encoded_message.h"
 #include "common/status.h"
 #include "server/auth/credentials.h"
 #include "store/records/command.h"
@@ -29,6 +30,9 @@ class UnsentAnswer {
   // Says that so many more bytes have left. Thread-safe.
   virtual void Release(size_t bytes) = 0;
 };
+
+// Makes each piece of `message` release its bytes when it is dropped.
+void ReleaseEachPieceWhenSent(const std::shared_ptr<UnsentAnswer>& token, EncodedMessage* message);
 
 struct RequestContext {
   // Makes a retried write safe (store/tables/session_table.h). Absent: a retry is a new write.
@@ -57,8 +61,8 @@ struct RequestContext {
   // A scan puts a token here that counts its answer's memory, and the front end drops it when the
   // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
-  // Only for a call of Range: may get the keys in place of the response. Valid until the call is
-  // finished; may be null.
+  // A read may put its keys here in place of the response. Valid until the call is finished; may be
+  // null.
   store::EncodedKeys* encoded_keys = nullptr;
   // Whether a read continues a scan that was accepted. If so, it is never refused for load.
   bool continues_scan = false;

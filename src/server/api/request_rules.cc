@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "common/streaming/message_reader.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -25,6 +27,21 @@ std::string KeysOf(const etcdserverpb::TxnRequest& request) {
   std::string text;
   for (const std::string& key : keys) text += (text.empty() ? "" : ", ") + key;
   return text;
+}
+
+Status LimitWhole(AnswerLimiter limit, const NonRootUser* caller, const store::KvStore& store,
+                  google::protobuf::Message* response, const store::EncodedKeys* keys) {
+  if (keys == nullptr) return limit(caller, store, response);
+  for (const EncodedMessage& list : keys->lists()) {
+    const std::unique_ptr<google::protobuf::Message> part(response->New());
+    for (MessageReader reader(list); !reader.is_done();) {
+      RAFTKV_ASSIGN_OR_RETURN(const SharedBytes piece, reader.Next());
+      const bool is_valid = part->ParseFromString(*piece);
+      RAFTKV_CHECK(is_valid, "a list of another type");
+      RAFTKV_RETURN_IF_ERROR(limit(caller, store, part.get()));
+    }
+  }
+  return limit(caller, store, response);
 }
 
 }  // namespace raftkv::server

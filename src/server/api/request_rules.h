@@ -128,6 +128,11 @@ class TypedRules {
 template <typename Request>
 inline constexpr RequestRules kRulesOf = TypedRules<Request>::Table();
 
+// Calls `limit` with the response, and with each piece of the keys that are encoded apart from it.
+// Those can only be refused, not changed. `keys` may be null.
+Status LimitWhole(AnswerLimiter limit, const NonRootUser* caller, const store::KvStore& store,
+                  google::protobuf::Message* response, const store::EncodedKeys* keys);
+
 // Returns null if answers of this type are not limited.
 template <typename Response>
 constexpr AnswerLimiter AnswerLimiterOf() {

@@ -40,9 +40,7 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
   // WatchClient
   void ReadRequest() override { call_->StartRead(); }
   void Write(EncodedMessage message) override {
-    size_t bytes = message.head.size();
-    for (const auto& piece : message.rest) bytes += piece->size();
-    counts_->answer_bytes += bytes;
+    counts_->answer_bytes += message.size();
     call_->StartWrite(std::move(message));
   }
   void Finish(const Status& status) override { call_->Finish(status); }

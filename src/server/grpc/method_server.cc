@@ -11,7 +11,9 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "server/config/etcd_version.h"
+#include "server/grpc/call_fields.h"
 #include "server/grpc/caller_connection.h"
+#include "server/grpc/deferred_sender.h"
 #include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
@@ -29,53 +31,6 @@ void FinishStream(const Status& status, auto* stream) {
 }
 
 }  // namespace
-
-// What a call's header fields say, as far as a method can use it.
-struct MethodServer::CallFields {
-  std::optional<std::string> token;
-  std::optional<std::string> authorization;
-  std::optional<std::string> client;    // of its session
-  std::optional<std::string> sequence;  // the same
-  std::optional<std::chrono::nanoseconds> timeout;
-  bool requires_leader = false;
-  bool forwarded = false;
-  bool is_cpp_client = false;
-  bool is_go_client = false;
-  int client_minor = 0;
-
-  // Returns the token, or "". Of several the first counts, as in etcd.
-  std::string_view Token() const {
-    constexpr std::string_view kBearer = "Bearer ";
-    const std::optional<std::string>& sent = token ? token : authorization;
-    if (!sent) return {};
-    return std::string_view(*sent).substr(sent->starts_with(kBearer) ? kBearer.size() : 0);
-  }
-
-  Credentials MakeCredentials(const rpc::Caller& caller) const {
-    Credentials credentials;
-    credentials.token = Token();
-    // A member that passes a call on shows its own certificate, which is not the user's.
-    if (!forwarded) credentials.certificate_name = caller.certificate_name;
-    credentials.address = caller.address;
-    return credentials;
-  }
-
-  // Sets what the method needs to know of the call besides the request.
-  Status ReadContext(const Method& method, RequestContext* context) const {
-    context->requires_leader = requires_leader;
-    context->is_grpc = true;
-    context->is_cpp_client = is_cpp_client;
-    context->is_go_client = is_go_client;
-    context->client_minor = client_minor;
-    if (!method.is_frequent && timeout) {
-      context->deadline = std::chrono::system_clock::now() + *timeout;
-    }
-    if (!method.changes) return Status::Ok();
-    RAFTKV_ASSIGN_OR_RETURN(context->session, ReadSession(client, sequence));
-    context->forwarded = forwarded;
-    return Status::Ok();
-  }
-};
 
 // Carries out a call once its method is known. Its functions run on the loop's thread. It deletes
 // itself when both the method and the client are done with it.
@@ -107,6 +62,12 @@ class MethodServer::Incoming final : public rpc::Stream {
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const {
     return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
+  }
+  // Works like Send, but the message need not be in memory.
+  void SendAny(EncodedMessage&& message) {
+    if (message.deferred.empty()) return Send(message);
+    sender_ = std::make_shared<DeferredSender>(server_->loop_, &server_->chunk_readers_, this,
+                                               std::move(message));
   }
 
  protected:
@@ -166,6 +127,8 @@ class MethodServer::Incoming final : public rpc::Stream {
     if (served_ != nullptr) served_->OnMessagesEnd();
   }
   void OnSent() override {
+    if (sender_ != nullptr && !sender_->OnSent()) return;
+    sender_ = nullptr;
     if (plain_ != nullptr) plain_->OnSent();
     if (served_ != nullptr) served_->OnSent();
   }
@@ -188,6 +151,7 @@ class MethodServer::Incoming final : public rpc::Stream {
   std::string http_method_;
   rpc::Fields other_fields_;  // kept only while the request may be for somebody else
   std::shared_ptr<PlainRequest> plain_;
+  std::shared_ptr<DeferredSender> sender_;
   bool has_malformed_timeout_ = false;
   bool has_begun_ = false;
   CallFields fields_;
@@ -282,7 +246,7 @@ class MethodServer::UnaryCall final : public RequestCall {
  public:
   UnaryCall(rpc::EventLoop* loop, Incoming* stream) : RequestCall(loop, stream) {
     context.unsent_answer = &scan_token_;
-    if (stream->method()->path == "/etcdserverpb.KV/Range") context.encoded_keys = &keys_;
+    context.encoded_keys = &keys_;
   }
   ~UnaryCall() override { loop_->CancelTimer(memory_timer_); }
 
@@ -290,9 +254,7 @@ class MethodServer::UnaryCall final : public RequestCall {
   void OnFinish(const Status& status, Message* response) override {
     status_ = status;
     if (status.ok()) {
-      answer_ = keys_.keys() == 0
-                    ? EncodeAnswer(*response)
-                    : keys_.TakeAnswer(static_cast<etcdserverpb::RangeResponse&>(*response));
+      answer_ = keys_.keys() == 0 ? EncodeAnswer(*response) : keys_.TakeAnswer(*response);
     }
     if (loop_->IsThisThread()) {
       Answer();
@@ -304,7 +266,7 @@ class MethodServer::UnaryCall final : public RequestCall {
  private:
   // A scan's answer is counted already, and that of a write can't be asked for again.
   bool LacksMemory() const {
-    if (scan_token_ != nullptr || context.encoded_keys == nullptr) return false;
+    if (scan_token_ != nullptr || stream_->method()->path != "/etcdserverpb.KV/Range") return false;
     size_t bytes = 0;
     for (const auto& piece : answer_.rest) bytes += piece->size();
     return bytes > MemoryBudget::kSmallBytes && !stream_->connection()->HasRoomFor(bytes);
@@ -319,12 +281,13 @@ class MethodServer::UnaryCall final : public RequestCall {
       if (scan_token_ != nullptr) {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
         stream_->ExemptUnsent();
-        ReleaseEachPieceWhenSent();
+        ReleaseEachPieceWhenSent(scan_token_, &answer_);
         stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(),
                                                     [this] { stream_->Cancel(); });
       }
-      stream_->Send(std::exchange(answer_, {}));
-      if (scan_token_ != nullptr) WatchBorrowedMemory();
+      const bool may_have_borrowed = scan_token_ != nullptr && answer_.deferred.empty();
+      stream_->SendAny(std::exchange(answer_, {}));
+      if (may_have_borrowed) WatchBorrowedMemory();
     }
     End(status_);
   }
@@ -341,13 +304,6 @@ class MethodServer::UnaryCall final : public RequestCall {
               stream_->unsent_bytes());
           stream_->Cancel();
         });
-  }
-
-  void ReleaseEachPieceWhenSent() {
-    for (std::shared_ptr<const std::string>& piece : answer_.rest) {
-      piece = {piece.get(),
-               [piece, token = scan_token_](const std::string*) { token->Release(piece->size()); }};
-    }
   }
 
   std::shared_ptr<UnsentAnswer> scan_token_;  // see RequestContext::unsent_answer
@@ -477,10 +433,10 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   bool Parse(Message* request) override { return ParseGrpcRequest(request_, request); }
   void StartWrite(EncodedMessage message) override {
     if (finishing_) return;
-    loop_->Post([this, message = std::move(message)] {
+    loop_->Post([this, message = std::move(message)]() mutable {
       writing_ = true;
       if (stream_ != nullptr) {
-        stream_->Send(message);
+        stream_->SendAny(std::move(message));
       } else {
         OnSent();
       }

@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "common/worker_pool.h"
 #include "rpc/event_loop.h"
 #include "rpc/server.h"
 #include "server/api/methods.h"
@@ -37,7 +38,6 @@ class MethodServer {
 
  private:
   // These types are described in method_server.cc.
-  struct CallFields;
   class Incoming;
   class Served;
   class RequestCall;
@@ -50,6 +50,7 @@ class MethodServer {
   const std::chrono::milliseconds stall_max_;
   std::unordered_map<std::string_view, const Method*> methods_;  // by path
   RecentLogins recent_logins_;                                   // for the loop's thread
+  WorkerPool chunk_readers_{2, "chunk-reader"};                  // for DeferredSender
   rpc::Server server_;
 };
 

@@ -1,6 +1,7 @@
 // Holds the answer to an HTTP request, or one piece of it, in a form that suits each protocol.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <optional>
 #include <string>
@@ -25,9 +26,11 @@ struct HttpAnswer {
   std::optional<HttpHead> head = std::nullopt;  // only the first piece has one
   std::string body;
   End end = End::kComplete;
-  // Makes the next piece, after the client has taken this one. May wait. Null for the pieces of an
-  // HttpStream.
+  // Makes the next piece, after the client has taken this one. May wait. An HttpStream is asked for
+  // its next piece only after one without this.
   std::function<HttpAnswer()> next = nullptr;
+  // If not 0, this piece and the next ones make up one message of a stream, which has this size.
+  size_t message_bytes = 0;
 };
 
 inline constexpr char kJsonFields[] =

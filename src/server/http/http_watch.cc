@@ -10,6 +10,7 @@
 #include "server/api/local_stream.h"
 #include "server/http/http_json.h"
 #include "server/http/http_target.h"
+#include "server/http/long_text.h"
 
 namespace raftkv::server {
 namespace {
@@ -59,6 +60,22 @@ HttpHead Head(int64_t revision) {
           .is_unchunked = true};
 }
 
+std::string RevisionOpening(int64_t revision) {
+  const std::string number = std::to_string(revision);
+  return "id: " + number + "\ndata: {\"revision\":" + number + ",\"events\":[";
+}
+
+std::string ChangeJson(const mvccpb::Event& event, bool keys_only) {
+  const bool is_put = event.type() == mvccpb::Event::PUT;
+  json item = KeyJson(event.kv(), /*with_value=*/is_put && !keys_only);
+  item["type"] = is_put ? "put" : "delete";
+  if (!is_put) {
+    item.erase("create_revision");
+    item.erase("version");
+  }
+  return item.dump();
+}
+
 // One message for each revision: a client has either all events of a revision, or none of them when
 // it goes on behind the last id that it saw.
 std::string Messages(const etcdserverpb::WatchResponse& response, bool keys_only) {
@@ -68,19 +85,11 @@ std::string Messages(const etcdserverpb::WatchResponse& response, bool keys_only
     if (event.kv().mod_revision() != revision) {
       if (revision != 0) text += "]}\n\n";
       revision = event.kv().mod_revision();
-      const std::string number = std::to_string(revision);
-      text += "id: " + number + "\ndata: {\"revision\":" + number + ",\"events\":[";
+      text += RevisionOpening(revision);
     } else {
       text += ',';
     }
-    const bool is_put = event.type() == mvccpb::Event::PUT;
-    json item = KeyJson(event.kv(), /*with_value=*/is_put && !keys_only);
-    item["type"] = is_put ? "put" : "delete";
-    if (!is_put) {
-      item.erase("create_revision");
-      item.erase("version");
-    }
-    text += item.dump();
+    text += ChangeJson(event, keys_only);
   }
   return text + "]}\n\n";
 }
@@ -91,10 +100,31 @@ HttpAnswer LastPiece(const HttpRefusal& reason, bool has_head) {
   return JsonAnswer(reason.status, ErrorJson(reason) + "\n");
 }
 
-HttpAnswer PieceOf(const std::string& message, const WatchQuery& query) {
+etcdserverpb::WatchResponse ParseWatchResponse(std::string_view bytes) {
   etcdserverpb::WatchResponse response;
-  const bool is_valid = response.ParseFromString(message);
+  const bool is_valid = response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   RAFTKV_CHECK(is_valid, "the Watch method answers with something else");
+  return response;
+}
+
+// If the stream breaks off, the message lacks its empty line, and so clients drop it.
+HttpAnswer LargeRevisionPiece(EncodedMessage message, bool keys_only) {
+  LongText text([keys_only](std::string_view elements) {
+    const etcdserverpb::WatchResponse part = ParseWatchResponse(elements);
+    std::string changes;
+    for (const mvccpb::Event& event : part.events())
+      changes.append(changes.empty() ? "" : ",").append(ChangeJson(event, keys_only));
+    return changes;
+  });
+  const int64_t revision = ParseWatchResponse(std::exchange(message.head, {})).header().revision();
+  text.Add(RevisionOpening(revision), std::move(message));
+  text.Add("]}\n\n");
+  return AnswerInParts(std::move(text), HttpAnswer::End::kMore);
+}
+
+HttpAnswer PieceOf(const EncodedMessage& message, const WatchQuery& query) {
+  if (!message.deferred.empty()) return LargeRevisionPiece(message, query.keys_only);
+  const etcdserverpb::WatchResponse response = ParseWatchResponse(Join(message));
   const int64_t revision = response.header().revision();
   if (response.canceled() && response.compact_revision() == 0) {
     // The client has no right to the keys, or has lost it.
@@ -181,7 +211,7 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
     const auto self = shared_from_this();
     const std::shared_ptr<LocalStream> call = LocalStream::Start(
         api_->local_events(), *FindMethod(api_->methods(), "/etcdserverpb.Watch/Watch"), context_,
-        [self](std::string message) { self->OnAnswer(std::move(message)); },
+        [self](EncodedMessage message) { self->OnAnswer(std::move(message)); },
         [self](const Status& status) { self->OnEnd(status); });
     std::unique_lock lock(mutex_);
     const bool has_left = on_piece_ == nullptr;
@@ -196,7 +226,7 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
     call->Send(request);
   }
 
-  void OnAnswer(std::string message) {
+  void OnAnswer(EncodedMessage message) {
     std::lock_guard lock(mutex_);
     has_head_ = true;
     Send([self = shared_from_this(), message = std::move(message)] {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/http/gateway/calls.h"
+#include "server/http/gateway/long_json.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/json_request.h"
 #include "server/http/range_answer.h"
@@ -96,11 +97,12 @@ std::string_view PathOf(const HttpRequest& request) {
   return std::string_view(request.target).substr(0, request.target.find('?'));
 }
 
-// Returns whether a request's body may name a range of keys, or many single ones. If this is wrong,
-// the request only takes a slower way, or its answer comes in one piece.
+// Returns whether a request's body may name a range of keys, many single ones, or those of a lease.
+// If this is wrong, the request only takes a slower way, or its answer comes in one piece.
 bool MayReadMany(const std::string& body) {
   constexpr ptrdiff_t kObjectsMax = 12;  // a transaction has two for each operation
   return body.find("range_end") != std::string::npos ||
+         body.find(R"("keys")") != std::string::npos ||
          body.find("rangeEnd") != std::string::npos ||
          (body.find("ange") != std::string::npos && std::ranges::count(body, '{') > kObjectsMax);
 }
@@ -111,9 +113,14 @@ class JsonCall final : public ServerCall {
   struct Result {
     Status status;
     std::unique_ptr<Message> response;
+    std::vector<EncodedMessage> lists = {};  // its keys, if they are encoded apart
   };
 
-  explicit JsonCall(const std::string* body) : body_(body) {}
+  JsonCall(const std::string* body, RequestContext of_request) : body_(body) {
+    context = std::move(of_request);
+    context.encoded_keys = &keys_;
+    context.unsent_answer = &scan_token_;
+  }
 
   bool Read(Message* request) override {
     malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request);
@@ -126,6 +133,10 @@ class JsonCall final : public ServerCall {
     if (result.status.ok()) {
       result.response.reset(response->New());
       response->GetReflection()->Swap(response, result.response.get());
+      result.lists = keys_.lists();
+      for (EncodedMessage& list : result.lists) {
+        if (scan_token_ != nullptr) ReleaseEachPieceWhenSent(scan_token_, &list);
+      }
     }
     result_.set_value(std::move(result));
     delete this;
@@ -135,6 +146,8 @@ class JsonCall final : public ServerCall {
  private:
   const std::string* const body_;
   Status malformed_;
+  store::EncodedKeys keys_;
+  std::shared_ptr<UnsentAnswer> scan_token_;
   std::promise<Result> result_;
 };
 
@@ -203,17 +216,21 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   if (!context.ok()) return GatewayErrorAnswer(context.status());
   context->client_left = request.client_left.get();
   // A malformed range is refused below, like any other request.
-  if (etcdserverpb::RangeRequest range;
-      method->path == "/etcdserverpb.KV/Range" && ParseJsonRequest(request.body, &range).ok()) {
+  if (etcdserverpb::RangeRequest range; method->path == "/etcdserverpb.KV/Range" &&
+                                        ParseJsonRequest(request.body, &range).ok() &&
+                                        store::IsInKeyOrder(range)) {
     return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
   }
-  auto* call = new JsonCall(&request.body);
-  call->context = *std::move(context);
+  auto* call = new JsonCall(&request.body, *std::move(context));
   std::future<JsonCall::Result> future = call->result();
   method->serve(call);
-  const JsonCall::Result result = future.get();
+  JsonCall::Result result = future.get();
   if (!result.status.ok()) return GatewayErrorAnswer(result.status);
-  return JsonAnswer(200, ToJson(*result.response));
+  if (result.lists.empty()) return JsonAnswer(200, ToJson(*result.response));
+  HttpAnswer answer = AnswerInParts(ResponseAsJson(result.response.get(), std::move(result.lists)),
+                                    HttpAnswer::End::kComplete);
+  answer.head = HttpHead{200, kJsonFields};
+  return answer;
 }
 
 std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,

@@ -18,7 +18,7 @@ WatchLoop::WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds e
       readers_(readers),
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
-      hub_(options, store->revision(), this, Rng(RandomId())),
+      hub_(options, store, this, Rng(RandomId())),
       thread_([this] { Run(); }) {
   store->SetObserver(this);
   store->SetAuthObserver([this] { mailbox_.Push(RightsChanged{}); });

@@ -198,8 +198,12 @@ void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats) 
                     {{"state", state}});
     }
     out->SetCounter("raftkv_scan_slices_total", "Slices that large reads have run", stats.slices);
-    out->SetCounter("raftkv_scans_refused_total", "Large reads that were refused for load",
-                    stats.refused);
+    out->SetCounter("raftkv_scans_refused_total",
+                    "Large reads that were refused for load or for their size", stats.refused);
+    out->SetGauge("raftkv_scan_last_too_large_timestamp_seconds",
+                  "When a read was last refused for its size; 0: never", stats.last_too_large_s);
+    out->SetGauge("raftkv_scan_spilled_bytes", "Temporary files that hold responses to large reads",
+                  stats.spilled_bytes);
   });
 }
 
@@ -381,6 +385,8 @@ void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats)
                   stats.behind);
     out->SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
                   stats.event_bytes);
+    out->SetCounter("raftkv_watches_refused_total",
+                    "Watches and their streams that were refused at a limit", stats.refused);
     out->SetCounter("raftkv_watch_events_total", "Events sent to watches", stats.events);
   });
 }

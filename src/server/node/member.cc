@@ -133,6 +133,7 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
   AddMetrics(metrics, &apply_loop_);
   AddMetrics(metrics, "readers", &readers_);
   AddMetrics(metrics, "ranges", &range_readers_);
+  lanes_.SpillTo(&spill_);
   AddMetrics(metrics, [this] { return lanes_.stats(); });
   AddMetrics(metrics, &snapshot_sender_);
   AddMetrics(metrics, &transport_);

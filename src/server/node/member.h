@@ -121,6 +121,8 @@ class Member {
 
   store::ApplyLoop apply_loop_;
   Transport transport_;
+  SpillSpace spill_{options_.data_dir, options_.free_space_reserve_bytes,
+                    [this] { return engine()->FreeBytes(); }};
   WorkerPool range_readers_;
   ReadLanes lanes_;
   WorkerPool readers_;

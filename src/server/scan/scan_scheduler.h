@@ -60,6 +60,9 @@ struct ScanStats {
   size_t unsent_bytes = 0;
   uint64_t slices = 0;  // since the start
   uint64_t refused = 0;
+  // ReadLanes adds these two.
+  int64_t last_too_large_s = 0;  // when a read was last refused for its size, in Unix time
+  uint64_t spilled_bytes = 0;
 };
 
 // Cuts the work of one scan into slices.

@@ -61,16 +61,6 @@ size_t EventBytes(const store::Change& change, const store::KeyVersion* replaced
          (replaced != nullptr ? NestedBytes(KeyValueBytes(*replaced)) : 0);
 }
 
-void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out) {
-  const size_t bytes = EventBytes(change, replaced);
-  out->reserve(out->size() + NestedBytes(bytes));
-  out->push_back(kEvents);
-  AppendVarint(out, bytes);
-  if (change.version.tombstone) AppendNumber(Varint(1), 1, out);  // DELETE
-  AppendKeyValue(Bytes(2), change.version, out);
-  if (replaced != nullptr) AppendKeyValue(Bytes(3), *replaced, out);
-}
-
 // Puts events into pieces. Once they have outgrown the memory, it only adds up their sizes.
 class PieceWriter {
  public:
@@ -85,7 +75,7 @@ class PieceWriter {
 
   // `change` points into the list of changes that is being encoded.
   void AddEvent(const store::Change* const* change, const store::KeyVersion* replaced) {
-    const size_t bytes = NestedBytes(EventBytes(**change, replaced));
+    const size_t bytes = EncodedEventBytes(**change, replaced);
     if (open_bytes_ == 0 || open_bytes_ + bytes > parts_.piece_bytes_max) OpenPiece();
     open_bytes_ += bytes;
     out_->bytes += bytes;
@@ -118,6 +108,20 @@ class PieceWriter {
 };
 
 }  // namespace
+
+void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out) {
+  const size_t bytes = EventBytes(change, replaced);
+  out->reserve(out->size() + NestedBytes(bytes));
+  out->push_back(kEvents);
+  AppendVarint(out, bytes);
+  if (change.version.tombstone) AppendNumber(Varint(1), 1, out);  // DELETE
+  AppendKeyValue(Bytes(2), change.version, out);
+  if (replaced != nullptr) AppendKeyValue(Bytes(3), *replaced, out);
+}
+
+size_t EncodedEventBytes(const store::Change& change, const store::KeyVersion* replaced) {
+  return NestedBytes(EventBytes(change, replaced));
+}
 
 EncodedEvents& EventEncoder::For(const Watch& watch) {
   const size_t filter = watch.no_puts ? 2 : (watch.no_deletes ? 1 : 0);
@@ -154,7 +158,8 @@ void EventEncoder::Encode(SharedPieces::Changes changes, EncodedEvents* out) con
     };
     if (!out->with_replaced || changes.front()->previous.none()) {
       add(nullptr);
-    } else if (!parts_.find_replaced(*changes.front(), add)) {
+    } else if (out->bytes > parts_.lookup_bytes_max ||
+               !parts_.find_replaced(*changes.front(), add)) {
       out->needs_disk = true;
       return;
     }

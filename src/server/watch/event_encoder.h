@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <span>
 #include <string>
@@ -14,6 +15,25 @@
 #include "store/mvcc/changes.h"
 
 namespace raftkv::server {
+
+// Says which events a watch gets of its keys, and in which form.
+struct WatchKind {
+  static WatchKind Of(const Watch& watch) {
+    return {watch.wants_replaced, watch.no_puts, watch.no_deletes};
+  }
+  bool Wants(const store::Change& change) const {
+    return !(change.version.tombstone ? no_deletes : no_puts);
+  }
+  bool operator==(const WatchKind&) const = default;
+
+  bool with_replaced = false;
+  bool no_puts = false;
+  bool no_deletes = false;
+};
+
+// These two write and measure one element of WatchResponse.events. `replaced` may be null.
+void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out);
+size_t EncodedEventBytes(const store::Change& change, const store::KeyVersion* replaced);
 
 // Holds the events of one revision for one kind of watch, as elements of WatchResponse.events.
 struct EncodedEvents {
@@ -29,7 +49,7 @@ struct EncodedEvents {
   size_t fresh_bytes = 0;  // the memory that keeping the pieces would add
   bool with_replaced = false;
   // In these two cases `pieces` is incomplete.
-  bool needs_disk = false;    // a replaced version is not in memory
+  bool needs_disk = false;    // the replaced versions are not all in memory, or are too large
   bool is_too_large = false;  // they don't fit into memory now, so they were only measured
 };
 
@@ -45,6 +65,8 @@ class EventEncoder {
     EventMemory* memory = nullptr;
     SharedPieces* shared = nullptr;
     size_t piece_bytes_max = 0;  // only a piece with one event may be larger
+    // Once the events have this size, no more replaced versions are looked up.
+    size_t lookup_bytes_max = SIZE_MAX;
   };
 
   // Creates an encoder for `changes`. All arguments must outlive it.

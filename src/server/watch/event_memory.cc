@@ -12,8 +12,7 @@ size_t EventMemory::Used(Half half) const {
 
 // Clients that have stopped reading keep what they have got. So the last quarter of the small half
 // is for idle streams, and the last eighth for their smallest events.
-bool EventMemory::Fits(size_t bytes, bool is_idle) const {
-  const Half half = HalfFor(bytes);
+bool EventMemory::FitsIn(Half half, size_t bytes, bool is_idle) const {
   const size_t used = Used(half);
   if (used == 0) return true;
   if (half == Half::kSmall && !is_idle) return bytes <= BacklogRoom();

@@ -1,7 +1,7 @@
 // Counts the memory of the events that wait to be sent, and decides whether more may be added.
 //
-// The events of one revision can't be split, and can be of any size. So that a few large ones don't
-// hold up all other watches, the memory has two halves: one for large amounts, one for small ones.
+// So that a few large revisions don't hold up all other watches, the memory has two halves: one for
+// large amounts and for the chunks of large_revision.h, and one for small amounts.
 #pragma once
 
 #include <array>
@@ -40,7 +40,8 @@ class EventMemory {
   }
   // Returns whether a stream may take `bytes` more. `is_idle` says that no events wait on it. An
   // empty half takes any amount, because every event must be sent some time.
-  bool Fits(size_t bytes, bool is_idle) const;
+  bool Fits(size_t bytes, bool is_idle) const { return FitsIn(HalfFor(bytes), bytes, is_idle); }
+  bool FitsIn(Half half, size_t bytes, bool is_idle) const;
   // Returns how much is left for the small events of streams that are not idle.
   size_t BacklogRoom() const;
 

@@ -44,6 +44,13 @@ std::vector<WatchStream*> HistoryPass::JoinedStreams() const {
   return streams;
 }
 
+std::vector<Watch*> HistoryPass::Joined() const {
+  std::vector<Watch*> watches;
+  watches.reserve(joined_.size());
+  for (const auto& [revision, watch] : joined_) watches.push_back(watch);
+  return watches;
+}
+
 void HistoryPass::Join(int64_t last) {
   auto next = waiting_.lower_bound(IsWithinRevision() ? position_ + 1 : position_);
   while (next != waiting_.end() && next->first <= last) {
@@ -148,6 +155,7 @@ std::vector<ChangeRun> HistoryPass::TakeRead(const std::shared_ptr<const store::
 
 void HistoryPass::DropUnfinished() {
   sub_ = 0;
+  meter.reset();
   unfinished_.clear();
   unfinished_bytes_ = 0;
 }

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/watch/large_revision.h"
 #include "server/watch/watch.h"
 #include "server/watch/watch_index.h"
 #include "server/watch/watch_stream.h"
@@ -51,6 +52,7 @@ class HistoryPass {
   const WatchIndex& index() const { return index_; }
   // Returns the stream of each watch that has joined.
   std::vector<WatchStream*> JoinedStreams() const;
+  std::vector<Watch*> Joined() const;
 
   // --- Planning. ---
   // Lets the next pass begin `pause` from now, but at most `longest` after the first such call.
@@ -74,6 +76,15 @@ class HistoryPass {
   std::vector<ChangeRun> TakeRead(const std::shared_ptr<const store::Changes>& changes);
   // Returns the memory of the revision that is partly read.
   size_t unfinished_bytes() const { return unfinished_bytes_; }
+  // Hands over what is read of that revision. No watch that wants any of it may then stay in the
+  // pass, unless `meter` gets all of the revision.
+  std::vector<ChangeRun> TakeUnfinished() {
+    unfinished_bytes_ = 0;
+    return std::exchange(unfinished_, {});
+  }
+  // Measures that revision if it is too large to keep. The pass drops it if it leaves the revision
+  // unfinished.
+  std::optional<RevisionMeter> meter;
 
   bool IsAtEnd() const { return position_ > end_; }
   // Ends the pass. Returns the watches that had joined, each with its `next` up to date.

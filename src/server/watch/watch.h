@@ -37,7 +37,7 @@ struct Watch {
   Watch* next_alike = nullptr;
   std::unique_ptr<WatchedKeys> keys;  // while it is in no index
   size_t needed_bytes = 0;
-  uint32_t weight = 1;  // how many watches it counts as; see WatchHubOptions::watches_max
+  uint32_t key_bytes = 0;  // they count towards the limits on watches
   Place place = Place::kLive;
   uint8_t lane = 0;                 // which of the hub's passes it waits for, or has joined
   bool wants_replaced : 1 = false;  // events carry what the key held before (prev_kv)

@@ -9,7 +9,11 @@ namespace raftkv::server {
 namespace {
 
 // Every so many bytes of a watch's keys count as one more watch.
-constexpr size_t kKeyBytesPerWatch = 512;
+size_t WeightOfWatch(size_t key_bytes) { return 1 + key_bytes / 512; }
+
+// These estimate the memory of a watch without its keys, and of a stream with its call.
+constexpr size_t kWatchBytes = 400;
+constexpr size_t kWatchStreamBytes = 3 << 10;
 
 // Returns an error as Go's gRPC prints it. Clients recognize refused watches by this text.
 std::string AsGoPrints(const Status& status) {
@@ -23,22 +27,22 @@ std::string AsGoPrints(const Status& status) {
 
 // Returns the keys of a watch, wherever it is.
 WatchedKeys KeysOfWatch(const Watch& watch) {
-  if (watch.keys != nullptr) return *watch.keys;
-  if (watch.watchers->range != nullptr) return *watch.watchers->range;
-  return {*watch.watchers->key, "", WatchedKeys::Kind::kOne};
+  return watch.keys != nullptr ? *watch.keys : watch.watchers->keys();
 }
 
 }  // namespace
 
-WatchHub::WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io, Rng rng)
+WatchHub::WatchHub(const WatchHubOptions& options, const store::KvStore* store, WatchIo* io,
+                   Rng rng)
     : options_(options),
       io_(io),
       rng_(rng),
       memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max,
               options.limits.may_borrow),
+      rereader_(std::make_shared<EventRereader>(store)),
       live_(rng_.Next()),
-      head_(revision),
-      recent_first_(revision + 1) {
+      head_(store->revision()),
+      recent_first_(head_ + 1) {
   for (auto& pass : passes_) pass = std::make_unique<HistoryPass>(rng_.Next());
 }
 
@@ -64,7 +68,22 @@ void WatchHub::Touch(WatchStream* stream) {
   if (!std::exchange(stream->touched, true)) touched_.push_back(stream);
 }
 
+Status WatchHub::CheckMemory(size_t bytes) const {
+  // Keys count twice, because measuring a large revision copies them.
+  const size_t used = streams_.size() * kWatchStreamBytes + watches_ * kWatchBytes + 2 * key_bytes_;
+  if (used + bytes <= options_.memory->ForWatches(UINT64_MAX)) return Status::Ok();
+  return {Code::kResourceExhausted,
+          "raftkv: this node has too many watches for its memory limit of " +
+              std::to_string(options_.memory->limit_bytes() >> 20) +
+              " MiB; cancel some, use another node, or give it more memory"};
+}
+
 void WatchHub::Open(WatchClient* client, bool requires_leader) {
+  // A stream is of no use without room for a few watches.
+  if (const Status room = CheckMemory(2 * kWatchStreamBytes); !room.ok()) {
+    ++refused_;
+    return client->Finish(room);
+  }
   auto stream = std::make_unique<WatchStream>(++last_stream_, client, &options_.limits, &memory_);
   stream->requires_leader = requires_leader;
   Touch(stream.get());
@@ -98,6 +117,7 @@ void WatchHub::Finish(WatchStream* stream, const Status& status) {
   blocked_ -= stream->blocked.size();
   stream->blocked.clear();
   while (!stream->watches.empty()) Remove(&stream->watches.begin()->second);
+  if (stream->awaits_chunk_memory) std::erase(awaiting_chunk_memory_, stream);
   stream->closed = true;
   stream->client()->Finish(status);
   closed_.push_back(std::move(streams_.extract(stream->client()).mapped()));
@@ -131,8 +151,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   response.mutable_header()->set_revision(revision);
 
   WatchedKeys keys = WatchedKeys::Of(request.key(), request.range_end());
-  const auto weight =
-      static_cast<uint32_t>(1 + (keys.key.size() + keys.end.size()) / kKeyBytesPerWatch);
+  const size_t key_bytes = keys.key.size() + keys.end.size();
+  const size_t weight = WeightOfWatch(key_bytes);
   std::string refusal;
   if (!refused.ok()) {
     refusal = AsGoPrints(refused);
@@ -146,6 +166,10 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
   } else if (weight_ + weight > options_.watches_max) {
     refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
+    ++refused_;
+  } else if (const Status room = CheckMemory(kWatchBytes + 2 * key_bytes); !room.ok()) {
+    refusal = room.message();
+    ++refused_;
   }
   if (!refusal.empty()) {
     response.set_canceled(true);
@@ -163,7 +187,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   Watch& watch = stream->watches[id];
   ++watches_;
   weight_ += weight;
-  watch.weight = weight;
+  key_bytes_ += key_bytes;
+  watch.key_bytes = static_cast<uint32_t>(key_bytes);
   watch.stream = stream;
   watch.id = id;
   watch.next = request.start_revision() > 0 ? request.start_revision() : revision + 1;
@@ -233,7 +258,8 @@ void WatchHub::Remove(Watch* watch) {
 
 void WatchHub::Forget(Watch* watch) {
   --watches_;
-  weight_ -= watch->weight;
+  weight_ -= WeightOfWatch(watch->key_bytes);
+  key_bytes_ -= watch->key_bytes;
   if (watch == retrying_) retrying_ = nullptr;
   auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
   // It is still in an index only if the thread that reads the store is using that.
@@ -289,16 +315,29 @@ void WatchHub::Work() {
   }
   ResumeStarved();
   StepPasses();
+  while (!awaiting_chunk_memory_.empty() && !awaiting_chunk_memory_.front()->LacksChunkMemory()) {
+    WatchStream* const stream = awaiting_chunk_memory_.front();
+    awaiting_chunk_memory_.pop_front();
+    stream->awaits_chunk_memory = false;
+    SendAndRead(stream);
+  }
   for (WatchStream* stream : touched_) {
     stream->touched = false;
-    if (stream->closed) continue;
-    stream->SendNext([this](auto* header) { io_->FillHeader(header); },
-                     memory_.BacklogRoom() / streams_.size());
-    stream->ReadNext();
+    if (!stream->closed) SendAndRead(stream);
   }
   touched_.clear();
   closed_.clear();
   if (watches_ == 0) io_->WantChanges(false);
+}
+
+void WatchHub::SendAndRead(WatchStream* stream) {
+  if (!stream->LacksChunkMemory()) {
+    stream->SendNext([this](auto* header) { io_->FillHeader(header); },
+                     memory_.BacklogRoom() / streams_.size());
+  } else if (!std::exchange(stream->awaits_chunk_memory, true)) {
+    awaiting_chunk_memory_.push_back(stream);
+  }
+  stream->ReadNext();
 }
 
 WatchHub::Clock::time_point WatchHub::NextDeadline() const {
@@ -309,8 +348,9 @@ WatchStats WatchHub::stats() const {
   WatchStats stats;
   stats.streams = streams_.size();
   stats.watches = watches_;
-  stats.behind = blocked_ + starved_.size();
+  stats.behind = blocked_ + starved_.size() + awaiting_chunk_memory_.size();
   stats.events = events_;
+  stats.refused = refused_;
   stats.event_bytes = memory_.bytes();
   stats.changes_replayed = changes_replayed_;
   for (const auto& pass : passes_) {

@@ -12,7 +12,7 @@
 // is live again when nothing is missing. So memory does not grow with the number of slow clients.
 //
 // watch_hub.cc handles streams, requests and progress; watch_hub_events.cc hands out changes; and
-// watch_hub_catch_up.cc serves the watches that are behind.
+// watch_hub_catch_up.cc serves the watches that are behind, and revisions too large for memory.
 #pragma once
 
 #include <array>
@@ -29,6 +29,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/machine/memory_budget.h"
 #include "common/rng.h"
 #include "common/status.h"
 #include "rpc.pb.h"
@@ -67,6 +68,10 @@ class WatchIo {
 struct WatchHubOptions {
   WatchLimits limits;
   size_t watches_max = SIZE_MAX;  // more are refused; one with long keys counts as several
+  const MemoryBudget* memory =
+      NoMemoryLimit();  // watches and streams beyond their share are refused
+  // A revision whose wanted changes take more memory than this is streamed (large_revision.h).
+  size_t revision_bytes_max = 64 << 20;
   // How often a watch that wants progress reports is told that it has missed nothing. Up to a tenth
   // is added, so that not all streams are due together.
   std::chrono::milliseconds progress_interval{600'000};
@@ -92,6 +97,7 @@ struct WatchStats {
   size_t watches = 0;
   size_t behind = 0;  // watches that wait for past events, or for room on their stream
   uint64_t events = 0;
+  uint64_t refused = 0;           // watches and streams, at a limit
   size_t event_bytes = 0;         // the memory for events that wait to be sent
   uint64_t changes_replayed = 0;  // recent changes that passes have gone through
 };
@@ -100,9 +106,9 @@ class WatchHub {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Creates a hub. `revision` is the store's revision before it reports any change. `io` must
-  // outlive the hub.
-  WatchHub(const WatchHubOptions& options, int64_t revision, WatchIo* io, Rng rng);
+  // Creates a hub, before `store` reports any change. Only the threads that send large revisions
+  // read `store`; the hub goes through `io`. Both must outlive the hub.
+  WatchHub(const WatchHubOptions& options, const store::KvStore* store, WatchIo* io, Rng rng);
   ~WatchHub();
 
   // --- Streams. `client` is used until WatchClient::Finish was called. ---
@@ -148,7 +154,7 @@ class WatchHub {
   };
   // A watch that could not take the events of `revision`.
   struct Held {
-    enum class Needs : uint8_t { kRoom, kMemory, kDisk };
+    enum class Needs : uint8_t { kRoom, kMemory, kDisk, kStreaming };
     Watch* watch;
     int64_t revision;
     Needs needs;
@@ -160,15 +166,19 @@ class WatchHub {
     kNearLane,      // near the newest revision
     kLaggingLane,   // has fallen far behind
     kResumingLane,  // was created far behind
+    kLargeLane,     // needs a revision that is too large for memory
     kLanes,
   };
   // Says why a watch is not live.
-  enum class Cause : uint8_t { kCreated, kFellBehind, kNeedsDisk };
+  enum class Cause : uint8_t { kCreated, kFellBehind, kNeedsDisk, kNeedsStreaming };
 
   WatchStream* Find(WatchClient* client);
   std::vector<WatchStream*> Streams() const;
   void Touch(WatchStream* stream);
   void Finish(WatchStream* stream, const Status& status);
+  void SendAndRead(WatchStream* stream);
+  // Returns an error unless the watches and streams may take `bytes` more.
+  Status CheckMemory(size_t bytes) const;
 
   // Requests.
   void Create(WatchStream* stream, const etcdserverpb::WatchCreateRequest& request,
@@ -204,6 +214,9 @@ class WatchHub {
   bool IsInMemory(const HistoryPass& pass) const;
   void Replay(HistoryPass* pass);
   void BeginRead();
+  void TakeRead(HistoryPass* pass, const std::shared_ptr<const store::Changes>& changes);
+  void MoveToLargeLane(HistoryPass* pass);
+  void DeliverMeasured(HistoryPass* pass);
   void EndPass(HistoryPass* pass);
   Clock::time_point NextStep() const;
 
@@ -213,13 +226,17 @@ class WatchHub {
   Clock::time_point now_;
   EventMemory memory_;
   SharedPieces shared_pieces_;
+  const std::shared_ptr<EventRereader> rereader_;
   std::unordered_map<WatchClient*, std::unique_ptr<WatchStream>> streams_;
   uint64_t last_stream_ = 0;
   std::vector<std::unique_ptr<WatchStream>> closed_;  // until the end of the turn
   std::vector<WatchStream*> touched_;
+  std::deque<WatchStream*> awaiting_chunk_memory_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
   size_t weight_ = 0;  // the sum of all watches' weights
+  size_t key_bytes_ = 0;
+  uint64_t refused_ = 0;
   size_t blocked_ = 0;
   uint64_t events_ = 0;
 
@@ -232,6 +249,7 @@ class WatchHub {
   std::vector<Held> held_;  // found by Distribute, to be placed elsewhere
   std::array<std::unique_ptr<HistoryPass>, kLanes> passes_;
   size_t read_lane_ = 0;  // the lane that reads the store, or did so last
+  size_t reads_since_large_ = 0;
   size_t live_work_ = 0;  // changes taken and events sent live since the passes' last step
   uint64_t changes_replayed_ = 0;
   std::set<std::pair<size_t, Watch*>, ByKeyAndNumber> starved_;  // by the memory that they need

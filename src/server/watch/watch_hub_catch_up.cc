@@ -1,5 +1,6 @@
 // The part of WatchHub that serves the watches that are behind, until they are live again.
 #include <algorithm>
+#include <unordered_set>
 #include <utility>
 
 #include "common/mutation.h"
@@ -29,14 +30,16 @@ void WatchHub::Resume(Watch* watch, Cause cause) {
     live_.Add(std::move(*std::exchange(watch->keys, nullptr)), watch);
     return;
   }
-  if (head_ - watch->next < options_.near_revisions_max) {
+  if (cause == Cause::kNeedsStreaming) {
+    watch->lane = kLargeLane;
+  } else if (head_ - watch->next < options_.near_revisions_max) {
     watch->lane = cause == Cause::kNeedsDisk ? kReplacedLane : kNearLane;
   } else {
     watch->lane = cause == Cause::kCreated ? kResumingLane : kLaggingLane;
   }
   HistoryPass& pass = *passes_[watch->lane];
   pass.Add(watch);
-  if (cause == Cause::kNeedsDisk) pass.UseStoreUpTo(head_);
+  if (cause == Cause::kNeedsDisk || cause == Cause::kNeedsStreaming) pass.UseStoreUpTo(head_);
   if (watch->lane == kResumingLane) pass.Gather(now_, options_.gather_pause, options_.gather_max);
 }
 
@@ -108,11 +111,21 @@ void WatchHub::Replay(HistoryPass* pass) {
 }
 
 // The lanes take turns, with one read at a time, so that the other reader thread stays free.
+// Measuring a large revision gets few turns while others wait, because its reads are the slowest.
 void WatchHub::BeginRead() {
+  constexpr size_t kReadsPerLargeRead = 16;
+  const auto wants_read = [this](const std::unique_ptr<HistoryPass>& pass) {
+    return pass->NextStep(now_) <= now_ && !IsInMemory(*pass);
+  };
   for (size_t i = 1; i <= kLanes; ++i) {
     const size_t lane = (read_lane_ + i) % kLanes;
+    if (!wants_read(passes_[lane])) continue;
+    if (lane == kLargeLane && reads_since_large_ < kReadsPerLargeRead &&
+        std::ranges::count_if(passes_, wants_read) > 1) {
+      continue;
+    }
+    reads_since_large_ = lane == kLargeLane ? 0 : reads_since_large_ + 1;
     HistoryPass& pass = *passes_[lane];
-    if (pass.NextStep(now_) > now_ || IsInMemory(pass)) continue;
     read_lane_ = lane;
     pass.BeginStep(head_);
     io_->ReadHistory(lane, pass.BeginRead(options_.step_changes_max, options_.step_bytes_max));
@@ -130,9 +143,70 @@ void WatchHub::OnHistory(uint64_t read, StatusOr<store::KvStore::History> histor
   } else if (history->changes == nullptr) {
     EndPass(&pass);  // Resume cancels the watches whose revisions are compacted
   } else {
-    Distribute(pass.TakeRead(history->changes), history->changes->has_replaced, pass.index());
-    PlaceHeld();
-    if (pass.IsAtEnd()) EndPass(&pass);
+    TakeRead(&pass, history->changes);
+  }
+}
+
+void WatchHub::TakeRead(HistoryPass* pass, const std::shared_ptr<const store::Changes>& changes) {
+  std::vector<ChangeRun> whole = pass->TakeRead(changes);
+  if (pass->meter && !whole.empty()) {
+    for (ChangeRun& run : whole) run.list = pass->meter->Add(run.list, pass->index());
+    DeliverMeasured(pass);
+  }
+  Distribute(whole, changes->has_replaced, pass->index());
+  PlaceHeld();
+  if (pass->IsAtEnd()) return EndPass(pass);
+  if (!pass->meter) {
+    if (pass->unfinished_bytes() <= options_.revision_bytes_max) return;
+    if (pass != passes_[kLargeLane].get()) return MoveToLargeLane(pass);
+    pass->meter.emplace(pass->NextRevision(), options_.limits.fragment_bytes, rereader_);
+  }
+  for (const ChangeRun& run : pass->TakeUnfinished()) pass->meter->Add(run.list, pass->index());
+}
+
+// The watches that are concerned so far begin the revision again in a lane of their own. The pass
+// then reads no values for them, and takes the watches of other keys past the revision quickly.
+void WatchHub::MoveToLargeLane(HistoryPass* pass) {
+  const int64_t revision = pass->NextRevision();
+  std::unordered_set<const Watchers*> seen;
+  const auto move_all = [&](const Watchers& watchers) {
+    if (!seen.insert(&watchers).second) return;
+    for (Watch* watch = watchers.first; watch != nullptr; watch = watch->next_alike) {
+      if (watch->next > revision) continue;
+      Hold({watch, revision,
+            watch->stream->HasRoom() ? Held::Needs::kStreaming : Held::Needs::kRoom});
+    }
+  };
+  for (const ChangeRun& run : pass->TakeUnfinished()) {
+    for (const store::Change& change : run.list) pass->index().Match(change.version.key, move_all);
+  }
+  PlaceHeld();
+}
+
+// Room is checked for all watches first. Otherwise the first watch would fill its stream, and the
+// revision would be measured again for each of the others.
+void WatchHub::DeliverMeasured(HistoryPass* pass) {
+  std::vector<std::pair<Watch*, std::shared_ptr<const MeasuredEvents>>> due;
+  for (Watch* watch : pass->Joined()) {
+    std::shared_ptr<const MeasuredEvents> events = pass->meter->For(*watch);
+    if (events == nullptr) continue;
+    if (watch->stream->HasRoom()) {
+      due.emplace_back(watch, std::move(events));
+    } else {
+      Hold({watch, events->revision, Held::Needs::kRoom});
+    }
+  }
+  pass->meter.reset();
+  for (const auto& [watch, events] : due) {
+    Touch(watch->stream);
+    if (watch->stream->AddMeasured(*watch, events)) {
+      watch->had_events = true;
+      events_ += events->count;
+    } else {
+      Cancel(watch->stream, watch->id,
+             "raftkv: the events of revision " + std::to_string(events->revision) +
+                 " are too large for one gRPC message; watch with fragment, or without prev_kv");
+    }
   }
 }
 
@@ -141,7 +215,8 @@ void WatchHub::EndPass(HistoryPass* pass) {
 }
 
 WatchHub::Clock::time_point WatchHub::NextStep() const {
-  auto next = starved_.empty() ? Clock::time_point::max() : now_ + kStarvedRetryInterval;
+  const bool lacks_memory = !starved_.empty() || !awaiting_chunk_memory_.empty();
+  auto next = lacks_memory ? now_ + kStarvedRetryInterval : Clock::time_point::max();
   const bool is_reading = passes_[read_lane_]->is_reading();
   for (const auto& pass : passes_) {
     const Clock::time_point step = pass->NextStep(now_);

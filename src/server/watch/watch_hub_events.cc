@@ -35,8 +35,8 @@ void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
   PlaceHeld();
 }
 
-// The live watches must read what happened. This is rare: a snapshot was installed, or the hub could
-// not keep up.
+// The live watches must read what happened. This is rare: a revision was large, a snapshot was
+// installed, or the hub could not keep up.
 void WatchHub::OnUnknownChanges(int64_t last) {
   const int64_t first = std::exchange(head_, last) + 1;
   recent_.clear();
@@ -74,6 +74,7 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
     use(change.replaced ? &*change.replaced : nullptr);
     return true;
   };
+  if (!has_replaced) encoding.lookup_bytes_max = options_.revision_bytes_max;
   encoding.memory = &memory_;
   encoding.shared = &shared_pieces_;
   encoding.piece_bytes_max = std::min(kEventPieceBytes, options_.limits.fragment_bytes);
@@ -155,7 +156,9 @@ void WatchHub::PlaceHeld() {
       continue;
     }
     if (watch == retrying_) retrying_ = nullptr;
-    if (held.needs == Held::Needs::kMemory) {
+    if (held.needs == Held::Needs::kStreaming) {
+      Resume(watch, Cause::kNeedsStreaming);
+    } else if (held.needs == Held::Needs::kMemory) {
       watch->place = Watch::Place::kStarved;
       watch->needed_bytes = held.bytes;
       starved_.emplace(held.bytes, watch);

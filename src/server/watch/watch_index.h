@@ -24,6 +24,9 @@ struct WatchedKeys {
   static WatchedKeys Of(std::string key, std::string range_end);
   // Returns whether this is an empty range, which no key can be in.
   bool empty() const { return kind == Kind::kRange && key >= end; }
+  bool Contains(std::string_view other) const {
+    return kind == Kind::kOne ? other == key : other >= key && (kind == Kind::kFrom || other < end);
+  }
 
   std::string key;
   std::string end;  // the end of a range; exclusive
@@ -42,6 +45,8 @@ struct Watchers {
   const WatchedKeys* range = nullptr;  // null: it is that one key
   bool want_replaced = false;          // one of them may want the replaced versions too
   uint64_t number = 0;                 // in the order in which the index first saw these keys
+
+  WatchedKeys keys() const { return range != nullptr ? *range : WatchedKeys{*key, ""}; }
 };
 
 // Maps keys to watches. A watch is in one index at most. Match may run on several threads as long

@@ -61,6 +61,28 @@ void WatchStream::AddEvents(const Watch& watch, int64_t revision, const EncodedE
   queue_bytes_ += events.bytes;
 }
 
+bool WatchStream::AddMeasured(const Watch& watch, std::shared_ptr<const MeasuredEvents> events) {
+  if (events->bytes > limits_->response_bytes_max && !watch.may_fragment && !copies_events_)
+    return false;
+  queue_bytes_ += events->bytes;
+  Item& item = queue_.emplace_back();
+  item.large = std::make_unique<Item::Large>(Item::Large{std::move(events), watch.may_fragment});
+  item.watch_id = watch.id;
+  item.charge = sizeof(Item) + sizeof(Item::Large);
+  memory_->Charge(item.charge, item.half);
+  return true;
+}
+
+// A chunk is in memory twice while it is made. Its JSON is larger, and the connection copies that.
+size_t WatchStream::ChunkCharge() const {
+  return queue_.front().large->events->ChunkBytesMax() * (copies_events_ ? 4 : 2);
+}
+
+bool WatchStream::LacksChunkMemory() const {
+  return !writing_ && !queue_.empty() && queue_.front().large != nullptr &&
+         !memory_->FitsIn(EventMemory::Half::kLarge, ChunkCharge(), /*is_idle=*/true);
+}
+
 void WatchStream::Answer(etcdserverpb::WatchResponse response) {
   queue_.emplace_back().answer = std::make_unique<etcdserverpb::WatchResponse>(std::move(response));
   ++answers_;
@@ -69,17 +91,42 @@ void WatchStream::Answer(etcdserverpb::WatchResponse response) {
 void WatchStream::SendNext(const FillHeader& fill_header, size_t copied_bytes_max) {
   if (writing_ || queue_.empty()) return;
   etcdserverpb::WatchResponse response;
-  std::vector<SharedEvents> pieces;
+  EncodedMessage message;
   if (queue_.front().answer != nullptr) {
     response = std::move(*queue_.front().answer);
     queue_.pop_front();
     --answers_;
+  } else if (queue_.front().large != nullptr) {
+    response = TakeLarge(&message);
   } else {
-    response = TakeEvents(copied_bytes_max, &pieces);
+    response = TakeEvents(copied_bytes_max, &message.rest);
   }
   writing_ = true;
   fill_header(response.mutable_header());
-  client_->Write({response.SerializeAsString(), std::move(pieces)});
+  message.head = response.SerializeAsString();
+  client_->Write(std::move(message));
+}
+
+etcdserverpb::WatchResponse WatchStream::TakeLarge(EncodedMessage* message) {
+  Item& item = queue_.front();
+  Item::Large& large = *item.large;
+  const MeasuredEvents& events = *large.events;
+  const MeasuredEvents::Span span =
+      large.in_fragments ? events.fragments[large.fragments_sent++] : events.whole();
+  message->Append(DeferEvents(large.events, span));
+  writing_bytes_ = span.bytes;
+  writing_charges_[static_cast<size_t>(EventMemory::Half::kLarge)] = ChunkCharge();
+  memory_->Charge(ChunkCharge(), EventMemory::Half::kLarge);
+
+  etcdserverpb::WatchResponse response;
+  response.set_watch_id(item.watch_id);
+  response.mutable_header()->set_revision(events.revision);
+  response.set_fragment(span.end_sub < events.whole().end_sub);
+  if (!response.fragment()) {
+    memory_->Release(item.charge, item.half);
+    queue_.pop_front();
+  }
+  return response;
 }
 
 etcdserverpb::WatchResponse WatchStream::TakeEvents(size_t copied_bytes_max,

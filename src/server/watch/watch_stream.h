@@ -17,6 +17,7 @@
 #include "rpc.pb.h"
 #include "server/watch/event_encoder.h"
 #include "server/watch/event_memory.h"
+#include "server/watch/large_revision.h"
 #include "server/watch/watch.h"
 
 namespace raftkv::server {
@@ -27,7 +28,8 @@ class WatchClient {
   virtual ~WatchClient() = default;
   // Takes the client's next request. WatchHub::OnRequest follows, once.
   virtual void ReadRequest() = 0;
-  // Sends a WatchResponse. WatchHub::OnWritten follows.
+  // Sends a WatchResponse, whose head has all fields but the events. If those are deferred, they
+  // are all of the revision in its header. WatchHub::OnWritten follows.
   virtual void Write(EncodedMessage message) = 0;
   // Ends the stream. The hub does not use the client any more.
   virtual void Finish(const Status& status) = 0;
@@ -46,6 +48,8 @@ struct WatchLimits {
   size_t answers_max = 1000;
   // The approximate size of the parts of a large response, for watches that allow fragments.
   size_t fragment_bytes = 2 << 20;
+  // Protobuf can't read a message of 2 GiB.
+  size_t response_bytes_max = INT32_MAX - 1024;
 };
 
 class WatchStream {
@@ -75,6 +79,11 @@ class WatchStream {
   // Queues the events of `revision`, which must have been kept. Counts OwnBytes in `half`.
   void AddEvents(const Watch& watch, int64_t revision, const EncodedEvents& events,
                  EventMemory::Half half);
+  // Queues events that are read from the store when they are sent. Returns false if they are too
+  // large for one response, and the watch allows no fragments.
+  bool AddMeasured(const Watch& watch, std::shared_ptr<const MeasuredEvents> events);
+  // Returns whether the next response has to wait for the memory to read its chunks into.
+  bool LacksChunkMemory() const;
   // Queues a response without events. Its order among the events is kept.
   void Answer(etcdserverpb::WatchResponse response);
   // Begins to send the next response, if there is one and none is on its way. It holds several
@@ -96,16 +105,23 @@ class WatchStream {
   bool requires_leader = false;
   bool touched = false;  // the hub looks at it at the end of the turn
   bool closed = false;
+  bool awaits_chunk_memory = false;
   // How often to report progress, and when next. 0: no watch wants it.
   std::chrono::milliseconds progress_interval{0};
   std::chrono::steady_clock::time_point progress_due;
 
  private:
-  // Holds a response without events, or a piece of the events of one revision.
+  // Holds a response without events, a piece of the events of one revision, or all of a large one.
   struct Item {
     enum class Ends : uint8_t { kNothing, kFragment, kRevision };
+    struct Large {
+      std::shared_ptr<const MeasuredEvents> events;
+      bool in_fragments = false;
+      size_t fragments_sent = 0;
+    };
 
     std::unique_ptr<etcdserverpb::WatchResponse> answer;
+    std::unique_ptr<Large> large;
     SharedEvents piece;
     int64_t watch_id = 0;
     int64_t revision = 0;
@@ -120,6 +136,8 @@ class WatchStream {
   // Moves the next response's events from the queue into `pieces`, and returns the rest of it.
   etcdserverpb::WatchResponse TakeEvents(size_t copied_bytes_max,
                                          std::vector<SharedEvents>* pieces);
+  etcdserverpb::WatchResponse TakeLarge(EncodedMessage* message);
+  size_t ChunkCharge() const;
 
   const uint64_t number_;
   WatchClient* const client_;

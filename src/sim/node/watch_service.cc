@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "common/streaming/message_reader.h"
+
 namespace raftkv::sim {
 
 // The node's end of a stream.
@@ -25,9 +27,13 @@ class WatchService::Client final : public server::WatchClient {
   }
 
   void Write(EncodedMessage message) override {
+    const StatusOr<std::string> bytes = MessageReader(std::move(message)).ReadRest();
+    if (!bytes.ok()) {
+      RAFTKV_CHECK(service_->store_->compact_revision() > 0, "events differ from their measure");
+      return service_->Close(stream_);
+    }
     etcdserverpb::WatchResponse response;
-    RAFTKV_CHECK(response.ParseFromString(Join(std::move(message))),
-                 "the hub sends what is no WatchResponse");
+    RAFTKV_CHECK(response.ParseFromString(*bytes), "the hub sends what is no WatchResponse");
     service_->output_.push_back({stream_, std::move(response)});
   }
 
@@ -55,7 +61,7 @@ class WatchService::Client final : public server::WatchClient {
 
 WatchService::WatchService(const server::WatchHubOptions& options, store::KvStore* store,
                            uint64_t seed)
-    : store_(store), rng_(seed), hub_(options, store->revision(), this, Rng(rng_.Next())) {
+    : store_(store), rng_(seed), hub_(options, store, this, Rng(rng_.Next())) {
   store->SetObserver(this);
 }
 

@@ -9,6 +9,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "common/coding.h"
+#include "common/files/spill_files.h"
 
 namespace raftkv::store {
 namespace {
@@ -46,7 +47,65 @@ void AskForHugePages(std::string* buffer) {
   madvise(begin, bytes - bytes % kHugePageBytes, MADV_HUGEPAGE);
 }
 
+// Puts the lists into the response's other fields, in the order in which protobuf would write them.
+class ResponseAssembler {
+ public:
+  explicit ResponseAssembler(std::vector<EncodedMessage> lists) : lists_(std::move(lists)) {}
+
+  EncodedMessage Range(const etcdserverpb::RangeResponse& rest) {
+    using etcdserverpb::RangeResponse;
+    RangeResponse before_keys;
+    if (rest.has_header()) *before_keys.mutable_header() = rest.header();
+    std::string behind_keys;
+    AppendNumberField(&behind_keys, RangeResponse::kMoreFieldNumber, rest.more() ? 1 : 0);
+    AppendNumberField(&behind_keys, RangeResponse::kCountFieldNumber, rest.count());
+    EncodedMessage message = ListAfter(before_keys);
+    message.Append(std::move(behind_keys));
+    return message;
+  }
+
+  EncodedMessage Txn(const etcdserverpb::TxnResponse& rest) {
+    using etcdserverpb::ResponseOp;
+    etcdserverpb::TxnResponse before;
+    if (rest.has_header()) *before.mutable_header() = rest.header();
+    before.set_succeeded(rest.succeeded());
+    EncodedMessage message{before.SerializeAsString(), {}};
+    for (const ResponseOp& op : rest.responses()) {
+      EncodedMessage part =
+          op.has_response_txn()
+              ? AsField(ResponseOp::kResponseTxnFieldNumber, Txn(op.response_txn()))
+              : AsField(ResponseOp::kResponseRangeFieldNumber, Range(op.response_range()));
+      message.Append(AsField(etcdserverpb::TxnResponse::kResponsesFieldNumber, std::move(part)));
+    }
+    return message;
+  }
+
+  EncodedMessage ListAfter(const google::protobuf::Message& fields) {
+    EncodedMessage message = std::move(lists_.at(next_++));
+    message.head = fields.SerializeAsString();
+    return message;
+  }
+
+ private:
+  static EncodedMessage AsField(int field, EncodedMessage message) {
+    std::string prefix(1, BytesTag(field));
+    AppendVarint(&prefix, message.size());
+    message.head.insert(0, prefix);
+    return message;
+  }
+
+  std::vector<EncodedMessage> lists_;
+  size_t next_ = 0;
+};
+
 }  // namespace
+
+void EncodedKeys::Clear() {
+  EncodedKeys empty;
+  empty.SpillTo(space_, memory_max_);
+  *this = std::move(empty);
+  last_.shrink_to_fit();  // the assignment has kept its buffer
+}
 
 void EncodedKeys::Add(const KeyVersion& version) {
   using mvccpb::KeyValue;
@@ -68,35 +127,60 @@ void EncodedKeys::Add(const KeyVersion& version) {
   ++keys_;
 }
 
+void EncodedKeys::AddLeaseKey(std::string_view key) {
+  MakeRoom(BytesFieldBytes(key.size()));
+  AppendBytesField(&last_, etcdserverpb::LeaseTimeToLiveResponse::kKeysFieldNumber, key);
+  ++keys_;
+}
+
 // Pieces double in size, so that a small answer takes little memory, and are never copied.
 void EncodedKeys::MakeRoom(size_t bytes) {
   constexpr size_t kPieceBytesMin = 1 << 10;
   constexpr size_t kPieceBytesMax = 1 << 20;
   constexpr size_t kHugeAnswerBytes = 16 << 20;
   constexpr size_t kHugePieceBytesMax = 32 << 20;
+  const bool fits = last_.size() + bytes <= last_.capacity();
+  if (!fits) EndPiece();
   bytes_ += bytes;
-  if (last_.size() + bytes <= last_.capacity()) return;
-  if (!last_.empty())
-    full_.push_back(std::make_shared<const std::string>(std::exchange(last_, {})));
+  list_bytes_ += bytes;
+  if (fits) return;
   // Smaller answers mostly reuse memory that the allocator has kept.
-  const bool is_huge = bytes_ >= kHugeAnswerBytes;
+  const bool is_huge =
+      list_bytes_ >= kHugeAnswerBytes && bytes_ + kHugePieceBytesMax <= memory_max_;
   const size_t piece_bytes_max = is_huge ? kHugePieceBytesMax : kPieceBytesMax;
-  last_.reserve(std::max(bytes, std::clamp(bytes_, kPieceBytesMin, piece_bytes_max)));
+  last_.reserve(std::max(bytes, std::clamp(list_bytes_, kPieceBytesMin, piece_bytes_max)));
   if (is_huge) AskForHugePages(&last_);
 }
 
-EncodedMessage EncodedKeys::TakeAnswer(const etcdserverpb::RangeResponse& rest) {
-  using etcdserverpb::RangeResponse;
-  RangeResponse before_keys;
-  if (rest.has_header()) *before_keys.mutable_header() = rest.header();
-  std::string behind_keys;
-  AppendNumberField(&behind_keys, RangeResponse::kMoreFieldNumber, rest.more() ? 1 : 0);
-  AppendNumberField(&behind_keys, RangeResponse::kCountFieldNumber, rest.count());
-  MakeRoom(behind_keys.size());
-  full_.push_back(std::make_shared<const std::string>(std::move(last_ += behind_keys)));
-  EncodedMessage answer{before_keys.SerializeAsString(), std::move(full_)};
-  *this = {};
-  return answer;
+void EncodedKeys::EndPiece() {
+  if (bytes_ > memory_max_ && !last_.empty()) {
+    if (file_ == nullptr) file_ = std::make_shared<SpillFile>(space_);
+    if (std::shared_ptr<const DeferredBytes> spilled = file_->Write(last_)) {
+      list_.Append(std::move(spilled));
+      spilled_bytes_ += last_.size();
+      largest_spilled_ = std::max(largest_spilled_, last_.size());
+      last_.clear();
+      return;
+    }
+  }
+  list_.Append(std::exchange(last_, {}));
+}
+
+void EncodedKeys::EndList() {
+  EndPiece();
+  lists_.push_back(std::exchange(list_, {}));
+  list_bytes_ = 0;
+  sort_bytes_ = 0;
+}
+
+EncodedMessage EncodedKeys::TakeAnswer(const google::protobuf::Message& rest) {
+  ResponseAssembler assembler(std::move(lists_));
+  Clear();
+  if (const auto* range = dynamic_cast<const etcdserverpb::RangeResponse*>(&rest))
+    return assembler.Range(*range);
+  if (const auto* txn = dynamic_cast<const etcdserverpb::TxnResponse*>(&rest))
+    return assembler.Txn(*txn);
+  return assembler.ListAfter(rest);
 }
 
 }  // namespace raftkv::store

@@ -95,7 +95,8 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
   changes->has_replaced = true;
   size_t entries = 0;
   int64_t revision_read = request.from;
-  for (it->Seek(RevisionKey({request.from, request.from_sub})); it->Valid(); it->Next(), ++entries) {
+  for (it->Seek(RevisionKey({request.from, request.from_sub})); it->Valid();
+       it->Next(), ++entries) {
     const std::string_view key = it->key().ToStringView();
     Revision revision;
     RevisionRecord record;
@@ -114,8 +115,13 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
     revision_read = revision.main;
     const Wanted wanted = request.wanted(record.user_key);
     if (wanted == Wanted::kNothing) continue;
-    RAFTKV_ASSIGN_OR_RETURN(const std::optional<KeyVersion> version,
-                            ReadVersion(db, point, kv, record.user_key, revision, &bytes));
+    // The index says all that there is to know about a deletion.
+    std::optional<KeyVersion> version =
+        KeyVersion{.key = record.user_key, .mod = revision, .tombstone = true, .value = {}};
+    if (!record.tombstone) {
+      RAFTKV_ASSIGN_OR_RETURN(version,
+                              ReadVersion(db, point, kv, record.user_key, revision, &bytes));
+    }
     if (!version) {
       return Status(Code::kCorruption, "kv: the revision index names a version of key \"" +
                                            Printable(record.user_key) + "\" at revision " +

@@ -1,6 +1,7 @@
 #include "store/mvcc/range_read.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -42,6 +43,9 @@ bool PassesFilters(const RangeRequest& request, const KeyVersion& version) {
 
 // Takes the keys of a range in key order and keeps those that the answer needs: in the answer
 // itself, where key order is what was asked for. What it holds is taken from the answer's room.
+//
+// Keys that go to EncodedKeys are sorted in bounded memory: each pass over the range keeps the first
+// of those that are not in the answer yet, as many as fit.
 class Collector {
  private:
   // Waits to be sorted. Unless the order is by value, a value that is kept apart is loaded only if
@@ -95,8 +99,10 @@ class Collector {
       kept.apart_bytes = 0;
     }
     const size_t bytes = AnswerBytes(kept);
-    if (!room_->Take(bytes)) return false;
-    if (view_ != nullptr) view_->SetKept(room_->used());
+    // With passes, the first one takes the room only to refuse a huge range early.
+    const bool takes_room = !has_passes() || (!after_ && matched_ <= limit_);
+    if (takes_room && !room_->Take(bytes)) return false;
+    if (view_ != nullptr) view_->SetKept(std::max(room_->used(), pass_bytes_));
     if (kept.apart_bytes != 0 && (!sorts_ || sorts_by_value)) {
       status_ = view_->LoadValue(&kept);
       if (!status_.ok()) return false;
@@ -112,6 +118,11 @@ class Collector {
     }
     Candidate& candidate = kvs_.emplace_back(Candidate{{}, kept.mod.sub, kept.apart_bytes});
     ToKeyValue(kept, &candidate.kv);
+    if (has_passes()) {
+      if (takes_room) estimated_bytes_ += bytes;
+      KeepIfInPass();
+      return true;
+    }
     unsorted_bytes_ += bytes;
     // Memory stays bounded by the limit, not by the range.
     if (limit_ <= UINT64_MAX / 4 &&
@@ -139,8 +150,41 @@ class Collector {
   // Returns the error with which a value could not be read.
   const Status& status() const { return status_; }
 
+  bool has_passes() const { return sorts_ && encoded_ != nullptr; }
+  // Adds the keys of this pass to the answer. Returns whether the range must be gone through again.
+  StatusOr<bool> EndPass() {
+    room_->Return(std::exchange(estimated_bytes_, 0));
+    NarrowPassTo(limit_ - kept_);
+    std::sort(kvs_.begin(), kvs_.end(), Before());
+    for (const Candidate& candidate : kvs_) {
+      const KeyValue& kv = candidate.kv;
+      KeyVersion version{.key = kv.key(),
+                         .mod = {kv.mod_revision(), candidate.sub},
+                         .create_revision = kv.create_revision(),
+                         .version = kv.version(),
+                         .lease = kv.lease(),
+                         .value = request_.keys_only() ? std::string_view() : kv.value(),
+                         .apart_bytes = candidate.apart_bytes};
+      if (!room_->Take(AnswerBytes(version))) return false;
+      RAFTKV_RETURN_IF_ERROR(view_->LoadValue(&version));
+      encoded_->Add(version);
+      RAFTKV_RETURN_IF_ERROR(view_->AddWork(/*bytes=*/0));
+    }
+    kept_ += kvs_.size();
+    if (!before_ || kept_ == limit_) return false;
+    after_ = std::move(kvs_.back());
+    before_.reset();
+    kvs_.clear();
+    pass_bytes_ = 0;
+    count_ = 0;
+    matched_ = 0;
+    return true;
+  }
+
   Status Finish() {
-    if (sorts_) {
+    if (encoded_ != nullptr) {
+      encoded_->EndList();
+    } else if (sorts_) {
       Truncate();
       std::sort(kvs_.begin(), kvs_.end(), Before());
       response_->mutable_kvs()->Reserve(static_cast<int>(kvs_.size()));
@@ -170,6 +214,28 @@ class Collector {
     return view_->AddWork(/*bytes=*/0);
   }
 
+  // Drops the newest candidate if it belongs to another pass.
+  void KeepIfInPass() {
+    const Candidate& newest = kvs_.back();
+    if ((after_ && !Before()(*after_, newest)) || (before_ && !Before()(newest, *before_)))
+      return kvs_.pop_back();
+    pass_bytes_ += AnswerBytes(newest.kv);
+    if (kvs_.size() > 1024 && kvs_.size() / 2 > limit_ - kept_) NarrowPassTo(limit_ - kept_);
+    while (pass_bytes_ > encoded_->sort_bytes_max() && kvs_.size() > 1)
+      NarrowPassTo(kvs_.size() * 2 / 3);
+    encoded_->SetSortBytes(pass_bytes_);
+  }
+
+  // Leaves all but the first `keys` candidates to later passes.
+  void NarrowPassTo(uint64_t keys) {
+    if (kvs_.size() <= keys) return;
+    const auto end = kvs_.begin() + static_cast<ptrdiff_t>(keys);
+    std::nth_element(kvs_.begin(), end, kvs_.end(), Before());
+    for (auto it = end; it != kvs_.end(); ++it) pass_bytes_ -= AnswerBytes(it->kv);
+    before_ = std::move(*end);
+    kvs_.erase(end, kvs_.end());
+  }
+
   // Keeps the first `limit_` in sort order.
   void Truncate() {
     unsorted_bytes_ = 0;
@@ -196,6 +262,11 @@ class Collector {
   uint64_t kept_ = 0;  // in the answer
   std::vector<Candidate> kvs_;
   size_t unsorted_bytes_ = 0;  // of those added since the last truncation
+  // The current pass keeps only the keys between these two.
+  std::optional<Candidate> after_;
+  std::optional<Candidate> before_;
+  size_t pass_bytes_ = 0;
+  size_t estimated_bytes_ = 0;  // the room that the first pass has taken
 };
 
 StatusOr<int64_t> CountKeys(MvccView* view, KeyRange range, int64_t at,
@@ -265,9 +336,13 @@ Status ReadRange(MvccView* view, const ReadBounds& bounds, const RangeRequest& r
   };
   const bool needs_values = !request.count_only() &&
                             (!request.keys_only() || request.sort_target() == RangeRequest::VALUE);
-  RAFTKV_RETURN_IF_ERROR(
-      view->Scan(range, at, needs_values ? Values::kSome : Values::kSkip, visit));
-  RAFTKV_RETURN_IF_ERROR(collector.status());
+  for (bool goes_on = true; goes_on;) {
+    RAFTKV_RETURN_IF_ERROR(
+        view->Scan(range, at, needs_values ? Values::kSome : Values::kSkip, visit));
+    RAFTKV_RETURN_IF_ERROR(collector.status());
+    if (!collector.has_passes() || room->given_up()) break;
+    RAFTKV_ASSIGN_OR_RETURN(goes_on, collector.EndPass());
+  }
   if (!walk.rest.empty()) {
     range.key = walk.rest;
     RAFTKV_ASSIGN_OR_RETURN(const int64_t rest, CountKeys(view, range, at, shortcuts));

@@ -36,7 +36,7 @@ struct RangeShortcuts {
   std::function<StatusOr<int64_t>(const KeyRange& rest, int64_t at)> count = nullptr;
   // Ends an answer in key order once it has this many bytes, as a limit would; 0: never.
   size_t page_bytes = 0;
-  // Takes the keys of an answer in key order, instead of the response. May be null.
+  // Takes the keys instead of the response, and bounds the memory for sorting them. May be null.
   EncodedKeys* encoded = nullptr;
 };
 

@@ -9,10 +9,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import grpc
 import pytest
 from harness import auth, gateway
-from harness.client import Client, RpcFailed, error_of, op_put
+from harness.client import Client, RpcFailed, op_put
 from harness.cluster import BIN_DIR
 from harness.sanitizers import SANITIZED
 from harness.tools import raftkvctl
@@ -112,7 +111,7 @@ def run_mix(node, works):
     return done
 
 
-def test_six_lists_wait_for_each_other_and_one_that_cannot_fit_is_refused(make_cluster):
+def test_six_lists_wait_for_each_other(make_cluster):
     node = make_cluster(1, memory_limit_bytes=LIMIT).start().nodes[0]
     load(node, b"pods/")
     together = threading.Barrier(6)
@@ -124,14 +123,10 @@ def test_six_lists_wait_for_each_other_and_one_that_cannot_fit_is_refused(make_c
 
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(list_with_the_others, range(6)))
-    load(node, b"pods2/", 3 * KEYS)
-    code, text = error_of(node.client.prefix, b"pods", timeout_s=60)
-    assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
-    assert "memory limit of 256 MiB; read in parts" in text
     assert_within_limit(node)
 
 
-def test_a_list_beyond_the_budget_is_served_while_memory_is_free(make_cluster):
+def test_a_list_beyond_the_budget_is_served(make_cluster):
     node = make_cluster(1, memory_limit_bytes=LIMIT).start().nodes[0]
     load(node, b"pods/", 2 * KEYS)
     node.stop()

@@ -156,7 +156,8 @@ class WholeApiTest : public RaftLoopTest {
     std::atomic_flag answered;
     const auto stream = LocalStream::Start(
         api_->local_events(), *FindMethod(api_->methods(), path), context,
-        [&](const std::string& answer) {
+        [&](const EncodedMessage& encoded) {
+          const std::string answer = Join(encoded);
           if (answered.test_and_set()) return;
           etcdserverpb::WatchResponse watch;
           const bool is_watch =
@@ -425,9 +426,9 @@ TEST_P(KeyRightsTest, AWatchGetsNoEventAfterItsRightIsRevoked) {
   size_t count = 0;
   const auto stream = LocalStream::Start(
       api_->local_events(), *FindMethod(api_->methods(), "/etcdserverpb.Watch/Watch"), context,
-      [&](const std::string& bytes) {
+      [&](const EncodedMessage& bytes) {
         etcdserverpb::WatchResponse answer;
-        EXPECT_TRUE(answer.ParseFromString(bytes));
+        EXPECT_TRUE(answer.ParseFromString(Join(bytes)));
         if (count < std::size(answers)) answers[count++].set_value(answer);
       },
       [&](const Status&) { end.set_value(); });

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/streaming/message_reader.h"
 #include "server/watch/watch_hub.h"
 #include "store/store_harness.h"
 
@@ -29,7 +30,11 @@ class FakeClient : public WatchClient {
   }
   void Read() {
     if (!unread) return;
-    ASSERT_TRUE(responses.emplace_back().ParseFromString(Join(*std::exchange(unread, {}))));
+    streamed += unread->deferred.size();
+    const StatusOr<std::string> bytes = MessageReader(*std::exchange(unread, {})).ReadRest();
+    if (!bytes.ok()) cut_off = bytes.status();
+    if (cut_off) return;  // a connection would end the call
+    ASSERT_TRUE(responses.emplace_back().ParseFromString(*bytes));
   }
   void Finish(const Status& status) override { finished = status; }
   bool CopiesEvents() const override { return copies_events; }
@@ -40,6 +45,8 @@ class FakeClient : public WatchClient {
   bool is_stalled = false;  // a response stays in `unread`, as it would in the connection
   std::optional<EncodedMessage> unread;
   std::optional<Status> finished;
+  std::optional<Status> cut_off;  // why a response could not be read to its end
+  size_t streamed = 0;            // responses that were not in memory
   std::vector<etcdserverpb::WatchResponse> responses;
 };
 
@@ -47,7 +54,7 @@ class FakeClient : public WatchClient {
 class HubNode : public WatchIo, public store::ChangeObserver {
  public:
   explicit HubNode(WatchHubOptions options = {}, store::TestNode::AdjustEngine adjust = nullptr)
-      : node(adjust), hub(options, node.store().revision(), this, Rng(1)) {
+      : node(adjust), hub(options, &node.store(), this, Rng(1)) {
     node.store().SetObserver(this);
   }
 

@@ -9,8 +9,12 @@ void ChangeWaiter::Start(const std::shared_ptr<ChangeWaiter>& self, WorkerPool* 
   const std::weak_ptr<ChangeWaiter> waiter = self;
   const auto stream = LocalStream::Start(
       events, watch, context,
-      [waiter](const std::string& message) {
-        if (const auto alive = waiter.lock()) alive->OnAnswer(message);
+      [waiter, events](EncodedMessage message) {
+        const auto alive = waiter.lock();
+        if (alive == nullptr) return;
+        if (message.deferred.empty()) return alive->OnAnswer(Join(std::move(message)));
+        // The watch thread must not wait for the disk.
+        events->Post([alive, large = std::move(message)] { alive->OnLargeAnswer(large); });
       },
       [waiter](const Status& status) {
         if (const auto alive = waiter.lock()) alive->End(status);
@@ -40,6 +44,13 @@ void ChangeWaiter::Cancel() {
     stream = stream_;
   }
   if (stream != nullptr) stream->Cancel();
+}
+
+void ChangeWaiter::OnLargeAnswer(const EncodedMessage& message) {
+  const StatusOr<DeferredBytes::Chunk> first = message.deferred.front().bytes->Read(0);
+  if (first.ok()) return OnAnswer(message.head + *first->bytes);
+  End(Status::Ok());  // the caller reads the keys again
+  Cancel();
 }
 
 void ChangeWaiter::OnAnswer(const std::string& message) {

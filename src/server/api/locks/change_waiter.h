@@ -20,7 +20,8 @@ class ChangeWaiter {
  public:
   // Receives the result, once and on any thread. With OK, the response has the next events. If it has
   // none, a watch may have missed some, and the keys should be read again. After Cancel the result is
-  // kCancelled. Any other error says why the watches ended.
+  // kCancelled. Any other error says why the watches ended. Of a revision that is too large for
+  // memory, only the first events come.
   using Done = std::function<void(const Status&, etcdserverpb::WatchResponse&&)>;
 
   ChangeWaiter(std::vector<etcdserverpb::WatchCreateRequest> watches, Done done)
@@ -37,6 +38,7 @@ class ChangeWaiter {
 
  private:
   void OnAnswer(const std::string& message);
+  void OnLargeAnswer(const EncodedMessage& message);
   void End(const Status& status);
   void Tell(const Status& status, etcdserverpb::WatchResponse&& response);
 

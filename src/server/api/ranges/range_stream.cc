@@ -91,10 +91,8 @@ class RangeStreamCall final : public StreamCall::Handler {
   EncodedMessage TakeMessage(const Response& rest) {
     constexpr char kPageTag = etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber << 3 | 2;
     EncodedMessage page = keys_.keys() == 0 ? Encode(rest) : keys_.TakeAnswer(rest);
-    size_t bytes = page.head.size();
-    for (const auto& piece : page.rest) bytes += piece->size();
     std::string field(1, kPageTag);
-    AppendVarint(&field, bytes);
+    AppendVarint(&field, page.size());
     page.head.insert(0, field);
     return page;
   }

@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "server/http/gateway/long_json.h"
 #include "server/http/gateway/messages.h"
 
 namespace raftkv::server {
@@ -30,6 +31,16 @@ void AnswerQueue::Add(std::function<std::string()> to_json, bool is_quick) {
         return Piece(JsonLine("result", to_json()), HttpAnswer::End::kMore);
       },
       is_quick);
+}
+
+void AnswerQueue::AddLarge(EncodedMessage events) {
+  Push(
+      [events = std::move(events)] {
+        return MessageInParts(EventsAsJsonLine(events), [](const Status& status) {
+          return HttpAnswer{.body = JsonLine("error", GatewayStreamError(status))};
+        });
+      },
+      /*is_quick=*/false);
 }
 
 void AnswerQueue::End(const Status& status) {

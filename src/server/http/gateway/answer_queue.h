@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "common/encoded_message.h"
 #include "common/status.h"
 #include "server/http/http_handler.h"
 
@@ -25,6 +26,8 @@ class AnswerQueue : public std::enable_shared_from_this<AnswerQueue> {
   void Begin(HttpHead head);
   // `is_quick` is as in HttpStream::OnPiece.
   void Add(std::function<std::string()> to_json, bool is_quick);
+  // Adds a WatchResponse with deferred events. It is never the first message of its stream.
+  void AddLarge(EncodedMessage events);
   // Does nothing for an OK status if the one answer that there was has said it all.
   void End(const Status& status);
 

@@ -136,10 +136,11 @@ class GatewayCall final : public HttpStream {
     if (!requests.ok()) return Fail(requests.status());
     stream_ = LocalStream::Start(
         api_->local_events(), method_, std::move(context),
-        [answers = answers_, type = described_->output_type()](std::string message) {
+        [answers = answers_, type = described_->output_type()](EncodedMessage message) {
+          if (!message.deferred.empty()) return answers->AddLarge(std::move(message));
           // A renewal must not wait behind the events of many watches.
           const bool is_quick = type->name() == "LeaseKeepAliveResponse";
-          answers->Add(ToJsonLater(type, std::move(message)), is_quick);
+          answers->Add(ToJsonLater(type, Join(std::move(message))), is_quick);
         },
         [answers = answers_](const Status& end) { answers->End(end); });
     for (const auto& request : *requests) stream_->Send(*request);

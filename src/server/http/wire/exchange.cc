@@ -48,7 +48,7 @@ void Exchange::AwaitTurn(HttpWait wait) {
 void Exchange::OnTurn() {
   awaits_ = Awaits::kPiece;
   deadline_.Clear();
-  if (wait_ >= HttpWait::kCalls) return Open();
+  if (wait_ >= HttpWait::kCalls && !has_head_) return Open();
   if (!has_head_) {
     make_ = [handler = resources_->handler, request = std::move(request_)] {
       return handler->Answer(*request);

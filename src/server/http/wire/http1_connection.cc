@@ -238,9 +238,15 @@ void Http1Connection::Send(HttpAnswer piece) {
   current_.has_piece = true;
   current_.end = piece.end;
   current_.body_ticket.reset();
+  const bool begins_message = current_.message_rest == 0;
+  if (begins_message) current_.message_rest = std::max(piece.message_bytes, piece.body.size());
+  const size_t message_bytes = current_.message_rest;
+  if (piece.body.size() > current_.message_rest) return Abort();
+  current_.message_rest -= piece.body.size();
+  const bool ends_message = current_.message_rest == 0;
   if (websocket_ != nullptr) {
     if (piece.body.ends_with('\n')) piece.body.pop_back();
-    if (!piece.body.empty()) websocket_->Send(piece.body);
+    if (!piece.body.empty()) websocket_->Send(piece.body, ends_message);
     if (piece.end != HttpAnswer::End::kMore) websocket_->Close();
     return;
   }
@@ -250,10 +256,12 @@ void Http1Connection::Send(HttpAnswer piece) {
   } else if (current_.framing != Framing::kChunks) {
     output_ += piece.body;
   } else {
-    // Each piece is a chunk of its own: some clients read until a chunk ends with a line.
+    // Each message is a chunk of its own: some clients read until a chunk ends with a line.
     output_.reserve(output_.size() + piece.body.size() + 32);
     if (!piece.body.empty()) {
-      output_.append(fmt::format("{:x}\r\n", piece.body.size())).append(piece.body).append("\r\n");
+      if (begins_message) output_ += fmt::format("{:x}\r\n", message_bytes);
+      output_ += piece.body;
+      if (ends_message) output_ += "\r\n";
     }
     if (piece.end == HttpAnswer::End::kComplete) output_ += "0\r\n\r\n";
   }

@@ -85,7 +85,8 @@ class Http1Connection final : public AnswerSink, public rpc::EventLoop::Socket {
     bool has_stopped_sending = false;
     Framing framing = Framing::kLength;
     bool has_head = false;
-    bool has_piece = false;  // output_ holds one
+    bool has_piece = false;   // output_ holds one
+    size_t message_rest = 0;  // what is still to come of HttpAnswer::message_bytes
     HttpAnswer::End end = HttpAnswer::End::kMore;
     bool resets = false;  // on closing, because the answer is not complete
   } current_;

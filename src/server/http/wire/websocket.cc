@@ -62,6 +62,20 @@ struct WebSocket::Callbacks {
     return static_cast<ssize_t>(size);
   }
 
+  static ssize_t ReadPart(wslay_event_context*, uint8_t* buffer, size_t size,
+                          const wslay_event_msg_source*, int* is_end, void* self) {
+    auto* const socket = static_cast<WebSocket*>(self);
+    const size_t copied =
+        socket->part_.copy(reinterpret_cast<char*>(buffer), size, socket->part_sent_);
+    socket->part_sent_ += copied;
+    if (socket->part_sent_ == socket->part_.size()) {
+      std::string().swap(socket->part_);
+      socket->part_sent_ = 0;
+      *is_end = socket->is_within_message_ ? 0 : 1;
+    }
+    return static_cast<ssize_t>(copied);
+  }
+
   static void OnFrame(wslay_event_context*, const wslay_event_on_frame_recv_start_arg* frame,
                       void* self) {
     constexpr size_t kBytesPerFrame = 128;  // the library allocates for each
@@ -100,7 +114,14 @@ std::vector<std::string> WebSocket::Read(std::string_view bytes) {
   return std::exchange(messages_, {});
 }
 
-void WebSocket::Send(std::string_view text) {
+void WebSocket::Send(std::string_view text, bool ends_message) {
+  const bool begins_message = !std::exchange(is_within_message_, !ends_message);
+  if (!begins_message || !ends_message) {
+    part_ += text;
+    const wslay_event_fragmented_msg parts{WSLAY_TEXT_FRAME, {}, Callbacks::ReadPart};
+    if (begins_message) (void)wslay_event_queue_fragmented_msg(context_, &parts);
+    return;
+  }
   const wslay_event_msg message{WSLAY_TEXT_FRAME, reinterpret_cast<const uint8_t*>(text.data()),
                                 text.size()};
   (void)wslay_event_queue_msg(context_, &message);  // fails only once the socket is being closed

@@ -33,7 +33,8 @@ class WebSocket {
   std::vector<std::string> Read(std::string_view bytes);
   // Returns about how much memory the message takes that is arriving.
   size_t unfinished_bytes() const { return unfinished_bytes_; }
-  void Send(std::string_view text);
+  // Sends a message, or a part of one. Call Flush after the last part, before the next message.
+  void Send(std::string_view text, bool ends_message = true);
   void Close();
 
   // Appends what is to be sent to `out`. Returns false if nothing more will be.
@@ -49,6 +50,10 @@ class WebSocket {
   std::string_view input_;
   std::vector<std::string> messages_;
   std::string* output_ = nullptr;
+  // These three are for a message that is sent in parts.
+  std::string part_;
+  size_t part_sent_ = 0;
+  bool is_within_message_ = false;
   bool has_failed_ = false;
   bool closes_ = false;
 };

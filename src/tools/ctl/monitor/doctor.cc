@@ -242,7 +242,16 @@ class Examination {
         "the disk, or set --auto-compaction-retention.");
   }
 
+  void RefusedReads(const MemberOverview& member) {
+    const double last = MetricOf(member, "raftkv_scan_last_too_large_timestamp_seconds");
+    if (last == 0 || static_cast<double>(member.report().time_ms()) / 1000 - last > 3600) return;
+    Warning(NameOf(member) + " has refused a read as too large within the last hour",
+            "Let the client read in smaller pages. Under a memory limit, give the member more "
+            "memory, or more free disk space for temporary files.");
+  }
+
   void Limits(const MemberOverview& member) {
+    RefusedReads(member);
     const double open = MetricOf(member, "process_open_fds");
     const double limit = MetricOf(member, "process_max_fds");
     // A node keeps up to 1,728 descriptors for itself (docs/operate/sizing.md, "Connections").
