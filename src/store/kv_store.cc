@@ -158,7 +158,8 @@ void KvStore::SwitchTo(uint64_t staged_id) {
 
 // Reports the revisions after `before`. The observer gets copies: the batch's own memory is about to
 // go.
-void KvStore::Report(int64_t before, const std::vector<Change>& changes, bool complete) const {
+void KvStore::Report(int64_t before, const std::vector<Change>& changes, bool complete,
+                     std::optional<KeyBounds> bounds) const {
   ChangeObserver* const observer = observer_.load();
   if (observer == nullptr || current_.revision == before || !observer->WantsChanges()) return;
   size_t bytes = 0;
@@ -167,6 +168,7 @@ void KvStore::Report(int64_t before, const std::vector<Change>& changes, bool co
   }
   auto report = std::make_shared<Changes>(before + 1, current_.revision, bytes);
   report->complete = complete;
+  report->bounds = std::move(bounds);
   report->list.reserve(changes.size());
   for (const Change& change : changes) {
     report->list.push_back({report->Keep(change.version), change.previous});
@@ -248,7 +250,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   if (applier.cluster_changed()) PublishAlarms();
   Publish(current_, applier.cluster_changed());
   if ((applier.cluster_changed() || changed_auth) && cluster_observer_) cluster_observer_();
-  Report(before, changes_, observed && !was_raised && !is_sliced);
+  Report(before, changes_, observed && !was_raised && !is_sliced,
+         was_raised ? std::nullopt : writer.sliced_bounds());
   TellLeaseObserver(std::move(applier.lease_events()));
   return next;
 }

@@ -321,7 +321,8 @@ class KvStore {
   void Publish(const AppliedRecord& applied, bool cluster_changed);
   void PublishAlarms();
   void PublishAuth(std::shared_ptr<const AuthState> auth);
-  void Report(int64_t before, const std::vector<Change>& changes, bool complete) const;
+  void Report(int64_t before, const std::vector<Change>& changes, bool complete,
+              std::optional<KeyBounds> bounds = std::nullopt) const;
   void Install(FamilyHandle kv, Contents contents);
 
   Engine* const engine_;

@@ -147,6 +147,8 @@ SharedPieces::Changes EventEncoder::WantedBy(const Watch& watch) {
 void EventEncoder::Encode(SharedPieces::Changes changes, EncodedEvents* out) const {
   PieceWriter writer(parts_, out);
   while (!changes.empty()) {
+    out->needs_disk = out->bytes > parts_.bytes_max;
+    if (out->needs_disk) return;
     SharedPieces::Found found = parts_.shared->Find(changes, out->with_replaced);
     if (found.piece != nullptr) {
       writer.AddShared(std::move(found.piece));
@@ -158,8 +160,7 @@ void EventEncoder::Encode(SharedPieces::Changes changes, EncodedEvents* out) con
     };
     if (!out->with_replaced || changes.front()->previous.none()) {
       add(nullptr);
-    } else if (out->bytes > parts_.lookup_bytes_max ||
-               !parts_.find_replaced(*changes.front(), add)) {
+    } else if (!parts_.find_replaced(*changes.front(), add)) {
       out->needs_disk = true;
       return;
     }

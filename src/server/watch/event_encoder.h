@@ -49,7 +49,7 @@ struct EncodedEvents {
   size_t fresh_bytes = 0;  // the memory that keeping the pieces would add
   bool with_replaced = false;
   // In these two cases `pieces` is incomplete.
-  bool needs_disk = false;    // the replaced versions are not all in memory, or are too large
+  bool needs_disk = false;    // a replaced version is not in memory, or the events are too large
   bool is_too_large = false;  // they don't fit into memory now, so they were only measured
 };
 
@@ -65,8 +65,8 @@ class EventEncoder {
     EventMemory* memory = nullptr;
     SharedPieces* shared = nullptr;
     size_t piece_bytes_max = 0;  // only a piece with one event may be larger
-    // Once the events have this size, no more replaced versions are looked up.
-    size_t lookup_bytes_max = SIZE_MAX;
+    // Events beyond this size are given up with `needs_disk`, so that they get streamed.
+    size_t bytes_max = SIZE_MAX;
   };
 
   // Creates an encoder for `changes`. All arguments must outlive it.

@@ -204,7 +204,7 @@ class WatchHub {
   void Hold(const Held& held);
   void PlaceHeld();
   void KeepRecent(std::shared_ptr<const store::Changes> changes);
-  void OnUnknownChanges(int64_t last);
+  void OnUnknownChanges(int64_t last, const store::KeyBounds* bounds = nullptr);
 
   // These functions handle watches that are behind. Such a watch must be in no index.
   void Resume(Watch* watch, Cause cause);

@@ -17,12 +17,17 @@ bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> change
   });
 }
 
+bool Overlaps(const WatchedKeys& keys, const store::KeyBounds& bounds) {
+  return keys.Contains(bounds.lowest) || (keys.key >= bounds.lowest && keys.key <= bounds.highest);
+}
+
 }  // namespace
 
 void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
   if (changes->last <= head_) return;  // from before the first watch
   if (!changes->complete) {
-    OnUnknownChanges(changes->last);
+    const bool is_bounded = changes->bounds && changes->first <= head_ + 1;
+    OnUnknownChanges(changes->last, is_bounded ? &*changes->bounds : nullptr);
     return;
   }
   if (changes->first > head_ + 1) OnUnknownChanges(changes->first - 1);
@@ -35,9 +40,9 @@ void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
   PlaceHeld();
 }
 
-// The live watches must read what happened. This is rare: a revision was large, a snapshot was
+// The live watches must read what happened, unless their keys are outside `bounds`. This is rare: a revision was large, a snapshot was
 // installed, or the hub could not keep up.
-void WatchHub::OnUnknownChanges(int64_t last) {
+void WatchHub::OnUnknownChanges(int64_t last, const store::KeyBounds* bounds) {
   const int64_t first = std::exchange(head_, last) + 1;
   recent_.clear();
   recent_bytes_ = 0;
@@ -47,6 +52,7 @@ void WatchHub::OnUnknownChanges(int64_t last) {
   for (WatchStream* stream : Streams()) {
     for (auto& [id, watch] : stream->watches) {
       if (watch.place != Watch::Place::kLive || watch.next > last) continue;
+      if (bounds != nullptr && !Overlaps(watch.watchers->keys(), *bounds)) continue;
       watch.keys = std::make_unique<WatchedKeys>(live_.Remove(&watch));
       if (!Mutated(Mutation::kEventsAgain)) watch.next = std::max(watch.next, first);
       concerned.push_back(&watch);
@@ -74,7 +80,7 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
     use(change.replaced ? &*change.replaced : nullptr);
     return true;
   };
-  if (!has_replaced) encoding.lookup_bytes_max = options_.revision_bytes_max;
+  if (!has_replaced) encoding.bytes_max = options_.revision_bytes_max;
   encoding.memory = &memory_;
   encoding.shared = &shared_pieces_;
   encoding.piece_bytes_max = std::min(kEventPieceBytes, options_.limits.fragment_bytes);

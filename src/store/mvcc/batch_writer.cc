@@ -79,6 +79,12 @@ void BatchWriter::AddVersions(bool is_slice) {
     for (const KeyVersion& version : versions.older) add(version);
     add(versions.newest);
   }
+  if (!is_slice || overlay_.versions().empty()) return;
+  const std::string_view lowest = overlay_.versions().begin()->first;
+  const std::string_view highest = overlay_.versions().rbegin()->first;
+  if (!sliced_bounds_) sliced_bounds_.emplace().lowest = lowest;
+  if (lowest < sliced_bounds_->lowest) sliced_bounds_->lowest = lowest;
+  if (highest > sliced_bounds_->highest) sliced_bounds_->highest = highest;
 }
 
 void BatchWriter::Put(std::string_view key, std::string_view value, int64_t lease,

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -66,6 +67,7 @@ class BatchWriter {
 
   bool is_sliced() const { return !slices_->empty(); }
   const KeyWrites& sliced_writes() const { return sliced_writes_; }
+  const std::optional<KeyBounds>& sliced_bounds() const { return sliced_bounds_; }
   // Says that all `keys` of a range were deleted. The range must live as long as this object.
   void NoteEmptied(const KeyRange& range, uint64_t keys);
   // Tells `live` about these ranges, after it has forgotten the keys of the slices. The next read
@@ -97,6 +99,7 @@ class BatchWriter {
   bool has_apart_ = false;
   SlicedVersions sliced_;
   KeyWrites sliced_writes_;
+  std::optional<KeyBounds> sliced_bounds_;
   std::vector<std::pair<KeyRange, uint64_t>> emptied_;  // since the last put
   Overlay overlay_;
   MvccView view_;

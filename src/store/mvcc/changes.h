@@ -7,6 +7,7 @@
 #include <memory>
 #include <memory_resource>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -20,6 +21,12 @@ struct Change {
   Revision previous;   // the version that was replaced; none if the key did not exist
   // The version that `previous` names, if it was asked for and compaction has not removed it.
   std::optional<KeyVersion> replaced = std::nullopt;
+};
+
+// Holds the lowest and the highest of some keys, of which there is at least one.
+struct KeyBounds {
+  std::string lowest;
+  std::string highest;
 };
 
 // Holds the changes of revisions `first` to `last` (none if `last` is lower). It is immutable once
@@ -47,6 +54,8 @@ class Changes {
   uint32_t next_sub = 0;
   // False if only the revisions are known, and the changes must be read from the store.
   bool complete = true;
+  // May say for incomplete changes that no key outside these bounds has changed.
+  std::optional<KeyBounds> bounds;
   // Whether Change::replaced is set wherever it was asked for and still exists.
   bool has_replaced = false;
   std::vector<Change> list;  // in the order in which they were made

@@ -53,8 +53,9 @@ class FakeClient : public WatchClient {
 // Connects a hub with a store.
 class HubNode : public WatchIo, public store::ChangeObserver {
  public:
-  explicit HubNode(WatchHubOptions options = {}, store::TestNode::AdjustEngine adjust = nullptr)
-      : node(adjust), hub(options, &node.store(), this, Rng(1)) {
+  explicit HubNode(WatchHubOptions options = {}, store::TestNode::AdjustEngine adjust = nullptr,
+                   const store::SliceLimits& slices = {})
+      : node(adjust, {}, {}, slices), hub(options, &node.store(), this, Rng(1)) {
     node.store().SetObserver(this);
   }
 

@@ -107,6 +107,23 @@ TEST_F(LargeRevisionTest, WatchesOfOtherKeysDoNotWaitUntilItIsMeasured) {
   EXPECT_TRUE(concerned->responses.empty());
 }
 
+TEST_F(LargeRevisionTest, WatchesOutsideTheKeysOfASlicedRevisionStayLive) {
+  HubNode node(Streaming(), nullptr, {.first_slice_bytes = 8 << 10, .slice_bytes = 8 << 10});
+  Fill(&node);
+  for (const char* keys :
+       {"key: 'a' range_end: 'k1000'", "key: 'k1399a' range_end: '\\0'", "key: 'k'"})
+    Watcher(&node, keys);
+  std::vector<FakeClient*> concerned;
+  for (const char* keys :
+       {"key: 'a' range_end: 'k1001'", "key: 'k1399' range_end: '\\0'", "key: 'k1200'"})
+    concerned.push_back(Watcher(&node, keys));
+  node.node.Delete("k", "l");
+  node.TakeChanges();
+  EXPECT_EQ(node.hub.stats().behind, concerned.size());
+  node.Settle(concerned);
+  for (const FakeClient* client : concerned) EXPECT_EQ(EventsOf(client).size(), 1u);
+}
+
 TEST_F(LargeRevisionTest, SlowClientsTakeTurnsWithinTheMemoryForEvents) {
   std::vector<FakeClient*> slow;
   for (int i = 0; i < 20; ++i) slow.emplace_back(Watcher(&node_, kAll))->is_stalled = true;
