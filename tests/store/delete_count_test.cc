@@ -53,6 +53,17 @@ TEST_F(DeleteCountTest, CountsTheirBytesToo) {
   EXPECT_TRUE(Refused(DeleteOf("long", "m"), {.key_bytes_max = 1003}));
 }
 
+TEST_F(DeleteCountTest, AMemoryLimitCountsKeysAndTheirBytesTogether) {
+  MvccView view = MvccView::ForAll(node_.engine().db(), node_.engine().kv());
+  const auto check = [&](uint64_t memory_max) {
+    return CheckDeletes(&view, node_.store().revision(), DeleteOf("a", "d"),
+                        {.memory_max = memory_max});
+  };
+  const uint64_t needed = 3 * (kVersionBytes + kVersionKeys);
+  EXPECT_EQ(check(needed), Status::Ok());
+  EXPECT_EQ(check(needed - 1), ErrTooManyDeletes(2, 2));
+}
+
 // However small each branch is, there is an end to the looking.
 TEST_F(DeleteCountTest, ManyBranchesAreTooMuchToCount) {
   TxnRequest txn;

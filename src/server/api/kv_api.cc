@@ -1,5 +1,6 @@
 #include "server/api/kv_api.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -20,6 +21,13 @@ Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
       return done(ErrTooManyRequests(), {});
     done(std::move(status), std::move(response));
   };
+}
+
+// Such a member holds a whole delete in memory, and probably has the same limit as this one.
+bool HasMemberWithoutSlices(const store::KvStore& store) {
+  return std::ranges::any_of(store.Members(), [](const etcdserverpb::Member& member) {
+    return member.feature_level() < store::kFeatureLevelOfSlices;
+  });
 }
 
 // Returns whether any branch of the transaction puts something.
@@ -60,7 +68,11 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
        .trace = context.trace},
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
-        return store_->CheckDeletes(*shared, may_go_on);
+        store::DeleteLimits limits;
+        const MemoryBudget& memory = lanes_->memory();
+        if (memory.is_limited() && HasMemberWithoutSlices(*store_))
+          limits.memory_max = std::max(memory.pool_bytes(), memory.HeadroomBytes());
+        return store_->CheckDeletes(*shared, may_go_on, limits);
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {
         if (checked.ok()) {

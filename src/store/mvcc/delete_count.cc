@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/etcd_errors.h"
+#include "store/mvcc/overlay.h"
 
 namespace raftkv::store {
 namespace {
@@ -17,6 +18,8 @@ class Counter {
   struct Deleted {
     uint64_t keys = 0;
     uint64_t key_bytes = 0;
+
+    uint64_t memory() const { return keys * kVersionBytes + key_bytes * kVersionKeys; }
   };
 
   Counter(MvccView* view, int64_t at, const DeleteLimits& limits)
@@ -26,6 +29,7 @@ class Counter {
   Status Add(const DeleteRangeRequest& request, Deleted* deleted) {
     if (!DeletesRanges(request)) return Status::Ok();
     bool too_many = false;
+    bool lacks_memory = false;
     RAFTKV_RETURN_IF_ERROR(view_->Scan(KeyRange::Of(request.key(), request.range_end()), at_,
                                        Values::kSkip, [&](const KeyVersion& version) {
                                          ++deleted->keys;
@@ -33,8 +37,10 @@ class Counter {
                                          too_many = deleted->keys > limits_.keys_max ||
                                                     deleted->key_bytes > limits_.key_bytes_max ||
                                                     ++looked_at_ > kBranchesMax * limits_.keys_max;
-                                         return !too_many;
+                                         lacks_memory = deleted->memory() > limits_.memory_max;
+                                         return !too_many && !lacks_memory;
                                        }));
+    if (lacks_memory) return ErrTooManyDeletes(deleted->keys - 1, deleted->key_bytes - 1);
     return too_many ? ErrTooManyDeletes(limits_.keys_max, limits_.key_bytes_max) : Status::Ok();
   }
 

@@ -14,10 +14,11 @@
 
 namespace raftkv::store {
 
-// These also decide where the end of a large lease is split, so all members must have the same.
+// The first two also decide where the end of a large lease is split, so all members must have the same.
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
+  uint64_t memory_max = UINT64_MAX;  // only while some member is below kFeatureLevelOfSlices
 };
 
 // Returns ErrTooManyDeletes if `request` would delete more at revision `at`. Looks at keys until

@@ -55,13 +55,15 @@ std::string_view CommandTypeName(CommandType type);
 //   5  kRaiseRevision.
 //   6  kCopy.
 //   7  the same; members publish their history, and check each other's.
+//   8  the same; members apply a large entry in bounded memory.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
 inline constexpr uint32_t kFeatureLevelOfApartValues = 5;
 inline constexpr uint32_t kFeatureLevelOfCopy = 6;
 inline constexpr uint32_t kFeatureLevelOfHistories = 7;
-inline constexpr uint32_t kFeatureLevel = 7;
+inline constexpr uint32_t kFeatureLevelOfSlices = 8;
+inline constexpr uint32_t kFeatureLevel = 8;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

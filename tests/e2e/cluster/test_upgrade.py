@@ -21,6 +21,7 @@ pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
 
 RELEASES = releases.commits()
 BEFORE_RAISES = "6c7ff7cab396"  # has feature level 4
+BEFORE_SLICES = "b6fecfe1e92c"
 OF_FORMAT_1 = RELEASES[:RELEASES.index(BEFORE_RAISES) + 1]
 
 
@@ -50,7 +51,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 7  # kFeatureLevel in src/store/records/command.h
+LEVEL = 8  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)
@@ -131,6 +132,22 @@ def test_leases_wait_until_all_members_know_them(make_cluster):
     wait_until(lambda: asked.metric("raftkv_feature_level") == LEVEL, "all members know leases", 10)
     # The leader may not have heard of it yet.
     wait_until(lambda: attempt(leases.grant, 60), "a lease is granted", 10)
+
+
+@pytest.mark.deadline(1500)
+def test_a_delete_that_would_kill_an_older_member_waits_for_its_upgrade(make_cluster):
+    cluster = make_cluster(2, memory_limit_bytes=128 << 20, heartbeat_ms=100, election_ms=3000)
+    old, asked = cluster.nodes
+    new, old.binary = old.binary, raftkvd_of(BEFORE_SLICES)
+    cluster.start()
+    for number in range(800):
+        asked.client.put(b"long/%03d" % number + b"k" * 30_000, b"", timeout_s=60)
+    assert "delete in smaller ranges" in error_of(asked.client.delete, b"long/", b"long0", timeout_s=60)[1]
+    assert old.stop()[0] == 0
+    old.binary = new
+    old.start().wait_ready()
+    wait_until(lambda: asked.metric("raftkv_feature_level") == LEVEL, "all members are upgraded")
+    assert asked.client.delete(b"long/", b"long0", timeout_s=60).deleted == 800
 
 
 @pytest.mark.deadline(1500)
