@@ -275,7 +275,13 @@ Status Engine::RemoveSlices(rocksdb::Env* env) const {
 Status Engine::AddKvTables(const std::vector<std::string>& tables) {
   // The tables are durable at once, so all earlier writes must be. If RocksDB had to flush them
   // itself, it would hold up the log meanwhile.
-  RAFTKV_RETURN_IF_ERROR(FlushKv());
+  AwaitRoomInKv(1 << 20);  // enough to be checked at once
+  {
+    const MeteredWait wait(Worker::kFlush);
+    rocksdb::FlushOptions flush;
+    flush.allow_write_stall = true;  // or it would wait for merges sooner than other writes do
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(db_->Flush(flush, kv().get()), "flushing kv"));
+  }
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
