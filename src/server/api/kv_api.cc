@@ -23,6 +23,24 @@ Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
   };
 }
 
+// A write's response can't be refused or made again, so its keys go to a file if they are large, or
+// if many responses wait for their clients already.
+template <typename Response>
+Done<Response> SpillIfLarge(const ReadLanes* lanes, store::EncodedKeys* keys, Done<Response> done) {
+  if (keys == nullptr || !lanes->memory().is_limited() || lanes->spill_space() == nullptr)
+    return done;
+  return [lanes, keys, done = std::move(done)](Status status, Response&& response) {
+    const MemoryBudget& memory = lanes->memory();
+    const size_t bytes = response.ByteSizeLong();
+    if (bytes > MemoryBudget::kSmallBytes &&
+        4 * bytes + memory.used(MemoryBudget::kConnections) > memory.pool_bytes() / 4) {
+      keys->SpillTo(lanes->spill_space(), /*memory_max=*/0);
+      store::ForEachOperation(&response, [keys](auto* operation) { keys->MoveFrom(operation); });
+    }
+    done(std::move(status), std::move(response));
+  };
+}
+
 // Such a member holds a whole delete in memory, and probably has the same limit as this one.
 bool HasMemberWithoutSlices(const store::KvStore& store) {
   return std::ranges::any_of(store.Members(), [](const etcdserverpb::Member& member) {
@@ -56,6 +74,7 @@ void KvApi::Write(store::CommandType type, const Request& request, const Request
 template <typename Request, typename Response>
 void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                        Done<Response> done) {
+  done = SpillIfLarge(lanes_, context.encoded_keys, std::move(done));
   if (!store::DeletesRanges(request)) {
     Write(type, request, context, std::move(done));
     return;
@@ -124,6 +143,7 @@ void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
     done(std::move(status), {});
     return;
   }
+  if (request.prev_kv()) done = SpillIfLarge(lanes_, context.encoded_keys, std::move(done));
   Write(store::CommandType::kPut, request, context, std::move(done));
 }
 

@@ -103,6 +103,7 @@ class ReadLanes {
   Status CheckProgress(Clock::time_point now) const;
   ScanStats stats() const;
   const MemoryBudget& memory() const { return *memory_; }
+  SpillSpace* spill_space() const { return spill_; }  // may be null
 
   // Ends all reads, also later ones, with ErrStopped, and waits for the scans. Idempotent.
   void Stop();

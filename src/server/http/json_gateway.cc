@@ -104,7 +104,8 @@ bool MayReadMany(const std::string& body) {
   return body.find("range_end") != std::string::npos ||
          body.find(R"("keys")") != std::string::npos ||
          body.find("rangeEnd") != std::string::npos ||
-         (body.find("ange") != std::string::npos && std::ranges::count(body, '{') > kObjectsMax);
+         ((body.find("ange") != std::string::npos || body.find("prev") != std::string::npos) &&
+          std::ranges::count(body, '{') > kObjectsMax);
 }
 
 // Lives until the method has answered.

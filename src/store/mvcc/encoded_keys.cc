@@ -14,6 +14,9 @@
 namespace raftkv::store {
 namespace {
 
+// A piece of its own, in memory or in a file, costs about as much as this many bytes of keys.
+constexpr size_t kSmallListBytes = 512;
+
 // A tag takes one byte for field numbers below 16.
 constexpr char NumberTag(int field) { return static_cast<char>(field << 3); }
 constexpr char BytesTag(int field) { return static_cast<char>(field << 3 | 2); }
@@ -54,6 +57,7 @@ class ResponseAssembler {
 
   EncodedMessage Range(const etcdserverpb::RangeResponse& rest) {
     using etcdserverpb::RangeResponse;
+    if (!rest.kvs().empty()) return ListAfter(rest);  // they were not moved
     RangeResponse before_keys;
     if (rest.has_header()) *before_keys.mutable_header() = rest.header();
     std::string behind_keys;
@@ -69,14 +73,20 @@ class ResponseAssembler {
     etcdserverpb::TxnResponse before;
     if (rest.has_header()) *before.mutable_header() = rest.header();
     before.set_succeeded(rest.succeeded());
-    EncodedMessage message{before.SerializeAsString(), {}};
+    // There can be 100,000 operations, so small ones share a piece.
+    EncodedMessage message;
+    std::string joined = before.SerializeAsString();
     for (const ResponseOp& op : rest.responses()) {
       EncodedMessage part =
-          op.has_response_txn()
-              ? AsField(ResponseOp::kResponseTxnFieldNumber, Txn(op.response_txn()))
-              : AsField(ResponseOp::kResponseRangeFieldNumber, Range(op.response_range()));
-      message.Append(AsField(etcdserverpb::TxnResponse::kResponsesFieldNumber, std::move(part)));
+          AsField(etcdserverpb::TxnResponse::kResponsesFieldNumber, Operation(op));
+      if (part.deferred.empty() && part.size() < kSmallListBytes) {
+        joined += Join(std::move(part));
+      } else {
+        message.Append(std::exchange(joined, {}));
+        message.Append(std::move(part));
+      }
     }
+    message.Append(std::move(joined));
     return message;
   }
 
@@ -87,6 +97,14 @@ class ResponseAssembler {
   }
 
  private:
+  EncodedMessage Operation(const etcdserverpb::ResponseOp& op) {
+    const int field = op.response_case();
+    if (op.has_response_txn()) return AsField(field, Txn(op.response_txn()));
+    if (op.has_response_range()) return AsField(field, Range(op.response_range()));
+    if (op.has_response_put()) return AsField(field, ListAfter(op.response_put()));
+    return AsField(field, ListAfter(op.response_delete_range()));
+  }
+
   static EncodedMessage AsField(int field, EncodedMessage message) {
     std::string prefix(1, BytesTag(field));
     AppendVarint(&prefix, message.size());
@@ -133,6 +151,44 @@ void EncodedKeys::AddLeaseKey(std::string_view key) {
   ++keys_;
 }
 
+void EncodedKeys::AddMessage(int field, const mvccpb::KeyValue& kv) {
+  const size_t size = kv.ByteSizeLong();
+  MakeRoom(BytesFieldBytes(size));
+  last_.push_back(BytesTag(field));
+  AppendVarint(&last_, size);
+  (void)kv.AppendToString(&last_);
+  ++keys_;
+}
+
+void EncodedKeys::MoveList(int field, google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* kvs) {
+  size_t bytes = 0;
+  for (const mvccpb::KeyValue& kv : *kvs) bytes += kv.ByteSizeLong();
+  if (bytes >= kSmallListBytes) {
+    for (mvccpb::KeyValue& kv : *kvs) {
+      const mvccpb::KeyValue freed_soon = std::move(kv);
+      AddMessage(field, freed_soon);
+    }
+    kvs->DeleteSubrange(0, kvs->size());
+  }
+  EndList();
+}
+
+void EncodedKeys::MoveFrom(etcdserverpb::RangeResponse* range) {
+  MoveList(etcdserverpb::RangeResponse::kKvsFieldNumber, range->mutable_kvs());
+}
+
+void EncodedKeys::MoveFrom(etcdserverpb::DeleteRangeResponse* deletion) {
+  MoveList(etcdserverpb::DeleteRangeResponse::kPrevKvsFieldNumber, deletion->mutable_prev_kvs());
+}
+
+void EncodedKeys::MoveFrom(etcdserverpb::PutResponse* put) {
+  if (put->has_prev_kv() && put->prev_kv().ByteSizeLong() >= kSmallListBytes) {
+    AddMessage(etcdserverpb::PutResponse::kPrevKvFieldNumber, put->prev_kv());
+    put->clear_prev_kv();
+  }
+  EndList();
+}
+
 // Pieces double in size, so that a small answer takes little memory, and are never copied.
 void EncodedKeys::MakeRoom(size_t bytes) {
   constexpr size_t kPieceBytesMin = 1 << 10;
@@ -167,6 +223,7 @@ void EncodedKeys::EndPiece() {
 }
 
 void EncodedKeys::EndList() {
+  if (!lists_.empty() && last_.size() < last_.capacity() / 2) last_.shrink_to_fit();
   EndPiece();
   lists_.push_back(std::exchange(list_, {}));
   list_bytes_ = 0;

@@ -1,4 +1,4 @@
-// Writes the keys of a read's answer straight in protobuf's wire format.
+// Writes the keys of a response straight in protobuf's wire format.
 //
 // Building the messages first would copy each value once more, and need the memory twice. Under a
 // memory limit, the keys of a large answer go on into a temporary file.
@@ -22,7 +22,18 @@ class SpillSpace;
 
 namespace raftkv::store {
 
-// Holds one list for each range of the request, in their order, or one for the keys of a lease.
+// Calls `visit` for each response of a range, put or delete in `response`, in order.
+void ForEachOperation(auto* response, const auto& visit) { visit(response); }
+void ForEachOperation(etcdserverpb::TxnResponse* response, const auto& visit) {
+  for (etcdserverpb::ResponseOp& op : *response->mutable_responses()) {
+    if (op.has_response_range()) visit(op.mutable_response_range());
+    if (op.has_response_put()) visit(op.mutable_response_put());
+    if (op.has_response_delete_range()) visit(op.mutable_response_delete_range());
+    if (op.has_response_txn()) ForEachOperation(op.mutable_response_txn(), visit);
+  }
+}
+
+// Holds one list for each operation of the request, in their order, or one for the keys of a lease.
 class EncodedKeys {
  public:
   // Lets the keys beyond `memory_max` bytes go to a file. They stay in memory if `space` is full.
@@ -38,6 +49,10 @@ class EncodedKeys {
   void Add(const KeyVersion& version);
   void AddLeaseKey(std::string_view key);
   void EndList();
+  // These move the keys out of a part of a write's response, into a list. A few small keys stay.
+  void MoveFrom(etcdserverpb::RangeResponse* range);
+  void MoveFrom(etcdserverpb::PutResponse* put);
+  void MoveFrom(etcdserverpb::DeleteRangeResponse* deletion);
 
   // These two are about the memory for keys that wait to be sorted.
   size_t sort_bytes_max() const { return 2 * memory_max_; }
@@ -49,14 +64,16 @@ class EncodedKeys {
   // Includes the memory for reading a piece back from the file.
   size_t memory_bytes() const { return bytes_ - spilled_bytes_ + largest_spilled_ + sort_bytes_; }
   const std::string& last_key() const { return last_key_; }
-  // Each piece of a list is a RangeResponse or LeaseTimeToLiveResponse with nothing but keys.
+  // Each piece of a list is a response of its operation's type, with nothing but keys.
   const std::vector<EncodedMessage>& lists() const { return lists_; }
 
   // Returns the encoded response with these keys and the other fields of `rest`, which has no keys.
-  // It is that of Range, Txn or LeaseTimeToLive. Leaves this object empty.
+  // It is that of a method of KV, or of LeaseTimeToLive. Leaves this object empty.
   EncodedMessage TakeAnswer(const google::protobuf::Message& rest);
 
  private:
+  void AddMessage(int field, const mvccpb::KeyValue& kv);
+  void MoveList(int field, google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* kvs);
   void MakeRoom(size_t bytes);
   void EndPiece();
 

@@ -1,5 +1,5 @@
 // Each list gets one empty element before the other fields are written as JSON. The real elements
-// then take its place in the text. Nothing else can look like it, because keys and values are absent.
+// then take its place in the text. Nothing else can look like it, because a real element has a key.
 #include "server/http/gateway/long_json.h"
 
 #include <string>
@@ -9,6 +9,7 @@
 #include "common/check.h"
 #include "rpc.pb.h"
 #include "server/http/gateway/messages.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -24,49 +25,67 @@ std::string ElementsAsJson(std::string_view elements) {
   return text;
 }
 
-// `opening` is the text before each empty element, which is {} or "".
-template <typename Response>
-LongText FillLists(std::string_view json, std::string_view opening,
-                   std::vector<EncodedMessage> lists) {
+// A put's previous version has the same field number as the keys of a range.
+std::string KeysAsJson(std::string_view elements) {
+  using etcdserverpb::DeleteRangeResponse;
+  return elements.front() >> 3 == DeleteRangeResponse::kPrevKvsFieldNumber
+             ? ElementsAsJson<DeleteRangeResponse>(elements)
+             : ElementsAsJson<etcdserverpb::RangeResponse>(elements);
+}
+
+// Each of `places` is the text that ends with the empty element of one list, which is {} or "".
+LongText FillLists(std::string_view json, const std::vector<std::string_view>& places,
+                   std::vector<EncodedMessage> lists, LongText::Format format) {
   constexpr size_t kEmptyElementBytes = 2;
-  LongText text(ElementsAsJson<Response>);
-  for (EncodedMessage& list : lists) {
-    if (list.size() == 0) continue;
-    const size_t found = json.find(opening);
+  LongText text(std::move(format));
+  for (size_t i = 0; i < lists.size(); ++i) {
+    if (lists[i].size() == 0) continue;
+    const size_t found = json.find(places.at(i));
     RAFTKV_CHECK(found != std::string_view::npos, "a response has no place for a list");
-    text.Add(std::string(json.substr(0, found + opening.size())), std::move(list));
-    json.remove_prefix(found + opening.size() + kEmptyElementBytes);
+    const size_t end = found + places[i].size();
+    text.Add(std::string(json.substr(0, end - kEmptyElementBytes)), std::move(lists[i]));
+    json.remove_prefix(end);
   }
   text.Add(std::string(json));
   return text;
 }
 
-void FindRanges(etcdserverpb::TxnResponse* txn, std::vector<etcdserverpb::RangeResponse*>* ranges) {
-  for (etcdserverpb::ResponseOp& op : *txn->mutable_responses()) {
-    if (op.has_response_range()) ranges->push_back(op.mutable_response_range());
-    if (op.has_response_txn()) FindRanges(op.mutable_response_txn(), ranges);
-  }
+std::string_view AddEmptyElement(etcdserverpb::RangeResponse* range) {
+  range->add_kvs();
+  return R"("kvs":[{})";
+}
+
+std::string_view AddEmptyElement(etcdserverpb::PutResponse* put) {
+  put->mutable_prev_kv();
+  return R"("prev_kv":{})";
+}
+
+std::string_view AddEmptyElement(etcdserverpb::DeleteRangeResponse* deletion) {
+  deletion->add_prev_kvs();
+  return R"("prev_kvs":[{})";
 }
 
 }  // namespace
 
 LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMessage> lists) {
   using etcdserverpb::LeaseTimeToLiveResponse;
-  using etcdserverpb::RangeResponse;
   if (auto* lease = dynamic_cast<LeaseTimeToLiveResponse*>(rest)) {
     if (lists.at(0).size() > 0) lease->add_keys();
-    return FillLists<LeaseTimeToLiveResponse>(ToJson(*rest), R"("keys":[)", std::move(lists));
+    return FillLists(ToJson(*rest), {R"("keys":["")"}, std::move(lists),
+                     ElementsAsJson<LeaseTimeToLiveResponse>);
   }
-  std::vector<RangeResponse*> ranges;
-  if (auto* txn = dynamic_cast<etcdserverpb::TxnResponse*>(rest)) {
-    FindRanges(txn, &ranges);
-  } else {
-    ranges.push_back(static_cast<RangeResponse*>(rest));
-  }
-  for (size_t i = 0; i < ranges.size(); ++i) {
-    if (lists.at(i).size() > 0) ranges[i]->add_kvs();
-  }
-  return FillLists<RangeResponse>(ToJson(*rest), R"("kvs":[)", std::move(lists));
+  std::vector<std::string_view> places;
+  const auto add_places = [&](auto* response) {
+    if (response == nullptr) return;
+    store::ForEachOperation(response, [&](auto* operation) {
+      places.push_back(lists.at(places.size()).size() > 0 ? AddEmptyElement(operation) : "");
+    });
+  };
+  add_places(dynamic_cast<etcdserverpb::TxnResponse*>(rest));
+  add_places(dynamic_cast<etcdserverpb::RangeResponse*>(rest));
+  add_places(dynamic_cast<etcdserverpb::PutResponse*>(rest));
+  add_places(dynamic_cast<etcdserverpb::DeleteRangeResponse*>(rest));
+  return FillLists(ToJson(*rest), places, std::move(lists), KeysAsJson);
 }
 
 LongText EventsAsJsonLine(EncodedMessage message) {
@@ -74,8 +93,8 @@ LongText EventsAsJsonLine(EncodedMessage message) {
   const bool is_valid = rest.ParseFromString(std::exchange(message.head, {}));
   RAFTKV_CHECK(is_valid, "the Watch method answers with something else");
   rest.add_events();
-  return FillLists<etcdserverpb::WatchResponse>(R"({"result":)" + ToJson(rest) + "}\n",
-                                                R"("events":[)", {std::move(message)});
+  return FillLists(R"({"result":)" + ToJson(rest) + "}\n", {R"("events":[{})"},
+                   {std::move(message)}, ElementsAsJson<etcdserverpb::WatchResponse>);
 }
 
 }  // namespace raftkv::server

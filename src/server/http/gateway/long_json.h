@@ -10,7 +10,7 @@
 
 namespace raftkv::server {
 
-// Returns the JSON of a read's response. `lists` are those of store::EncodedKeys. Changes `rest`,
+// Returns the JSON of a response. `lists` are those of store::EncodedKeys. Changes `rest`,
 // which has the other fields.
 LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMessage> lists);
 
