@@ -256,7 +256,8 @@ struct RandomWatch {
 
 class RandomRun {
  public:
-  explicit RandomRun(uint64_t seed) : rng_(seed), requests_(seed), node_(Options(seed)) {
+  explicit RandomRun(uint64_t seed, bool streams = false)
+      : rng_(seed), requests_(seed), node_(Options(streams)) {
     node_.entries_max = 1 + rng_.Below(20);
     for (auto& client : clients_) {
       node_.hub.Open(&client.fake, false);
@@ -271,6 +272,10 @@ class RandomRun {
     node_.Settle(fakes);
     for (auto& client : clients_) Read(&client);
     for (auto& client : clients_) {
+      if (client.fake.cut_off) {
+        EXPECT_LE(client.fake.cut_response.header().revision(), node_.CompactRevision());
+        for (auto& [id, watch] : client.watches) watch.ended = true;
+      }
       for (auto& [id, watch] : client.watches) CheckAll(id, watch);
       for (auto& watch : client.former) CheckAll(-1, watch);
     }
@@ -288,9 +293,9 @@ class RandomRun {
     std::vector<RandomWatch> former;
   };
 
-  static WatchHubOptions Options(uint64_t seed) {
+  static WatchHubOptions Options(bool streams) {
     WatchHubOptions options;  // small, so that limits are met
-    if (seed % 2 == 0) options.revision_bytes_max = 0;
+    if (streams) options.revision_bytes_max = 0;
     options.limits.stream_bytes_max = 200;
     options.limits.events_bytes_max = 1000;
     options.recent_bytes_max = 5000;
@@ -496,6 +501,7 @@ TEST(WatchHubRandom, EveryWatchGetsEveryEventOnceAndInOrder) {
     SCOPED_TRACE("replay: RAFTKV_SEED=" + std::to_string(seed) +
                  " watch_hub_test --gtest_filter=WatchHubRandom.*");
     RandomRun(seed).Run(1000);
+    if (seed % 2 == 0) RandomRun(seed, /*streams=*/true).Run(1000);
     if (testing::Test::HasFailure()) return;
   }
 }

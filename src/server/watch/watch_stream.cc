@@ -64,7 +64,9 @@ void WatchStream::AddEvents(const Watch& watch, int64_t revision, const EncodedE
 bool WatchStream::AddMeasured(const Watch& watch, std::shared_ptr<const MeasuredEvents> events) {
   if (events->bytes > limits_->response_bytes_max && !watch.may_fragment && !copies_events_)
     return false;
-  queue_bytes_ += events->bytes;
+  // The stream counts as full until their turn has come. Otherwise events that are queued behind them
+  // could take the memory that they need for their chunks, and neither would ever be sent.
+  queue_bytes_ += events->bytes + limits_->stream_bytes_max;
   Item& item = queue_.emplace_back();
   item.large = std::make_unique<Item::Large>(Item::Large{std::move(events), watch.may_fragment});
   item.watch_id = watch.id;
@@ -123,6 +125,7 @@ etcdserverpb::WatchResponse WatchStream::TakeLarge(EncodedMessage* message) {
   response.mutable_header()->set_revision(events.revision);
   response.set_fragment(span.end_sub < events.whole().end_sub);
   if (!response.fragment()) {
+    queue_bytes_ -= limits_->stream_bytes_max;
     memory_->Release(item.charge, item.half);
     queue_.pop_front();
   }

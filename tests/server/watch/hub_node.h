@@ -30,9 +30,13 @@ class FakeClient : public WatchClient {
   }
   void Read() {
     if (!unread) return;
+    const std::string head = unread->head;
     streamed += unread->deferred.size();
     const StatusOr<std::string> bytes = MessageReader(*std::exchange(unread, {})).ReadRest();
-    if (!bytes.ok()) cut_off = bytes.status();
+    if (!bytes.ok()) {
+      cut_off = bytes.status();
+      ASSERT_TRUE(cut_response.ParseFromString(head));
+    }
     if (cut_off) return;  // a connection would end the call
     ASSERT_TRUE(responses.emplace_back().ParseFromString(*bytes));
   }
@@ -45,8 +49,9 @@ class FakeClient : public WatchClient {
   bool is_stalled = false;  // a response stays in `unread`, as it would in the connection
   std::optional<EncodedMessage> unread;
   std::optional<Status> finished;
-  std::optional<Status> cut_off;  // why a response could not be read to its end
-  size_t streamed = 0;            // responses that were not in memory
+  std::optional<Status> cut_off;             // why a response could not be read to its end
+  etcdserverpb::WatchResponse cut_response;  // that response, without its events
+  size_t streamed = 0;                       // responses that were not in memory
   std::vector<etcdserverpb::WatchResponse> responses;
 };
 

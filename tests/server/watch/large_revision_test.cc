@@ -37,7 +37,7 @@ class LargeRevisionTest : public testing::Test {
     node->Open(client);
     node->Create(client, request);
     node->Acknowledge(client);
-    client->responses.clear();
+    client->responses.erase(client->responses.begin());
     return client;
   }
   // Returns the events that a client would act on: not those of fragments without their end.
