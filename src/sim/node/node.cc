@@ -133,6 +133,13 @@ Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
 
 Status SimNode::Recover(Process* process) {
   datadir::Recovered& recovered = process->recovered;
+  // A sliced batch becomes durable within Apply, so the observer may not have seen its results.
+  const auto [entries, results] = std::exchange(interrupted_, {});
+  const auto last =
+      std::ranges::find(entries, recovered.kv_store->applied().position, &Entry::position);
+  for (auto entry = entries.begin(); last != entries.end() && entry <= last; ++entry) {
+    observer_->OnApplied(*this, *entry, results[static_cast<size_t>(entry - entries.begin())]);
+  }
   observer_->OnRecovered(*this, recovered.log, recovered.kv_store->applied());
   const bool writes = recovered.verdict.forgot_vote;
   if (writes) {
@@ -472,13 +479,14 @@ void SimNode::ApplySome() {
 // ApplyLoop::ApplyPending.
 void SimNode::ApplyEntries(store::ApplyBatch batch) {
   store::KvStore& store = *process_->recovered.kv_store;
-  std::vector<store::ApplyResult> results;
   std::vector<bool> awaited(batch.entries.size());
   for (const auto& waiter : batch.waiters) awaited[waiter.first] = true;
   const Status noted = process_->commit_note.Write(batch.entries.back().position());
   if (!noted.ok()) ++unsynced_losses_;
   OrFail(noted);
-  store.Apply(batch.entries, awaited, &results);
+  interrupted_.first = batch.entries;
+  store.Apply(batch.entries, awaited, &interrupted_.second);
+  std::vector<store::ApplyResult> results = std::exchange(interrupted_, {}).second;
   for (size_t i = 0; i < batch.entries.size(); ++i) {
     observer_->OnApplied(*this, batch.entries[i], results[i]);
   }

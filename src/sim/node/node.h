@@ -341,6 +341,8 @@ class SimNode : private server::ReplicaIo {
   SimEnv env_;
   bool had_database_ = false;
   uint64_t unsynced_losses_ = 0;
+  // The entries and results of an Apply during which the process ended.
+  std::pair<std::vector<Entry>, std::vector<store::ApplyResult>> interrupted_;
   std::set<NodeId> removed_members_;
   std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<Process> process_;
