@@ -40,6 +40,15 @@ ForwardRefusal FromWire(Refused::Reason reason) {
   return reason == Refused::INVALID ? ForwardRefusal::kInvalid : ForwardRefusal::kNotLeader;
 }
 
+bool HasLargeResponse(const store::ApplyResult& result) {
+  const auto is_large = [](const auto* response) {
+    return response != nullptr && response->ByteSizeLong() > MemoryBudget::kSmallBytes;
+  };
+  return is_large(std::get_if<etcdserverpb::PutResponse>(&result.response)) ||
+         is_large(std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) ||
+         is_large(std::get_if<etcdserverpb::TxnResponse>(&result.response));
+}
+
 }  // namespace
 
 uint64_t WallClockMs() {
@@ -143,7 +152,9 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
   rpc::EventLoop* const loop = internal ? nullptr : rpc::EventLoop::OfClients();
   write.done = [this, bytes, loop, done = std::move(done)](store::ApplyResult&& result) mutable {
     Depart(bytes);
-    if (loop == nullptr) return done(std::move(result));
+    // Large responses must not pile up in front of the loop, nor make it wait for their files.
+    if (loop == nullptr || (options_.memory->is_limited() && HasLargeResponse(result)))
+      return done(std::move(result));
     loop->Post([done = std::move(done), result = std::move(result)]() mutable {
       done(std::move(result));
     });
