@@ -1,10 +1,14 @@
 #include "datadir/open.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 
 #include "common/events/events.h"
 #include "common/log.h"
+#include "store/files/database_copy.h"
+#include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 
 namespace raftkv::datadir {
@@ -20,10 +24,56 @@ StatusOr<Recovered> CheckAndRecover(store::Engine* engine, const OpenOptions& op
   return Recover(engine, {options.path, options.engine.env, options.stop});
 }
 
-// Opening the database for writing drops a write that a crash cut off, for good. So first look, in
-// memory, for anything that makes a start refuse: whoever examines the directory then finds it as it
+// RocksDB makes a table of each memtable that it fills from the WAL, and a reader of the log holds
+// an entry of each such table. So a long WAL gets the memory of the block cache, which is still empty.
+StatusOr<std::unique_ptr<store::Engine>> OpenWithFewLogTables(const store::EngineOptions& usual,
+                                                              uint64_t wal_bytes) {
+  constexpr uint64_t kFewTables = 4;
+  if (usual.env != nullptr || wal_bytes <= kFewTables * usual.log_memtable_bytes)
+    return store::Engine::Open(usual);
+  store::EngineOptions enlarged = usual;
+  enlarged.log_memtable_bytes = std::max(usual.log_memtable_bytes, usual.block_cache_bytes);
+  RAFTKV_ASSIGN_OR_RETURN(auto engine, store::Engine::Open(enlarged));
+  const Status resized = engine->ResizeMemtables(usual.kv_memtable_bytes, usual.log_memtable_bytes);
+  if (!resized.ok()) LogWarning("{}", resized.message());
+  return engine;
+}
+
+std::string TrialCopyPath(const store::EngineOptions& engine) { return engine.path + "/trial"; }
+
+// A read-only database holds its whole WAL in memory, and the WAL may have been written with far more
+// memory than the node has now. A copy that is opened for writing moves it into tables instead.
+bool NeedsTrialCopy(const store::EngineOptions& engine, uint64_t wal_bytes) {
+  const uint64_t memory_bytes =
+      engine.block_cache_bytes + 3 * engine.kv_memtable_bytes + 2 * engine.log_memtable_bytes;
+  if (engine.env != nullptr || wal_bytes <= memory_bytes) return false;
+  std::error_code error;
+  return std::filesystem::space(engine.path, error).available / 3 > wal_bytes && !error;
+}
+
+Status CheckTrialCopy(const store::EngineOptions& original, uint64_t wal_bytes,
+                      const OpenOptions& options) {
+  store::EngineOptions copy = original;
+  copy.path = TrialCopyPath(original);
+  copy.merges_tables = false;
+  RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(original.path, copy.path));
+  RAFTKV_ASSIGN_OR_RETURN(const auto engine, OpenWithFewLogTables(copy, wal_bytes));
+  return CheckAndRecover(engine.get(), options).status();
+}
+
+// Opening the database for writing drops a write that a crash cut off, for good. So first look
+// for anything that makes a start refuse: whoever examines the directory then finds it as it
 // was. This reads the WAL twice, but few crashes cut off a write.
-Status CheckBeforeDropping(const store::EngineOptions& engine_options, const OpenOptions& options) {
+Status CheckBeforeDropping(const store::EngineOptions& engine_options, uint64_t wal_bytes,
+                           const OpenOptions& options) {
+  // A crash during an earlier check may have left its copy.
+  if (engine_options.env == nullptr)
+    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(TrialCopyPath(engine_options)));
+  if (NeedsTrialCopy(engine_options, wal_bytes)) {
+    Status checked = CheckTrialCopy(engine_options, wal_bytes, options);
+    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(TrialCopyPath(engine_options)));
+    if (checked.code() != Code::kIoError) return checked;
+  }
   RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::OpenReadOnly(engine_options));
   return CheckAndRecover(engine.get(), options).status();
 }
@@ -48,15 +98,15 @@ StatusOr<Directory> Open(const OpenOptions& options) {
     return directory;
   }
 
+  uint64_t wal_bytes = 0;
+  for (const store::WalFileReport& file : scan.files) wal_bytes += file.bytes;
   if (scan.recovery == store::WalRecovery::kTornTail) {
-    RAFTKV_RETURN_IF_ERROR(CheckBeforeDropping(engine, options));
+    RAFTKV_RETURN_IF_ERROR(CheckBeforeDropping(engine, wal_bytes, options));
     LogEvent(EventKind::kRepair, LogLevel::kWarning,
              "a crash cut off a write in {} at offset {}: {} bytes dropped", scan.torn_file,
              scan.torn_offset, scan.torn_bytes);
   }
-  RAFTKV_ASSIGN_OR_RETURN(directory.engine, store::Engine::Open(engine));
-  uint64_t wal_bytes = 0;
-  for (const store::WalFileReport& file : scan.files) wal_bytes += file.bytes;
+  RAFTKV_ASSIGN_OR_RETURN(directory.engine, OpenWithFewLogTables(engine, wal_bytes));
   LogInfo("opened wal_bytes={} scan_seconds={:.3f} open_seconds={:.3f}", wal_bytes, scan_seconds,
           SecondsSince(scan_begin) - scan_seconds);
 

@@ -255,6 +255,13 @@ class Core {
   // twice what is proposed meanwhile, so that it gains at any load. Until the first call, there is no
   // such limit.
   void AllowCatchUp(uint64_t bytes);
+  // Replaces the options of these names.
+  void LimitMemory(uint64_t pending_bytes_max, uint64_t inflight_bytes_max,
+                   uint64_t cache_bytes_max) {
+    options_.pending_bytes_max = pending_bytes_max;
+    options_.inflight_bytes_max = inflight_bytes_max;
+    log_.ResizeCache(cache_bytes_max);
+  }
   // Returns whether a follower waits for that call.
   bool holds_back_catch_up() const { return holds_back_catch_up_; }
 
@@ -380,7 +387,7 @@ class Core {
   void Handle(NodeId from, Term term, ReadIndexRequest& request);
   void Handle(NodeId from, Term term, ReadIndexResponse& response);
 
-  const Options options_;
+  Options options_;
   Rng rng_;
   // The current term and vote. `commit` is set only in the copies that are written; log_ has the
   // current commit index.

@@ -120,6 +120,11 @@ class RaftLog {
   // Reports that the write `seq`, and those before it, are on disk.
   void OnWritten(uint64_t seq);
 
+  void ResizeCache(uint64_t bytes_max) {
+    cache_bytes_max_ = bytes_max;
+    TrimCache();
+  }
+
   // Returns whether TakeApply would return something, while less than `bytes_max` is in flight.
   bool HasApply(uint64_t bytes_max) const;
   // Returns the next entries to apply, which are committed and durable. The bytes handed out and
@@ -158,7 +163,7 @@ class RaftLog {
   void TrimCache();
 
   const LogReader* const reader_;
-  const uint64_t cache_bytes_max_;
+  uint64_t cache_bytes_max_;
 
   LogPosition before_first_;
   std::vector<TermRun> terms_;

@@ -29,6 +29,8 @@ class ByteQueue {
   void Pop(size_t size);
   // Moves the first `size` bytes to the end of `other`, which `is_gathered` if one call sends many pieces.
   void MoveTo(size_t size, ByteQueue* other, bool is_gathered = false);
+  // Frees the buffer that is kept for the next piece.
+  void FreeSpare() { std::string().swap(spare_); }
 
  private:
   // The size of the longest shared piece that is copied.

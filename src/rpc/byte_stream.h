@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/machine/memory_hold.h"
 #include "rpc/byte_queue.h"
 #include "tls/certificate_files.h"
 #include "tls/credentials.h"
@@ -63,7 +64,8 @@ struct Accepted {
   int socket;  // whoever gets this object has to close it
   std::unique_ptr<ByteStream> bytes;
   bool is_tls = false;
-  bool is_crowded = false;  // its port has few descriptors left, so an idle connection should go
+  bool is_crowded = false;  // its port lacks descriptors or memory, so an idle connection should go
+  std::shared_ptr<MemoryHold> memory = nullptr;  // keep it until the socket is closed; may be null
 };
 
 // Creates streams for new connections, with the certificates that are in force. Not thread-safe.

@@ -149,7 +149,10 @@ struct Connection::Callbacks {
   }
 
   static ssize_t FrameSize(nghttp2_session*, uint8_t, int32_t, int32_t session_window,
-                           int32_t stream_window, uint32_t frame_max, void*) {
+                           int32_t stream_window, uint32_t frame_max, void* self) {
+    // nghttp2 enlarges its buffer to any size above the usual one, and never shrinks it.
+    constexpr uint32_t kUsualFrameBytes = 16 << 10;
+    if (!Of(self)->keeps_buffers_) frame_max = kUsualFrameBytes;
     return std::min(
         {session_window, stream_window, static_cast<int32_t>(std::min(frame_max, kFrameMax))});
   }
@@ -182,6 +185,7 @@ struct Connection::Callbacks {
     connection->output_.Add({reinterpret_cast<const char*>(frame_header), kFrameHeaderBytes});
     auto* const stream = static_cast<Stream*>(source->ptr);
     stream->unsent_.MoveTo(size, &connection->output_, connection->bytes_->gathers());
+    if (!connection->keeps_buffers_) stream->unsent_.FreeSpare();
     if (!stream->is_exempt_) connection->unsent_bytes_ -= size;
     const size_t others_share = std::min(size, stream->others_share_);
     stream->others_share_ -= others_share;
@@ -331,6 +335,7 @@ bool Connection::Send() {
     }
   }
   is_busy_ = false;
+  if (!keeps_buffers_) output_.FreeSpare();
   if (!is_open) return false;
   return is_blocked_ || nghttp2_session_want_read(session_) != 0 ||
          nghttp2_session_want_write(session_) != 0;

@@ -188,6 +188,8 @@ class Connection {
   bool Receive();
   // Sends as much as the socket takes, up to about 1 MiB. Returns false when the connection is over.
   bool Send();
+  // Says whether the connection may keep large buffers for its next messages, as it does at first.
+  void KeepBuffers(bool keeps) { keeps_buffers_ = keeps; }
   // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
   uint32_t events() const;
 
@@ -243,6 +245,7 @@ class Connection {
   bool waits_for_ping_ = false;
   ByteQueue output_;
   bool is_blocked_ = false;
+  bool keeps_buffers_ = true;
   bool is_busy_ = false;  // within Receive or Send
 };
 

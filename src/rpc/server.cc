@@ -28,6 +28,7 @@ class Server::Client final : public EventLoop::Socket {
       : server_(server),
         socket_(accepted.socket),
         is_tls_(accepted.is_tls),
+        memory_(std::move(accepted.memory)),
         connection_(std::move(accepted.bytes),
                     {.side = Connection::Side::kServer,
                      .message_bytes_max = server->options_.message_bytes_max,
@@ -74,6 +75,10 @@ class Server::Client final : public EventLoop::Socket {
 
   void Flush() override {
     is_to_flush_ = false;
+    // The buffers that make a few clients fast would take ten times what is counted for each.
+    const MemoryBudget& memory = server_->memory();
+    connection_.KeepBuffers(!memory.is_limited() ||
+                            memory.used(MemoryBudget::kClients) < memory.limit_bytes() / 256);
     if (!connection_.Send()) {
       server_->Remove(this);
       return;
@@ -92,13 +97,15 @@ class Server::Client final : public EventLoop::Socket {
   }
 
   bool HasRoomFor(size_t bytes) {
-    const MemoryBudget& memory = *server_->group_->memory;
+    MemoryBudget& memory = *server_->group_->memory;
     if (!memory.is_limited()) return true;
     CountBuffered();
     // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
     const uint64_t wanted = memory.used(MemoryBudget::kConnections) + bytes;
-    return wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 ||
-           wanted <= memory.SpareBytes();
+    const bool fits =
+        wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 || wanted <= memory.SpareBytes();
+    if (!fits) memory.CountRefusal(MemoryBudget::kConnections);
+    return fits;
   }
 
   void FlushSoon() {
@@ -130,6 +137,7 @@ class Server::Client final : public EventLoop::Socket {
   Server* const server_;
   const int socket_;
   const bool is_tls_;
+  const std::shared_ptr<MemoryHold> memory_;
   const EventLoop::Clock::time_point since_ = EventLoop::Clock::now();
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
@@ -210,6 +218,7 @@ void Server::RemoveLargestIfFull() {
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "
       "and it had the most ({} bytes)",
       largest->address(), largest->buffered_bytes());
+  group_->memory->CountRefusal(MemoryBudget::kConnections);
   Remove(largest);
 }
 

@@ -38,7 +38,8 @@ void Stream::BeginCall() {
 void Stream::Read(std::string_view data) {
   if (is_plain_) {
     if (is_finished()) return;
-    if (connection_->received_bytes_ <= connection_->options_.buffered_bytes_max) {
+    if (connection_->received_bytes_ <= connection_->options_.buffered_bytes_max &&
+        (kept_bytes_ <= MemoryBudget::kSmallBytes || connection_->HasRoomFor(data.size()))) {
       return OnMessage(std::string(data));
     }
     http_status_ = 429;
@@ -100,6 +101,8 @@ void Stream::ReadCompressed(std::string_view packed) {
   StatusOr<std::string> message = Unpack(packed, headers_.encoding, max);
   connection_->unpack_budget_ -= message.ok() ? message->size() : max;
   if (message.ok()) {
+    if (message->size() > MemoryBudget::kSmallBytes && !connection_->HasRoomFor(message->size()))
+      return Refuse(kResourceExhaustedCode, ErrTooManyRequests().message());
     OnMessage(*std::move(message));
     return;
   }

@@ -43,7 +43,8 @@ raftkv_library(raftkv_server
     api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
-    grpc/parse_request.cc grpc/stall_timer.cc
+    grpc/stall_timer.cc net/connection_room.cc node/memory_keeper.cc
+    api/admission/call_memory.cc api/admission/parse_request.cc api/admission/txn_excerpt.cc api/admission/wire_fields.cc
     loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     metrics/peer_metrics.cc

@@ -40,7 +40,7 @@ void StartAgain(char** argv) {
 }
 
 int Main(int argc, char** argv, StopSignals* signals) {
-  const StatusOr<ParsedOptions> parsed =
+  StatusOr<ParsedOptions> parsed =
       ParseOptions(argc, argv, environ, MemoryLimitBytes(), UsableProcessors());
   if (!parsed.ok()) {
     std::fprintf(stderr, "raftkvd: %s\n", EscapeControls(parsed.status().message()).c_str());
@@ -59,6 +59,7 @@ int Main(int argc, char** argv, StopSignals* signals) {
   for (const std::string& note : parsed->notes) LogInfo("{}", note);
   if (parsed->options.memory->is_limited())
     ReturnFreeMemorySoon(parsed->options.memory->limit_bytes());
+  parsed->options.follows_system_memory = true;
   return RunNode(parsed->options, signals);
 }
 

@@ -109,6 +109,9 @@ class KvStore {
   bool is_warm() const { return Serve()->is_warm; }
   // Returns how much memory the live keys and leases take. Any thread.
   size_t live_index_bytes() const;
+  // Fits them, and the counts of ranges, to Engine::live_index_bytes. That lasts until a snapshot is
+  // installed. Any thread.
+  void FitIndexToEngine();
 
   // Returns the number of live keys, once CountKeysStep has counted them all. Any thread.
   std::optional<int64_t> key_total() const { return Serve()->total.Get(); }

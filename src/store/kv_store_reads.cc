@@ -196,15 +196,17 @@ Status KvStore::ReadView(const MayGoOn& may_go_on, const ViewReader& read) const
 }
 
 Status KvStore::ReadInBulk(const MayGoOn& may_go_on, const ViewReader& read) const {
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });
+  auto [view, bounds] = Take([this](const FamilyHandle& kv) {
+    return MvccView::ForBulk(engine_->db(), kv, engine_->readahead_bytes());
+  });
   view.Supervise(&may_go_on);
   return NoteDamage(read(&view, bounds));
 }
 
 StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {
-  auto [view, bounds] =
-      Take([this](const FamilyHandle& kv) { return MvccView::ForBulk(engine_->db(), kv); });
+  auto [view, bounds] = Take([this](const FamilyHandle& kv) {
+    return MvccView::ForBulk(engine_->db(), kv, engine_->readahead_bytes());
+  });
   RAFTKV_RETURN_IF_ERROR(CheckReadRevision(revision, bounds));
   Hash hash;
   hash.revision = revision > 0 ? revision : bounds.revision;
@@ -340,6 +342,14 @@ Status KvStore::CountKeysStep(size_t keys_max, const MayGoOn& may_go_on) const {
     RAFTKV_RETURN_IF_ERROR(view.Scan(KeyRange::Of(begin, {"\0", 1}), at, Values::kSkip, add));
     return stretch;
   });
+}
+
+void KvStore::FitIndexToEngine() {
+  const std::shared_ptr<Served> served = Serve();
+  const size_t bytes = engine_->live_index_bytes();
+  served->keys.LimitMemory(bytes / 8 * 7);
+  served->unversioned.LimitMemory(bytes / 8);
+  served->counts.LimitMemory(std::clamp<size_t>(bytes / 2, 2 << 20, KeyCountLimits().memory_bytes));
 }
 
 size_t KvStore::live_index_bytes() const {

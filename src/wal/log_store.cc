@@ -109,7 +109,7 @@ Status LogStore::RecoverEntries(const std::stop_token& stop, const OnCommand& on
   rocksdb::ReadOptions read;
   read.verify_checksums = true;
   read.fill_cache = false;  // entries are read once here; the cache is for those who come later
-  read.readahead_size = 2 << 20;
+  read.readahead_size = engine_->readahead_bytes();
   const auto it = store::OpenIterator(engine_->db(), engine_->raft_log(), read);
   for (it->Seek(LogKey(log->first)); it->Valid(); it->Next()) {
     if (stop.stop_requested()) return ErrStopRequested();

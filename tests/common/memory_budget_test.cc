@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/machine/memory_plan.h"
+
 namespace raftkv {
 namespace {
 
@@ -30,6 +32,58 @@ TEST(MemoryBudget, StopsLendingBeforeItWantsMemoryBack) {
   EXPECT_FALSE(budget.IsShort());
   held = 240 << 20;
   EXPECT_TRUE(budget.IsShort());
+}
+
+TEST(MemoryBudget, RefusesConnectionsFirstAndProbesLastEvenIfLeasesHaveTakenTheirShare) {
+  MemoryBudget budget(256 << 20, 90 << 20, [] { return 0; });
+  EXPECT_TRUE(budget.Take(MemoryBudget::kLeases, 64 << 20));
+  EXPECT_FALSE(budget.Take(MemoryBudget::kLeases, 64));
+  for (const auto rank : {MemoryBudget::kConnection, MemoryBudget::kStream, MemoryBudget::kRenewal,
+                          MemoryBudget::kCall, MemoryBudget::kProbe}) {
+    int taken = 0;
+    while (taken < 256 && budget.Take(MemoryBudget::kClients, 1 << 20, rank)) ++taken;
+    EXPECT_GT(taken, 0) << int{rank};
+  }
+  EXPECT_LT(budget.lasting_bytes(), 140u << 20);
+  EXPECT_EQ(budget.refusals(MemoryBudget::kClients), 5u);
+}
+
+TEST(MemoryBudget, AdmitsOneRequestBeyondThePoolIfMemoryIsFree) {
+  MemoryBudget budget(256 << 20, 90 << 20, [] { return 130 << 20; });
+  EXPECT_FALSE(budget.Take(MemoryBudget::kRequests, 110 << 20));
+  EXPECT_TRUE(budget.Take(MemoryBudget::kRequests, 90 << 20));
+  EXPECT_FALSE(budget.Take(MemoryBudget::kRequests, 1 << 20));
+}
+
+TEST(MemoryBudget, CountsWhatWasTakenBeforeALimitWasSet) {
+  MemoryBudget budget(0, 0, [] { return 0; });
+  uint64_t seen = 0;
+  budget.Add(MemoryBudget::kScans, 1000);
+  EXPECT_FALSE(budget.HasChanged(&seen));
+  budget.SetLimit(256 << 20, 90 << 20, 0);
+  EXPECT_TRUE(budget.HasChanged(&seen));
+  EXPECT_FALSE(budget.HasChanged(&seen));
+  EXPECT_EQ(budget.RoomFor(MemoryBudget::kWrites), budget.pool_bytes() - 1000);
+}
+
+TEST(MemoryPlan, TakesTheLowerLimitAndMakesRoomForWhatLasts) {
+  EXPECT_EQ(PlanMemory({}, std::nullopt, 1 << 30), MemoryPlan());
+  EXPECT_EQ(PlanMemory({.limit_bytes = 1 << 30}, 256 << 20).limit_bytes, 256u << 20);
+  EXPECT_EQ(PlanMemory({.limit_bytes = 256 << 20}, 1 << 30).limit_bytes, 256u << 20);
+  EXPECT_EQ(PlanMemory({}, 256 << 20, 130 << 20).cache_bytes(),
+            PlanMemory({}, 128 << 20).cache_bytes());
+}
+
+TEST(MemoryPlan, ShrinksAtOnceAndGrowsOnlyAfterAWhile) {
+  const MemoryPlan small = PlanMemory({}, 256 << 20);
+  const auto at = [](int seconds) { return MemoryPlanner::Time(std::chrono::seconds(seconds)); };
+  MemoryPlanner planner(MemoryPlan{});
+  EXPECT_TRUE(planner.Step(small, at(0)));
+  EXPECT_FALSE(planner.Step({}, at(1)));
+  EXPECT_FALSE(planner.Step(small, at(2)));
+  EXPECT_FALSE(planner.Step({}, at(5)));
+  EXPECT_EQ(planner.plan(), small);
+  EXPECT_TRUE(planner.Step({}, at(8)));
 }
 
 }  // namespace

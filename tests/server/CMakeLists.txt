@@ -4,7 +4,7 @@ raftkv_test(server_test
           upkeep_test.cc layout_migration_test.cc member_rules_test.cc replica_check_test.cc session_limits_request_test.cc
           lease_keeper_test.cc lease_relay_test.cc peer/link_pulse_test.cc
           snapshot_transfer_test.cc http_request_test.cc http_server_test.cc site_guard_test.cc
-          client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc memory_limit_test.cc
+          client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc
           merge_guard_test.cc replica/catch_up_hold_test.cc replica/round_pacer_test.cc
           replica/send_pacer_test.cc replica/timekeeper_test.cc upkeep/tier_merger_test.cc
   DEPENDS raftkv_server raftkv_grpc wal_testing)
@@ -12,6 +12,9 @@ raftkv_test(server_auth_test
   SOURCES auth/tokens_test.cc auth/jwt_test.cc auth/logins_test.cc auth/recent_logins_test.cc auth/audit_log_test.cc auth/auth_flags_test.cc auth/exposure_test.cc auth/gate_test.cc
           auth/field_checks_test.cc config/config_file_test.cc config/srv_discovery_test.cc
           activity/activity_tables_test.cc activity/event_journal_test.cc
+  DEPENDS raftkv_server wal_testing)
+raftkv_test(admission_test
+  SOURCES admission/call_memory_test.cc memory_limit_test.cc
   DEPENDS raftkv_server wal_testing)
 raftkv_test(health_test
   SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc

@@ -46,6 +46,24 @@ TEST_F(MemoryLimitTest, FindsTheLimitOfAContainerThatSeesOnlyItsOwnGroupOfVersio
   EXPECT_EQ(MemoryLimitBytes(dir_), 536870912u);
 }
 
+TEST_F(MemoryLimitTest, TakesTheLowestOfBothLimitsOfAGroupAndASmallMachine) {
+  Write("proc/self/cgroup", "0::/node");
+  Write("proc/meminfo", "MemTotal:       16777216 kB");
+  EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
+  Write("proc/meminfo", "MemTotal:         262144 kB");
+  EXPECT_EQ(MemoryLimitBytes(dir_), 256u << 20);
+  Write("sys/fs/cgroup/node/memory.max", "900000000");
+  Write("sys/fs/cgroup/node/memory.high", "max");
+  EXPECT_EQ(MemoryLimitBytes(dir_), 256u << 20);
+  Write("sys/fs/cgroup/node/memory.high", "200000000");
+  EXPECT_EQ(MemoryLimitBytes(dir_), 200'000'000u);
+}
+
+TEST_F(MemoryLimitTest, TheNumberOfLoopsFollowsTheMemory) {
+  EXPECT_EQ(ParseWithin(256, {"--processors=64"}).options.threads.client_loops(), 4u);
+  EXPECT_EQ(ParseWithin(2048, {"--processors=64"}).options.threads.client_loops(), 32u);
+}
+
 TEST_F(MemoryLimitTest, RoundsAQuotaOfProcessorsUp) {
   Write("proc/self/cgroup", "0::/pods/node");
   Write("sys/fs/cgroup/pods/node/cpu.max", "max 100000");

@@ -1,7 +1,9 @@
 // Divides the memory that a node has beside its caches among all kinds of work.
 //
-// Scans, writes and connections' buffers share one pool, so that each alone can be large. Everything else
-// has a fixed share. Nothing that members must compute alike depends on this.
+// Scans, writes, large requests and connections' buffers share one pool, so that each alone can be
+// large. Other work has a fixed share. What lasts for as long as clients like, such as connections
+// and leases, may take half of the limit, and the caches, the pool and the shares shrink to make
+// room for it (memory_plan.h). Nothing that members must compute alike depends on this.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +19,22 @@ namespace raftkv {
 // Thread-safe.
 class MemoryBudget {
  public:
-  enum Use : uint8_t { kScans, kWrites, kConnections, kUses };
+  enum Use : uint8_t {
+    // These share the pool.
+    kScans,
+    kWrites,
+    kConnections,
+    kRequests,
+    // These last.
+    kClients,  // open connections and calls
+    kLeases,
+    kUsers,
+    kTokens,
+    kUses
+  };
+  // Says up to how many sixteenths of the room for kClients something is admitted. So new
+  // connections are refused first, and probes last.
+  enum Rank : uint8_t { kConnection = 12, kStream = 13, kRenewal = 14, kCall = 16, kProbe = 18 };
   // Requests and answers up to this size are never refused for the sake of larger ones.
   static constexpr size_t kSmallBytes = 32 << 10;
 
@@ -25,11 +42,17 @@ class MemoryBudget {
   MemoryBudget() = default;
   // `cache_bytes` is the most that caches and memtables take. `held_bytes` measures the process.
   MemoryBudget(uint64_t limit_bytes, uint64_t cache_bytes, std::function<uint64_t()> held_bytes)
-      : limit_bytes_(limit_bytes), held_bytes_(std::move(held_bytes)) {
-    // For the program, its threads, the allocator's free pages and the kernel's buffers.
-    const uint64_t overhead = (24 << 20) + limit_bytes / 10;
-    work_bytes_ =
-        std::max({Rest(limit_bytes, cache_bytes + overhead), limit_bytes / 3, uint64_t{32} << 20});
+      : held_bytes_(std::move(held_bytes)) {
+    SetLimit(limit_bytes, cache_bytes, /*lasting_bytes=*/0);
+  }
+  // Changes the limit; 0 removes it. `lasting_bytes` are set aside for the uses that last. A part
+  // that keeps its share must ask for it again when HasChanged says so.
+  void SetLimit(uint64_t limit_bytes, uint64_t cache_bytes, uint64_t lasting_bytes);
+  // Returns whether the shares differ from those at the last call with `seen`. That starts at 0,
+  // which stands for no limit.
+  bool HasChanged(uint64_t* seen) const {
+    const uint64_t now = work_bytes_ % kUnlimitedBytes;
+    return std::exchange(*seen, now) != now;
   }
 
   bool is_limited() const { return limit_bytes_ != 0; }
@@ -44,19 +67,29 @@ class MemoryBudget {
   // For each queue or cache of entries or changes, and each buffer of a backup.
   uint64_t ForBuffer(uint64_t usual) const { return Share(usual, 40); }
 
-  // Counts memory of the pool. Without a limit, this costs and counts nothing.
+  // Counts memory, even without a limit, because one may be set before the memory is given back.
   void Add(Use use, int64_t bytes) {
-    if (is_limited() && bytes != 0)
-      used_[use].fetch_add(static_cast<uint64_t>(bytes), std::memory_order_relaxed);
+    if (bytes != 0) used_[use].fetch_add(static_cast<uint64_t>(bytes), std::memory_order_relaxed);
   }
   uint64_t used(Use use) const { return used_[use].load(std::memory_order_relaxed); }
-  // Returns how much `use` may take in all: what the others leave, but always enough to go on.
-  uint64_t RoomFor(Use use) const {
-    uint64_t others = 0;
-    for (const Use other : {kScans, kWrites, kConnections})
-      others += other == use ? 0 : used(other);
-    return std::max(Rest(pool_bytes(), others), pool_bytes() / 12);
+  // Returns how much of the pool `use` may take: what the others leave, but always enough to go on.
+  uint64_t RoomFor(Use use) const;
+  // Counts `bytes` if they fit. Otherwise it counts a refusal, and returns false.
+  bool Take(Use use, uint64_t bytes, Rank rank = kCall);
+  // Replaces the count of a use that is measured from time to time.
+  void Set(Use use, uint64_t bytes) { used_[use].store(bytes, std::memory_order_relaxed); }
+
+  uint64_t lasting_bytes() const {
+    return used(kClients) + used(kLeases) + used(kUsers) + used(kTokens);
   }
+  // Returns the most that leases, users or tokens may take.
+  uint64_t LastingShare(Use use) const {
+    const uint64_t limit = limit_bytes();
+    return limit == 0 ? kUnlimitedBytes : limit / (use == kLeases ? 4 : 8);
+  }
+
+  void CountRefusal(Use use) { refusals_[use].fetch_add(1, std::memory_order_relaxed); }
+  uint64_t refusals(Use use) const { return refusals_[use].load(std::memory_order_relaxed); }
 
   // The budget assumes that all caches and shares are full, which is rare. So work that it would
   // refuse may borrow this much of the memory that is really free. These three cost a system call.
@@ -71,14 +104,19 @@ class MemoryBudget {
   bool IsShort() const { return HeadroomBytes() == 0; }
 
  private:
+  static constexpr uint64_t kUnlimitedBytes = uint64_t{1} << 60;
+
+  bool Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) const;
   static uint64_t Rest(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
   uint64_t Share(uint64_t usual, uint64_t parts) const {
     return std::min(usual, work_bytes_ / parts);
   }
 
-  uint64_t limit_bytes_ = 0;
+  std::atomic<uint64_t> limit_bytes_{0};
+  std::atomic<uint64_t> work_bytes_{kUnlimitedBytes};
   std::function<uint64_t()> held_bytes_;
-  uint64_t work_bytes_ = uint64_t{1} << 60;
+  // These lie between the limit, which all threads read, and the counts, which they write.
+  std::array<std::atomic<uint64_t>, kUses> refusals_{};
   std::array<std::atomic<uint64_t>, kUses> used_{};
 };
 

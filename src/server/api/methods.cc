@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "common/etcd_errors.h"
 #include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
@@ -20,7 +21,19 @@ EncodedMessage EncodeMeasured(const google::protobuf::Message& message, size_t s
 
 }  // namespace
 
+void StreamCall::Finish(const Status& status) {
+  const Status told = memory.is_refused() ? ErrTooManyRequests() : status;
+  timer.End(told);
+  OnFinish(told);
+}
+
 void ServerCall::Finish(const Status& status, google::protobuf::Message* response) {
+  memory.ReleaseRequest();
+  if (memory.is_refused()) return RecordAndFinish(ErrTooManyRequests(), nullptr);
+  RecordAndFinish(status, response);
+}
+
+void ServerCall::RecordAndFinish(const Status& status, google::protobuf::Message* response) {
   const auto now = timer.End(status);
   const google::protobuf::Message* const answer = status.ok() ? response : nullptr;
   if (answer != nullptr) response_bytes_ = answer->ByteSizeLong();

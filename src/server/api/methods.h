@@ -17,6 +17,7 @@
 #include "common/encoded_message.h"
 #include "common/status.h"
 #include "server/activity/activity_recorder.h"
+#include "server/api/admission/call_memory.h"
 #include "server/api/gate_notes.h"
 #include "server/api/request_context.h"
 #include "server/metrics/call_metrics.h"
@@ -28,6 +29,7 @@ class RecentLogins;
 // Carries one call of a method. The front end creates it, and Finish ends it.
 class ServerCall {
  public:
+  explicit ServerCall(const Admission& admission = {}) : memory(admission) {}
   virtual ~ServerCall() = default;
 
   // Fills in context.credentials. Called at most once, and only if they are needed, because reading
@@ -60,6 +62,8 @@ class ServerCall {
   CallTimer timer;
   CallTrace trace;
   GateNotes gate_notes;
+  // If this has refused the request, Finish sends "too many requests" in place of its status.
+  CallMemory memory;
 
  protected:
   // Encodes the response that OnFinish has got, and not changed, without measuring it again.
@@ -68,6 +72,8 @@ class ServerCall {
  private:
   // Does the front end's part of Finish.
   virtual void OnFinish(const Status& status, google::protobuf::Message* response) = 0;
+
+  void RecordAndFinish(const Status& status, google::protobuf::Message* response);
 
   size_t response_bytes_ = 0;
 };
@@ -103,6 +109,7 @@ class StreamCall {
     virtual void OnDone() = 0;
   };
 
+  explicit StreamCall(const Admission& admission = {}) : memory(admission) {}
   virtual ~StreamCall() = default;
 
   // Sets the handler that receives the events. Call it first, unless the call is finished at once.
@@ -112,13 +119,11 @@ class StreamCall {
   virtual bool Parse(google::protobuf::Message* request) = 0;
   virtual void StartWrite(EncodedMessage message) = 0;
   // Ends the call, after a write that is under way. Call it exactly once.
-  void Finish(const Status& status) {
-    timer.End(status);
-    OnFinish(status);
-  }
+  void Finish(const Status& status);
 
   RequestContext context;
   CallTimer timer;
+  CallMemory memory;  // as in ServerCall
 
  private:
   // Does the front end's part of Finish.
@@ -135,6 +140,7 @@ struct Method {
   // functions.
   std::function<void(ServerCall*)> serve = nullptr;
   std::function<void(StreamCall*)> serve_stream = nullptr;
+  Admission admission = {};
 };
 
 using Methods = std::vector<Method>;

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "server/api/admission/state_growth.h"
 #include "server/api/field_checks.h"
 #include "server/api/stuck_calls.h"
 
@@ -21,17 +22,10 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
   watch.memory = options.memory.get();
-  watch.revision_bytes_max = options.memory->ForBuffer(watch.revision_bytes_max);
-  const size_t usual = watch.limits.events_bytes_max;
-  watch.limits.events_bytes_max = options.memory->ForWatchEvents(usual);
-  if (watch.limits.events_bytes_max < usual) {
-    watch.limits.may_borrow = [usual, memory = options.memory](size_t half_bytes) {
-      // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
-      return half_bytes <= usual / 2 && 2 * half_bytes <= memory->SpareBytes();
-    };
-  }
-  watch.recent_bytes_max = options.memory->ForBuffer(watch.recent_bytes_max);
-  watch.waiting_bytes_max = options.memory->ForBuffer(watch.waiting_bytes_max);
+  watch.limits.may_borrow = [usual = watch.limits.events_bytes_max, memory = options.memory](size_t half_bytes) {
+    // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
+    return memory->ForWatchEvents(usual) < usual && half_bytes <= usual / 2 && 2 * half_bytes <= memory->SpareBytes();
+  };
   return watch;
 }
 
@@ -54,14 +48,23 @@ Methods WithMetrics(Methods methods, CallMetrics* metrics) {
   return methods;
 }
 
+Methods WithAdmission(Methods methods, const ServerOptions& options) {
+  for (Method& method : methods) {
+    method.admission = AdmissionOf(method.path, method.serve_stream != nullptr,
+                                   options.memory.get(), static_cast<int>(options.max_txn_ops));
+  }
+  return methods;
+}
+
 }  // namespace
 
 template <typename Api, typename Request, typename Response>
 Method NodeApi::Unary(std::string_view path, Use use, Api* api,
                       void (Api::*method)(Request, const RequestContext&, Done<Response>)) {
   const CallKind kind{path, use.changes};
-  const auto serve = [api, method](Request request, const RequestContext& context,
-                                   Done<Response> done) {
+  const auto serve = [api, method, budget = memory_](Request request, const RequestContext& context,
+                                                     Done<Response> done) {
+    if (Status room = AdmitGrowth(request, budget); !room.ok()) return done(std::move(room), {});
     (api->*method)(std::move(request), context, std::move(done));
   };
   return {
@@ -113,6 +116,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
                  Membership base)
     : readers_(parts.readers),
       lanes_(parts.lanes),
+      memory_(options.memory.get()),
       sends_etcd_snapshots_(options.snapshot_format == "etcd"),
       recorder_(options.slow),
       admin_(kAdminThreads, "admin"),
@@ -146,7 +150,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
       activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_, &lock_retries_},
-      methods_(WithMetrics(MakeMethods(), &calls_)) {}
+      methods_(WithMetrics(WithAdmission(MakeMethods(), options), &calls_)) {}
 
 Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   const auto now = ReadLanes::Clock::now();

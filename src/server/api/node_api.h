@@ -109,6 +109,7 @@ class NodeApi {
 
   WorkerPool* const readers_;
   ReadLanes* const lanes_;
+  MemoryBudget* const memory_;
   const bool sends_etcd_snapshots_;
   CallMetrics calls_;
   ActivityRecorder recorder_;

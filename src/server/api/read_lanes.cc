@@ -119,6 +119,7 @@ void ReadLanes::GiveTurns() {
   const size_t room = memory_->RoomFor(MemoryBudget::kScans) + memory_->pool_bytes() / 4;
   size_t lent = memory_->pool_bytes() - std::min<size_t>(memory_->pool_bytes(), room);
   if (lent > 0) lent -= std::min<size_t>(lent, memory_->SpareBytes());
+  scheduler_.SetLimits(FitScansTo(*memory_, limits_));
   scheduler_.SetLent(lent);
   while (const std::optional<ScanId> id = scheduler_.NextTurn()) {
     Scan* const scan = &scans_.at(*id);
@@ -171,7 +172,7 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
       const bool may_borrow =
           job.origin.encoded_keys == nullptr || !job.origin.encoded_keys->has_spilled();
       const bool fits =
-          bytes <= limits_.answer_bytes_max ||
+          bytes <= FitScansTo(*memory_, limits_).answer_bytes_max ||
           (may_borrow && bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes());
       EnterPhase(job.origin.trace, Phase::kQueue);
       if (fits) has_place = Pause(self, id, bytes);

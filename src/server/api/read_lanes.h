@@ -83,7 +83,7 @@ class ReadLanes {
   // `tries` must be stopped after Stop, and before this object is destroyed.
   explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {},
                      MemoryBudget* memory = NoMemoryLimit())
-      : tries_(tries), memory_(memory), limits_(FitScansTo(*memory, limits)), scheduler_(limits_) {}
+      : tries_(tries), memory_(memory), limits_(limits), scheduler_(limits_) {}
   ~ReadLanes() { Stop(); }
 
   // Lets answers that are too large for the memory go to files. Call it before the first read.
@@ -138,7 +138,7 @@ class ReadLanes {
 
   WorkerPool* const tries_;
   MemoryBudget* const memory_;
-  const ScanLimits limits_;
+  const ScanLimits limits_;  // before they are fitted to the memory budget
   std::atomic<bool> is_stopping_{false};
   SpillSpace* spill_ = nullptr;
 

@@ -21,6 +21,9 @@ constexpr size_t kSignatureBytes = 32;
 constexpr size_t kKnownMax = 100'000;
 constexpr auto kSweepEvery = std::chrono::seconds(10);
 
+// A token holds its user's name, which is kept once more beside it.
+size_t RememberedTokenBytes(const std::string& token) { return 128 + 2 * token.size(); }
+
 }  // namespace
 
 // The content: u8 version, u64 seconds since 1970, a nonce, varint credential, the user's name.
@@ -63,6 +66,7 @@ StatusOr<store::Caller> Tokens::Check(const store::AuthState& state, const std::
   std::lock_guard lock(mutex_);
   if (key_ != state.token_key()) {
     known_.clear();
+    known_bytes_ = 0;
     key_ = state.token_key();
   }
   auto it = known_.find(token);
@@ -73,6 +77,7 @@ StatusOr<store::Caller> Tokens::Check(const store::AuthState& state, const std::
     it = known_.find(token);
     if (it == known_.end()) return known.caller;  // there was no room
   } else if (HasExpired(it->second, now)) {
+    known_bytes_ -= RememberedTokenBytes(token);
     known_.erase(it);
     return ErrInvalidAuthToken();
   }
@@ -122,11 +127,19 @@ bool Tokens::AddUses(std::string_view encoded) {
 }
 
 void Tokens::Remember(const std::string& token, const Known& known, Clock::time_point now) {
-  if (known_.size() >= kKnownMax && now - last_sweep_ > kSweepEvery) {
+  const auto is_full = [this] {
+    return known_.size() >= kKnownMax || known_bytes_ >= known_bytes_max_;
+  };
+  if (is_full() && now - last_sweep_ > kSweepEvery) {
     last_sweep_ = now;
-    std::erase_if(known_, [&](const auto& entry) { return now - entry.second.last_used > ttl_; });
+    std::erase_if(known_, [&](const auto& entry) {
+      const bool has_expired = now - entry.second.last_used > ttl_;
+      if (has_expired) known_bytes_ -= RememberedTokenBytes(entry.first);
+      return has_expired;
+    });
   }
-  if (known_.size() < kKnownMax) known_.emplace(token, known);
+  if (!is_full() && known_.emplace(token, known).second)
+    known_bytes_ += RememberedTokenBytes(token);
 }
 
 }  // namespace raftkv::server

@@ -8,6 +8,7 @@
 // restarts (server/upkeep/token_use_sync.h).
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
@@ -45,6 +46,11 @@ class Tokens {
   // Takes note of the uses in a result of EncodeUses. Returns false if `encoded` is malformed.
   bool AddUses(std::string_view encoded);
 
+  // Returns about how much memory the remembered tokens take.
+  size_t memory_bytes() const { return known_bytes_; }
+  // Remembers no further tokens beyond this. They still work, but their use does not prolong them.
+  void LimitMemory(size_t bytes) { known_bytes_max_ = bytes; }
+
  private:
   struct Known {
     store::Caller caller;
@@ -62,6 +68,8 @@ class Tokens {
   std::mutex mutex_;
   std::string key_;                               // the key that signed the tokens in known_
   std::unordered_map<std::string, Known> known_;  // valid tokens that were used here
+  std::atomic<size_t> known_bytes_{0};
+  std::atomic<size_t> known_bytes_max_{SIZE_MAX};
   Clock::time_point last_sweep_;
   // The last uses that AddUses or EncodeUses has seen, by the token's nonce.
   std::unordered_map<uint64_t, Clock::time_point> uses_;

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <sstream>
 #include <string>
@@ -24,36 +23,26 @@ uint64_t HeldMemoryBytes() {
   return (resident - of_files) * static_cast<uint64_t>(getpagesize());
 }
 
-void ShrinkCaches(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
-  // The usual sizes take half of this. The rest is for requests, watches and the kernel's cache.
-  constexpr uint64_t kUsualLimitMib = 1536;
-  // Smaller memtables would be flushed all the time, and save little beside the program itself.
-  constexpr uint64_t kLimitMibMin = 96;
-  const uint64_t limit_mib = limit_bytes >> 20;
-  if (limit_mib >= kUsualLimitMib) return;
-  const auto shrink = [share = std::max(limit_mib, kLimitMibMin)](uint64_t* bytes) {
-    *bytes = ((*bytes >> 20) * share / kUsualLimitMib) << 20;
-  };
-  ServerOptions& options = parsed->options;
-  if (app.count("--block-cache-bytes") == 0) shrink(&options.block_cache_bytes);
-  if (app.count("--memtable-bytes") == 0) shrink(&options.memtable_bytes);
-  options.log_memtable_bytes = 48 << 20;  // the rest of it is worth more as room for requests
-  shrink(&options.log_memtable_bytes);
-  parsed->notes.push_back("the memory limit is " + std::to_string(limit_mib) +
-                          " MiB, so the defaults are smaller; using --block-cache-bytes=" +
-                          std::to_string(options.block_cache_bytes) +
-                          " --memtable-bytes=" + std::to_string(options.memtable_bytes));
-}
-
 }  // namespace
 
-void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
-  ShrinkCaches(limit_bytes, app, parsed);
-  (void)HeldMemoryBytes();  // opens its file
+void FitDefaultsToMemory(std::optional<uint64_t> system_limit_bytes, const CLI::App& app,
+                         ParsedOptions* parsed) {
   ServerOptions& o = parsed->options;
-  o.memory = std::make_shared<MemoryBudget>(
-      limit_bytes, o.block_cache_bytes + 3 * o.memtable_bytes + 2 * o.log_memtable_bytes,
-      HeldMemoryBytes);
+  o.system_memory_bytes = system_limit_bytes;
+  o.memory_flags.limit_bytes = o.memory_limit_bytes;
+  if (app.count("--block-cache-bytes") > 0) o.memory_flags.block_cache_bytes = o.block_cache_bytes;
+  if (app.count("--memtable-bytes") > 0) o.memory_flags.memtable_bytes = o.memtable_bytes;
+  const MemoryPlan plan = PlanMemory(o.memory_flags, system_limit_bytes);
+  o.block_cache_bytes = plan.block_cache_bytes;
+  o.memtable_bytes = plan.memtable_bytes;
+  o.log_memtable_bytes = plan.log_memtable_bytes;
+  (void)HeldMemoryBytes();  // opens its file
+  o.memory = std::make_shared<MemoryBudget>(plan.limit_bytes, plan.cache_bytes(), HeldMemoryBytes);
+  if (plan.limit_bytes == 0 || plan.limit_bytes >= kRoomyLimitBytes) return;
+  parsed->notes.push_back("the memory limit is " + std::to_string(plan.limit_bytes >> 20) +
+                          " MiB, so the defaults are smaller; using --block-cache-bytes=" +
+                          std::to_string(o.block_cache_bytes) +
+                          " --memtable-bytes=" + std::to_string(o.memtable_bytes));
 }
 
 }  // namespace raftkv::server

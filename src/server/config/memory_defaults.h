@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include <CLI/CLI.hpp>
 
@@ -10,6 +11,7 @@
 namespace raftkv::server {
 
 // Changes only the sizes that no flag of `app` has set, and notes that for the log.
-void FitDefaultsToMemory(uint64_t limit_bytes, const CLI::App& app, ParsedOptions* parsed);
+void FitDefaultsToMemory(std::optional<uint64_t> system_limit_bytes, const CLI::App& app,
+                         ParsedOptions* parsed);
 
 }  // namespace raftkv::server

@@ -105,7 +105,7 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   app->add_option(
          "--memory-limit-bytes", o->memory_limit_bytes,
-         "Fit caches and requests into so much memory; 0: the limit of the container, if any")
+         "Fit caches and requests into so much memory; 0: that of the container or machine")
       ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 50))
       ->capture_default_str();
   app->add_option(
@@ -470,14 +470,14 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                            SaidBy(environment));
   }
   ServerOptions& options = parsed.options;
-  options.threads = {options.processors != 0 ? options.processors : processors};
-  options.auth.bcrypt_threads = options.threads.pool();
   if (options.memory_limit_bytes != 0 && options.memory_limit_bytes < (64 << 20)) {
     return InvalidArgument(
         "--memory-limit-bytes is in bytes, and too small for a node; 256 MiB are 268435456");
   }
-  if (options.memory_limit_bytes != 0) memory_limit_bytes = options.memory_limit_bytes;
-  if (memory_limit_bytes) FitDefaultsToMemory(*memory_limit_bytes, app, &parsed);
+  FitDefaultsToMemory(memory_limit_bytes, app, &parsed);
+  options.threads = ThreadCounts::Within(options.processors != 0 ? options.processors : processors,
+                                         options.memory->limit_bytes());
+  options.auth.bcrypt_threads = options.threads.pool();
   if (app.count("--listen-http-urls") == 0) {
     parsed.options.default_http_url = DefaultHttpUrl(parsed.options);
   }

@@ -14,6 +14,7 @@
 #include "common/identity.h"
 #include "common/ids/shared_history.h"
 #include "common/machine/memory_budget.h"
+#include "common/machine/memory_plan.h"
 #include "common/machine/thread_counts.h"
 #include "common/status.h"
 #include "common/types.h"
@@ -120,9 +121,12 @@ struct ServerOptions {
   uint64_t memory_limit_bytes = 0;
   ThreadCounts threads;
   std::shared_ptr<MemoryBudget> memory = std::make_shared<MemoryBudget>();
-  uint64_t block_cache_bytes = 256ull << 20;
-  uint64_t memtable_bytes = 64ull << 20;
-  uint64_t log_memtable_bytes = 128ull << 20;  // has no flag
+  MemoryFlags memory_flags;
+  std::optional<uint64_t> system_memory_bytes;  // the container's or machine's limit at the start
+  bool follows_system_memory = false;           // whether that is read again while the node runs
+  uint64_t block_cache_bytes = MemoryPlan().block_cache_bytes;
+  uint64_t memtable_bytes = MemoryPlan().memtable_bytes;
+  uint64_t log_memtable_bytes = MemoryPlan().log_memtable_bytes;  // has no flag
   uint64_t wal_bytes_max = 256ull << 20;
   // The session limits that this node requests from the cluster, if any: see
   // session_limits_request.h.

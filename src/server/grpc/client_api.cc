@@ -1,6 +1,7 @@
 #include "server/grpc/client_api.h"
 
 #include <algorithm>
+#include <span>
 #include <thread>
 
 namespace raftkv::server {
@@ -29,6 +30,9 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
   std::unique_ptr<ClientApi> api(new ClientApi(methods));
   RAFTKV_ASSIGN_OR_RETURN(api->acceptor_, ConnectionAcceptor::Listen(options.listen_client_urls,
                                                                      connections, {certificates}));
+  // The methods of health and reflection follow the node's own.
+  for (Method& added : std::span(api->methods_).subspan(methods.size()))
+    added.admission = AdmissionOf(added.path, added.serve_stream != nullptr, options.memory.get());
   api->group_.servers = loops.size();
   api->group_.memory = options.memory.get();
   for (rpc::EventLoop* const loop : loops) {

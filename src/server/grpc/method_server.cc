@@ -14,7 +14,6 @@
 #include "server/grpc/call_fields.h"
 #include "server/grpc/caller_connection.h"
 #include "server/grpc/deferred_sender.h"
-#include "server/grpc/parse_request.h"
 #include "server/grpc/stall_timer.h"
 #include "server/net/rpc_status.h"
 #include "store/mvcc/encoded_keys.h"
@@ -114,6 +113,7 @@ class MethodServer::Incoming final : public rpc::Stream {
     has_begun_ = true;
     other_fields_.emplace_back(":method", std::move(http_method_));
     other_fields_.emplace_back(":path", std::move(unknown_path_));
+    CountKept(kUncountedCallBytes);
     plain_ = server_->take_plain_(server_->loop_, this, *caller_);
     plain_->OnHead(std::exchange(other_fields_, {}));
     return true;
@@ -139,6 +139,21 @@ class MethodServer::Incoming final : public rpc::Stream {
   }
 
  private:
+  // A call that holds no CallMemory counts among its connection's buffers.
+  static constexpr ptrdiff_t kUncountedCallBytes = 2 << 10;
+
+  // Begins a call, which deletes itself, or refuses it for lack of memory.
+  template <typename Call>
+  void Admit() {
+    auto call = std::make_unique<Call>(server_->loop_, this);
+    if (call->memory.Open()) {
+      served_ = call.get();
+      return call.release()->Begin();
+    }
+    CountKept(kUncountedCallBytes);
+    FinishStream(ErrTooManyRequests(), this);
+  }
+
   // The first of several fields counts.
   static void Set(std::string_view value, std::optional<std::string>* field) {
     if (!*field) *field = value;
@@ -161,10 +176,14 @@ class MethodServer::Incoming final : public rpc::Stream {
 // A call with one request.
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
-  RequestCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {
+  RequestCall(rpc::EventLoop* loop, Incoming* stream)
+      : ServerCall(stream->method()->admission), loop_(loop), stream_(stream) {
     stream->NameConnection(&context);
     context.client_left = &client_left_;
-    if (const auto& timeout = stream->fields().timeout) {
+  }
+
+  void Begin() {
+    if (const auto& timeout = stream_->fields().timeout) {
       deadline_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + *timeout, [this] { Expire(); });
     }
   }
@@ -206,7 +225,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
     if (!kept_request_) return {};
     return {stream_->fields().Token(), stream_->recent_logins()};
   }
-  bool Read(Message* request) override { return ParseGrpcRequest(request_, request); }
+  bool Read(Message* request) override { return memory.Parse(request_, request); }
 
  protected:
   // Ends the call. On the loop's thread.
@@ -368,7 +387,8 @@ class MethodServer::AnswerStream final : public RequestCall {
 
 class MethodServer::TwoWayCall final : public Served, public StreamCall {
  public:
-  TwoWayCall(rpc::EventLoop* loop, Incoming* stream) : loop_(loop), stream_(stream) {}
+  TwoWayCall(rpc::EventLoop* loop, Incoming* stream)
+      : StreamCall(stream->method()->admission), loop_(loop), stream_(stream) {}
 
   void Begin() {
     const Method& method = *stream_->method();
@@ -430,7 +450,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     loop_->CancelTimer(read_timer_);
     read_timer_ = loop_->SetTimer({}, [this] { TellRead(); });
   }
-  bool Parse(Message* request) override { return ParseGrpcRequest(request_, request); }
+  bool Parse(Message* request) override { return memory.Parse(request_, request); }
   void StartWrite(EncodedMessage message) override {
     if (finishing_) return;
     loop_->Post([this, message = std::move(message)]() mutable {
@@ -524,13 +544,11 @@ void MethodServer::Incoming::OnHeaders() {
     return;
   }
   if (method_->serve_stream) {
-    auto* call = new TwoWayCall(server_->loop_, this);  // these delete themselves
-    served_ = call;
-    call->Begin();
+    Admit<TwoWayCall>();
   } else if (method_->streams) {
-    served_ = new AnswerStream(server_->loop_, this);
+    Admit<AnswerStream>();
   } else {
-    served_ = new UnaryCall(server_->loop_, this);
+    Admit<UnaryCall>();
   }
 }
 

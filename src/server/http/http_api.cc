@@ -474,14 +474,11 @@ HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
   // Leaves descriptors for the requests that don't stay. With few, the node's own files count too.
   const size_t streams_max =
       connections > kHttpConnectionsMin ? connections / 4 * 3 : connections / 2;
-  const size_t buffers = options.memory->ForHttp(HttpLimits().unsent_bytes);
   return {.body_bytes = options.max_request_bytes / 2 * 3 + kJsonOverheadBytes,
           .connections = connections,
           .requests = options.max_http_requests,
           .streams = std::min<size_t>(options.max_http_watches, streams_max),
-          .unsent_bytes = buffers,
-          .large_bodies_bytes = buffers,
-          .lists_at_once = std::max<size_t>(options.memory->ForHttp(512 << 20) >> 21, 2)};
+          .memory = options.memory.get()};
 }
 
 Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) {

@@ -9,8 +9,10 @@ HttpPorts::HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int d
                      const tls::CertificateFiles* certificates)
     : certificates_(certificates),
       http2_connections_max_(limits.connections / 2),
-      connections_("HTTP", descriptors_end),
-      server_(limits, handler) {}
+      connections_("HTTP", descriptors_end, limits.memory),
+      server_(limits, handler) {
+  http2_group_.memory = limits.memory;
+}
 
 HttpPorts::~HttpPorts() { Stop(std::chrono::system_clock::now()); }
 
@@ -19,9 +21,9 @@ StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls, bool 
   Port port;
   RAFTKV_ASSIGN_OR_RETURN(port.acceptor,
                           ConnectionAcceptor::Listen(urls, &connections_, {certificates_}));
-  port.http2 = std::make_unique<MethodServer>(no_methods_, server_.loop(), /*message_bytes_max=*/0,
-                                              server_.TakeHttp2(are_client_ports),
-                                              MethodServer::kStallMax, http2_connections_max_);
+  port.http2 = std::make_unique<MethodServer>(
+      no_methods_, server_.loop(), /*message_bytes_max=*/0, server_.TakeHttp2(are_client_ports),
+      MethodServer::kStallMax, http2_connections_max_, &http2_group_);
   port.acceptor->ExpectNoGrpc();
   port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_, are_client_ports));
   port.acceptor->SetHttp2(std::bind_front(&MethodServer::Take, port.http2.get()));

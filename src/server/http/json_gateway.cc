@@ -117,14 +117,14 @@ class JsonCall final : public ServerCall {
     std::vector<EncodedMessage> lists = {};  // its keys, if they are encoded apart
   };
 
-  JsonCall(const std::string* body, RequestContext of_request) : body_(body) {
+  JsonCall(const Method& method, const std::string* body, RequestContext of_request) : ServerCall(method.admission), body_(body) {
     context = std::move(of_request);
     context.encoded_keys = &keys_;
     context.unsent_answer = &scan_token_;
   }
 
   bool Read(Message* request) override {
-    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request);
+    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request, &memory);
     return malformed_.ok();
   }
   bool Write(const Message&) override { return false; }
@@ -217,12 +217,12 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   if (!context.ok()) return GatewayErrorAnswer(context.status());
   context->client_left = request.client_left.get();
   // A malformed range is refused below, like any other request.
-  if (etcdserverpb::RangeRequest range; method->path == "/etcdserverpb.KV/Range" &&
-                                        ParseJsonRequest(request.body, &range).ok() &&
-                                        store::IsInKeyOrder(range)) {
-    return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
+  if (method->path == "/etcdserverpb.KV/Range") {
+    CallMemory memory(method->admission);
+    if (etcdserverpb::RangeRequest range; ParseJsonRequest(request.body, &range, &memory).ok() && store::IsInKeyOrder(range))
+      return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
   }
-  auto* call = new JsonCall(&request.body, *std::move(context));
+  auto* call = new JsonCall(*method, &request.body, *std::move(context));
   std::future<JsonCall::Result> future = call->result();
   method->serve(call);
   JsonCall::Result result = future.get();

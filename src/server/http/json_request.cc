@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/json_util.h>
+#include <google/protobuf/util/type_resolver_util.h>
 
 #include <algorithm>
 #include <cmath>
@@ -12,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/etcd_errors.h"
 #include "common/formats/saved_text.h"
 
 namespace raftkv::server {
@@ -19,6 +21,9 @@ namespace {
 
 using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
+
+// The parsers copy each string, and decode it from base64.
+constexpr size_t kCopiesOfJsonText = 3;
 
 std::string WithoutCaseAndUnderscores(std::string_view spelt) {
   std::string name(spelt);
@@ -46,6 +51,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   bool has_syntax_error() const { return has_syntax_error_; }
   // Returns whether protobuf would skip a name because of its letter case or underscores.
   bool needs_respelling() const { return needs_respelling_; }
+  size_t values() const { return values_; }
 
   // The parser's events. Each returns false to stop it.
   bool null() override {
@@ -141,6 +147,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   // Counts a value. Returns whether it is for a known field.
   bool BeginValue() {
     ++levels_.back().values;
+    ++values_;
     return Field() != nullptr;
   }
 
@@ -194,6 +201,7 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   const Descriptor* const type_;
   std::vector<Level> levels_;
   Status status_;
+  size_t values_ = 0;
   bool has_syntax_error_ = false;
   bool needs_respelling_ = false;
 };
@@ -269,44 +277,58 @@ void RespellMessage(const Descriptor* type, nlohmann::json* object) {
 }
 
 StatusOr<std::string> RespellIfNeeded(const JsonRequestChecker& checker, const std::string& text,
-                                      const Descriptor* type) {
+                                      const Descriptor* type, CallMemory* memory) {
   RAFTKV_RETURN_IF_ERROR(checker.status());
   if (!checker.needs_respelling()) return std::string();
+  constexpr size_t kParsedValueBytes = 128;
+  if (!memory->Reserve(kCopiesOfJsonText * text.size() + kParsedValueBytes * checker.values()))
+    return ErrTooManyRequests();
   nlohmann::json request = nlohmann::json::parse(text);
   RespellMessage(type, &request);
   return request.dump();
 }
 
 // Returns the text that protobuf must get in place of `text`, or "" if that is fine as it is.
-StatusOr<std::string> CheckJsonRequest(const std::string& text, const Descriptor* type) {
+StatusOr<std::string> CheckJsonRequest(const std::string& text, const Descriptor* type,
+                                       CallMemory* memory) {
   JsonRequestChecker checker(type);
   nlohmann::json::sax_parse(text, &checker);
-  if (!checker.has_syntax_error()) return RespellIfNeeded(checker, text, type);
+  if (!checker.has_syntax_error()) return RespellIfNeeded(checker, text, type, memory);
   JsonRequestChecker lenient(type);
   const std::string standard = ToStandardJson(text);
   nlohmann::json::sax_parse(standard, &lenient);
   if (lenient.has_syntax_error()) return checker.status();
-  return RespellIfNeeded(lenient, standard, type);
+  return RespellIfNeeded(lenient, standard, type, memory);
 }
 
 }  // namespace
 
-Status ParseJsonRequest(const std::string& text, google::protobuf::Message* request) {
+Status ParseJsonRequest(const std::string& text, google::protobuf::Message* request,
+                        CallMemory* memory) {
   // Only a byte order mark begins like that. `curl -d @FILE` sends it along.
   if (text.starts_with("\xef\xbb\xbf") || text.starts_with("\xff\xfe")) {
     const std::string normal = NormalizeText(text);
-    if (normal.starts_with('{')) return ParseJsonRequest(normal, request);
+    if (normal.starts_with('{')) return ParseJsonRequest(normal, request, memory);
   }
+  if (!memory->Reserve(kCopiesOfJsonText * text.size())) return ErrTooManyRequests();
   RAFTKV_ASSIGN_OR_RETURN(const std::string respelt,
-                          CheckJsonRequest(text, request->GetDescriptor()));
+                          CheckJsonRequest(text, request->GetDescriptor(), memory));
   // Checked again, because the values of misspelt fields were skipped.
   if (!respelt.empty())
-    RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(respelt, request->GetDescriptor()).status());
+    RAFTKV_RETURN_IF_ERROR(CheckJsonRequest(respelt, request->GetDescriptor(), memory).status());
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
-  const auto status = google::protobuf::util::JsonStringToMessage(respelt.empty() ? text : respelt,
-                                                                  request, options);
-  return status.ok() ? Status::Ok() : InvalidArgument(std::string(status.message()));
+  // The encoded form is small, and tells what the parsed one will take.
+  static auto* const types = google::protobuf::util::NewTypeResolverForDescriptorPool(
+      "type.googleapis.com", google::protobuf::DescriptorPool::generated_pool());
+  std::string encoded;
+  const auto status = google::protobuf::util::JsonToBinaryString(
+      types, "type.googleapis.com/" + std::string(request->GetDescriptor()->full_name()),
+      respelt.empty() ? text : respelt, &encoded, options);
+  if (!status.ok()) return InvalidArgument(std::string(status.message()));
+  if (memory->Parse(encoded, request)) return Status::Ok();
+  return memory->is_refused() ? ErrTooManyRequests()
+                              : InvalidArgument("raftkv: the request is nested too deeply");
 }
 
 }  // namespace raftkv::server

@@ -120,6 +120,7 @@ bool RaftLoop::Admit(size_t bytes, bool internal) {
                     kCopiesOfACommand * total < memory->RoomFor(MemoryBudget::kWrites) + spare ||
                     kCopiesOfACommand * total < memory->SpareBytes();
   if (requests < options_.inflight_max && total < kInflightBytesMax && fits) return true;
+  if (!fits) memory->CountRefusal(MemoryBudget::kWrites);
   Depart(bytes);
   return false;
 }
@@ -272,6 +273,7 @@ RaftStatus RaftLoop::status() const {
 // --- The raft thread --------------------------------------------------------------------------
 
 RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
+  if (options_.memory->HasChanged(&seen_budget_)) replica_.FitTo(*options_.memory);
   mailbox_.Take(&mail_);
   const Clock::time_point now = Clock::now();
   if (!mail_.empty() || now >= replica_.NextDeadline()) {

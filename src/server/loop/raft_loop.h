@@ -286,6 +286,7 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<uint64_t> refused_{0};  // writes that never reached the replica
 
   // Owned by the raft thread.
+  uint64_t seen_budget_ = 0;
   Replica replica_;
   WorkSampler sampler_;
   std::vector<Mail> mail_;

@@ -14,6 +14,7 @@ WatchLoop::WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds e
                      store::KvStore* store, WorkerPool* readers, WatchLoopHooks hooks)
     : election_timeout_(election_timeout),
       waiting_bytes_max_(options.waiting_bytes_max),
+      memory_(options.memory),
       store_(store),
       readers_(readers),
       hooks_(std::move(hooks)),
@@ -37,7 +38,7 @@ WatchStats WatchLoop::stats() const {
 }
 
 void WatchLoop::OnChanges(std::shared_ptr<const store::Changes> changes) {
-  if (waiting_bytes_.load() > waiting_bytes_max_) {
+  if (waiting_bytes_.load() > memory_->ForBuffer(waiting_bytes_max_)) {
     auto revisions = std::make_shared<store::Changes>(changes->first, changes->last, 0);
     revisions->complete = false;
     changes = std::move(revisions);

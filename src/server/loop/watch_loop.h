@@ -89,6 +89,7 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
 
   const std::chrono::milliseconds election_timeout_;
   const size_t waiting_bytes_max_;
+  const MemoryBudget* const memory_;
   const store::KvStore* const store_;
   WorkerPool* const readers_;
   const WatchLoopHooks hooks_;

@@ -400,9 +400,25 @@ void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
                   memory->is_limited() ? memory->pool_bytes() : 0);
     for (const auto& [use, name] :
          {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
-          std::pair(MemoryBudget::kConnections, "connections")}) {
-      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it", memory->used(use),
-                    {{"by", name}});
+          std::pair(MemoryBudget::kConnections, "connections"),
+          std::pair(MemoryBudget::kRequests, "requests")}) {
+      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it",
+                    memory->is_limited() ? memory->used(use) : 0, {{"by", name}});
+    }
+    for (const auto& [use, name] :
+         {std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
+          std::pair(MemoryBudget::kUsers, "users"), std::pair(MemoryBudget::kTokens, "tokens")}) {
+      out->SetGauge("raftkv_memory_lasting_bytes", "What clients keep in memory, beside the pool",
+                    memory->is_limited() ? memory->used(use) : 0, {{"by", name}});
+    }
+    for (const auto& [use, name] :
+         {std::pair(MemoryBudget::kWrites, "writes"),
+          std::pair(MemoryBudget::kRequests, "requests"),
+          std::pair(MemoryBudget::kConnections, "connections"),
+          std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
+          std::pair(MemoryBudget::kUsers, "users")}) {
+      out->SetCounter("raftkv_memory_refusals_total", "How often the memory limit had no room",
+                      memory->refusals(use), {{"by", name}});
     }
   });
 }

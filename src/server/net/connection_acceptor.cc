@@ -103,6 +103,10 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
 
   void Begin(std::list<Newcomer>::iterator place) {
     place_ = place;
+    memory_ = acceptor_->room_.Admit(
+        socket_, listener_->takes_tls ? kHandshakeBytes
+                                      : IdleConnectionBytes(/*is_http2=*/true, /*is_tls=*/false));
+    if (memory_ == nullptr) return End();
     WaitForClient();
     // Edge-triggered, because the first bytes are only looked at, and stay in the socket.
     if (!acceptor_->loop_.Watch(socket_, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, this)) End();
@@ -155,7 +159,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
       HandOver(acceptor_->take_http1_);
     } else if (is_silent) {
       // It may be a gRPC client that waits for the server's first bytes.
-      acceptor_->GiveToHttp2(Release(), *listener_);
+      HandOverAsHttp2();
     }
     End();
   }
@@ -185,6 +189,10 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
       if (mark.is_there) return HandOver(acceptor_->take_raft_streams_);
     }
     if (!is_http2 && acceptor_->take_http1_) return HandOver(acceptor_->take_http1_);
+    return HandOverAsHttp2();
+  }
+
+  bool HandOverAsHttp2() {
     if (acceptor_->take_http2_) return HandOver(acceptor_->take_http2_);
     acceptor_->GiveToHttp2(Release(), *listener_);
     return true;
@@ -244,7 +252,10 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     rpc::Accepted accepted = tls_ != nullptr
                                  ? rpc::Accepted{socket, std::move(tls_), /*is_tls=*/true}
                                  : rpc::Accepted::Plain(socket);
-    accepted.is_crowded = !acceptor_->limit_->Allows(socket + kSpareDescriptors);
+    accepted.is_crowded =
+        !acceptor_->limit_->Allows(socket + kSpareDescriptors) || acceptor_->room_.is_full();
+    memory_->Resize(IdleConnectionBytes(&taker != &acceptor_->take_http1_, accepted.is_tls));
+    accepted.memory = std::move(memory_);
     taker(std::move(accepted));
     return true;
   }
@@ -266,6 +277,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   rpc::EventLoop::Clock::time_point left_at_;
   rpc::EventLoop::Timer timer_;
   size_t bytes_seen_ = 0;
+  std::shared_ptr<MemoryHold> memory_;
   std::unique_ptr<rpc::ByteStream> tls_;  // once the handshake has begun
   bool is_raft_stream_ = false;
   bool is_away_ = false;   // another thread uses `tls_`

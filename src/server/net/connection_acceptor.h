@@ -23,6 +23,7 @@
 #include "common/worker_pool.h"
 #include "rpc/byte_stream.h"
 #include "rpc/event_loop.h"
+#include "server/net/connection_room.h"
 #include "server/net/descriptors.h"
 #include "tls/certificate_files.h"
 
@@ -102,6 +103,7 @@ class ConnectionAcceptor {
   std::optional<WorkerPool> handshakes_;
   // Used by the loop's thread while it runs.
   rpc::ByteStreams streams_;
+  ConnectionRoom room_{limit_};
   std::list<Listener> listeners_;
   std::list<Newcomer> newcomers_;  // the oldest first
 };

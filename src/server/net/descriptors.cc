@@ -72,7 +72,7 @@ StatusOr<DescriptorShares> ClaimDescriptors() {
 
 bool ConnectionLimit::Admit(int descriptor) {
   if (Allows(descriptor)) return true;
-  refused_.fetch_add(1, std::memory_order_relaxed);
+  CountRefusal();
   if (log_pause_.Over()) {
     LogWarning(
         "refused a {} connection: {} files and connections are open, and the rest of what this "

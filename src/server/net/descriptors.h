@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "common/log_pause.h"
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 
 namespace raftkv::server {
@@ -51,7 +52,8 @@ class ConnectionLimit {
  public:
   // Creates a limit. `whose` names the connections in the log, as in "client". `end` is the first
   // descriptor that they may not use.
-  ConnectionLimit(std::string whose, int end) : whose_(std::move(whose)), end_(end) {}
+  ConnectionLimit(std::string whose, int end, MemoryBudget* budget = NoMemoryLimit())
+      : whose_(std::move(whose)), end_(end), memory_(budget) {}
 
   // Returns whether the newly accepted connection `descriptor` may stay. If not, the caller closes
   // it.
@@ -61,11 +63,16 @@ class ConnectionLimit {
   // Logs, at most once in a while, that connections can't even be accepted.
   void CannotAccept(int error);
 
+  // Returns the budget in which the connections count (connection_room.h).
+  MemoryBudget* memory() const { return memory_; }
+
+  void CountRefusal() { refused_.fetch_add(1, std::memory_order_relaxed); }
   uint64_t refused() const { return refused_.load(std::memory_order_relaxed); }
 
  private:
   const std::string whose_;
   const int end_;
+  MemoryBudget* const memory_;
   std::atomic<uint64_t> refused_{0};
   LogPause log_pause_;
 };

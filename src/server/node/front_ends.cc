@@ -35,7 +35,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
       tokens_(tokens),
       metrics_(metrics),
       peer_connections_("peer", descriptors.peers_end),
-      client_connections_("client", descriptors.clients_end) {
+      client_connections_("client", descriptors.clients_end, options.memory.get()) {
   AddMetrics(metrics, "client", &client_connections_);
   AddMetrics(metrics, "peer", &peer_connections_);
   metrics->AddFamilies(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));

@@ -62,7 +62,8 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
                      HooksForReplicaCheck()),
       auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
       key_counter_(member->state(), &member->background(), metrics),
-      token_use_sync_(OptionsForTokenUses(), tokens) {
+      token_use_sync_(OptionsForTokenUses(), tokens),
+      memory_(options, member->engine(), member->state(), tokens) {
   if (options.max_sessions || options.session_ttl_ms) {
     session_limits_.emplace(options.max_sessions, options.session_ttl_ms, HooksForSessionLimits());
   }
@@ -102,6 +103,7 @@ void Housekeeping::FinishBackup() {
 void Housekeeping::Stop() {
   BeginStop();
   periodic_.Stop();
+  memory_.Stop();
   merges_.Stop();
   upkeep_.Stop();
 }
@@ -206,6 +208,7 @@ void Housekeeping::AddPeriodicJobs() {
     WatchSpace(now);
     seconds->Observe(std::chrono::duration<double>(PeriodicJobs::Clock::now() - now).count());
   });
+  periodic_.Add([this](Time now) { memory_.Step(now); });
   // Poll the feature level, because it also depends on membership changes that are not applied yet.
   periodic_.Add([this](Time) { api_->cluster().UpdateFeatureLevel(); });
   periodic_.Add([this](Time now) { replica_check_.Step(now); });

@@ -14,6 +14,7 @@
 #include "server/net/dialer.h"
 #include "server/node/key_counter.h"
 #include "server/node/member.h"
+#include "server/node/memory_keeper.h"
 #include "server/snapshot/backup_transfers.h"
 #include "server/space/space_watch.h"
 #include "server/upkeep/auto_compactor.h"
@@ -93,6 +94,7 @@ class Housekeeping {
   KeyCounter key_counter_;
   std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing
   TokenUseSync token_use_sync_;
+  MemoryKeeper memory_;
   PeriodicJobs periodic_;  // last, because its jobs use the others
 };
 

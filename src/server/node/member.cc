@@ -26,10 +26,6 @@ std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
   raft_options.defer_commit = true;
   raft_options.store_idle_commit = true;
   raft_options.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
-  const MemoryBudget& memory = *options.memory;
-  raft_options.pending_bytes_max = memory.ForUncommittedEntries(raft_options.pending_bytes_max);
-  raft_options.inflight_bytes_max = memory.ForBuffer(raft_options.inflight_bytes_max);
-  raft_options.cache_bytes_max = memory.ForBuffer(raft_options.cache_bytes_max);
   raft::PersistentState state = recovered.StartingState();
   state.hard_state.commit = commit;
   return std::make_unique<raft::Core>(raft_options, state, *recovered.log_store, Rng(RandomId()));

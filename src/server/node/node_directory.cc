@@ -30,6 +30,7 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_
   engine.block_cache_bytes = options.block_cache_bytes;
   engine.kv_memtable_bytes = options.memtable_bytes;
   engine.log_memtable_bytes = options.log_memtable_bytes;
+  engine.scan_buffers_bytes = options.memory->ForBuffer(store::kScanBuffersBytes);
   engine.wal_bytes_max = options.wal_bytes_max;
   engine.open_tables_max = tables_max;
   engine.reserve_bytes = options.free_space_reserve_bytes;

@@ -46,12 +46,23 @@ std::optional<uint64_t> LowestLimit(const std::filesystem::path& root,
 }  // namespace
 
 std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
-  return LowestLimit(root, "memory", [](const std::filesystem::path& group) {
-    uint64_t bytes = 0;
-    const bool is_set = std::ifstream(group / "memory.max") >> bytes ||
-                        std::ifstream(group / "memory.limit_in_bytes") >> bytes;
-    return is_set ? bytes : kNoGroupLimit;
+  const auto of_groups = LowestLimit(root, "memory", [](const std::filesystem::path& group) {
+    uint64_t lowest = kNoGroupLimit;
+    // Above memory.high, the kernel slows a process down until it misses its heartbeats.
+    for (const char* file : {"memory.max", "memory.high", "memory.limit_in_bytes"}) {
+      if (uint64_t bytes = 0; std::ifstream(group / file) >> bytes && bytes > 0)
+        lowest = std::min(lowest, bytes);
+    }
+    return lowest;
   });
+  std::string name;
+  uint64_t machine_kib = 0;
+  std::ifstream(root / "proc/meminfo") >> name >> machine_kib;
+  if (name != "MemTotal:" || machine_kib == 0) return of_groups;
+  // A larger machine is left to the usual limits of each kind of work.
+  constexpr uint64_t kSmallMachineBytes = uint64_t{4} << 30;
+  return machine_kib << 10 <= of_groups.value_or(kSmallMachineBytes) ? machine_kib << 10
+                                                                     : of_groups;
 }
 
 std::optional<size_t> ProcessorQuota(const std::filesystem::path& root) {
@@ -81,7 +92,8 @@ void ReturnFreeMemorySoon(uint64_t limit_bytes) {
     return;
   // jemalloc keeps them for ten seconds. A busy node frees about a mebibyte in a millisecond.
   constexpr uint64_t kUsualMs = 10'000;
-  auto milliseconds = static_cast<ssize_t>(std::min((limit_bytes >> 20) / 8, kUsualMs));
+  auto milliseconds = static_cast<ssize_t>(
+      limit_bytes == 0 ? kUsualMs : std::min((limit_bytes >> 20) / 8, kUsualMs));
   unsigned arenas = 0;
   size_t size = sizeof(arenas);
   if (mallctl == nullptr || mallctl("opt.narenas", &arenas, &size, nullptr, 0) != 0) return;
@@ -90,6 +102,12 @@ void ReturnFreeMemorySoon(uint64_t limit_bytes) {
     const std::string name = "arena." + std::to_string(arena) + ".dirty_decay_ms";
     mallctl(name.c_str(), nullptr, nullptr, &milliseconds, sizeof(milliseconds));
   }
+}
+
+void ReturnIdleArenasMemory(bool at_once) {
+  // jemalloc takes the number 4096 for all arenas.
+  if (mallctl != nullptr)
+    mallctl(at_once ? "arena.4096.purge" : "arena.4096.decay", nullptr, nullptr, nullptr, 0);
 }
 
 }  // namespace raftkv::server

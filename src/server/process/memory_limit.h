@@ -8,7 +8,8 @@
 namespace raftkv::server {
 
 // Returns the lowest limit of the process's control group and those above it, in cgroup v1 or v2.
-// Returns nothing if there is none. `root` holds the folders proc and sys.
+// That includes memory.high, and the machine's memory. Returns nothing on a machine with more than
+// 4 GiB where no group has a limit. `root` holds the folders proc and sys.
 std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root = "/");
 
 // Returns how many processors the quota of those groups is worth, rounded up, if there is one.
@@ -16,7 +17,10 @@ std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
 // Returns that, or the number that the process may run on if it is lower.
 size_t UsableProcessors();
 
-// Keeps the allocator from holding on to more free pages than a small limit allows.
+// Keeps the allocator from holding on to more free pages than a small limit allows; 0: no limit.
 void ReturnFreeMemorySoon(uint64_t limit_bytes);
+// The allocator returns an arena's free pages only while a thread uses that arena. This returns those
+// that are due in all arenas, or all of them `at_once`.
+void ReturnIdleArenasMemory(bool at_once);
 
 }  // namespace raftkv::server

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft/core.h"
@@ -135,6 +136,13 @@ class Replica {
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }
+  // Gives Raft its shares of the budget, in place of those in its options.
+  void FitTo(const MemoryBudget& memory) {
+    const raft::Options usual;
+    core_->LimitMemory(memory.ForUncommittedEntries(usual.pending_bytes_max),
+                       memory.ForBuffer(usual.inflight_bytes_max),
+                       memory.ForBuffer(usual.cache_bytes_max));
+  }
 
   // --- The other members. ---
   void Step(raft::Message message);

@@ -94,6 +94,8 @@ class ScanScheduler {
   using ScanId = uint64_t;
 
   explicit ScanScheduler(const ScanLimits& limits) : limits_(limits) {}
+  // Scans that have a place keep it, even if there are fewer places now.
+  void SetLimits(const ScanLimits& limits) { limits_ = limits; }
 
   // Adds a scan, or returns kUnavailable if it is past a limit and `may_refuse`.
   StatusOr<ScanId> Add(ClientId client, bool may_refuse);
@@ -162,7 +164,7 @@ class ScanScheduler {
   void SetGathered(Scan* scan, size_t bytes);
   void ForgetIfIdle(ClientId id);
 
-  const ScanLimits limits_;
+  ScanLimits limits_;
   std::map<ScanId, Scan> scans_;
   std::map<ClientId, Client> clients_;
   std::list<ClientId> rotation_;       // the clients that have places, in the order of their turns

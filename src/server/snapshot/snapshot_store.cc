@@ -1,5 +1,6 @@
 #include "server/snapshot/snapshot_store.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/random_id.h"
@@ -88,7 +89,11 @@ StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const s
 store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::string& path) {
   store::EngineOptions options;
   options.path = path;
-  options.block_cache_bytes = 8 << 20;  // it is read once, in order
+  options.scan_buffers_bytes = engine.scan_buffers_bytes();
+  // The cache can be small, because the checkpoint is read once, in order.
+  options.block_cache_bytes = std::min<uint64_t>(8 << 20, options.scan_buffers_bytes);
+  options.kv_memtable_bytes = engine.kv_memtable_bytes();
+  options.log_memtable_bytes = engine.log_memtable_bytes();
   options.open_tables_max = CheckpointTablesMax(engine.open_tables_max());
   options.merges_tables = false;
   // The log may have been written to while its file was linked: a cut-off write at its end is no

@@ -35,6 +35,8 @@ class EventMemory {
         small_bytes_max_(small_bytes_max),
         may_borrow_(std::move(may_borrow)) {}
 
+  void Resize(size_t bytes_max) { half_bytes_ = bytes_max / 2; }
+
   Half HalfFor(size_t bytes) const {
     return bytes > small_bytes_max_ ? Half::kLarge : Half::kSmall;
   }
@@ -58,7 +60,7 @@ class EventMemory {
 
   size_t Used(Half half) const;
 
-  const size_t half_bytes_;
+  size_t half_bytes_;
   const size_t small_bytes_max_;
   const MayBorrow may_borrow_;
   // Streams may drop events after the hub has gone.

@@ -301,6 +301,7 @@ void WatchHub::ReportProgress(WatchStream* stream) {
 // --- Time -------------------------------------------------------------------------------------
 
 void WatchHub::Work() {
+  memory_.Resize(options_.memory->ForWatchEvents(options_.limits.events_bytes_max));
   while (!progress_.empty() && progress_.begin()->first <= now_) {
     WatchStream* const stream = progress_.extract(progress_.begin()).value().second;
     ReportProgress(stream);

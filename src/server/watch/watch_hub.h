@@ -68,8 +68,8 @@ class WatchIo {
 struct WatchHubOptions {
   WatchLimits limits;
   size_t watches_max = SIZE_MAX;  // more are refused; one with long keys counts as several
-  const MemoryBudget* memory =
-      NoMemoryLimit();  // watches and streams beyond their share are refused
+  // Lowers the limits on bytes. Watches and streams beyond their share are refused.
+  const MemoryBudget* memory = NoMemoryLimit();
   // A revision whose wanted changes take more memory than this is streamed (large_revision.h).
   size_t revision_bytes_max = 64 << 20;
   // How often a watch that wants progress reports is told that it has missed nothing. Up to a tenth

@@ -157,7 +157,7 @@ void WatchHub::TakeRead(HistoryPass* pass, const std::shared_ptr<const store::Ch
   PlaceHeld();
   if (pass->IsAtEnd()) return EndPass(pass);
   if (!pass->meter) {
-    if (pass->unfinished_bytes() <= options_.revision_bytes_max) return;
+    if (pass->unfinished_bytes() <= options_.memory->ForBuffer(options_.revision_bytes_max)) return;
     if (pass != passes_[kLargeLane].get()) return MoveToLargeLane(pass);
     pass->meter.emplace(pass->NextRevision(), options_.limits.fragment_bytes, rereader_);
   }

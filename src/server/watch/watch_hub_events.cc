@@ -64,7 +64,7 @@ void WatchHub::OnUnknownChanges(int64_t last, const store::KeyBounds* bounds) {
 void WatchHub::KeepRecent(std::shared_ptr<const store::Changes> changes) {
   recent_bytes_ += changes->bytes();
   recent_.push_back(std::move(changes));
-  while (recent_bytes_ > options_.recent_bytes_max) {
+  while (recent_bytes_ > options_.memory->ForBuffer(options_.recent_bytes_max)) {
     recent_bytes_ -= recent_.front()->bytes();
     recent_first_ = recent_.front()->last + 1;
     recent_.pop_front();
@@ -80,7 +80,7 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
     use(change.replaced ? &*change.replaced : nullptr);
     return true;
   };
-  if (!has_replaced) encoding.bytes_max = options_.revision_bytes_max;
+  if (!has_replaced) encoding.bytes_max = options_.memory->ForBuffer(options_.revision_bytes_max);
   encoding.memory = &memory_;
   encoding.shared = &shared_pieces_;
   encoding.piece_bytes_max = std::min(kEventPieceBytes, options_.limits.fragment_bytes);

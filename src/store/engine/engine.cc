@@ -199,7 +199,6 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
                           FindKvFamilies(options, db_options));
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
-  engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
   engine->reserve_bytes_ = options.reserve_bytes;
   if (options.has_merge_planner) {
@@ -216,13 +215,14 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   return engine;
 }
 
-Status Engine::PrepareScan(rocksdb::DBOptions* db_options) {
+Status Engine::PrepareScan(uint64_t buffers_bytes, rocksdb::DBOptions* db_options) {
   std::vector<std::string> names;
   RAFTKV_RETURN_IF_ERROR(
       FromRocksDb(db_options->env->GetChildren(path_, &names), "listing " + path_));
   std::erase_if(names, [](const std::string& name) { return !name.ends_with(".blob"); });
-  scan_env_ = rocksdb::NewCompositeEnv(NewScanFileSystem(
-      db_options->env->GetFileSystem(), ScanBufferBytes(names.size()), open_tables_max_));
+  scan_env_ = rocksdb::NewCompositeEnv(
+      NewScanFileSystem(db_options->env->GetFileSystem(),
+                        ScanBufferBytes(names.size(), buffers_bytes), open_tables_max_));
   db_options->env = scan_env_.get();
   // A blob file loses its buffer when RocksDB closes it. So raise the limit by the number of blob
   // files, and by as many again for the tables.
@@ -245,10 +245,9 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
                           FindKvFamilies(options, db_options));
   std::unique_ptr<Engine> engine(new Engine);
   engine->path_ = options.path;
-  engine->live_index_bytes_ = LiveIndexBytes(options);
   engine->open_tables_max_ = options.open_tables_max;
   if (options.is_scanned && access == Access::kRead) {
-    RAFTKV_RETURN_IF_ERROR(engine->PrepareScan(&db_options));
+    RAFTKV_RETURN_IF_ERROR(engine->PrepareScan(options.scan_buffers_bytes, &db_options));
   }
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, access));
   if (access == Access::kReadWhileRunning) {
@@ -276,6 +275,10 @@ StatusOr<std::unique_ptr<Engine>> Engine::OpenReadOnly(const EngineOptions& opti
 
 Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOptions& options,
                             const std::vector<std::string>& kv_families, Access access) {
+  live_index_bytes_ = LiveIndexBytes(options);
+  scan_buffers_bytes_ = options.scan_buffers_bytes;
+  kv_memtable_bytes_ = options.kv_memtable_bytes;
+  log_memtable_bytes_ = options.log_memtable_bytes;
   rocksdb::DBOptions with_listener = db_options;
   with_listener.listeners.push_back(std::make_shared<BackgroundErrorLog>());
   if (options.has_log_writer) {

@@ -8,6 +8,7 @@
 // column family. So applied state that reaches the disk is never ahead of the log it came from.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -22,6 +23,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/files/rocksdb_status.h"
+#include "store/files/scan_file_system.h"
 #include "store/files/wal_scanner.h"
 
 namespace raftkv::store {
@@ -64,6 +66,8 @@ struct EngineOptions {
   // Tells OpenReadOnly that the database is read in key order, and that its files do not change
   // (scan_file_system.h). It is ignored with a `secondary_path`.
   bool is_scanned = false;
+  // What one read of the whole database may take for the buffers of its blob files.
+  uint64_t scan_buffers_bytes = kScanBuffersBytes;
   // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
   uint64_t reserve_bytes = 0;
   // If set, they also wait until the planner allows them (merges/merge_planner.h).
@@ -131,6 +135,17 @@ class Engine {
   void AwaitRoomInKv(uint64_t bytes);
   // Returns what to add to RocksDB's limits on level 0 of kv.
   int spare_level0_tables() const;
+
+  // These are as in EngineOptions, until they are resized.
+  uint64_t scan_buffers_bytes() const { return scan_buffers_bytes_; }
+  uint64_t kv_memtable_bytes() const { return kv_memtable_bytes_; }
+  uint64_t log_memtable_bytes() const { return log_memtable_bytes_; }
+  // Returns how far a read of a whole column family reads ahead. Each table of level 0 has a buffer.
+  size_t readahead_bytes() const { return scan_buffers_bytes_ / 16; }
+  // Takes effect at once, except for reads that have begun. Call KvStore::FitIndexToEngine next.
+  void ResizeCaches(uint64_t block_cache_bytes, uint64_t buffers_bytes);
+  // Flushes the memtables that are far above their new size, and waits for that.
+  Status ResizeMemtables(uint64_t kv_bytes, uint64_t log_bytes);
 
   // Writes kv's memtable to disk and waits. Everything applied before the call is then durable.
   Status FlushKv();
@@ -200,7 +215,7 @@ class Engine {
   Status OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOptions& options,
                       const std::vector<std::string>& kv_families, Access access);
   FamilyHandle Own(rocksdb::ColumnFamilyHandle* handle);
-  Status PrepareScan(rocksdb::DBOptions* db_options);
+  Status PrepareScan(uint64_t buffers_bytes, rocksdb::DBOptions* db_options);
   Status RetireWal();
   Status Close();
 
@@ -215,7 +230,10 @@ class Engine {
   Status Ingest(rocksdb::ColumnFamilyHandle* family, const std::vector<std::string>& tables);
 
   std::string path_;
-  uint64_t live_index_bytes_ = 0;
+  std::atomic<uint64_t> live_index_bytes_{0};
+  std::atomic<uint64_t> scan_buffers_bytes_{0};
+  std::atomic<uint64_t> kv_memtable_bytes_{0};
+  std::atomic<uint64_t> log_memtable_bytes_{0};
   uint64_t reserve_bytes_ = 0;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;

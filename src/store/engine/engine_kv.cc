@@ -206,9 +206,10 @@ StatusOr<uint64_t> Engine::StageKv(const std::vector<std::string>& tables) {
     id = ++last_kv_id_;
   }
   rocksdb::ColumnFamilyHandle* handle = nullptr;
-  RAFTKV_RETURN_IF_ERROR(
-      FromRocksDb(db_->CreateColumnFamily(kv_options_, KvFamilyName(id), &handle),
-                  "making the column family " + KvFamilyName(id)));
+  rocksdb::ColumnFamilyOptions options = kv_options_;
+  options.write_buffer_size = kv_memtable_bytes_;
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(db_->CreateColumnFamily(options, KvFamilyName(id), &handle),
+                                     "making the column family " + KvFamilyName(id)));
   const FamilyHandle family = Own(handle);
   if (!tables.empty()) {
     if (Status status = Ingest(handle, tables); !status.ok()) {
@@ -307,6 +308,32 @@ void Engine::AwaitRoomInKv(uint64_t bytes) {
 }
 
 int Engine::spare_level0_tables() const { return write_room_ ? WriteRoom::kSpareTables : 0; }
+
+void Engine::ResizeCaches(uint64_t block_cache_bytes, uint64_t buffers_bytes) {
+  EngineOptions resized;
+  resized.block_cache_bytes = block_cache_bytes;
+  live_index_bytes_ = LiveIndexBytes(resized);
+  // All column families share this cache, for blocks and for large values.
+  kv_options_.blob_cache->SetCapacity(block_cache_bytes - live_index_bytes_);
+  scan_buffers_bytes_ = buffers_bytes;
+}
+
+Status Engine::ResizeMemtables(uint64_t kv_bytes, uint64_t log_bytes) {
+  const auto resize = [this](rocksdb::ColumnFamilyHandle* family, uint64_t bytes) {
+    if (db_->GetOptions(family).write_buffer_size == bytes) return Status::Ok();
+    return FromRocksDb(db_->SetOptions(family, {{"write_buffer_size", std::to_string(bytes)}}),
+                       "resizing the memtable of " + family->GetName());
+  };
+  kv_memtable_bytes_ = kv_bytes;
+  log_memtable_bytes_ = log_bytes;
+  if (write_room_) write_room_->SetMemtableBytes(kv_bytes);
+  RAFTKV_RETURN_IF_ERROR(resize(raft_log_, log_bytes));
+  RAFTKV_RETURN_IF_ERROR(resize(kv().get(), kv_bytes));
+  // RocksDB would flush them only after the next write.
+  const std::string active = "rocksdb.cur-size-active-mem-table";
+  if (IntProperty(kv().get(), active) > 2 * kv_bytes) RAFTKV_RETURN_IF_ERROR(FlushKv());
+  return IntProperty(raft_log_, active) > 2 * log_bytes ? FlushLog() : Status::Ok();
+}
 
 Status Engine::FlushKv() {
   while (write_room_ && !write_room_->MayFlush(db_.get(), kv().get())) {

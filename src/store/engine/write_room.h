@@ -21,6 +21,7 @@ class WriteRoom : public rocksdb::EventListener {
   static constexpr int kSpareTables = 16;
 
   explicit WriteRoom(uint64_t memtable_bytes) : memtable_bytes_(memtable_bytes) {}
+  void SetMemtableBytes(uint64_t bytes) { memtable_bytes_ = bytes; }
 
   // Blocks until `kv` can take a batch of `bytes`.
   void AwaitWrite(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, uint64_t bytes);
@@ -34,7 +35,7 @@ class WriteRoom : public rocksdb::EventListener {
   }
 
  private:
-  const uint64_t memtable_bytes_;
+  std::atomic<uint64_t> memtable_bytes_;
   std::atomic<uint64_t> unchecked_bytes_{0};
   std::atomic<bool> has_failed_{false};
 };

@@ -119,10 +119,9 @@ std::shared_ptr<rocksdb::FileSystem> NewScanFileSystem(std::shared_ptr<rocksdb::
   return std::make_shared<ScanFileSystem>(std::move(base), buffer_bytes, descriptors_max);
 }
 
-size_t ScanBufferBytes(size_t file_count) {
-  constexpr size_t kAllBuffersBytes = 32 << 20;
+size_t ScanBufferBytes(size_t file_count, size_t all_bytes) {
   constexpr size_t kBufferBytesMax = 128 << 10;
-  return std::min(kAllBuffersBytes / std::max<size_t>(file_count, 1), kBufferBytesMax);
+  return std::min(all_bytes / std::max<size_t>(file_count, 1), kBufferBytesMax);
 }
 
 }  // namespace raftkv::store

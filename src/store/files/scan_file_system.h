@@ -18,7 +18,9 @@ namespace raftkv::store {
 std::shared_ptr<rocksdb::FileSystem> NewScanFileSystem(std::shared_ptr<rocksdb::FileSystem> base,
                                                        size_t buffer_bytes, int descriptors_max);
 
-// Returns the size of each buffer, so that those of `file_count` files take at most 32 MiB.
-size_t ScanBufferBytes(size_t file_count);
+inline constexpr size_t kScanBuffersBytes = 32 << 20;
+
+// Returns the size of each buffer, so that those of `file_count` files take at most `all_bytes`.
+size_t ScanBufferBytes(size_t file_count, size_t all_bytes = kScanBuffersBytes);
 
 }  // namespace raftkv::store

@@ -298,8 +298,14 @@ LiveIndex::Leaf LiveIndex::ChooseVictim() {
   });
 }
 
+void LiveIndex::LimitMemory(size_t bytes) {
+  const std::lock_guard lock(mutex_);
+  memory_max_ = bytes;
+  KeepWithinMemory();
+}
+
 void LiveIndex::KeepWithinMemory() {
-  while (memory_ > limits_.memory_bytes) {
+  while (memory_ > memory_max_) {
     const auto victim = ChooseVictim();
 
     clock_ = std::max(clock_, WorthOf(victim->second));

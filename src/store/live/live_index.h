@@ -74,9 +74,11 @@ class LiveIndex {
 
   size_t leaf_keys() const { return limits_.leaf_keys; }
   size_t memory() const;
+  // Replaces LiveIndexLimits::memory_bytes, and forgets what no longer fits.
+  void LimitMemory(size_t bytes);
   // Returns whether at least half of the memory is free.
-  bool has_room() const { return memory() < limits_.memory_bytes / 2; }
-  bool is_nearly_full() const { return memory() >= limits_.memory_bytes / 8 * 7; }
+  bool has_room() const { return memory() < memory_max_ / 2; }
+  bool is_nearly_full() const { return memory() >= memory_max_ / 8 * 7; }
 
  private:
   // By their first keys. Each ends where the next begins, and the first begins at "".
@@ -101,6 +103,7 @@ class LiveIndex {
   size_t deletions_max() const { return limits_.leaf_keys; }
 
   const LiveIndexLimits limits_;
+  std::atomic<size_t> memory_max_{limits_.memory_bytes};
 
   mutable WriterFirstMutex mutex_;
   Leaves leaves_;

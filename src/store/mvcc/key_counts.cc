@@ -209,6 +209,12 @@ void KeyCounts::Insert(Spans::node_type span) {
   bytes_ += BytesOf(*spans_.insert(old, std::move(span)));
 }
 
+void KeyCounts::LimitMemory(size_t bytes) {
+  const std::lock_guard lock(mutex_);
+  limits_.memory_bytes = bytes;
+  KeepWithinMemory();
+}
+
 // Forgets the histories first, because most counts are at recent revisions.
 void KeyCounts::KeepWithinMemory() {
   if (bytes_ <= limits_.memory_bytes) return;

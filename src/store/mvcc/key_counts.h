@@ -71,6 +71,9 @@ class KeyCounts {
                                                   int64_t at, size_t keys_max,
                                                   const ReadChanges& read_changes);
 
+  // Replaces KeyCountLimits::memory_bytes, and forgets what no longer fits.
+  void LimitMemory(size_t bytes);
+
  private:
   struct Step {
     int64_t revision;
@@ -104,7 +107,7 @@ class KeyCounts {
   void Insert(Spans::node_type span);
   void KeepWithinMemory();
 
-  const KeyCountLimits limits_;
+  KeyCountLimits limits_;  // only memory_bytes changes, under the mutex
 
   mutable std::mutex mutex_;
   int64_t first_revision_;

@@ -71,9 +71,9 @@ MvccView MvccView::ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live) 
   return view;
 }
 
-MvccView MvccView::ForBulk(rocksdb::DB* db, FamilyHandle kv) {
+MvccView MvccView::ForBulk(rocksdb::DB* db, FamilyHandle kv, size_t readahead_bytes) {
   MvccView view = ForAll(db, std::move(kv));
-  view.bulk_ = true;
+  view.readahead_bytes_ = readahead_bytes;
   view.caches_blocks_ = false;
   return view;
 }
@@ -93,7 +93,7 @@ rocksdb::ReadOptions MvccView::ScanOptions() const {
 #endif
   if (snapshot_) options.snapshot = snapshot_->snapshot();
   options.fill_cache = caches_blocks_;
-  if (bulk_) options.readahead_size = 2 << 20;
+  options.readahead_size = readahead_bytes_;
   return options;
 }
 

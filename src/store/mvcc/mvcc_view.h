@@ -65,7 +65,7 @@ class MvccView {
   static MvccView ForWarmUp(rocksdb::DB* db, FamilyHandle kv, LiveIndex* live);
   // Makes a view for one pass over everything. The view reads ahead, and does not fill the block
   // cache.
-  static MvccView ForBulk(rocksdb::DB* db, FamilyHandle kv);
+  static MvccView ForBulk(rocksdb::DB* db, FamilyHandle kv, size_t readahead_bytes);
   // Makes a view for any reads on the apply thread, which also see the versions in `overlay`.
   // `live` belongs to the state below the overlay. Iterators are made when first needed; they all
   // see the same state, as nobody else writes.
@@ -149,7 +149,7 @@ class MvccView {
   const SlicedVersions* sliced_ = nullptr;
   // Makes all iterators see the same state; null if there is only one, or nobody else writes.
   std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
-  bool bulk_ = false;
+  size_t readahead_bytes_ = 0;  // 0: as RocksDB chooses
   bool caches_blocks_ = true;
   bool has_scanned_ = false;
   bool has_met_large_inline_value_ = false;

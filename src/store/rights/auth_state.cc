@@ -292,6 +292,29 @@ void AuthState::Refresh(std::string_view role) {
   }
 }
 
+size_t AuthState::MemoryBytes() const {
+  constexpr size_t kEntryBytes = 128;  // of a map or a set
+  size_t bytes = 0;
+  const auto add_names = [&](const RoleNames& names) {
+    for (const std::string& name : names) bytes += kEntryBytes + name.size();
+  };
+  // A change copies the maps of users and roles, so their names count twice.
+  for (const auto& [name, user] : users_) {
+    bytes += 3 * kEntryBytes + 2 * name.size();
+    add_names(user->roles);
+  }
+  for (const auto& [name, permissions] : roles_) {
+    bytes += 2 * kEntryBytes + 2 * name.size();
+    for (const auto& [range, type] : *permissions)
+      bytes += kEntryBytes + range.first.size() + range.second.size();
+  }
+  for (const auto& [names, rights] : rights_) {
+    bytes += 2 * kEntryBytes + rights->reads.MemoryBytes() + rights->writes.MemoryBytes();
+    add_names(names);
+  }
+  return bytes;
+}
+
 // --- Records ----------------------------------------------------------------------------------
 
 std::optional<std::string> AuthState::Record(const std::string& key) const {

@@ -74,6 +74,8 @@ class AuthState {
   const Roles& roles() const { return roles_; }
   // Returns the user with this name, or null if there is none.
   const User* FindUser(std::string_view name) const;
+  // Returns about how much memory the state takes. It goes through all users and roles.
+  size_t MemoryBytes() const;
 
  private:
   Status Carry(const rights::Change& change);

@@ -52,4 +52,12 @@ bool KeySet::Covers(std::string_view key, std::string_view range_end) const {
   return range_end <= end->key;
 }
 
+size_t KeySet::MemoryBytes() const {
+  constexpr size_t kRangeBytes = 128;
+  size_t bytes = 0;
+  for (const auto& [key, end] : ranges_)
+    bytes += kRangeBytes + key.size() + (end ? end->size() : 0);
+  return bytes;
+}
+
 }  // namespace raftkv::store

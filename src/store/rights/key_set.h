@@ -27,6 +27,9 @@ class KeySet {
   // set. Returns nullopt if `key` is not in the set.
   std::optional<End> EndOfPartWith(std::string_view key) const;
 
+  // Returns about how much memory the set takes.
+  size_t MemoryBytes() const;
+
   bool operator==(const KeySet&) const = default;
 
  private:

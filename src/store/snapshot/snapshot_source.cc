@@ -43,7 +43,7 @@ Status SnapshotSource::AppendBody(bool first_time, std::string* chunk, uint64_t*
   if (!it_) {
     rocksdb::ReadOptions options;
     options.fill_cache = false;
-    options.readahead_size = 2 << 20;
+    options.readahead_size = engine_->readahead_bytes();
     it_ = std::make_unique<WholeRecords>(engine_->db(), kv_.get(), options);
     it_->Seek(next_key_);
   }

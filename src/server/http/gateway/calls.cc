@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/check.h"
+#include "common/etcd_errors.h"
 #include "server/api/local_stream.h"
 #include "server/http/gateway/answer_queue.h"
 #include "server/http/gateway/messages.h"
@@ -41,13 +42,14 @@ class QueuedCall final : public ServerCall {
  public:
   QueuedCall(std::shared_ptr<AnswerQueue> answers, const Method& method, const std::string* body,
              std::shared_ptr<const std::atomic<bool>> client_left)
-      : answers_(std::move(answers)),
+      : ServerCall(method.admission),
+        answers_(std::move(answers)),
         streams_(method.streams),
         body_(body),
         client_left_(std::move(client_left)) {}
 
   bool Read(Message* request) override {
-    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request);
+    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request, &memory);
     return malformed_.ok();
   }
   // Blocks the method's thread, as for a backup.
@@ -158,16 +160,17 @@ class GatewayCall final : public HttpStream {
     };
   }
 
-  StatusOr<Requests> Parse(const std::string& text, bool may_be_none) const {
+  StatusOr<Requests> Parse(const std::string& text, bool may_be_none) {
     RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> values, SplitJson(text));
     if (values.empty() && !may_be_none) values.emplace_back("{}");
     if (values.size() > 1 && !described_->client_streaming()) {
       return InvalidArgument("raftkv: this call takes one request, but the body holds several");
     }
     Requests requests;
+    if (!memory_.Open()) return ErrTooManyRequests();
     for (const std::string& value : values) {
       requests.push_back(NewMessage(described_->input_type()));
-      RAFTKV_RETURN_IF_ERROR(ParseJsonRequest(value, requests.back().get()));
+      RAFTKV_RETURN_IF_ERROR(ParseJsonRequest(value, requests.back().get(), &memory_));
     }
     return requests;
   }
@@ -184,6 +187,7 @@ class GatewayCall final : public HttpStream {
   const std::shared_ptr<const std::atomic<bool>> client_left_;
   const std::shared_ptr<AnswerQueue> answers_;
   std::unique_ptr<RequestContext> context_;  // until the method is called
+  CallMemory memory_{method_.admission};     // for `stream_`
   std::shared_ptr<LocalStream> stream_;
 };
 

@@ -68,6 +68,28 @@ std::optional<std::string_view> Metadata(const HttpRequest& request, std::string
   return *value;
 }
 
+// Finds the end of a value without building it, which could take thirty times its text.
+struct JsonSkipper final : nlohmann::json::json_sax_t {
+  bool null() override { return true; }
+  bool boolean(bool) override { return true; }
+  bool number_integer(int64_t) override { return true; }
+  bool number_unsigned(uint64_t) override { return true; }
+  bool number_float(double, const std::string&) override { return true; }
+  bool string(std::string&) override { return true; }
+  bool binary(binary_t&) override { return true; }
+  bool start_object(size_t) override { return true; }
+  bool key(std::string&) override { return true; }
+  bool end_object() override { return true; }
+  bool start_array(size_t) override { return true; }
+  bool end_array() override { return true; }
+  bool parse_error(size_t, const std::string&, const nlohmann::json::exception& found) override {
+    error = found.what();
+    return false;
+  }
+
+  std::string error;
+};
+
 }  // namespace
 
 std::string ToJson(const google::protobuf::Message& message, size_t expected_bytes) {
@@ -92,13 +114,10 @@ StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
                              " requests");
     }
     const auto begin = position();
-    try {
-      nlohmann::json value;
-      in >> value;
-    } catch (const nlohmann::json::exception& error) {
-      return InvalidArgument(error.what());
-    }
-    // The original text is kept, because dump() overflows the stack on deeply nested values.
+    JsonSkipper skipper;
+    if (!nlohmann::json::sax_parse(in, &skipper, nlohmann::json::input_format_t::json,
+                                   /*strict=*/false))
+      return InvalidArgument(skipper.error);
     values.push_back(body.substr(begin, position() - begin));
   }
   return values;

@@ -53,6 +53,7 @@ Http1Connection::Http1Connection(HttpResources* resources, HttpClients* clients,
       socket_(accepted.socket),
       bytes_(std::move(accepted.bytes)),
       origin_(std::move(origin)),
+      idle_memory_(std::move(accepted.memory)),
       deadline_(&resources->loop, [this] { OnDeadline(); }),
       reader_(resources->limits.body_bytes, origin_) {}
 
@@ -87,6 +88,7 @@ void Http1Connection::FlushSoon() {
 // --- Requests ---------------------------------------------------------------------------------
 
 void Http1Connection::OnReady(uint32_t events) {
+  resources_->FollowBudget();
   FlushSoon();
   if (state_ == State::kOver || sent_ < output_.size()) return;
   if (state_ == State::kQueued || (state_ == State::kAnswering && !current_.listens)) {
@@ -106,7 +108,23 @@ void Http1Connection::Receive() {
   // What follows the request for a stream is never answered, but may be a WebSocket's first message.
   if (state_ == State::kAnswering && input_.size() >= buffer.size()) return;
   input_.append(buffer.data(), *size);
-  if (state_ != State::kAnswering) ReadRequest();
+  if (state_ != State::kAnswering) return ReadRequest();
+  if (!request_memory_.TryResize(request_memory_.bytes() + 2 * *size)) Abort();
+}
+
+// Counts what has come of the request, until it is answered. Returns false if there is no room.
+bool Http1Connection::CountRequest() {
+  // An idle connection is counted with room for a request of this size, so probes always pass.
+  constexpr size_t kIncludedBytes = 2 << 10;
+  if (!resources_->limits.memory->is_limited()) return true;
+  if (input_.empty()) input_.shrink_to_fit();
+  const HttpRequest& request = reader_.request();
+  size_t bytes = input_.capacity() + request.target.size();
+  for (const auto& header : request.headers)
+    bytes += sizeof(header) + header.first.size() + header.second.size();
+  // The number of turns limits the bodies that have one.
+  if (!current_.body_ticket || !current_.body_ticket->has_turn()) bytes += request.body.capacity();
+  return request_memory_.TryResize(bytes <= kIncludedBytes ? 0 : bytes, MemoryBudget::kRenewal);
 }
 
 // Goes on with the request as far as what has come allows.
@@ -115,6 +133,7 @@ void Http1Connection::ReadRequest() {
   while (state_ != State::kOver) {
     input_.erase(0, reader_.Read(input_));
     if (reader_.state() == Read::kRefused) return Refuse(reader_.refusal());
+    if (!CountRequest()) return Refuse(resources_->handler->TooMany(HttpWait::kKeys));
     if (reader_.state() == Read::kHead) {
       if (state_ == State::kIdle && (reader_.started() || !input_.empty())) {
         Enter(State::kHead, resources_->limits.head);
@@ -338,6 +357,7 @@ void Http1Connection::Flush() {
 // Behind the answer comes the next request, of which a part may have been read already.
 void Http1Connection::EndAnswer() {
   exchange_.reset();
+  request_memory_.Resize(0);
   const bool is_broken = current_.end == HttpAnswer::End::kBroken;
   if (is_broken && current_.resets) return Abort();
   if (current_.resets) SetResetOnClose(socket_, false);

@@ -44,6 +44,7 @@ class Http1Connection final : public AnswerSink, public rpc::EventLoop::Socket {
   void Receive();
   void ReadRequest();
   bool MayReadBody();
+  bool CountRequest();
   void BeginAnswer();
   void NoteRequest();
   void Refuse(const HttpRefusal& refusal);
@@ -61,6 +62,8 @@ class Http1Connection final : public AnswerSink, public rpc::EventLoop::Socket {
   const int socket_;
   const std::unique_ptr<rpc::ByteStream> bytes_;
   const HttpOrigin origin_;
+  const std::shared_ptr<MemoryHold> idle_memory_;
+  MemoryHold request_memory_{resources_->limits.memory, MemoryBudget::kClients};
   State state_ = State::kIdle;
   Deadline deadline_;
   uint32_t events_ = EPOLLIN;

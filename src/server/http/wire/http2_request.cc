@@ -102,6 +102,7 @@ void Http2Request::OnClosed() {
 // --- The HTTP server's thread -----------------------------------------------------------------
 
 void Http2Request::Begin(HttpRequest request) {
+  resources_->FollowBudget();
   if (clients_->is_stopping()) {
     return Send(resources_->Refuse(request, {503, "unavailable", "the node is stopping"}));
   }

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "common/machine/memory_budget.h"
+
 namespace raftkv::server {
 
 struct HttpLimits {
@@ -21,6 +23,8 @@ struct HttpLimits {
   size_t large_bodies_bytes = 256 << 20;
   // At most so many lists begin at a time, and so many of their later pages are read.
   size_t lists_at_once = 256;
+  // Lowers the last three, and counts the connections.
+  MemoryBudget* memory = NoMemoryLimit();
 
   Time idle{60'000};    // between two requests
   Time head{10'000};    // for the request line and headers as a whole

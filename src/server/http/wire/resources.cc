@@ -25,13 +25,23 @@ HttpResources::HttpResources(const HttpLimits& own_limits, const HttpHandler* ow
     : limits(own_limits),
       handler(own_handler),
       threads(std::accumulate(kTurnsAtOnce, kTurnsAtOnce + kKindsWithThreads, size_t{0}), "http"),
-      piece_threads(2, "http-pieces"),
-      large_bodies_(std::clamp<size_t>(limits.large_bodies_bytes / limits.body_bytes, 2, 64)) {
-  for (const size_t usual : kTurnsAtOnce) {
-    const auto wait = static_cast<HttpWait>(turns_.size());
-    const bool is_list = wait == HttpWait::kLists || wait == HttpWait::kPages;
-    turns_.emplace_back(is_list ? std::min(usual, limits.lists_at_once) : usual);
-  }
+      piece_threads(2, "http-pieces") {
+  for (const size_t usual : kTurnsAtOnce) turns_.emplace_back(usual);
+  (void)limits.memory->HasChanged(&seen_budget_);
+  FitToBudget();
+}
+
+void HttpResources::FitToBudget() {
+  constexpr size_t kListBytes = 2 << 20;
+  const MemoryBudget& memory = *limits.memory;
+  large_bodies_.Resize(
+      std::clamp<size_t>(memory.ForHttp(limits.large_bodies_bytes) / limits.body_bytes, 2, 64));
+  const size_t lists = std::max<size_t>(memory.ForHttp(kUnlimited) / kListBytes, 2);
+  for (const HttpWait wait : {HttpWait::kLists, HttpWait::kPages})
+    turns(wait).Resize(
+        std::min({kTurnsAtOnce[static_cast<size_t>(wait)], limits.lists_at_once, lists}));
+  unsent_bytes_max_ = memory.ForHttp(limits.unsent_bytes);
+  AddUnsent(0);
 }
 
 HttpResources::Count HttpResources::CountOf(HttpWait wait) {
@@ -52,16 +62,16 @@ bool HttpResources::Admit(HttpWait wait) {
 void HttpResources::Dismiss(HttpWait wait) { --counts_[CountOf(wait)]; }
 
 void HttpResources::AddUnsent(ptrdiff_t bytes) {
-  const bool was_full = unsent_bytes_ > limits.unsent_bytes;
   unsent_bytes_ += bytes;
-  if (was_full == (unsent_bytes_ > limits.unsent_bytes)) return;
-  for (const HttpWait wait : kKindsWithData) turns(wait).Pause(unsent_bytes_ > limits.unsent_bytes);
+  if (is_full_ == (unsent_bytes_ > unsent_bytes_max_)) return;
+  is_full_ = !is_full_;
+  for (const HttpWait wait : kKindsWithData) turns(wait).Pause(is_full_);
 }
 
 bool HttpResources::has_waiting_for_memory() {
-  return unsent_bytes_ > limits.unsent_bytes &&
-         std::ranges::any_of(kKindsWithData,
-                             [this](HttpWait wait) { return turns(wait).has_waiting(); });
+  return is_full_ && std::ranges::any_of(kKindsWithData, [this](HttpWait wait) {
+           return turns(wait).has_waiting();
+         });
 }
 
 HttpAnswer HttpResources::Refuse(const HttpRequest& head, const HttpRefusal& refusal) const {

@@ -26,6 +26,10 @@ class HttpResources {
   Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
   // Only so many large bodies are in memory at a time.
   Turns& large_bodies() { return large_bodies_; }
+  // Fits the turns to the memory budget, if that has changed. Waiting requests may go on meanwhile.
+  void FollowBudget() {
+    if (limits.memory->HasChanged(&seen_budget_)) FitToBudget();
+  }
 
   // Counts the bytes of answers that their clients have not taken.
   void AddUnsent(ptrdiff_t bytes);
@@ -43,11 +47,15 @@ class HttpResources {
  private:
   enum Count { kProbes, kRequests, kLeases, kStreams, kCounts };
   static Count CountOf(HttpWait wait);
+  void FitToBudget();
 
   std::deque<Turns> turns_;
-  Turns large_bodies_;
+  Turns large_bodies_{0};
   std::array<size_t, kCounts> counts_{};
   size_t unsent_bytes_ = 0;
+  size_t unsent_bytes_max_ = 0;
+  bool is_full_ = false;  // of unsent bytes
+  uint64_t seen_budget_ = 0;
 };
 
 }  // namespace raftkv::server

@@ -9,20 +9,25 @@ Turns::Ticket::~Ticket() {
     turns_->waiting_.erase(place_);
     return;
   }
-  ++turns_->free_;
+  --turns_->taken_;
   turns_->GiveTurns();
 }
 
 std::shared_ptr<Turns::Ticket> Turns::Ask(std::function<void()> on_turn) {
   auto ticket = std::make_shared<Ticket>(this);
-  if (free_ > 0 && !is_paused_ && waiting_.empty()) {
-    --free_;
+  if (taken_ < at_once_ && !is_paused_ && waiting_.empty()) {
+    ++taken_;
     ticket->has_turn_ = true;
   } else {
     ticket->on_turn_ = std::move(on_turn);
     ticket->place_ = waiting_.insert(waiting_.end(), ticket.get());
   }
   return ticket;
+}
+
+void Turns::Resize(size_t at_once) {
+  at_once_ = at_once;
+  GiveTurns();
 }
 
 void Turns::Pause(bool is_paused) {
@@ -33,10 +38,10 @@ void Turns::Pause(bool is_paused) {
 void Turns::GiveTurns() {
   // A turn may end at once. A loop then does what would otherwise be a deep recursion.
   if (std::exchange(is_giving_, true)) return;
-  while (free_ > 0 && !is_paused_ && !waiting_.empty()) {
+  while (taken_ < at_once_ && !is_paused_ && !waiting_.empty()) {
     Ticket* const next = waiting_.front();
     waiting_.pop_front();
-    --free_;
+    ++taken_;
     next->has_turn_ = true;
     std::exchange(next->on_turn_, nullptr)();
   }

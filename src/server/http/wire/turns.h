@@ -30,11 +30,13 @@ class Turns {
     std::list<Ticket*>::iterator place_;
   };
 
-  explicit Turns(size_t at_once) : free_(at_once) {}
+  explicit Turns(size_t at_once) : at_once_(at_once) {}
 
   // Returns a ticket. If that has no turn yet, `on_turn` is called when it gets one.
   std::shared_ptr<Ticket> Ask(std::function<void()> on_turn);
 
+  // Changes how many turns there are. Those that were given out go on.
+  void Resize(size_t at_once);
   // Gives out no more turns, or does so again.
   void Pause(bool is_paused);
   bool has_waiting() const { return !waiting_.empty(); }
@@ -42,7 +44,8 @@ class Turns {
  private:
   void GiveTurns();
 
-  size_t free_;
+  size_t at_once_;
+  size_t taken_ = 0;
   bool is_paused_ = false;
   bool is_giving_ = false;
   std::list<Ticket*> waiting_;

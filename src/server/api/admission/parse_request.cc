@@ -1,4 +1,4 @@
-#include "server/grpc/parse_request.h"
+#include "server/api/admission/parse_request.h"
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/unknown_field_set.h>

@@ -1,0 +1,77 @@
+#include "server/api/admission/call_memory.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "server/api/admission/parse_request.h"
+#include "server/api/admission/txn_excerpt.h"
+#include "server/api/admission/wire_fields.h"
+
+namespace raftkv::server {
+namespace {
+
+// Returns whether a service or a message belongs to locks or elections.
+bool HasQueue(std::string_view full_name) {
+  return full_name.starts_with("v3lockpb.") || full_name.starts_with("v3electionpb.");
+}
+
+}  // namespace
+
+Admission AdmissionOf(std::string_view path, bool is_stream, MemoryBudget* budget,
+                      int txn_ops_max) {
+  // Health checks and `raftkvctl doctor` need these.
+  constexpr std::string_view kProbes[] = {
+      "/grpc.health.v1.Health/Check", "/raftkvpb.Monitor/", "/etcdserverpb.Maintenance/Status",
+      "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Auth/Authenticate"};
+  Admission admission{budget, txn_ops_max, MemoryBudget::kCall, /*call_bytes=*/4 << 10};
+  if (std::ranges::any_of(kProbes, [&](auto probe) { return path.starts_with(probe); })) {
+    admission.rank = MemoryBudget::kProbe;
+  } else if (is_stream) {
+    const bool renews = path == "/etcdserverpb.Lease/LeaseKeepAlive";
+    admission.rank = renews ? MemoryBudget::kRenewal : MemoryBudget::kStream;
+    // A call that waits in the queue of a lock or an election has a watch stream of its own.
+    admission.call_bytes = HasQueue(path.substr(1)) ? 12 << 10 : 6 << 10;
+  }
+  return admission;
+}
+
+// Streams count even without a limit, because they may still be open when one is set.
+bool CallMemory::Open() { return (!is_stream() && !admission_.budget->is_limited()) || Reserve(0); }
+
+bool CallMemory::Reserve(size_t bytes) {
+  // A request of this cost is a part of call_bytes, so an open stream can always send one.
+  constexpr size_t kIncludedBytes = 2 << 10;
+  const bool is_apart = !is_stream() && bytes > 2 * MemoryBudget::kSmallBytes;
+  const size_t extra = is_apart || bytes <= kIncludedBytes ? 0 : bytes;
+  // Open streams go before new ones, but nobody gets the probes' room for a larger request.
+  const MemoryBudget::Rank rank = extra == 0    ? admission_.rank
+                                  : is_stream() ? MemoryBudget::kRenewal
+                                                : MemoryBudget::kCall;
+  const bool fits = call_.TryResize(admission_.call_bytes + extra, rank) &&
+                    request_.TryResize(is_apart ? bytes : 0);
+  if (!fits) is_refused_.store(true, std::memory_order_relaxed);
+  return fits;
+}
+
+bool CallMemory::Parse(std::string_view bytes, google::protobuf::Message* request) {
+  constexpr size_t kTinyBytes = 48;
+  constexpr size_t kExcerptFromBytes = 1 << 20;
+  const bool is_limited = admission_.budget->is_limited();
+  if (bytes.size() <= (is_limited ? kTinyBytes : MemoryBudget::kSmallBytes))
+    return ParseGrpcRequest(bytes, request);
+  const std::optional<size_t> overhead = ParsingOverhead(bytes, request->GetDescriptor());
+  if (!overhead) return false;
+  if (*overhead >= kExcerptFromBytes &&
+      request->GetDescriptor() == etcdserverpb::TxnRequest::descriptor()) {
+    if (auto excerpt = ExcerptOfInvalidTxn(bytes, admission_.txn_ops_max)) {
+      static_cast<etcdserverpb::TxnRequest*>(request)->Swap(&*excerpt);
+      return Reserve(2 * request->SpaceUsedLong());
+    }
+  }
+  // The gate may keep a copy, and a transaction's response has a part for each operation. The name
+  // of a lock is also in its key, its transaction, its ranges and its watch.
+  const size_t copies = is_stream() && HasQueue(request->GetDescriptor()->full_name()) ? 16 : 2;
+  return Reserve(copies * bytes.size() + 2 * *overhead) && ParseGrpcRequest(bytes, request);
+}
+
+}  // namespace raftkv::server

@@ -1,0 +1,61 @@
+// Admits a client's call and its requests if the memory budget has room for them.
+//
+// A request's cost is found from its bytes, before it is parsed. It counts until the call ends,
+// because a call may wait with its request: for a leader, for a scan or for a lock.
+#pragma once
+
+#include <google/protobuf/message.h>
+
+#include <atomic>
+#include <cstddef>
+#include <string_view>
+
+#include "common/machine/memory_hold.h"
+#include "store/validate.h"
+
+namespace raftkv::server {
+
+// Says how the calls of one method are admitted.
+struct Admission {
+  MemoryBudget* budget = NoMemoryLimit();
+  int txn_ops_max = store::kTxnOpsMax;
+  MemoryBudget::Rank rank = MemoryBudget::kCall;
+  size_t call_bytes = 0;  // what an open call takes without its request
+};
+
+// `is_stream` says that the method's calls may stay open for as long as their clients like.
+Admission AdmissionOf(std::string_view path, bool is_stream, MemoryBudget* budget,
+                      int txn_ops_max = store::kTxnOpsMax);
+
+// Belongs to one call. Any thread may call is_refused, and one at a time the other functions. Those
+// that return a bool return false if they refuse.
+class CallMemory {
+ public:
+  explicit CallMemory(const Admission& admission = {})
+      : admission_(admission),
+        call_(admission.budget, MemoryBudget::kClients),
+        request_(admission.budget, MemoryBudget::kRequests) {}
+
+  // Counts the call itself.
+  bool Open();
+  // Counts a request in place of the previous one, and parses it as ParseGrpcRequest does. Of a large
+  // transaction that is invalid, `request` gets only an excerpt (txn_excerpt.h).
+  bool Parse(std::string_view bytes, google::protobuf::Message* request);
+  // Counts `bytes` in place of the previous request, for a front end that converts one.
+  bool Reserve(size_t bytes);
+  // Stops counting a large request, while the response may still wait for its client.
+  void ReleaseRequest() { request_.Resize(0); }
+
+  // Returns whether something was refused for lack of memory, and not because it is malformed.
+  bool is_refused() const { return is_refused_.load(std::memory_order_relaxed); }
+
+ private:
+  bool is_stream() const { return admission_.rank < MemoryBudget::kCall; }
+
+  const Admission admission_;
+  MemoryHold call_;     // with its request, if that is small or may stay for long
+  MemoryHold request_;  // any other request
+  std::atomic<bool> is_refused_{false};
+};
+
+}  // namespace raftkv::server

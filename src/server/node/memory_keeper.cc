@@ -1,0 +1,65 @@
+#include "server/node/memory_keeper.h"
+
+#include "common/events/events.h"
+#include "common/log.h"
+#include "server/api/admission/state_growth.h"
+#include "server/process/memory_limit.h"
+
+namespace raftkv::server {
+
+MemoryKeeper::MemoryKeeper(const ServerOptions& options, store::Engine* engine,
+                           store::KvStore* state, Tokens* tokens)
+    : options_(options),
+      budget_(options.memory.get()),
+      engine_(engine),
+      state_(state),
+      tokens_(tokens),
+      planner_(PlanMemory(options.memory_flags, options.system_memory_bytes)),
+      system_limit_bytes_(options.system_memory_bytes) {}
+
+void MemoryKeeper::Step(MemoryPlanner::Time now) {
+  if (options_.follows_system_memory && now >= next_reading_) {
+    next_reading_ = now + std::chrono::seconds(1);
+    system_limit_bytes_ = MemoryLimitBytes();
+  }
+  if (budget_->is_limited()) {
+    CountState();
+    ReturnIdleArenasMemory(/*at_once=*/budget_->SpareBytes() < budget_->limit_bytes() / 8);
+  }
+  const MemoryPlan fitting =
+      PlanMemory(options_.memory_flags, system_limit_bytes_, budget_->lasting_bytes());
+  if (planner_.Step(fitting, now)) CarryOut(planner_.plan());
+  // This is repeated, because a snapshot brings a new index with the size that the node started with.
+  if (has_resized_) state_->FitIndexToEngine();
+}
+
+void MemoryKeeper::CountState() {
+  if (const auto users = state_->auth(); users != counted_users_.lock()) {
+    counted_users_ = users;
+    users_bytes_ = users->MemoryBytes();
+  }
+  budget_->Set(MemoryBudget::kUsers, users_bytes_);
+  budget_->Set(MemoryBudget::kLeases, state_->applied().leases * kLeaseMemoryBytes);
+  budget_->Set(MemoryBudget::kTokens, tokens_->memory_bytes());
+  tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
+}
+
+void MemoryKeeper::CarryOut(const MemoryPlan& plan) {
+  if (plan.limit_bytes != budget_->limit_bytes()) {
+    LogEvent(EventKind::kProcess, LogLevel::kInfo,
+             "the memory limit is {}; using --block-cache-bytes={} --memtable-bytes={}",
+             plan.limit_bytes == 0 ? "gone" : fmt::format("now {} MiB", plan.limit_bytes >> 20),
+             plan.block_cache_bytes, plan.memtable_bytes);
+    ReturnFreeMemorySoon(plan.limit_bytes);
+  }
+  budget_->SetLimit(plan.limit_bytes, plan.cache_bytes(), plan.lasting_bytes);
+  tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
+  engine_->ResizeCaches(plan.block_cache_bytes, budget_->ForBuffer(store::kScanBuffersBytes));
+  has_resized_ = true;
+  resizer_.Post([this, plan] {
+    const Status resized = engine_->ResizeMemtables(plan.memtable_bytes, plan.log_memtable_bytes);
+    if (!resized.ok()) LogWarning("{}", resized.message());
+  });
+}
+
+}  // namespace raftkv::server

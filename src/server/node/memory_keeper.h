@@ -1,0 +1,48 @@
+// Carries out the memory plan (common/machine/memory_plan.h) of a running node: reads the limit,
+// counts the state that clients have made, and resizes the budget and the caches.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "common/machine/memory_plan.h"
+#include "common/worker_pool.h"
+#include "server/auth/tokens.h"
+#include "server/config/options.h"
+#include "store/engine/engine.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+class MemoryKeeper {
+ public:
+  // All arguments must outlive this object.
+  MemoryKeeper(const ServerOptions& options, store::Engine* engine, store::KvStore* state,
+               Tokens* tokens);
+
+  // Call it several times a second, on one thread. It does not wait for the disk.
+  void Step(MemoryPlanner::Time now);
+  // Waits for a change of the memtables. Call it after the last Step.
+  void Stop() { resizer_.Stop(); }
+
+ private:
+  void CountState();
+  void CarryOut(const MemoryPlan& plan);
+
+  const ServerOptions& options_;
+  MemoryBudget* const budget_;
+  store::Engine* const engine_;
+  store::KvStore* const state_;
+  Tokens* const tokens_;
+  MemoryPlanner planner_;
+  std::optional<uint64_t> system_limit_bytes_;
+  MemoryPlanner::Time next_reading_;
+  std::weak_ptr<const store::AuthState> counted_users_;
+  uint64_t users_bytes_ = 0;
+  bool has_resized_ = false;
+  WorkerPool resizer_{1, "memtables"};
+};
+
+}  // namespace raftkv::server
