@@ -1,0 +1,99 @@
+"""A small request with a large effect is applied within the memory limit, as a whole or not at all."""
+
+import pytest
+from bulk import LEASE, load_keys
+from harness import auth, gateway
+from harness.client import Client, attempt
+from harness.dump import dumped, raftkv_dump, run_dump
+from harness.lease import Leases, Renewals
+from harness.wait import wait_until
+from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, limited_node
+
+pytestmark = MARKS
+
+
+def load_lease(node, keys):
+    with Client(node.address, 200) as client:
+        Leases(client).grant(3600, LEASE)
+        load_keys(client, b"leased/", keys, leased=True, suffix=b"k" * 186)
+        return client.put(b"other", b"stays").header.revision
+
+
+def count_leased(node, revision=0):
+    return node.client.prefix(b"leased/", count_only=True, serializable=True, revision=revision, timeout_s=60).count
+
+
+def wait_for_revision(node, revision):
+    def is_reached():
+        response = attempt(node.client.range, b"other", serializable=True)
+        return response and response.header.revision >= revision
+
+    wait_until(is_reached, f"{node} has revision {revision}", 60)
+
+
+def test_a_large_lease_expires_on_all_members_in_one_revision(make_cluster):
+    cluster = make_cluster(3, memory_limit_bytes=LIMIT, heartbeat_ms=100, election_ms=3000).start()
+    with Client(cluster.leader().address, 200) as client, Renewals(Leases(client)) as renewals:
+        Leases(client).grant(15, LEASE)
+        for part in range(50):
+            load_keys(client, b"leased/%02d" % part, 5000, leased=True, suffix=b"k" * 184)
+            assert renewals.renew(LEASE).TTL > 0
+        before = client.put(b"other", b"stays").header.revision
+    for node in cluster.nodes:
+        wait_for_revision(node, before + 1)
+        assert (count_leased(node, before), count_leased(node, before + 1)) == (250_000, 0)
+        assert_peak_below(node)
+
+
+def test_a_crash_between_slices_shows_nothing_and_the_start_applies_all(make_cluster):
+    node = limited_node(make_cluster).start().wait_ready()
+    before = load_lease(node, 250_000)
+    revoking = auth.begin(node.client.channel, "Lease/LeaseRevoke", ID=LEASE)
+
+    def has_slices():
+        assert not revoking.done(), "the lease was revoked without slices"
+        return any(node.db_dir.glob("slice.*"))
+
+    wait_until(has_slices, "the first slice is written", 60, poll_s=0.001)
+    node.kill()
+    raftkv_dump("verify", node.data_dir)
+    wait_for_revision(node.start(), before + 1)
+    assert (count_leased(node, before), count_leased(node)) == (250_000, 0)
+    assert Leases(node.client).ids() == []
+    assert not any(node.db_dir.glob("slice.*"))
+    assert_peak_below(node)
+
+
+@pytest.mark.parametrize("has_manifest", [True, False])
+def test_salvage_orders_the_tables_of_a_sliced_revision(make_cluster, tmp_path, has_manifest):
+    node = limited_node(make_cluster).start().wait_ready()
+    load_lease(node, 15_000)
+    Leases(node.client).revoke(LEASE)
+    node.client.put(b"later", b"stays")
+    node.stop()
+    raftkv_dump("verify", "--deep", node.data_dir)
+    if not has_manifest:
+        next(node.db_dir.glob("MANIFEST-*")).unlink()
+    out = tmp_path / "salvaged"
+    run_dump("salvage", node.data_dir, "--out", out, codes=[0 if has_manifest else 1])
+    raftkv_dump("verify", "--deep", out)
+    assert len(dumped("keys", out)["key"]) == 2
+    assert not dumped("leases", out)["lease"]
+
+
+def test_the_large_response_of_a_write_arrives_whole_as_json(make_cluster):
+    node = limited_node(make_cluster).start().wait_ready()
+    load_keys(node.client, b"large/", 30, RANDOM[:1_000_000])
+    node.client.put(b"small", b"v")
+    b64 = gateway.b64
+    rest = {"key": b64(b"large/0000001"), "range_end": b64(b"large0")}
+    operations = [{"request_range": {"key": b64(b"small")}}, {"request_range": rest},
+                  {"request_put": {"key": b64(b"large/0000000"), "prev_kv": True}},
+                  {"request_delete_range": {**rest, "prev_kv": True}}]
+    small, read, put, deleted = gateway.get(node, "/v3/kv/txn", {"success": operations}, timeout_s=120)["responses"]
+    assert [kv["value"] for kv in small["response_range"]["kvs"]] == [b64(b"v")]
+    large = [*read["response_range"]["kvs"], put["response_put"]["prev_kv"],
+             *deleted["response_delete_range"]["prev_kvs"]]
+    assert [kv["key"] for kv in large] == [b64(b"large/%07d" % n) for n in [*range(1, 30), *range(30)]]
+    assert {kv["value"] for kv in large} == {b64(RANDOM[:1_000_000])}
+    assert_peak_below(node)
