@@ -86,6 +86,10 @@ void ApplyLoop::WhenCompacted(int64_t revision, std::function<void(bool compacte
   }
 }
 
+void ApplyLoop::LimitCompaction(std::function<bool()> has_room) {
+  (void)mailbox_.Push(CompactionLimit{std::move(has_room)});
+}
+
 void ApplyLoop::MoveValues(size_t bytes) { (void)mailbox_.Push(Move{static_cast<int64_t>(bytes)}); }
 
 void ApplyLoop::Stop() {
@@ -113,6 +117,8 @@ void ApplyLoop::Run() {
         CarryOut(*change);
       } else if (auto* move = std::get_if<Move>(&item)) {
         move_budget_ = std::min<int64_t>(move_budget_, 0) + move->bytes;
+      } else if (auto* limit = std::get_if<CompactionLimit>(&item)) {
+        compaction_limit_ = std::move(*limit);
       }
     }
     ApplyPending();
@@ -230,7 +236,8 @@ void ApplyLoop::FailWaiters() {
 
 bool ApplyLoop::CompactionPending() const {
   const AppliedRecord applied = store_->applied();
-  return applied.compacted_to < applied.compact_revision;
+  return applied.compacted_to < applied.compact_revision &&
+         (!compaction_limit_.has_room || compaction_limit_.has_room());
 }
 
 }  // namespace raftkv::store

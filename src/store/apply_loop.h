@@ -80,6 +80,10 @@ class ApplyLoop {
   // `revision` are gone (etcd's physical compaction). `compacted` is false if the loop stops first.
   void WhenCompacted(int64_t revision, std::function<void(bool compacted)> done);
 
+  // From now on, those versions are removed only while `has_room` returns true; null lifts that. The
+  // apply thread asks it before each step, and again after the next call or batch. Any thread.
+  void LimitCompaction(std::function<bool()> has_room);
+
   // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. The unused part
   // of the previous budget expires; bytes read beyond it count against this one. Any thread.
   void MoveValues(size_t bytes);
@@ -120,7 +124,10 @@ class ApplyLoop {
   struct Move {
     int64_t bytes = 0;
   };
-  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, Move>;
+  struct CompactionLimit {
+    std::function<bool()> has_room;
+  };
+  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, Move, CompactionLimit>;
 
   void Run();
   void TakeBatch(ApplyBatch batch);
@@ -153,6 +160,7 @@ class ApplyLoop {
   std::vector<bool> awaited_;  // by position in pending_
   std::vector<ApplyResult> results_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
+  CompactionLimit compaction_limit_;
   int64_t move_budget_ = 0;  // in bytes; one large value can overdraw it
 
   std::mutex stop_mutex_;  // held by callers of Stop

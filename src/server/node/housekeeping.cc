@@ -56,7 +56,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       timekeeper_(options.id, HooksForTimekeeper()),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
       merges_({options.free_space_reserve_bytes, options.defrag_rate_bytes, options.memtable_bytes},
-              member->engine(), member->state(), &space_, &upkeep_),
+              member->engine(), member->state(), &member->apply_loop(), &space_, &upkeep_),
       migration_(options.free_space_reserve_bytes, HooksForMigration()),
       replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),

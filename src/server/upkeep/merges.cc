@@ -38,6 +38,7 @@ void Merges::Stop() {
   }
   changed_.notify_one();
   thread_ = {};
+  LimitCompaction(std::nullopt);
   for (Lane& lane : lanes_) lane.canceled = true;
   for (Lane& lane : lanes_) lane.thread = {};
   Answer(ErrStopped());
@@ -62,6 +63,7 @@ void Merges::Step(const Results& results, bool is_requested) {
       planner_.OnDone(static_cast<store::MergeJob::Lane>(lane), *results[lane], facts_);
   }
   store::MergeOrders orders = planner_.Step(facts_);
+  LimitCompaction(orders.compaction_limit);
   if (orders.cancels)
     lanes_[store::MergeJob::kMain].canceled = lanes_[store::MergeJob::kJoin].canceled = true;
   if (const Status status = executor_.Apply(orders.settings); !status.ok())
@@ -69,6 +71,18 @@ void Merges::Step(const Results& results, bool is_requested) {
   for (store::MergeJob& job : orders.jobs) Begin(std::move(job));
   if (orders.has_rewritten) upkeep_->Tidy();
   if (orders.answer) Answer(*orders.answer);
+}
+
+// An unchanged limit is passed on too, because that wakes a compaction that has waited for a flush.
+void Merges::LimitCompaction(std::optional<uint64_t> bytes) {
+  const bool was_limited = std::exchange(limits_compaction_, bytes.has_value());
+  if (bytes) {
+    apply_loop_->LimitCompaction([engine = engine_, limit = *bytes] {
+      return store::UnflushedBytes(engine, engine->kv().get()) < limit;
+    });
+  } else if (was_limited) {
+    apply_loop_->LimitCompaction(nullptr);
+  }
 }
 
 void Merges::Begin(store::MergeJob job) {

@@ -13,6 +13,7 @@
 #include "common/status.h"
 #include "server/space/space_watch.h"
 #include "server/upkeep/upkeep.h"
+#include "store/apply_loop.h"
 #include "store/kv_store.h"
 #include "store/merges/merge_executor.h"
 #include "store/merges/merge_planner.h"
@@ -24,8 +25,14 @@ class Merges {
  public:
   // All pointers must outlive this object.
   Merges(const store::MergeOptions& options, store::Engine* engine, const store::KvStore* state,
-         const SpaceWatch* space, Upkeep* upkeep)
-      : state_(state), space_(space), upkeep_(upkeep), planner_(options), executor_(engine) {}
+         store::ApplyLoop* apply_loop, const SpaceWatch* space, Upkeep* upkeep)
+      : engine_(engine),
+        state_(state),
+        apply_loop_(apply_loop),
+        space_(space),
+        upkeep_(upkeep),
+        planner_(options),
+        executor_(engine) {}
   ~Merges() { Stop(); }
 
   void Start();
@@ -45,15 +52,19 @@ class Merges {
   };
 
   void Step(const Results& results, bool is_requested);
+  void LimitCompaction(std::optional<uint64_t> bytes);
   void Begin(store::MergeJob job);
   void Answer(const Status& status);
 
+  store::Engine* const engine_;
   const store::KvStore* const state_;
+  store::ApplyLoop* const apply_loop_;
   const SpaceWatch* const space_;
   Upkeep* const upkeep_;
   store::MergePlanner planner_;
   store::MergeExecutor executor_;
   store::MergeFacts facts_;
+  bool limits_compaction_ = false;
 
   std::mutex mutex_;  // guards the next six
   std::condition_variable changed_;

@@ -12,7 +12,10 @@
 namespace raftkv::sim::filling {
 
 FillingCluster::FillingCluster(const Plan& plan, bool trace)
-    : rng_(plan.seed), trace_(trace), group_bytes_(rng_.Percent(50) ? 10 : 200) {
+    : rng_(plan.seed),
+      trace_(trace),
+      has_long_history_(plan.seed % 4 == 0),
+      group_bytes_(rng_.Percent(50) ? 10 : 200) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
   if (trace) spdlog::set_level(spdlog::level::info);
 }
@@ -71,18 +74,37 @@ bool FillingCluster::HasAlarm() const {
   return std::ranges::any_of(members_, &FillingMember::has_alarm);
 }
 
+std::string FillingCluster::RandomBytes(size_t size) {
+  std::string bytes(size, '\0');
+  for (char& byte : bytes) byte = static_cast<char>(rng_.Next());
+  return bytes;
+}
+
+uint64_t FillingCluster::Put() {
+  const uint64_t group = rng_.Below(group_bytes_.size());
+  etcdserverpb::PutRequest put;
+  put.set_key(fmt::format("{:03}/{}", group, revision_++));
+  put.set_value(RandomBytes(rng_.Percent(large_percent_) ? 8000 : 1500));
+  group_bytes_[group] += put.value().size();
+  Append(store::CommandType::kPut, put);
+  return put.value().size();
+}
+
+uint64_t FillingCluster::PutAndDelete() {
+  etcdserverpb::PutRequest put;
+  put.set_key("brief/" + RandomBytes(600));
+  put.set_value(RandomBytes(600));
+  Append(store::CommandType::kPut, put);
+  etcdserverpb::DeleteRangeRequest request;
+  request.set_key(put.key());
+  Append(store::CommandType::kDeleteRange, request);
+  revision_ += 2;
+  return 3 * put.key().size() + put.value().size();
+}
+
 void FillingCluster::Fill() {
-  for (uint64_t bytes = 0; bytes < kReserveBytes / 16; ++revision_) {
-    const uint64_t group = rng_.Below(group_bytes_.size());
-    etcdserverpb::PutRequest put;
-    put.set_key(fmt::format("{:03}/{}", group, revision_));
-    std::string& value = *put.mutable_value();
-    value.resize(rng_.Percent(large_percent_) ? 8000 : 1500);
-    for (char& byte : value) byte = static_cast<char>(rng_.Next());
-    bytes += value.size();
-    group_bytes_[group] += value.size();
-    Append(store::CommandType::kPut, put);
-  }
+  for (uint64_t bytes = 0; bytes < kReserveBytes / 16;)
+    bytes += has_long_history_ && rng_.Percent(90) ? PutAndDelete() : Put();
   if (rng_.Below(60) == 0) members_[rng_.Below(members_.size())].RequestDefragmentation();
   Tick();
 }

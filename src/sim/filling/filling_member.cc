@@ -54,7 +54,11 @@ void FillingMember::Start() {
   process_ = std::make_unique<Process>();
   Process* const process = process_.get();
   process->engine = store::Engine::Open(Options()).value();
-  process->state = store::KvStore::Open(process->engine.get()).value();
+  // With these limits, a large delete is ingested as tables. Without them, it is flushed.
+  constexpr store::SliceLimits kShrunk{
+      .first_slice_bytes = 16 * kUnit, .slice_bytes = 4 * kUnit, .table_bytes = 32 * kUnit};
+  const store::SliceLimits slices = rng_.Percent(50) ? kShrunk : store::SliceLimits();
+  process->state = store::KvStore::Open(process->engine.get(), {}, std::nullopt, slices).value();
   process->space.emplace(
       kReserveBytes,
       server::SpaceWatchHooks{.free_bytes = [process] { return process->engine->FreeBytes(); },
@@ -105,7 +109,13 @@ void FillingMember::Apply(std::span<const Entry> log) {
   const std::span<const Entry> entries = log.subspan(state.applied().position.index.value());
   std::vector<store::ApplyResult> results;
   state.Apply(entries, &results);
-  state.CompactStep(1000);
+  store::Engine* const engine = process_->engine.get();
+  // A step is shrunk like all sizes.
+  for (int steps = 0; steps < 50; ++steps) {
+    const std::optional<uint64_t> limit = process_->compaction_limit;
+    if (limit && store::UnflushedBytes(engine, engine->kv().get()) >= *limit) break;
+    if (!state.CompactStep(20)) break;
+  }
   for (const Entry& entry : entries) process_->unflushed_bytes += entry.bytes().size();
   if (process_->unflushed_bytes < kReserveBytes / 8) return;
   process_->unflushed_bytes = 0;
@@ -130,18 +140,12 @@ void FillingMember::Merge() {
   facts.compact_revision = applied.compact_revision;
   facts.compacted_to = applied.compacted_to;
   process_->executor->Look(&facts);
-  // Even the smallest step copies one table of level 0 whole. If a flush of many deletions has left no
-  // room for that, the error asks the operator to free some, and this one does.
-  for (const auto& table : facts.kv.levels.front().files) {
-    const uint64_t needed = table.size + table.size / 8 + kReserveBytes / 4;
-    if (has_alarm_ && *disk_.free_bytes() < needed && table.num_deletions > 0)
-      disk_.SetCapacity(disk_.bytes() + needed);
-  }
   for (const auto& [lane, result] : results) process_->planner->OnDone(lane, result, facts);
   const store::MergeOrders orders = process_->planner->Step(facts);
   MustWork(process_->executor->Apply(orders.settings));
   process_->jobs.insert(process_->jobs.end(), orders.jobs.begin(), orders.jobs.end());
   process_->cancels = orders.cancels;
+  process_->compaction_limit = orders.compaction_limit;
   if (!orders.answer) return;
   is_requested_ = false;
   if (orders.answer->code() != Code::kResourceExhausted) MustWork(*orders.answer);

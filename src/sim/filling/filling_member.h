@@ -51,6 +51,7 @@ class FillingMember {
     store::MergeFacts facts;
     std::vector<store::MergeJob> jobs;  // planned, and not run yet
     bool cancels = false;
+    std::optional<uint64_t> compaction_limit;
     uint64_t unflushed_bytes = 0;
   };
 

@@ -5,7 +5,6 @@
 #include <rocksdb/table_properties.h>
 
 namespace raftkv::store {
-namespace {
 
 // RocksDB counts a memtable's Bloom filter too, which has its full size from the start.
 uint64_t UnflushedBytes(Engine* engine, rocksdb::ColumnFamilyHandle* kv) {
@@ -17,8 +16,6 @@ uint64_t UnflushedBytes(Engine* engine, rocksdb::ColumnFamilyHandle* kv) {
   const uint64_t bytes = engine->IntProperty(kv, "rocksdb.cur-size-all-mem-tables");
   return bytes - std::min(bytes, filters);
 }
-
-}  // namespace
 
 uint64_t StateSize::BytesInUse() const {
   const uint64_t bytes = Bytes() - std::min(blob_bytes, blob_garbage_bytes);

@@ -20,6 +20,9 @@ struct StateSize {
   uint64_t BytesInUse() const;
 };
 
+// Returns the size of the memtables of `kv`.
+uint64_t UnflushedBytes(Engine* engine, rocksdb::ColumnFamilyHandle* kv);
+
 // May wait for the disk, if a table is not open.
 StateSize MeasureState(Engine* engine);
 

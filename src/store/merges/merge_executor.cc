@@ -34,7 +34,9 @@ rocksdb::Status MergeTables(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family
   options.output_file_size_limit = job.table_bytes_max;
   // kv sets no compression for level 0, nor for the levels that RocksDB would leave empty.
   const bool is_as_usual = job.lane == MergeJob::kLog || job.level == db->NumberLevels(family) - 1;
-  options.compression = is_as_usual ? rocksdb::kDisableCompressionOption : rocksdb::kLZ4Compression;
+  // A join must be quick. The other merges into those levels are the small steps on a full disk.
+  const auto own = job.lane == MergeJob::kJoin ? rocksdb::kLZ4Compression : rocksdb::kZSTD;
+  options.compression = is_as_usual ? rocksdb::kDisableCompressionOption : own;
   SetReserveOfThread(std::max<uint64_t>(job.keep_free_bytes, 1), canceled);
   BackgroundErrorLog::SetCallerGetsError(true);
   rocksdb::Status status =
@@ -72,6 +74,7 @@ void MergeExecutor::Look(MergeFacts* facts) {
   const FamilyHandle kv = engine_->kv();
   const StatusOr<uint64_t> free = engine_->FreeBytes();
   facts->free_bytes = free.ok() ? *free : UINT64_MAX;
+  facts->unflushed_bytes = facts->is_compacting() ? UnflushedBytes(engine_, kv.get()) : 0;
   facts->sequence = engine_->db()->GetLatestSequenceNumber();
   if (MergeGuard* const guard = engine_->merge_guard())
     facts->stopped_merge_bytes = guard->TakeStoppedBytes();
@@ -111,6 +114,8 @@ Status MergeExecutor::Apply(const MergeSettings& settings) {
   const bool is_paused = settings.is_paused || !AllowsMerges(*engine_);
   const rocksdb::Status status = engine_->db()->SetOptions(
       kv.get(), {{"disable_auto_compactions", is_paused ? "true" : "false"},
+                 {"compression_per_level",
+                  settings.compresses_all ? "kZSTD" : "kNoCompression:kLZ4Compression"},
                  {"level0_slowdown_writes_trigger", limit(kLevel0SlowsWrites)},
                  {"level0_stop_writes_trigger", limit(kLevel0StopsWrites)},
                  {"level0_file_num_compaction_trigger", std::to_string(settings.level0_trigger)},

@@ -46,6 +46,7 @@ struct MergeFacts {
 
   // From MergeExecutor::Look.
   uint64_t free_bytes = 0;
+  uint64_t unflushed_bytes = 0;      // of kv; measured only while a compaction runs
   uint64_t sequence = 0;             // of RocksDB's last write
   uint64_t stopped_merge_bytes = 0;  // see MergeGuard::TakeStoppedBytes
   bool is_merge_pending = false;     // RocksDB would begin one by itself
@@ -54,12 +55,15 @@ struct MergeFacts {
   std::function<uint64_t()> measure_disk = [] { return uint64_t{0}; };  // the whole database
   std::function<uint64_t()> measure_log;                                // from `log_start` on
   std::function<StateSize()> measure;                                   // takes a while
+
+  bool is_compacting() const { return compacted_to < compact_revision; }
 };
 
 // Governs the merges that RocksDB begins by itself.
 struct MergeSettings {
   bool is_paused = true;
   bool may_stall_writes = false;  // while level 0 has many tables
+  bool compresses_all = false;    // flushes and upper levels too, as tightly as the last level
   uint64_t level0_trigger = 0;
   uint64_t level_base_bytes = 0;
   uint64_t merge_bytes = 0;

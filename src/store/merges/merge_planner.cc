@@ -60,6 +60,10 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
     if (lacks_room) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
     orders.cancels = lacks_room || facts.is_requested || facts.is_damaged;
   }
+  // The limit is in force before a compaction begins, because one can fill the disk between two steps.
+  if (facts.is_disk_full && !facts.is_damaged)
+    orders.compaction_limit =
+        rewrite_ && rewrite_->HoldsCompaction(facts) ? 0 : MarkerBytesPerFlush(options_, facts);
   if (!rewrite_ && !orders.cancels) Begin(NextTierJob(facts), &orders);
   Begin(NextLogJob(facts), &orders);
   // While writes are stopped, RocksDB takes new settings only once they go on. If those settings leave
@@ -126,7 +130,10 @@ void MergePlanner::LookForGarbage(const MergeFacts& facts) {
 }
 
 bool MergePlanner::IsRewriteDue(const MergeFacts& facts) const {
-  if (facts.is_damaged || !due_at_ || facts.now < *due_at_) return false;
+  if (facts.is_damaged) return false;
+  // Only a rewrite keeps a compaction from filling the disk.
+  if (facts.is_disk_full && facts.is_compacting()) return true;
+  if (!due_at_ || facts.now < *due_at_) return false;
   if (facts.now < rewrites_rest_until_ && !facts.is_disk_full) return false;
   if (!failure_ || facts.now >= failure_->time + minutes(30)) return true;
   // One that lacked room is repeated once more was compacted, or clearly more of the disk is free.
@@ -273,6 +280,8 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
   const uint64_t tier_bytes = halvings == 0 ? tier_bytes_ : 0;
   return {.is_paused = is_paused,
           .may_stall_writes = may_stall_writes_,
+          // Deletions are written into the reserve, and must leave room there for merging them.
+          .compresses_all = facts.is_disk_full,
           .level0_trigger = halved(tier_bytes > 0 ? kTierLevel0Trigger : kLevel0Trigger, 2),
           .level_base_bytes =
               halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, tier_bytes), least),

@@ -3,6 +3,7 @@
 // - whether RocksDB begins merges by itself, and how large ones
 // - when the tables of a large store are merged in tiers instead (tier_plan.h)
 // - when the applied state is rewritten, to free space (rewrite.h)
+// - when a compaction waits for that, because its deletion markers would fill the disk
 // - when the log's small tables are joined, and its deleted entries dropped
 //
 // It has no threads, clock or I/O. The simulator runs it on disks that fill up (sim/filling).
@@ -28,6 +29,8 @@ struct MergeOrders {
   bool cancels = false;          // the running jobs about kv are to end early
   bool has_rewritten = false;    // a rewrite has just succeeded
   std::optional<Status> answer;  // to the request for a defragmentation
+  // If set, a compaction must pause while UnflushedBytes is at least this.
+  std::optional<uint64_t> compaction_limit;
 };
 
 // Returns how long to wait before a rewrite, or nothing if that would free no space. There is no wait

@@ -20,6 +20,9 @@ uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
 }
 
+// A compaction may take a quarter of the reserve, or of what is left of it.
+uint64_t BytesLeftByCompaction(uint64_t reserve_bytes) { return reserve_bytes - reserve_bytes / 4; }
+
 auto AllTables(const Tables& kv) {
   return kv.levels | std::views::transform(&rocksdb::LevelMetaData::files) | std::views::join;
 }
@@ -70,20 +73,59 @@ uint64_t BytesOfReferringTables(const Tables& kv) {
   return bytes;
 }
 
+uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts) {
+  // RocksDB 9 counts up to 1 MiB for an empty memtable.
+  return std::max(facts.free_bytes / 8, 2 * options.mebibyte);
+}
+
 Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts)
     : options_(options),
       family_(facts.kv.name),
       is_requested_(facts.is_requested),
       is_thorough_(facts.is_requested || facts.is_disk_full),
-      compact_revision_(facts.compact_revision),
-      floor_bytes_(std::min(FloorBytes(options), facts.free_bytes / 2 + 1)) {}
+      compact_revision_(facts.compact_revision) {
+  AwaitCompaction(facts);
+}
+
+void Rewrite::AwaitCompaction(const MergeFacts& facts) {
+  phase_ = Phase::kCompaction;
+  early_pass_below_ = BytesLeftByCompaction(std::min(options_.reserve_bytes, facts.free_bytes));
+}
+
+void Rewrite::BeginPass(const MergeFacts& facts) {
+  phase_ = Phase::kFlush;
+  is_early_pass_ = facts.compacted_to < compact_revision_;
+  is_thorough_ = is_thorough_ || facts.is_disk_full;
+  small_steps_up_to_.reset();
+  tries_ = 0;
+  if (is_early_pass_)
+    LogInfo("holding the compaction to free space, free_bytes={}", facts.free_bytes);
+}
+
+// If an early pass lacked room, the next one may not, because less data is in use by then.
+void Rewrite::EndPass(Status status, const MergeFacts& facts) {
+  if (is_early_pass_) return AwaitCompaction(facts);
+  result_ = std::move(status);
+}
+
+// This also holds a compaction that has begun during the pass.
+bool Rewrite::HoldsCompaction(const MergeFacts& facts) const {
+  if (phase_ == Phase::kCompaction) return false;
+  return is_early_pass_ || facts.free_bytes < BytesLeftByCompaction(options_.reserve_bytes);
+}
 
 std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
   // A snapshot that has replaced the state has freed all of the old one.
   if (facts.kv.name != family_) result_ = Status::Ok();
-  // A compaction is answered before the old versions are deleted.
-  if (result_ || facts.now < retry_at_ || facts.compacted_to < compact_revision_)
-    return std::nullopt;
+  if (result_ || facts.now < retry_at_) return std::nullopt;
+  if (phase_ == Phase::kCompaction) {
+    // A compaction is answered before the old versions are deleted.
+    if (facts.compacted_to < compact_revision_ && facts.free_bytes >= early_pass_below_) {
+      if (facts.unflushed_bytes < MarkerBytesPerFlush(options_, facts)) return std::nullopt;
+      return MergeJob{.kind = Kind::kFlush};
+    }
+    BeginPass(facts);
+  }
   std::optional<MergeJob> job;
   if (phase_ == Phase::kSmallSteps) {
     job = NextSmallStep(facts);
@@ -140,15 +182,17 @@ void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
     tries_ = 0;
     return;
   }
-  result_ = {Code::kResourceExhausted,
-             "raftkv: the disk is too full to defragment, because data in use is copied before its "
-             "old place is freed; free at least " +
-                 std::to_string(bytes_missing / options_.mebibyte + 1) +
-                 " MiB more, or delete and compact more keys, and try again"};
+  EndPass({Code::kResourceExhausted,
+           "raftkv: the disk is too full to defragment, because data in use is copied before its "
+           "old place is freed; free at least " +
+               std::to_string(bytes_missing / options_.mebibyte + 1) +
+               " MiB more, or delete and compact more keys, and try again"},
+          facts);
 }
 
 void Rewrite::BeginPieces(const MergeFacts& facts) {
   phase_ = Phase::kPieces;
+  floor_bytes_ = std::min(FloorBytes(options_), facts.free_bytes / 2 + 1);
   next_key_ = "";
   next_piece_at_ = facts.now;
   unmerged_.clear();
@@ -195,7 +239,7 @@ std::optional<MergeJob> Rewrite::NextBlobs(const MergeFacts& facts) {
       LogInfo("collected large values, blob_bytes={}..{}", blob_bytes_before_,
               facts.kv.blob_file_size);
     }
-    result_ = Status::Ok();
+    EndPass(Status::Ok(), facts);
     return std::nullopt;
   }
   const auto in_use = [&](size_t i) {

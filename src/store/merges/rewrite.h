@@ -1,5 +1,9 @@
 // Plans one rewrite of the applied state, which frees the space of deleted and overwritten data. It
 // flushes, merges all tables piece by piece, and then empties the blob files that have much garbage.
+//
+// A compaction takes space before it frees any, because it writes deletion markers. Usually the rewrite
+// waits for its end. If the markers use up too much of the reserve, the two take turns: the compaction
+// is held while a pass of the rewrite frees what it has deleted so far.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +24,10 @@ inline constexpr double kGarbageShareMax = 0.28;
 // Returns the size of the tables that refer to blob files.
 uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 
+// Returns how much a compaction may write between two flushes on a full disk. Only a flush shows how
+// much room its markers take, and each table must be copied whole later.
+uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts);
+
 // A rewrite may use the reserve, because it is how a full disk gets its space back.
 class Rewrite {
  public:
@@ -35,11 +43,15 @@ class Rewrite {
   bool is_requested() const { return is_requested_; }
   // Returns whether RocksDB's own merges must pause, because they would take the room.
   bool needs_all_room() const { return phase_ == Phase::kSmallSteps; }
+  bool HoldsCompaction(const MergeFacts& facts) const;
   size_t pieces() const { return pieces_; }
 
  private:
-  enum class Phase : uint8_t { kFlush, kPieces, kBlobs, kSmallSteps };
+  enum class Phase : uint8_t { kCompaction, kFlush, kPieces, kBlobs, kSmallSteps };
 
+  void AwaitCompaction(const MergeFacts& facts);
+  void BeginPass(const MergeFacts& facts);
+  void EndPass(Status status, const MergeFacts& facts);
   void BeginPieces(const MergeFacts& facts);
   MergeJob NextPiece(const MergeFacts& facts);
   std::optional<MergeJob> NextBlobs(const MergeFacts& facts);
@@ -49,10 +61,13 @@ class Rewrite {
   const MergeOptions options_;
   const std::string family_;
   const bool is_requested_;
-  const bool is_thorough_;
+  bool is_thorough_;
   const int64_t compact_revision_;
-  const uint64_t floor_bytes_;  // stay free, for the log and for flushes
-  Phase phase_ = Phase::kFlush;
+  uint64_t floor_bytes_ = 0;  // stay free, for the log and for flushes
+  Phase phase_ = Phase::kCompaction;
+  uint64_t early_pass_below_ =
+      0;  // free bytes at which a pass begins before the compaction has ended
+  bool is_early_pass_ = false;
   std::optional<Status> result_;
   MergeFacts::Time retry_at_;
   int tries_ = 0;  // in a row that got no further

@@ -100,6 +100,50 @@ def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
     assert (last_group(node).kvs, last_group(node).count) == (kept.kvs, kept.count)
 
 
+def fill_up_with_ballast(node, free_mib):
+    def stays_full():
+        with open(node.data_dir / "ballast", "ab") as file:
+            file.write(bytes(max(free_bytes(node.data_dir) - free_mib * _MIB, 0)))
+        return log_is_freed(node) and "NOSPACE" in raftkvctl([node], "alarm", "list")
+
+    raftkvctl([node], "defrag", "--command-timeout=60s")  # No merge is left that would free space by itself.
+    wait_until(stays_full, "the log is freed under the alarm", 60, poll_s=0.2)
+
+
+def compact_and_wait_for_room(node):
+    raftkvctl([node], "compact", "now")
+    wait_until(lambda: not node.running or attempt(node.client.put, b"new", b"v"), "puts are taken again", 60,
+               poll_s=0.2)
+    assert node.running
+    raftkvctl([node], "defrag", "--command-timeout=60s")  # This waits for the end of the compaction.
+
+
+@pytest.mark.deadline(200)
+def test_one_delete_of_very_many_small_keys_ends_the_alarm(on_volume):
+    """Uncompressed, the table of these deletions would leave no room for merging it."""
+    node = on_volume(100, free_space_reserve_bytes=16 * _MIB)
+    fill(node, 200, 24 * _MIB)
+    kept = last_group(node)
+    fill_up_with_ballast(node, 15)
+    assert node.client.delete(b"0", b"9", timeout_s=60).deleted > 100_000
+    compact_and_wait_for_room(node)
+    assert node.client.range(b"0", b":", count_only=True).count == kept.count and last_group(node).kvs == kept.kvs
+
+
+@pytest.mark.deadline(200)
+def test_a_compaction_whose_deletions_exceed_the_reserve_ends_the_alarm(on_volume):
+    """The deletion of an old version holds its key, and these keys take 38 MB that do not compress."""
+    node = on_volume(512, free_space_reserve_bytes=32 * _MIB)
+    rng = random.Random(1)
+    for _ in range(300):
+        keys = [b"k" + rng.randbytes(1000) for _ in range(128)]
+        node.client.txn(success=[op_put(key, rng.randbytes(1000)) for key in keys], timeout_s=30)
+        node.client.txn(success=[op_put(key, b"newest") for key in keys], timeout_s=30)
+    fill_up_with_ballast(node, 31)
+    compact_and_wait_for_room(node)
+    assert [kv.value for kv in node.client.prefix(b"k", timeout_s=30).kvs] == [b"newest"] * 300 * 128
+
+
 @pytest.mark.deadline(90)
 @pytest.mark.parametrize("clients", [1, 64])
 def test_writes_at_full_speed_do_not_use_up_a_small_reserve(on_volume, clients):
