@@ -71,6 +71,12 @@ class Rig:
         self.shell.must(f"mkdir -p {target} && dd if=/dev/vdb bs={tarfile.RECORDSIZE} count={records} 2>/dev/null | "
                         f"tar xo -C {target}")
 
+    def read_file(self, path: str) -> bytes:
+        """Returns a file of the guest. The console would be too slow for a large one."""
+        size = int(self.shell.must(f"dd if={path} of=/dev/vdb bs=1M conv=fsync 2>/dev/null && stat -c %s {path}"))
+        with open(self._transfer, "rb") as transfer:
+            return transfer.read(size)
+
     def take_log(self) -> bytes:
         """Returns what was logged since the last call. The file system must not be mounted."""
         with open(self._log, "r+b") as log:
