@@ -48,8 +48,9 @@ class System:
     """Nodes of one kind ("raftkv", "etcd" or "ceiling"); a context manager that starts and ends
     them."""
 
-    def __init__(self, kind, size, binaries, parent_dir=None):
+    def __init__(self, kind, size, binaries, parent_dir=None, flags=()):
         self.kind, self.size, self._binaries = kind, size, binaries
+        self._flags = flags
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="raftkv-compare-", dir=parent_dir))
         self.nodes = [Node(f"n{i + 1}") for i in range(size)]
 
@@ -65,7 +66,7 @@ class System:
             "--initial-advertise-peer-urls", f"http://127.0.0.1:{node.peer}",
             "--initial-cluster",
             ",".join(f"{n.name}=http://127.0.0.1:{n.peer}" for n in self.nodes),
-            "--initial-cluster-token", "compare", "--initial-cluster-state", "new",
+            "--initial-cluster-token", "compare", "--initial-cluster-state", "new", *self._flags,
         ]
         url = f"http://127.0.0.1:{node.http}"
         if self.kind == "raftkv":

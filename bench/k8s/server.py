@@ -20,11 +20,11 @@ def connect(address: str) -> Client:
 
 
 class Server:
-    """The only node of a running system."""
+    """One node of a running system."""
 
-    def __init__(self, system: systems.System) -> None:
+    def __init__(self, system: systems.System, index: int = 0) -> None:
         self._system = system
-        self._node = system.nodes[0]
+        self._node = system.nodes[index]
         self.address: str = self._node.address
         self.client = connect(self.address)
 

@@ -301,6 +301,15 @@ def test_shapes_measures_every_row_in_every_state(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.deadline(200)
+def test_overload_measures_every_row_and_removes_its_data(tmp_path):
+    out = script("overload", "--scale=0.001", "--systems=raftkv", "--dir", tmp_path, timeout_s=190)
+    rows = dict(re.findall(r"^\| (\w+: .+) \| ([\d,.]+) \|$", out, re.MULTILINE))
+    assert len(rows) == 24 and not list(tmp_path.iterdir()), out
+    for title in ("delete: CPU of the leader, s", "expiry: peak memory, MiB", "burst: slowest renewal, s"):
+        assert float(rows[title].replace(",", "")) > 0, out
+
+
 def test_cores_measures_threads_and_locks():
     out = subprocess.run([sys.executable, REPO / "bench/cores", "--only=get", "--rounds=1", "--seconds=0.3",
                           "--keys=100"], capture_output=True, text=True, timeout=generous(60), check=True).stdout
