@@ -208,6 +208,27 @@ TEST_F(LeaseMemberTest, EntriesFromBeforeTheStartMayRevokeAnyLease) {
   EXPECT_EQ(ttl_, 0);
 }
 
+TEST_F(LeaseMemberTest, CheckpointsThatDoNotFitTheBacklogStopNoRenewal) {
+  store::LeaseCheckpoint many{term(), {}};
+  many.leases.assign(LeaseBacklog::kChangesMax + 1, {8, Index(1), 300});
+  Show(node_.AppendNoop(),
+       store::EncodeCommand(kLeaseCheckpoint, 1, {}, store::EncodeLeaseCheckpoint(many)));
+  LogGrant(9, 30);
+  Commit();
+  EXPECT_EQ(Renew(), 60);
+}
+
+TEST(BacklogTest, ASteadyLagIsReportedAtEveryTick) {
+  Backlog backlog{Index()};
+  for (uint64_t tick = 1; tick <= 10; ++tick) backlog.OnTick(Index(tick), Index());
+  for (uint64_t tick = 11; tick <= 40; ++tick) {
+    backlog.OnTick(Index(tick), Index(tick - 10));
+    EXPECT_EQ(backlog.lag_ticks(), 9U);
+  }
+  backlog.OnTick(Index(40), Index(40));
+  EXPECT_EQ(backlog.lag_ticks(), 0U);
+}
+
 TEST_F(LeaseMemberTest, ARevocationThatDoesNotFitTheBacklogStillCounts) {
   store::LeaseExpiry many{term(), {}};
   many.leases.assign(LeaseBacklog::kChangesMax, {8, Index(1)});

@@ -18,7 +18,9 @@ void LeaseBacklog::Update(const BacklogUpdate& update) {
       changes_.erase(in_log_order_.back());
       in_log_order_.pop_back();
     }
-    for (Index* index : {&last_, &last_copy_, &dropped_to_}) *index = std::min(*index, from - 1);
+    for (Index* index : {&last_, &last_copy_, &dropped_to_, &checkpoints_dropped_to_}) {
+      *index = std::min(*index, from - 1);
+    }
   }
   while (!in_log_order_.empty() && IsApplied(in_log_order_.front()->second.index)) {
     changes_.erase(in_log_order_.front());
@@ -61,7 +63,10 @@ void LeaseBacklog::Add(const Entry& entry) {
 }
 
 void LeaseBacklog::Add(const Change& change) {
-  if (changes_.size() < kChangesMax) {
+  // An unlisted checkpoint stops no renewal, so checkpoints leave room for the other changes.
+  if (change.type == store::CommandType::kLeaseCheckpoint && changes_.size() >= kChangesMax / 2) {
+    checkpoints_dropped_to_ = change.index;
+  } else if (changes_.size() < kChangesMax) {
     in_log_order_.push_back(changes_.emplace(change.id, change));
   } else {
     dropped_to_ = change.index;
@@ -70,7 +75,8 @@ void LeaseBacklog::Add(const Change& change) {
 
 LeaseBacklog::Pending LeaseBacklog::Of(int64_t id) const {
   const Index unlisted = std::max(unseen_to_, dropped_to_);
-  Pending pending{std::max(unlisted, last_copy_), unlisted, unlisted};
+  Pending pending{std::max(unlisted, last_copy_), unlisted,
+                  std::max(unlisted, checkpoints_dropped_to_)};
   for (auto [it, end] = changes_.equal_range(id); it != end; ++it) {
     const Change& change = it->second;
     Index* last = &pending.end;

@@ -42,7 +42,7 @@ class LeaseBacklog {
 
   Pending Of(int64_t id) const;
   bool IsApplied(Index index) const { return index <= applied_; }
-  // Returns whether all unapplied commands about leases are listed.
+  // Returns whether all unapplied grants, revocations and expiries are listed.
   bool is_complete() const { return IsApplied(unseen_to_) && IsApplied(dropped_to_); }
   // Returns an index that no command about leases is beyond.
   Index last() const { return last_; }
@@ -65,6 +65,7 @@ class LeaseBacklog {
   Index last_setting_;
   Index unseen_to_;
   Index dropped_to_;
+  Index checkpoints_dropped_to_;
   Index commit_;
   Index applied_;
 };

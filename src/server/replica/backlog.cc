@@ -47,10 +47,12 @@ void Backlog::OnAppend(const raft::AppendTask& task) {
 }
 
 void Backlog::OnTick(Index commit, Index applied) {
-  ++lag_ticks_;
-  if (applied < lag_target_) return;
-  lag_target_ = commit;
-  lag_ticks_ = 0;
+  // This bounds the memory. A commit that finds no room counts from a later tick.
+  constexpr size_t kSeenCommitsMax = 16384;
+  ++ticks_;
+  while (!unapplied_.empty() && unapplied_.front().index <= applied) unapplied_.pop_front();
+  const Index seen = unapplied_.empty() ? applied : unapplied_.back().index;
+  if (seen < commit && unapplied_.size() < kSeenCommitsMax) unapplied_.push_back({commit, ticks_});
 }
 
 std::optional<BacklogUpdate> Backlog::TakeUpdate(bool leads, Index commit, Index applied) {

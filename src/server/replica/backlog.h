@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <vector>
 
@@ -39,14 +40,19 @@ class Backlog {
   // alarms.
   Index last_setting() const { return update_.last_setting; }
   // Returns for how many ticks at least some committed entry has been waiting to be applied.
-  uint64_t lag_ticks() const { return lag_ticks_; }
+  uint64_t lag_ticks() const { return unapplied_.empty() ? 0 : ticks_ - unapplied_.front().tick; }
 
  private:
+  struct SeenCommit {
+    Index index;
+    uint64_t tick = 0;
+  };
+
   BacklogUpdate update_;
   bool has_news_ = true;
-  Index last_noted_;  // the last setting or lease command
-  Index lag_target_;
-  uint64_t lag_ticks_ = 0;
+  Index last_noted_;                  // the last setting or lease command
+  std::deque<SeenCommit> unapplied_;  // oldest first
+  uint64_t ticks_ = 0;
 };
 
 }  // namespace raftkv::server

@@ -132,7 +132,8 @@ void ContendCall::Enter() {
 }
 
 // For a client that has left, a second put could overwrite what it has proclaimed since. So the key
-// is only read, and then treated as one that another call may share.
+// is only read, and then treated as one that another call may share. If it was put more than once,
+// a later call may have taken it over, so it stays.
 void ContendCall::EnterAgain() {
   if (!HasLeft()) return Enter();
   RangeRequest request;
@@ -142,7 +143,7 @@ void ContendCall::EnterAgain() {
                   if (!status.ok())
                     return RetryOrGiveUp(status, IsPassingQueueError(status),
                                          &ContendCall::EnterAgain);
-                  if (!response.kvs().empty()) {
+                  if (!response.kvs().empty() && response.kvs(0).version() == 1) {
                     may_have_entered_ = false;
                     joined_ = true;
                     written_ = response.kvs(0).mod_revision();
