@@ -66,9 +66,9 @@ TEST(MemoryBudget, CountsWhatWasTakenBeforeALimitWasSet) {
   EXPECT_EQ(budget.RoomFor(MemoryBudget::kWrites), budget.pool_bytes() - 1000);
 }
 
-TEST(MemoryPlan, TakesTheLowerLimitAndMakesRoomForWhatLasts) {
+TEST(MemoryPlan, PrefersTheFlagAndMakesRoomForWhatLasts) {
   EXPECT_EQ(PlanMemory({}, std::nullopt, 1 << 30), MemoryPlan());
-  EXPECT_EQ(PlanMemory({.limit_bytes = 1 << 30}, 256 << 20).limit_bytes, 256u << 20);
+  EXPECT_EQ(PlanMemory({.limit_bytes = 1 << 30}, 256 << 20).limit_bytes, 1u << 30);
   EXPECT_EQ(PlanMemory({.limit_bytes = 256 << 20}, 1 << 30).limit_bytes, 256u << 20);
   EXPECT_EQ(PlanMemory({}, 256 << 20, 130 << 20).cache_bytes(),
             PlanMemory({}, 128 << 20).cache_bytes());

@@ -48,7 +48,7 @@ TEST_F(MemoryLimitTest, FindsTheLimitOfAContainerThatSeesOnlyItsOwnGroupOfVersio
 
 TEST_F(MemoryLimitTest, TakesTheLowestOfBothLimitsOfAGroupAndASmallMachine) {
   Write("proc/self/cgroup", "0::/node");
-  Write("proc/meminfo", "MemTotal:       16777216 kB");
+  Write("proc/meminfo", "MemTotal:        2097152 kB");
   EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
   Write("proc/meminfo", "MemTotal:         262144 kB");
   EXPECT_EQ(MemoryLimitBytes(dir_), 256u << 20);

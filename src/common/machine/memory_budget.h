@@ -30,6 +30,8 @@ class MemoryBudget {
     kLeases,
     kUsers,
     kTokens,
+    // This is a reserve for streams of lease renewals, for when kClients has no room.
+    kRenewals,
     kUses
   };
   // Says up to how many sixteenths of the room for kClients something is admitted. So new

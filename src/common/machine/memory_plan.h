@@ -32,7 +32,7 @@ struct MemoryPlan {
 // The usual caches take half of this. With less memory they shrink.
 inline constexpr uint64_t kRoomyLimitBytes = uint64_t{1536} << 20;
 
-// Plans for the lower of the flag's limit and the system's. Sizes that flags have set are kept.
+// Plans for the flag's limit, or else for the system's. Sizes that flags have set are kept.
 MemoryPlan PlanMemory(const MemoryFlags& flags, std::optional<uint64_t> system_limit_bytes,
                       uint64_t lasting_bytes = 0);
 

@@ -98,9 +98,9 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   app->add_flag("--enable-grpc-gateway", o->serves_gateway,
                 "Serve etcd's JSON gateway, /v3/, which the web page needs too (default: true)");
-  app->add_option(
-         "--processors", o->processors,
-         "Start event loops and threads for so many processors; 0: those that the node may use")
+  app->add_option("--processors", o->processors,
+                  "Start event loops and threads for so many processors, or fewer under a small "
+                  "memory limit; 0: those that the node may use")
       ->check(CLI::Range(0, 4096))
       ->capture_default_str();
   app->add_option(

@@ -437,6 +437,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   void Serve(Handler* handler) override { handler_ = handler; }
   void StartRead() override {
     if (finishing_) return;
+    memory.ReleaseRequest();
     if (!loop_->IsThisThread()) {
       loop_->Post([this] {
         reading_ = true;

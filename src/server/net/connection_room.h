@@ -2,7 +2,7 @@
 //
 // Nothing tells a probe from another client before it has connected. So a port whose room is used up
 // still takes a few connections as guests, and each further one closes the oldest guest. Connections
-// that found room are never closed for others.
+// that found room are closed for others only if they are idle (rpc::Accepted::is_crowded).
 #pragma once
 
 #include <cstddef>

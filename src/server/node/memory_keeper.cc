@@ -1,5 +1,7 @@
 #include "server/node/memory_keeper.h"
 
+#include <algorithm>
+
 #include "common/events/events.h"
 #include "common/log.h"
 #include "server/api/admission/state_growth.h"
@@ -22,12 +24,19 @@ void MemoryKeeper::Step(MemoryPlanner::Time now) {
     next_reading_ = now + std::chrono::seconds(1);
     system_limit_bytes_ = MemoryLimitBytes();
   }
+  if (budget_->is_limited() || system_limit_bytes_) CountState();
   if (budget_->is_limited()) {
-    CountState();
-    ReturnIdleArenasMemory(/*at_once=*/budget_->SpareBytes() < budget_->limit_bytes() / 8);
+    // Purged pages cost a fault when they are used again, so purges are rare while memory is spare.
+    const uint64_t spare = budget_->SpareBytes();
+    const bool purges = spare == 0 || (spare < budget_->limit_bytes() / 8 && now >= next_purge_);
+    if (purges) next_purge_ = now + std::chrono::seconds(1);
+    ReturnIdleArenasMemory(purges);
   }
-  const MemoryPlan fitting =
-      PlanMemory(options_.memory_flags, system_limit_bytes_, budget_->lasting_bytes());
+  // Two samples must agree, because a burst of calls is over before the caches have made room.
+  const uint64_t lasting = budget_->lasting_bytes();
+  const MemoryPlan fitting = PlanMemory(options_.memory_flags, system_limit_bytes_,
+                                        std::min(lasting, last_lasting_bytes_));
+  last_lasting_bytes_ = lasting;
   if (planner_.Step(fitting, now)) CarryOut(planner_.plan());
   // This is repeated, because a snapshot brings a new index with the size that the node started with.
   if (has_resized_) state_->FitIndexToEngine();

@@ -39,8 +39,10 @@ class MemoryKeeper {
   MemoryPlanner planner_;
   std::optional<uint64_t> system_limit_bytes_;
   MemoryPlanner::Time next_reading_;
+  MemoryPlanner::Time next_purge_;
   std::weak_ptr<const store::AuthState> counted_users_;
   uint64_t users_bytes_ = 0;
+  uint64_t last_lasting_bytes_ = 0;
   bool has_resized_ = false;
   WorkerPool resizer_{1, "memtables"};
 };

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <thread>
 
+#include "common/machine/memory_plan.h"
+
 // Null unless the program has jemalloc.
 extern "C" __attribute__((weak)) int mallctl(const char*, void*, size_t*, void*, size_t) noexcept;
 
@@ -43,6 +45,11 @@ std::optional<uint64_t> LowestLimit(const std::filesystem::path& root,
   return lowest < kNoGroupLimit ? std::optional(lowest) : std::nullopt;
 }
 
+bool HasChosenDecay() {
+  const char* const chosen = std::getenv("MALLOC_CONF");
+  return chosen != nullptr && std::string_view(chosen).find("dirty_decay_ms") != std::string::npos;
+}
+
 }  // namespace
 
 std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
@@ -60,9 +67,7 @@ std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
   std::ifstream(root / "proc/meminfo") >> name >> machine_kib;
   if (name != "MemTotal:" || machine_kib == 0) return of_groups;
   // A larger machine is left to the usual limits of each kind of work.
-  constexpr uint64_t kSmallMachineBytes = uint64_t{4} << 30;
-  return machine_kib << 10 <= of_groups.value_or(kSmallMachineBytes) ? machine_kib << 10
-                                                                     : of_groups;
+  return machine_kib << 10 <= of_groups.value_or(kRoomyLimitBytes) ? machine_kib << 10 : of_groups;
 }
 
 std::optional<size_t> ProcessorQuota(const std::filesystem::path& root) {
@@ -87,9 +92,7 @@ size_t UsableProcessors() {
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {
-  const char* const chosen = std::getenv("MALLOC_CONF");
-  if (chosen != nullptr && std::string_view(chosen).find("dirty_decay_ms") != std::string::npos)
-    return;
+  if (HasChosenDecay()) return;
   // jemalloc keeps them for ten seconds. A busy node frees about a mebibyte in a millisecond.
   constexpr uint64_t kUsualMs = 10'000;
   auto milliseconds = static_cast<ssize_t>(
@@ -107,7 +110,8 @@ void ReturnFreeMemorySoon(uint64_t limit_bytes) {
 void ReturnIdleArenasMemory(bool at_once) {
   // jemalloc takes the number 4096 for all arenas.
   if (mallctl != nullptr)
-    mallctl(at_once ? "arena.4096.purge" : "arena.4096.decay", nullptr, nullptr, nullptr, 0);
+    mallctl(at_once && !HasChosenDecay() ? "arena.4096.purge" : "arena.4096.decay", nullptr,
+            nullptr, nullptr, 0);
 }
 
 }  // namespace raftkv::server

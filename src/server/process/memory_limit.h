@@ -9,7 +9,7 @@ namespace raftkv::server {
 
 // Returns the lowest limit of the process's control group and those above it, in cgroup v1 or v2.
 // That includes memory.high, and the machine's memory. Returns nothing on a machine with more than
-// 4 GiB where no group has a limit. `root` holds the folders proc and sys.
+// 1.5 GiB where no group has a limit. `root` holds the folders proc and sys.
 std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root = "/");
 
 // Returns how many processors the quota of those groups is worth, rounded up, if there is one.

@@ -112,5 +112,19 @@ TEST(CallMemory, RefusesALargeRequestBeforeParsingItAndStillAdmitsSmallOnes) {
   EXPECT_EQ(budget.used(MemoryBudget::kRequests) + budget.lasting_bytes(), 0u);
 }
 
+TEST(CallMemory, WatchesAndRenewalsGoOnWhenCallsHaveFilledTheRoom) {
+  MemoryBudget budget(256 << 20, 90 << 20, [] { return 0; });
+  CallMemory watch(AdmissionOf("/etcdserverpb.Watch/Watch", /*is_stream=*/true, &budget));
+  CallMemory renewal(
+      AdmissionOf("/etcdserverpb.Lease/LeaseKeepAlive", /*is_stream=*/true, &budget));
+  ASSERT_TRUE(watch.Open());
+  budget.Add(MemoryBudget::kClients, 128 << 20);
+  EXPECT_TRUE(renewal.Open());
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->mutable_key()->resize(100'000);
+  EXPECT_TRUE(watch.Parse(request.SerializeAsString(), &request));
+  EXPECT_GT(budget.used(MemoryBudget::kRequests), 100'000u);
+}
+
 }  // namespace
 }  // namespace raftkv::server

@@ -39,16 +39,26 @@ Admission AdmissionOf(std::string_view path, bool is_stream, MemoryBudget* budge
 bool CallMemory::Open() { return (!is_stream() && !admission_.budget->is_limited()) || Reserve(0); }
 
 bool CallMemory::Reserve(size_t bytes) {
+  const bool is_large = bytes > 2 * MemoryBudget::kSmallBytes;
+  // A stream has one request at a time, and a refusal would end all its watches.
+  if (is_stream()) return Hold(0, is_large ? bytes : 0);
+  if (is_large) return Hold(0, bytes);
+  return !admission_.budget->is_limited() || Hold(bytes, 0);
+}
+
+bool CallMemory::Hold(size_t kept_bytes, size_t pool_bytes) {
   // A request of this cost is a part of call_bytes, so an open stream can always send one.
   constexpr size_t kIncludedBytes = 2 << 10;
-  const bool is_apart = !is_stream() && bytes > 2 * MemoryBudget::kSmallBytes;
-  const size_t extra = is_apart || bytes <= kIncludedBytes ? 0 : bytes;
+  const size_t extra = kept_bytes <= kIncludedBytes ? 0 : kept_bytes;
   // Open streams go before new ones, but nobody gets the probes' room for a larger request.
   const MemoryBudget::Rank rank = extra == 0    ? admission_.rank
                                   : is_stream() ? MemoryBudget::kRenewal
                                                 : MemoryBudget::kCall;
-  const bool fits = call_.TryResize(admission_.call_bytes + extra, rank) &&
-                    request_.TryResize(is_apart ? bytes : 0);
+  bool fits = call_.TryResize(admission_.call_bytes - renewal_.bytes() + extra, rank);
+  // A higher rank in place of this reserve would let idle streams of renewals lock out all puts.
+  if (!fits && extra == 0 && rank == MemoryBudget::kRenewal)
+    fits = renewal_.TryResize(admission_.call_bytes);
+  fits = fits && request_.TryResize(pool_bytes);
   if (!fits) is_refused_.store(true, std::memory_order_relaxed);
   return fits;
 }
@@ -68,10 +78,22 @@ bool CallMemory::Parse(std::string_view bytes, google::protobuf::Message* reques
       return Reserve(2 * request->SpaceUsedLong());
     }
   }
-  // The gate may keep a copy, and a transaction's response has a part for each operation. The name
-  // of a lock is also in its key, its transaction, its ranges and its watch.
-  const size_t copies = is_stream() && HasQueue(request->GetDescriptor()->full_name()) ? 16 : 2;
-  return Reserve(copies * bytes.size() + 2 * *overhead) && ParseGrpcRequest(bytes, request);
+  // The gate may keep a copy, and a transaction's response has a part for each operation.
+  const size_t cost = 2 * (bytes.size() + *overhead);
+  const google::protobuf::Descriptor* const type = request->GetDescriptor();
+  if (!is_stream() || type == etcdserverpb::WatchRequest::descriptor())
+    return Reserve(cost) && ParseGrpcRequest(bytes, request);
+  const bool is_large = cost > 2 * MemoryBudget::kSmallBytes;
+  // A stream of pages keeps its whole request.
+  if (type == etcdserverpb::RangeRequest::descriptor())
+    return (is_large ? Hold(0, cost) : Hold(cost, 0)) && ParseGrpcRequest(bytes, request);
+  // Other streams keep only some strings. The name of a lock is also in its key, its transaction, its
+  // ranges and its watch.
+  const size_t copies = HasQueue(type->full_name()) ? 16 : 2;
+  const bool is_parsed =
+      Hold(copies * bytes.size(), is_large ? cost : 0) && ParseGrpcRequest(bytes, request);
+  ReleaseRequest();
+  return is_parsed;
 }
 
 }  // namespace raftkv::server

@@ -1,7 +1,8 @@
 // Admits a client's call and its requests if the memory budget has room for them.
 //
 // A request's cost is found from its bytes, before it is parsed. It counts until the call ends,
-// because a call may wait with its request: for a leader, for a scan or for a lock.
+// because a call may wait with its request: for a leader, for a scan or for a lock. A stream's
+// parsed request counts at most until the next read.
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -34,6 +35,7 @@ class CallMemory {
   explicit CallMemory(const Admission& admission = {})
       : admission_(admission),
         call_(admission.budget, MemoryBudget::kClients),
+        renewal_(admission.budget, MemoryBudget::kRenewals),
         request_(admission.budget, MemoryBudget::kRequests) {}
 
   // Counts the call itself.
@@ -50,10 +52,13 @@ class CallMemory {
   bool is_refused() const { return is_refused_.load(std::memory_order_relaxed); }
 
  private:
+  // Counts the call with `kept_bytes` among the clients, and `pool_bytes` in the pool.
+  bool Hold(size_t kept_bytes, size_t pool_bytes);
   bool is_stream() const { return admission_.rank < MemoryBudget::kCall; }
 
   const Admission admission_;
   MemoryHold call_;     // with its request, if that is small or may stay for long
+  MemoryHold renewal_;  // a stream of renewals that found no room among the clients
   MemoryHold request_;  // any other request
   std::atomic<bool> is_refused_{false};
 };

@@ -168,9 +168,16 @@ class GatewayCall final : public HttpStream {
     }
     Requests requests;
     if (!memory_.Open()) return ErrTooManyRequests();
+    MemoryHold earlier(method_.admission.budget, MemoryBudget::kRequests);
+    size_t earlier_bytes = 0;
     for (const std::string& value : values) {
+      if (!requests.empty()) earlier_bytes += requests.back()->SpaceUsedLong();
+      if (earlier_bytes > MemoryBudget::kSmallBytes && !earlier.TryResize(earlier_bytes))
+        return ErrTooManyRequests();
       requests.push_back(NewMessage(described_->input_type()));
-      RAFTKV_RETURN_IF_ERROR(ParseJsonRequest(value, requests.back().get(), &memory_));
+      Status parsed = ParseJsonRequest(value, requests.back().get(), &memory_);
+      memory_.ReleaseRequest();
+      if (!parsed.ok()) return parsed;
     }
     return requests;
   }
