@@ -150,6 +150,7 @@ void KvStore::SwitchTo(uint64_t staged_id) {
                    " is not ahead of the applied index " +
                    std::to_string(current_.position.index.value()));
   const int64_t before = current_.revision;
+  held_history_.Release();
   Install(std::move(kv), std::move(contents).value());
   if (cluster_observer_) cluster_observer_();
   Report(before, {}, /*complete=*/false);
@@ -231,6 +232,16 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const int64_t before = current_.revision;
   // Watches must read past a raise in the store, which tells them of the compaction.
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to || applier.has_gaps();
+  // Watches may need longer for so many changes than a compaction needs to arrive.
+  constexpr size_t kManyChanges = 4096;
+  if (observed && (is_sliced || changes_.size() >= kManyChanges))
+    held_history_.Hold(applier.applied().revision);
+  if (was_raised) {
+    held_history_.Release();
+  } else if (applier.applied().compact_revision != current_.compact_revision) {
+    held_history_.BeforeCompaction(engine_->db(), applying_->kv, current_.compact_revision,
+                                   applier.applied().revision);
+  }
   const ValueLayout layout_before = current_.layout;
   current_ = applier.applied();
   const bool has_gaps = applier.has_gaps();

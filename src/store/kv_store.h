@@ -143,6 +143,8 @@ class KvStore {
   // Reads the changes of revisions from `request.from` on, until one of its limits is reached or
   // there are no more. Any thread; may wait for the disk.
   StatusOr<History> ReadHistory(const HistoryRequest& request) const;
+  // The store begins a hold at each large revision that is observed. The observer must end it.
+  HeldHistory* held_history() const { return &held_history_; }
   // Reads one version from memory and calls `use` with it, or with null if compaction has removed
   // it. Returns false, without a call, if the version would have to be read from disk. Any thread.
   bool UseVersionInMemory(std::string_view key, Revision revision,
@@ -348,6 +350,7 @@ class KvStore {
   Served* applying_ = nullptr;   // served_, without the mutex
   std::vector<Change> changes_;  // the current batch's changes, for the observer
 
+  mutable HeldHistory held_history_;
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms

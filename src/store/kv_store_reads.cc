@@ -169,6 +169,16 @@ StatusOr<KvStore::History> KvStore::ReadHistory(const HistoryRequest& request) c
   rocksdb::ManagedSnapshot snapshot(engine_->db());
   History history;
   const int64_t compact_revision = served->compact_revision.load();
+  // A compaction at `from` itself removes the versions that it replaced.
+  if (request.may_use_held && request.from <= compact_revision) {
+    if (const auto view = held_history_.Find(request.from)) {
+      auto held = store::ReadHistory(engine_->db(), view->kv, view->snapshot->snapshot(), request,
+                                     std::min(view->last, std::max(revision, request.from - 1)));
+      if (!held.ok()) return NoteDamage(held.status());
+      history.changes = *std::move(held);
+      return history;
+    }
+  }
   if (request.from < compact_revision) {
     history.compacted = compact_revision;
     return history;

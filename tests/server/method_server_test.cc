@@ -87,6 +87,7 @@ class StalledClientTest : public testing::Test {
       version.value = value;
       call->context.encoded_keys->Add(version);
     }
+    call->context.encoded_keys->EndList();
     etcdserverpb::RangeResponse answer;
     call->Finish(Status::Ok(), &answer);
   }

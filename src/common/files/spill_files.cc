@@ -61,13 +61,17 @@ SpillFile::~SpillFile() {
   space_->closer_.Post([space = space_, descriptor = descriptor_, size = size_] {
     if (descriptor >= 0) close(descriptor);
     space->used_bytes_ -= size;
+    --space->files_;
   });
 }
 
 std::shared_ptr<const DeferredBytes> SpillFile::Write(std::string_view bytes) {
-  has_failed_ = has_failed_ || !space_->Take(bytes.size());
+  constexpr int kFilesMax = 256;  // the store needs descriptors too
+  has_failed_ =
+      has_failed_ || (size_ == 0 && space_->files_ >= kFilesMax) || !space_->Take(bytes.size());
   if (has_failed_) return nullptr;
   const auto offset = static_cast<off_t>(size_);
+  if (size_ == 0 && !bytes.empty()) ++space_->files_;
   size_ += bytes.size();
   errno = ENOSPC;  // a short write sets no error
   has_failed_ = !Open() ||

@@ -42,6 +42,7 @@ class SpillSpace {
   const uint64_t reserve_bytes_;
   const FreeBytes free_bytes_;
   std::atomic<uint64_t> used_bytes_{0};
+  std::atomic<int> files_{0};
   WorkerPool closer_{1, "spill-closer"};
 };
 

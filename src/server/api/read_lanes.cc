@@ -179,7 +179,12 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
       if (has_place) EnterPhase(job.origin.trace, Phase::kRead);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
       if (self->has_given_up) wanted = ErrTooManyRequests();
-      if (!fits || self->has_given_up) CountRefusal();
+      if (!fits) {
+        CountRefusal();
+      } else if (self->has_given_up) {
+        const std::lock_guard counting(mutex_);
+        ++too_large_;  // it counts as refused, but doctor must not blame its size
+      }
     }
     return has_place && wanted.ok();
   };

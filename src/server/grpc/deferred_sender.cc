@@ -5,8 +5,8 @@
 namespace raftkv::server {
 
 DeferredSender::DeferredSender(rpc::EventLoop* loop, WorkerPool* readers, rpc::Stream* stream,
-                               EncodedMessage message)
-    : loop_(loop), readers_(readers), stream_(stream) {
+                               EncodedMessage message, bool answers_write)
+    : loop_(loop), readers_(readers), stream_(stream), answers_write_(answers_write) {
   stream_->BeginMessage(message.size());
   reader_ = std::make_shared<MessageReader>(std::move(message));
   SendWhatIsInMemory();
@@ -17,6 +17,7 @@ void DeferredSender::SendWhatIsInMemory() {
 }
 
 bool DeferredSender::OnSent() {
+  if (reader_ == nullptr) return false;
   if (reader_->is_done()) return true;
   readers_->Post([loop = loop_, reader = reader_, weak = weak_from_this()] {
     if (weak.expired()) return;
@@ -28,8 +29,17 @@ bool DeferredSender::OnSent() {
 }
 
 void DeferredSender::OnRead(const StatusOr<SharedBytes>& chunk) {
-  if (!chunk.ok())
+  if (reader_ == nullptr) return;
+  if (!chunk.ok()) {
+    Abandon();
+    if (answers_write_) {
+      return stream_->Finish(rpc::kInternalCode,
+                             "raftkv: the request was applied, but its large response could not be "
+                             "read back from this member's disk; don't send a write again",
+                             {{kOutcomeMeta, "applied"}});
+    }
     return stream_->Finish(ToGrpcCode(chunk.status().code()), chunk.status().message());
+  }
   stream_->ContinueMessage(*chunk);
   SendWhatIsInMemory();
 }

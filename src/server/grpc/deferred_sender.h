@@ -18,10 +18,12 @@ class DeferredSender : public std::enable_shared_from_this<DeferredSender> {
  public:
   // Begins to send. Send nothing else on the stream until OnSent has returned true.
   DeferredSender(rpc::EventLoop* loop, WorkerPool* readers, rpc::Stream* stream,
-                 EncodedMessage message);
+                 EncodedMessage message, bool answers_write);
 
   // Call it for each Stream::OnSent. Returns whether the whole message has left.
   bool OnSent();
+  // Frees the rest of the message. The caller must end the stream.
+  void Abandon() { reader_ = nullptr; }
 
  private:
   void SendWhatIsInMemory();
@@ -30,6 +32,7 @@ class DeferredSender : public std::enable_shared_from_this<DeferredSender> {
   rpc::EventLoop* const loop_;
   WorkerPool* const readers_;
   rpc::Stream* const stream_;
+  const bool answers_write_;
   std::shared_ptr<MessageReader> reader_;  // a running read shares it
 };
 

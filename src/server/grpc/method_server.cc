@@ -63,10 +63,13 @@ class MethodServer::Incoming final : public rpc::Stream {
     return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
   }
   // Works like Send, but the message need not be in memory.
-  void SendAny(EncodedMessage&& message) {
+  void SendAny(EncodedMessage&& message, bool answers_write = false) {
     if (message.deferred.empty()) return Send(message);
     sender_ = std::make_shared<DeferredSender>(server_->loop_, &server_->chunk_readers_, this,
-                                               std::move(message));
+                                               std::move(message), answers_write);
+  }
+  void AbandonDeferred() {
+    if (sender_ != nullptr) sender_->Abandon();
   }
 
  protected:
@@ -249,6 +252,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   // Ends the call for the client. The method goes on, so a write may still take effect.
   void Expire() {
     client_left_.store(true, std::memory_order_relaxed);
+    stream_->AbandonDeferred();
     stream_->Finish(ToGrpcCode(Code::kDeadlineExceeded), "context deadline exceeded",
                     {{kOutcomeMeta, OutcomeOf(Status(Code::kOutcomeUnknown, ""))}});
   }
@@ -301,11 +305,15 @@ class MethodServer::UnaryCall final : public RequestCall {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
         stream_->ExemptUnsent();
         ReleaseEachPieceWhenSent(scan_token_, &answer_);
-        stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(),
-                                                    [this] { stream_->Cancel(); });
+      }
+      if (scan_token_ != nullptr || !answer_.deferred.empty()) {
+        stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(), [this] {
+          stream_->AbandonDeferred();
+          stream_->Cancel();
+        });
       }
       const bool may_have_borrowed = scan_token_ != nullptr && answer_.deferred.empty();
-      stream_->SendAny(std::exchange(answer_, {}));
+      stream_->SendAny(std::exchange(answer_, {}), stream_->method()->changes);
       if (may_have_borrowed) WatchBorrowedMemory();
     }
     End(status_);

@@ -114,6 +114,7 @@ store::HistoryRequest HistoryPass::BeginRead(size_t changes_max, size_t bytes_ma
   request.from = position_;
   request.from_sub = sub_;
   request.may_split_revision = true;
+  request.may_use_held = true;
   request.entries_max = changes_max;
   request.bytes_max = bytes_max;
   request.wanted = [index = &index_](std::string_view key) {

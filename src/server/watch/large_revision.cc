@@ -101,6 +101,7 @@ StatusOr<DeferredBytes::Chunk> EventRereader::Read(
     const std::shared_ptr<const MeasuredEvents>& events, uint32_t begin_sub, uint32_t end_sub) {
   constexpr size_t kCacheBytesMax = 2 << 20;
   constexpr size_t kCacheChunksMax = 256;
+  ++reads_;
   std::unique_lock lock(mutex_);
   for (const Cached& cached : cache_) {
     if (cached.begin_sub == begin_sub && cached.end_sub == end_sub &&
@@ -128,6 +129,7 @@ StatusOr<DeferredBytes::Chunk> EventRereader::ReadStore(const MeasuredEvents& ev
   request.from = events.revision;
   request.from_sub = begin_sub;
   request.may_split_revision = true;
+  request.may_use_held = true;
   request.bytes_max = kEventChunkBytes;
   request.wanted = [&events](std::string_view key) {
     if (!events.keys.Contains(key)) return store::Wanted::kNothing;

@@ -2,10 +2,11 @@
 //
 // The first reading only measures the events, because a gRPC message begins with its length. The
 // second makes them, in chunks, as fast as each client takes them. So a slow client holds one
-// chunk, and neither disk space nor a view of the store. If a compaction comes in between, the
+// chunk. If a compaction comes in between, and store::HeldHistory does not keep the revision, the
 // stream ends with an error before the revision's last byte.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -87,6 +88,8 @@ class EventRereader {
   // Returns the first events among the changes [begin_sub, end_sub). Waits for the disk.
   StatusOr<DeferredBytes::Chunk> Read(const std::shared_ptr<const MeasuredEvents>& events,
                                       uint32_t begin_sub, uint32_t end_sub);
+  // Returns how often Read was called.
+  uint64_t reads() const { return reads_.load(); }
 
  private:
   struct Cached {
@@ -100,6 +103,7 @@ class EventRereader {
                                            uint32_t end_sub) const;
 
   const store::KvStore* const store_;
+  std::atomic<uint64_t> reads_{0};
   std::mutex mutex_;
   std::deque<Cached> cache_;
   size_t cache_bytes_ = 0;

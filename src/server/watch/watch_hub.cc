@@ -40,6 +40,7 @@ WatchHub::WatchHub(const WatchHubOptions& options, const store::KvStore* store, 
       memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max,
               options.limits.may_borrow),
       rereader_(std::make_shared<EventRereader>(store)),
+      held_history_(store->held_history()),
       live_(rng_.Next()),
       head_(store->revision()),
       recent_first_(head_ + 1) {
@@ -82,7 +83,8 @@ void WatchHub::Open(WatchClient* client, bool requires_leader) {
   // A stream is of no use without room for a few watches.
   if (const Status room = CheckMemory(2 * kWatchStreamBytes); !room.ok()) {
     ++refused_;
-    return client->Finish(room);
+    // Go's client tries again only after this code.
+    return client->Finish(Status(Code::kUnavailable, room.message()));
   }
   auto stream = std::make_unique<WatchStream>(++last_stream_, client, &options_.limits, &memory_);
   stream->requires_leader = requires_leader;
@@ -328,6 +330,7 @@ void WatchHub::Work() {
   }
   touched_.clear();
   closed_.clear();
+  ReviewHeldHistory();
   if (watches_ == 0) io_->WantChanges(false);
 }
 

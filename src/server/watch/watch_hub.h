@@ -210,6 +210,7 @@ class WatchHub {
   void Resume(Watch* watch, Cause cause);
   void CancelCompacted(Watch* watch, int64_t compact_revision);
   void ResumeStarved();
+  void ReviewHeldHistory();
   void StepPasses();
   bool IsInMemory(const HistoryPass& pass) const;
   void Replay(HistoryPass* pass);
@@ -227,6 +228,11 @@ class WatchHub {
   EventMemory memory_;
   SharedPieces shared_pieces_;
   const std::shared_ptr<EventRereader> rereader_;
+  store::HeldHistory* const held_history_;
+  bool is_holding_ = false;
+  Clock::time_point hold_began_;
+  Clock::time_point hold_used_;  // when history was last read
+  uint64_t rereads_seen_ = 0;
   std::unordered_map<WatchClient*, std::unique_ptr<WatchStream>> streams_;
   uint64_t last_stream_ = 0;
   std::vector<std::unique_ptr<WatchStream>> closed_;  // until the end of the turn

@@ -20,7 +20,8 @@ void WatchHub::Resume(Watch* watch, Cause cause) {
   if (const int64_t compacted = io_->CompactRevision(); watch->next < compacted) {
     if (Mutated(Mutation::kCompactionSkipped)) {
       watch->next = compacted;
-    } else if (watch->next <= head_) {
+    } else if (watch->next <= head_ &&
+               (cause == Cause::kCreated || !held_history_->Find(watch->next))) {
       return CancelCompacted(watch, compacted);
     }
   }
@@ -51,6 +52,26 @@ void WatchHub::CancelCompacted(Watch* watch, int64_t compact_revision) {
   watch->stream->Answer(std::move(response));
   Touch(watch->stream);
   Forget(watch);
+}
+
+// Held history takes disk space, so it goes once no watch needs it, or none reads on.
+void WatchHub::ReviewHeldHistory() {
+  constexpr std::chrono::seconds kUnusedMax{5};
+  constexpr std::chrono::minutes kHoldMax{5};
+  if (held_history_->held_for() == 0) {
+    is_holding_ = false;
+    return;
+  }
+  if (!std::exchange(is_holding_, true)) hold_began_ = hold_used_ = now_;
+  const uint64_t rereads = rereader_->reads();
+  if (std::exchange(rereads_seen_, rereads) != rereads || passes_[read_lane_]->is_reading()) {
+    hold_used_ = now_;
+  }
+  // Streamed events share the rereader until they are sent.
+  const bool is_needed = stats().behind > 0 || rereader_.use_count() > 1;
+  if (is_needed && now_ - hold_used_ < kUnusedMax && now_ - hold_began_ < kHoldMax) return;
+  held_history_->Release(watches_ == 0 ? INT64_MAX : head_);
+  is_holding_ = false;
 }
 
 void WatchHub::ResumeStarved() {
@@ -88,8 +109,10 @@ void WatchHub::StepPasses() {
 }
 
 bool WatchHub::IsInMemory(const HistoryPass& pass) const {
-  return !pass.NeedsStore() &&
-         pass.NextRevision() >= std::max(recent_first_, io_->CompactRevision());
+  const int64_t next = pass.NextRevision();
+  if (pass.NeedsStore() || next < recent_first_) return false;
+  const int64_t compacted = io_->CompactRevision();
+  return next > compacted || (next == compacted && !held_history_->Find(next));
 }
 
 void WatchHub::Replay(HistoryPass* pass) {
@@ -136,6 +159,7 @@ void WatchHub::BeginRead() {
 void WatchHub::OnHistory(uint64_t read, StatusOr<store::KvStore::History> history) {
   HistoryPass& pass = *passes_[read];
   pass.EndRead();
+  hold_used_ = now_;
   if (!history.ok()) {
     for (WatchStream* stream : pass.JoinedStreams()) {
       if (!stream->closed) Finish(stream, history.status());

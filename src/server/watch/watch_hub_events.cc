@@ -40,8 +40,8 @@ void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
   PlaceHeld();
 }
 
-// The live watches must read what happened, unless their keys are outside `bounds`. This is rare: a revision was large, a snapshot was
-// installed, or the hub could not keep up.
+// The live watches must read what happened, unless their keys are outside `bounds`. This is rare:
+// a revision was large, a snapshot was installed, or the hub could not keep up.
 void WatchHub::OnUnknownChanges(int64_t last, const store::KeyBounds* bounds) {
   const int64_t first = std::exchange(head_, last) + 1;
   recent_.clear();
@@ -151,6 +151,7 @@ void WatchHub::PlaceHeld() {
   for (const Held& held : std::exchange(held_, {})) {
     Watch* const watch = held.watch;
     if (watch->place == Watch::Place::kLive) {
+      if (held.needs == Held::Needs::kDisk) held_history_->Hold(held.revision);
       watch->keys = std::make_unique<WatchedKeys>(live_.Remove(watch));
     } else {
       passes_[watch->lane]->Remove(watch);

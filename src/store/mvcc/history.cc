@@ -30,6 +30,35 @@ StatusOr<bool> GetRecord(rocksdb::DB* db, const rocksdb::ReadOptions& options,
 
 }  // namespace
 
+void HeldHistory::Hold(int64_t revision) {
+  const std::lock_guard lock(mutex_);
+  if (revision > held_for_.load()) held_for_ = revision;
+}
+
+void HeldHistory::Release(int64_t up_to) {
+  const std::lock_guard lock(mutex_);
+  if (held_for_.load() > up_to) return;
+  held_for_ = 0;
+  views_.clear();
+}
+
+void HeldHistory::BeforeCompaction(rocksdb::DB* db, const FamilyHandle& kv, int64_t first,
+                                   int64_t last) {
+  constexpr size_t kViewsMax = 256;
+  const std::lock_guard lock(mutex_);
+  if (held_for_.load() == 0) return;
+  if (views_.size() == kViewsMax) views_.erase(views_.begin());
+  views_.push_back(View{kv, std::make_shared<rocksdb::ManagedSnapshot>(db), first, last});
+}
+
+std::optional<HeldHistory::View> HeldHistory::Find(int64_t revision) const {
+  const std::lock_guard lock(mutex_);
+  for (const View& view : views_) {
+    if (view.first <= revision && revision <= view.last) return view;
+  }
+  return std::nullopt;
+}
+
 StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                                 const rocksdb::ReadOptions& options,
                                                 const FamilyHandle& kv, std::string_view key,

@@ -1,15 +1,18 @@
 // Reads past changes for watches that are behind.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string_view>
 #include <vector>
 
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
 
 #include "common/status.h"
 #include "store/engine/engine.h"
@@ -22,7 +25,7 @@ namespace raftkv::store {
 enum class Wanted : uint8_t { kNothing, kChange, kChangeAndReplaced };
 
 struct HistoryRequest {
-  int64_t from = 0;  // the first revision
+  int64_t from = 0;       // the first revision
   uint32_t from_sub = 0;  // the first change within it; see Changes::next_sub
   // Says what is wanted of a key. Called for each key that changed, on the reading thread.
   std::function<Wanted(std::string_view key)> wanted;
@@ -31,6 +34,36 @@ struct HistoryRequest {
   size_t bytes_max = 1 << 20;   // memory for the changes wanted
   // If set, it ends as soon as a limit is reached, even within a revision.
   bool may_split_revision = false;
+  bool may_use_held = false;  // it may read compacted revisions that HeldHistory still has
+};
+
+// Keeps history readable across compactions while watches read a large revision from the store.
+// During a hold, each compaction leaves a view of what it will remove. Thread-safe.
+class HeldHistory {
+ public:
+  // Shows the revisions `first` to `last`. Keep it only for one read.
+  struct View {
+    FamilyHandle kv;
+    std::shared_ptr<rocksdb::ManagedSnapshot> snapshot;
+    int64_t first = 0;
+    int64_t last = 0;
+  };
+
+  // Begins or extends the hold for the sake of `revision`.
+  void Hold(int64_t revision);
+  // Returns the newest such revision, or 0 if there is no hold.
+  int64_t held_for() const { return held_for_.load(); }
+  // Ends the hold, unless it is for a revision after `up_to`.
+  void Release(int64_t up_to = INT64_MAX);
+  // Call it before a compaction is published. `first` is the former compact revision.
+  void BeforeCompaction(rocksdb::DB* db, const FamilyHandle& kv, int64_t first, int64_t last);
+  // Returns the oldest view that shows `revision`.
+  std::optional<View> Find(int64_t revision) const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::atomic<int64_t> held_for_{0};
+  std::vector<View> views_;
 };
 
 // Reads the changes of revisions from `request.from` up to `to` at most; Changes::last says how far

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import json
 import random
+import time
 
 import grpc
 import pytest
@@ -102,6 +103,7 @@ def test_a_compaction_ends_the_stream_of_a_slow_watcher_before_the_revision_look
         node.client.delete(b"a/", b"a0")
         wait_until(lambda: node.metric("raftkv_watch_events_total") == 800, "the revision is being sent")
         node.client.compact(node.client.put(b"other", b"v").header.revision)
+        time.sleep(12)  # the stall itself: history is held for watchers that pause up to 5 s
         for stream in streams:
             stream.resume()
             with pytest.raises(RpcFailed) as failure:

@@ -153,6 +153,7 @@ TEST_F(LargeRevisionTest, ACompactionAtAnyMomentNeverLeavesHalfOfIt) {
       compaction.set_revision(node_.Revision() - 1 + beyond);
       node_.node.Apply(store::CommandType::kCompact, compaction);
       node_.node.CompactAll();
+      node_.Pass(std::chrono::minutes(6));  // the history is held no longer
       node_.Settle({client});
       EXPECT_TRUE(EventsOf(client).empty());
       if (!is_measured && beyond == 1) {
@@ -163,6 +164,28 @@ TEST_F(LargeRevisionTest, ACompactionAtAnyMomentNeverLeavesHalfOfIt) {
       node_.hub.Close(client, {Code::kCancelled, "the client has gone"});
     }
   }
+}
+
+TEST_F(LargeRevisionTest, ACompactionSparesLiveWatchesUntilTheyStall) {
+  HubNode node(Streaming(), nullptr, {.first_slice_bytes = 8 << 10, .slice_bytes = 8 << 10});
+  Fill(&node);
+  FakeClient* const reading = Watcher(&node, kAll);
+  Watcher(&node, kAll)->is_stalled = true;
+  node.node.Delete("k", "l");
+  const int64_t deleted_at = node.Revision();
+  for (int i = 0; i < 3; ++i) {
+    node.node.Put("k1", "v");
+    etcdserverpb::CompactionRequest compaction;
+    compaction.set_revision(node.Revision());
+    node.node.Apply(store::CommandType::kCompact, compaction);
+    node.node.CompactAll();
+  }
+  node.Settle({reading});
+  ASSERT_EQ(std::ssize(EventsOf(reading)), kKeys + 3);
+  EXPECT_EQ(reading->responses.at(0).events(0).prev_kv().value().size(), 800u);
+  EXPECT_TRUE(node.node.store().held_history()->Find(deleted_at).has_value());
+  node.Pass(std::chrono::seconds(6));
+  EXPECT_FALSE(node.node.store().held_history()->Find(deleted_at).has_value());
 }
 
 TEST_F(LargeRevisionTest, ALostPermissionCancelsTheWatchAfterTheLastFragment) {
@@ -208,7 +231,7 @@ TEST(WatchBudgetTest, KeysAndStreamsCountUntilTheyEnd) {
   EXPECT_FALSE(greedy->responses.at(40).canceled());
   EXPECT_NE(greedy->responses.back().cancel_reason().find("limit of 64 MiB"), std::string::npos);
   for (int i = 0; i < 100; ++i) node.Open(&clients.emplace_back());
-  EXPECT_EQ(clients.back().finished.value().code(), Code::kResourceExhausted);
+  EXPECT_EQ(clients.back().finished.value().code(), Code::kUnavailable);
 
   node.hub.Close(greedy, {Code::kCancelled, "the client has gone"});
   node.Open(&clients.emplace_back());
