@@ -92,7 +92,7 @@ uint64_t FillingCluster::Put() {
 
 uint64_t FillingCluster::PutAndDelete() {
   etcdserverpb::PutRequest put;
-  put.set_key("brief/" + RandomBytes(600));
+  put.set_key("brief/" + RandomBytes(300));
   put.set_value(RandomBytes(600));
   Append(store::CommandType::kPut, put);
   etcdserverpb::DeleteRangeRequest request;

@@ -22,6 +22,11 @@ bool HasMuchGarbage(const StateSize& size) {
          kGarbageShareMax * static_cast<double>(size.Bytes());
 }
 
+// Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
+bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
+  return !facts.is_damaged && (facts.is_disk_full || facts.free_bytes / 2 < options.reserve_bytes);
+}
+
 }  // namespace
 
 std::optional<std::chrono::milliseconds> ReclaimDelay(const StateSize& size, bool disk_is_full,
@@ -61,7 +66,7 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
     orders.cancels = lacks_room || facts.is_requested || facts.is_damaged;
   }
   // The limit is in force before a compaction begins, because one can fill the disk between two steps.
-  if (facts.is_disk_full && !facts.is_damaged)
+  if (IsCompactionLimited(options_, facts))
     orders.compaction_limit =
         rewrite_ && rewrite_->HoldsCompaction(facts) ? 0 : MarkerBytesPerFlush(options_, facts);
   if (!rewrite_ && !orders.cancels) Begin(NextTierJob(facts), &orders);
@@ -131,8 +136,11 @@ void MergePlanner::LookForGarbage(const MergeFacts& facts) {
 
 bool MergePlanner::IsRewriteDue(const MergeFacts& facts) const {
   if (facts.is_damaged) return false;
-  // Only a rewrite keeps a compaction from filling the disk.
-  if (facts.is_disk_full && facts.is_compacting()) return true;
+  // A compaction that has reached its limit waits for a rewrite's flush.
+  if (IsCompactionLimited(options_, facts) && facts.is_compacting() &&
+      facts.unflushed_bytes >= MarkerBytesPerFlush(options_, facts)) {
+    return true;
+  }
   if (!due_at_ || facts.now < *due_at_) return false;
   if (facts.now < rewrites_rest_until_ && !facts.is_disk_full) return false;
   if (!failure_ || facts.now >= failure_->time + minutes(30)) return true;

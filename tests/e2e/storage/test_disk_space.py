@@ -130,6 +130,7 @@ def test_one_delete_of_very_many_small_keys_ends_the_alarm(on_volume):
     assert node.client.range(b"0", b":", count_only=True).count == kept.count and last_group(node).kvs == kept.kvs
 
 
+@pytest.mark.quiet
 @pytest.mark.deadline(200)
 def test_a_compaction_whose_deletions_exceed_the_reserve_ends_the_alarm(on_volume):
     """The deletion of an old version holds its key, and these keys take 38 MB that do not compress."""
