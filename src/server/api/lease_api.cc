@@ -214,7 +214,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
 }
 
 void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
-  if (parts_.gate->auth_is_off()) {
+  if (!parts_.path->IsStartingFor(context) && parts_.gate->auth_is_off()) {
     parts_.leases->Renew(id, std::move(done));
     return;
   }
