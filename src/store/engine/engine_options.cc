@@ -8,6 +8,7 @@
 #include <rocksdb/version.h>
 
 #include "store/engine/kv_prefix.h"
+#include "store/engine/long_key_blocks.h"
 #include "store/engine/write_room.h"
 #include "store/files/wal_file_system.h"
 
@@ -210,6 +211,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   // A put reads one block for one key where the cache does not have it: in a smaller one less is
   // read, checked and kept that nobody asked for. 4 KiB was no better than 8.
   table.block_size = 8 << 10;
+  table.flush_block_policy_factory = std::make_shared<LongKeyBlocks>();
   // One filter entry per user key, not per version (kv_prefix.h): a put of a new key looks at no
   // data block. Whole keys are never asked for. Not partitioned: in 7.8 partitioned filters without
   // whole keys can miss data in backward seeks (rocksdb PR 12872, fixed in 9.5), and a missed

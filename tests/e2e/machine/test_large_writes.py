@@ -31,6 +31,7 @@ def wait_for_revision(node, revision):
     wait_until(is_reached, f"{node} has revision {revision}", 60)
 
 
+@pytest.mark.quiet
 def test_a_large_lease_expires_on_all_members_in_one_revision(make_cluster):
     cluster = make_cluster(3, memory_limit_bytes=LIMIT, heartbeat_ms=100, election_ms=3000).start()
     with Client(cluster.leader().address, 200) as client, Renewals(Leases(client)) as renewals:

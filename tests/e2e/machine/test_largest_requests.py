@@ -1,6 +1,7 @@
 """The largest permitted request of each kind stays within the memory limit, beside other clients.
 
-The seed chooses their order, their bytes and the number of processors."""
+The seed chooses their order, their bytes and the number of processors. Only `make test-perf` sends the full
+numbers of keys and operations, which takes minutes."""
 
 import os
 import random
@@ -22,7 +23,7 @@ WRITE_RESPONSE_BYTES_MAX = 64 << 20
 
 
 class Requests:
-    """Each method prepares and sends one kind. `share` is the part of the limits on keys that is used."""
+    """Each method prepares and sends one kind. `share` is the part of the limits on counts that is used."""
 
     def __init__(self, client, dice, share):
         self.client, self.dice, self.share = client, dice, share
@@ -72,10 +73,10 @@ class Requests:
         assert (kept.version, kept.value) == (2, self.bytes)
 
     def most_operations(self):
-        keys = [b"~" + n.to_bytes(3, "big") for n in self.dice.sample(range(1 << 24), 154_000)]
+        keys = [b"~" + n.to_bytes(3, "big") for n in self.dice.sample(range(1 << 24), int(154_000 * self.share))]
         for operation in (put_op, lambda key: field(1, field(1, key)), lambda key: field(3, field(1, key))):
             request = nested_txn([operation(key) for key in keys])
-            assert 0.99 * REQUEST_BYTES_MAX < len(request)
+            assert 0.99 * REQUEST_BYTES_MAX * self.share < len(request)
             send_txn(self.client, request)
             assert self.client.prefix(b"~", count_only=True).count in (0, len(keys))
         assert self.delete(b"~").deleted == 0
@@ -107,7 +108,7 @@ class Neighbour(Background):
     """Renews a lease and reads a key all the time."""
 
     def __init__(self, client):
-        super().__init__((self.run, client, Leases(client).grant(60).ID))
+        super().__init__((self.run, client, Leases(client).grant(600).ID))
         self.outcomes = set()
 
     def run(self, client, lease):
@@ -120,7 +121,7 @@ class Neighbour(Background):
                     self.outcomes.add(error.text)
 
 
-@pytest.mark.parametrize("share", [0.15, pytest.param(1, marks=pytest.mark.quiet)])
+@pytest.mark.parametrize("share", [0.04, pytest.param(1, marks=pytest.mark.quiet)])
 def test_the_largest_requests_stay_within_the_limit(make_cluster, share):
     print(f"Replay with RAFTKV_SEED={SEED}")
     dice = random.Random(SEED)
@@ -140,7 +141,7 @@ def test_the_largest_requests_stay_within_the_limit(make_cluster, share):
             revision = client.put(b"neighbour", b"").header.revision
             assert watch.events(1, timeout_s=120)[0].kv.mod_revision == revision
             assert_peak_below(node)
-    assert neighbour.outcomes == {60}
+    assert neighbour.outcomes == {600}
     node.kill()
     assert node.start().wait_ready(100).client.range(b"neighbour").kvs[0].mod_revision == revision
     assert_peak_below(node)
