@@ -91,7 +91,7 @@ TEST(ApplyLoop, AnExpiryIsAppliedAndTimedApartFromOtherWrites) {
 // Where answers take much memory, they are given before all that was pending is applied.
 TEST(ApplyLoop, LargeAnswersAreGivenBatchByBatch) {
   TestNode node;
-  node.Put("k", std::string(22 << 20, 'v'));
+  node.Put("k", std::string(3 << 20, 'v'));
   std::vector<uint64_t> ends;
   std::vector<std::pair<size_t, size_t>> answers;  // batches before it, bytes
   {
@@ -118,7 +118,7 @@ TEST(ApplyLoop, LargeAnswersAreGivenBatchByBatch) {
     loop.Submit(std::move(batch));
   }
   EXPECT_EQ(ends, (std::vector<uint64_t>{5, 6}));
-  EXPECT_EQ(answers, (std::vector<std::pair<size_t, size_t>>{{0, 22}, {0, 22}, {0, 22}, {1, 22}}));
+  EXPECT_EQ(answers, (std::vector<std::pair<size_t, size_t>>{{0, 3}, {0, 3}, {0, 3}, {1, 3}}));
 }
 
 TEST(ApplyLoop, CompactionRunsToItsEndWhileIdle) {
