@@ -91,7 +91,8 @@ def test_too_many_open_calls_leave_room_for_puts(make_cluster, path, message, co
         node.client.put(b"k", b"v", timeout_s=60)
         assert_probes_work(node)
         assert_peak_below(node, SMALL)
-        assert refusals(node, "clients")
+        # Streams of watches also have a share of their own, which is smaller.
+        assert refusals(node, "clients") + node.metric("raftkv_watches_refused_total")
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the calls' memory is free", 60)
 
 
