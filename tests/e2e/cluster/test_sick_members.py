@@ -193,6 +193,26 @@ def test_a_lock_that_waits_on_a_stuck_member_is_sent_away(start):
     wait_until(lambda: leader.client.prefix(b"l/").count == 1, "the key of the failed call is gone")
 
 
+def test_a_failed_lock_call_leaves_the_key_that_its_client_may_have_adopted(start):
+    cluster = start()
+    leader, node = cluster.leader(), cluster.follower()
+    locks = Service(leader.client, "v3lockpb.Lock")
+    held = locks.Lock(name=b"l").key
+    lease = Leases(node.client).grant(600).ID
+    waiter = Service(node.client, "v3lockpb.Lock").start("Lock", name=b"l", lease=lease)
+    wait_until(lambda: node.metric("raftkv_watches") > 0, "the second client waits")
+    node.disk.hang("syncs")
+    leader.client.put(b"k", b"v")
+    assert "this member is stuck" in waiter.exception().details()
+    locks.Unlock(key=held)
+    # Go's concurrency.Mutex takes the lock like this: it only reads that its key is the oldest.
+    (adopted,) = leader.client.prefix(b"l/").kvs
+    node.disk.heal()
+    assert_recovers(node)
+    time.sleep(4)  # several rounds of the member's retries
+    assert list(leader.client.prefix(b"l/").kvs) == [adopted]
+
+
 @pytest.mark.parametrize("pause_begins", ["while it waits", "before it asks"])
 def test_a_lock_outlasts_a_pause_of_its_members_disk(start, pause_begins):
     cluster = start()

@@ -20,9 +20,6 @@ constexpr int64_t kDefaultTtlS = 60;  // as etcd's
 // A waiter that never learns that it has the lock blocks all behind it. So it stays at a stuck member
 // only for as long as a disk may pause.
 constexpr auto kStuckWaitMax = std::chrono::seconds(4);
-// The key of a failed call stays for a moment, so that its client can keep its place by asking
-// another member.
-constexpr int kTicksToAskAgain = 3;
 
 // As Go prints it.
 std::string HexOf(int64_t lease) {
@@ -57,19 +54,16 @@ bool IsPassingQueueError(const Status& status) {
          status.code() == Code::kDropped;
 }
 
-// Repeats the deletion until it is applied, or refused for good.
-void RemoveFromQueue(const QueueParts* parts, const TxnRequest& removal,
-                     const RequestContext& context, int delay_ticks) {
-  if (delay_ticks > 0) {
-    parts->retries->Add([=](bool is_stopping) {
-      if (!is_stopping) RemoveFromQueue(parts, removal, context, delay_ticks - 1);
-    });
-    return;
-  }
+// Repeats the deletion until it is applied, or refused for good. That can take any time, so it is
+// safe only for a key that no client can use again.
+void KeepRemovingFromQueue(const QueueParts* parts, const TxnRequest& removal,
+                           const RequestContext& context) {
   parts->Txn(removal, context, [=](const Status& status, TxnResponse&&) {
     if (IsPassingQueueError(status) || status.reason() == Reason::kNoLeader ||
         status.code() == Code::kResourceExhausted) {
-      RemoveFromQueue(parts, removal, context, /*delay_ticks=*/1);
+      parts->retries->Add([=](bool is_stopping) {
+        if (!is_stopping) KeepRemovingFromQueue(parts, removal, context);
+      });
     }
   });
 }
@@ -131,27 +125,8 @@ void ContendCall::Enter() {
               });
 }
 
-// For a client that has left, a second put could overwrite what it has proclaimed since. So the key
-// is only read, and then treated as one that another call may share. If it was put more than once,
-// a later call may have taken it over, so it stays.
-void ContendCall::EnterAgain() {
-  if (!HasLeft()) return Enter();
-  RangeRequest request;
-  request.set_key(place_.key);
-  parts_->Range(std::move(request), Context(),
-                [this, self = shared_from_this()](const Status& status, auto&& response) {
-                  if (!status.ok())
-                    return RetryOrGiveUp(status, IsPassingQueueError(status),
-                                         &ContendCall::EnterAgain);
-                  if (!response.kvs().empty() && response.kvs(0).version() == 1) {
-                    may_have_entered_ = false;
-                    joined_ = true;
-                    written_ = response.kvs(0).mod_revision();
-                    place_.created = response.kvs(0).create_revision();
-                  }
-                  OnLeft();
-                });
-}
+// For a client that has left, a second put could overwrite what it has proclaimed since.
+void ContendCall::EnterAgain() { return HasLeft() ? OnLeft() : Enter(); }
 
 void ContendCall::OnEntered(const Status& status, const TxnResponse& response) {
   if (!status.ok()) {
@@ -200,6 +175,7 @@ void ContendCall::OnLooked(const Status& status, const TxnResponse& response) {
     return RetryOrGiveUp(AsQueueError(status), may_pass, &ContendCall::Look);
   }
   stuck_since_.reset();
+  if (!HasLeft()) is_delayed_ = false;
   const auto& own = response.responses(0).response_range().kvs();
   const auto& before = response.responses(1).response_range().kvs();
   if (own.empty() || own[0].create_revision() != place_.created) {
@@ -226,7 +202,15 @@ void ContendCall::Own(const ResponseHeader& header) {
   call()->Finish(Status::Ok());
 }
 
-void ContendCall::OnLeft() { GiveUp({Code::kCancelled, "the client has gone"}, /*delay_ticks=*/0); }
+// The deletion is tried only once, because the client may soon use its key again. Without the
+// revision of its put, this call can't tell its key from that of a later call, so the key stays.
+void ContendCall::OnLeft() {
+  if (claim_.lease != 0 && !may_have_entered_) {
+    if (parts_->path->health().misses_changes()) is_delayed_ = true;
+    parts_->Txn(KeyRemoval(), RemovalContext(), [](const Status&, TxnResponse&&) {});
+  }
+  GiveUp({Code::kCancelled, "the client has gone"});
+}
 
 void ContendCall::OnWatchFailed(const Status& status) {
   RetryOrGiveUp(status, status.reason() == Reason::kMemberStuck, &ContendCall::Look);
@@ -238,22 +222,31 @@ void ContendCall::RetryOrGiveUp(const Status& status, bool may_pass, void (Conte
   if (!health.misses_changes()) stuck_since_.reset();
   if (health.misses_changes() && !stuck_since_) stuck_since_ = now;
   if ((!may_pass && !health.is_stuck()) || now - stuck_since_.value_or(now) >= kStuckWaitMax) {
-    return GiveUp(status, kTicksToAskAgain);
+    return GiveUp(status);
   }
+  is_delayed_ = true;
   parts_->retries->Add([this, self = shared_from_this(), step](bool is_stopping) {
-    return is_stopping ? GiveUp(ErrStopped(), kTicksToAskAgain) : (this->*step)();
+    return is_stopping ? GiveUp(ErrStopped()) : (this->*step)();
   });
 }
 
-void ContendCall::GiveUp(const Status& status, int delay_ticks) {
-  // Without the revision of its put, this call can't tell its key from that of a later call, which
-  // may own the lock.
-  if (may_have_entered_) return call()->Finish(OutcomeUnknown(status));
+// A client that gets an error may go on with its lease at another member. Go's package concurrency
+// then adopts the key without writing it, so no comparison could keep a deletion from taking the lock
+// from its owner. But no client knows a lease that this call has granted.
+void ContendCall::GiveUp(const Status& status) {
+  if (claim_.lease == 0 && status.reason() != Reason::kStopped) {
+    TxnRequest removal;
+    removal.add_success()->mutable_request_delete_range()->set_key(place_.key);
+    KeepRemovingFromQueue(parts_, removal, RemovalContext());
+  }
+  call()->Finish(may_have_entered_ ? OutcomeUnknown(status) : status);
+}
+
+RequestContext ContendCall::RemovalContext() const {
   RequestContext context = Context();
   context.requires_leader = false;
   context.leaves_queue = true;
-  RemoveFromQueue(parts_, KeyRemoval(), context, delay_ticks);
-  call()->Finish(status);
+  return context;
 }
 
 TxnRequest ContendCall::KeyRemoval() const {
@@ -264,7 +257,7 @@ TxnRequest ContendCall::KeyRemoval() const {
   compare->set_result(Compare::EQUAL);
   compare->set_mod_revision(written_);  // no other call has taken the key over
   etcdserverpb::RequestOp* deletion = request.add_success();
-  if (joined_) {
+  if (joined_ || is_delayed_) {
     // The key is deleted only if an older one exists. Otherwise another call of the same client may
     // already have been given the lock.
     TxnRequest* if_waiting = deletion->mutable_request_txn();

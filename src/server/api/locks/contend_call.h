@@ -62,8 +62,9 @@ class ContendCall : public WaitingCall {
   void Own(const etcdserverpb::ResponseHeader& header);
   // Repeats `step` in a moment if the error `may_pass` or the member is stuck, and otherwise gives up.
   void RetryOrGiveUp(const Status& status, bool may_pass, void (ContendCall::*step)());
-  // Ends the call with an error, and deletes its key after `delay_ticks` ticks of the RetryQueue.
-  void GiveUp(const Status& status, int delay_ticks);
+  // Ends the call with an error. Deletes its key only if the call has granted the lease itself.
+  void GiveUp(const Status& status);
+  RequestContext RemovalContext() const;
   etcdserverpb::TxnRequest KeyRemoval() const;
 
   Claim claim_;
@@ -71,6 +72,7 @@ class ContendCall : public WaitingCall {
   int64_t written_ = 0;  // the revision of this call's own change of the key
   bool joined_ = false;  // the key was there before this call
   bool waited_ = false;
+  bool is_delayed_ = false;        // a deletion may take effect well after the client has left
   bool may_have_entered_ = false;  // a put of the key has ended with an unknown outcome
   std::optional<std::chrono::steady_clock::time_point> stuck_since_;
 };
