@@ -145,6 +145,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
                       const Status& refused) {
   // First, so that every later revision comes with its changes.
   io_->WantChanges(true);
+  held_history_->KeepAfter(0, now_);  // until the end of the turn
   const int64_t revision = io_->Revision();
   // Without watches the store has reported nothing.
   if (watches_ == 0 && revision > head_) OnUnknownChanges(revision);

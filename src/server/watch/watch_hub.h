@@ -210,6 +210,7 @@ class WatchHub {
   void Resume(Watch* watch, Cause cause);
   void CancelCompacted(Watch* watch, int64_t compact_revision);
   void ResumeStarved();
+  void HoldHistory();
   void ReviewHeldHistory();
   void StepPasses();
   bool IsInMemory(const HistoryPass& pass) const;
@@ -229,9 +230,8 @@ class WatchHub {
   SharedPieces shared_pieces_;
   const std::shared_ptr<EventRereader> rereader_;
   store::HeldHistory* const held_history_;
-  bool is_holding_ = false;
-  Clock::time_point hold_began_;
-  Clock::time_point hold_used_;  // when history was last read
+  bool is_holding_ = false;      // watches fell behind because of a revision, not of their clients
+  Clock::time_point hold_used_;  // when history was last read, or the hold began
   uint64_t rereads_seen_ = 0;
   std::unordered_map<WatchClient*, std::unique_ptr<WatchStream>> streams_;
   uint64_t last_stream_ = 0;

@@ -54,24 +54,23 @@ void WatchHub::CancelCompacted(Watch* watch, int64_t compact_revision) {
   Forget(watch);
 }
 
-// Held history takes disk space, so it goes once no watch needs it, or none reads on.
+void WatchHub::HoldHistory() {
+  is_holding_ = true;
+  hold_used_ = now_;
+}
+
+// Revisions that the hub has not seen yet are always held, because only their events tell whether
+// they are large. Older ones take disk space, so they go once no watch needs them, or none reads on.
 void WatchHub::ReviewHeldHistory() {
   constexpr std::chrono::seconds kUnusedMax{5};
-  constexpr std::chrono::minutes kHoldMax{5};
-  if (held_history_->held_for() == 0) {
-    is_holding_ = false;
-    return;
-  }
-  if (!std::exchange(is_holding_, true)) hold_began_ = hold_used_ = now_;
   const uint64_t rereads = rereader_->reads();
   if (std::exchange(rereads_seen_, rereads) != rereads || passes_[read_lane_]->is_reading()) {
     hold_used_ = now_;
   }
   // Streamed events share the rereader until they are sent.
-  const bool is_needed = stats().behind > 0 || rereader_.use_count() > 1;
-  if (is_needed && now_ - hold_used_ < kUnusedMax && now_ - hold_began_ < kHoldMax) return;
-  held_history_->Release(watches_ == 0 ? INT64_MAX : head_);
-  is_holding_ = false;
+  is_holding_ = (is_holding_ && stats().behind > 0) || rereader_.use_count() > 1;
+  if (is_holding_ && now_ - hold_used_ < kUnusedMax) return held_history_->KeepAfter(0, now_);
+  held_history_->KeepAfter(watches_ == 0 ? INT64_MAX : head_, now_);
 }
 
 void WatchHub::ResumeStarved() {

@@ -1,5 +1,6 @@
 // The part of WatchHub that gives changes to the watches that want them.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "common/mutation.h"
@@ -31,6 +32,9 @@ void WatchHub::OnChanges(std::shared_ptr<const store::Changes> changes) {
     return;
   }
   if (changes->first > head_ + 1) OnUnknownChanges(changes->first - 1);
+  // Watches may need longer for so many changes than a compaction needs to arrive.
+  constexpr size_t kManyChanges = 4096;
+  if (changes->list.size() >= kManyChanges) HoldHistory();
   const uint64_t events = events_;
   const ChangeRun run{changes, changes->list};
   Distribute({&run, 1}, changes->has_replaced, live_);
@@ -58,6 +62,7 @@ void WatchHub::OnUnknownChanges(int64_t last, const store::KeyBounds* bounds) {
       concerned.push_back(&watch);
     }
   }
+  if (!concerned.empty()) HoldHistory();
   for (Watch* watch : concerned) Resume(watch, Cause::kFellBehind);
 }
 
@@ -76,7 +81,18 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
                           const WatchIndex& index) {
   EventEncoder::Parts encoding;
   encoding.find_replaced = [this, has_replaced](const store::Change& change, const auto& use) {
-    if (!has_replaced) return io_->UseVersionInMemory(change.version.key, change.previous, use);
+    if (!has_replaced) {
+      // A compaction may just have removed the version. A read of the held history still finds it.
+      bool is_only_held = false;
+      const auto use_unless_held = [&](const store::KeyVersion* version) {
+        is_only_held =
+            version == nullptr && held_history_->Find(change.version.mod.main).has_value();
+        if (!is_only_held) use(version);
+      };
+      return io_->UseVersionInMemory(change.version.key, change.previous,
+                                     std::cref(use_unless_held)) &&
+             !is_only_held;
+    }
     use(change.replaced ? &*change.replaced : nullptr);
     return true;
   };
@@ -89,8 +105,9 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
       if (!matches_.empty() && matches_[0].change->version.mod.main != change.version.mod.main) {
         DeliverMatches(encoding);
       }
-      index.Match(change.version.key,
-                  [&](const Watchers& watchers) { matches_.push_back({&watchers, &change}); });
+      index.Match(change.version.key, [&](const Watchers& watchers) {
+        matches_.push_back({&watchers, &change});
+      });
     }
   }
   DeliverMatches(encoding);
@@ -151,7 +168,7 @@ void WatchHub::PlaceHeld() {
   for (const Held& held : std::exchange(held_, {})) {
     Watch* const watch = held.watch;
     if (watch->place == Watch::Place::kLive) {
-      if (held.needs == Held::Needs::kDisk) held_history_->Hold(held.revision);
+      if (held.needs == Held::Needs::kDisk) HoldHistory();
       watch->keys = std::make_unique<WatchedKeys>(live_.Remove(watch));
     } else {
       passes_[watch->lane]->Remove(watch);

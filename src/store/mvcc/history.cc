@@ -30,15 +30,23 @@ StatusOr<bool> GetRecord(rocksdb::DB* db, const rocksdb::ReadOptions& options,
 
 }  // namespace
 
-void HeldHistory::Hold(int64_t revision) {
+void HeldHistory::KeepAfter(int64_t served, Time now) {
+  static constexpr std::chrono::minutes kViewAgeMax{5};
   const std::lock_guard lock(mutex_);
-  if (revision > held_for_.load()) held_for_ = revision;
+  served_ = served;
+  now_ = now;
+  std::erase_if(views_, [&](const View& view) {
+    return view.last <= served || now - view.taken >= kViewAgeMax;
+  });
 }
 
-void HeldHistory::Release(int64_t up_to) {
+void HeldHistory::Hold(int64_t revision) {
   const std::lock_guard lock(mutex_);
-  if (held_for_.load() > up_to) return;
-  held_for_ = 0;
+  if (revision <= served_) served_ = revision - 1;
+}
+
+void HeldHistory::Release() {
+  const std::lock_guard lock(mutex_);
   views_.clear();
 }
 
@@ -46,9 +54,9 @@ void HeldHistory::BeforeCompaction(rocksdb::DB* db, const FamilyHandle& kv, int6
                                    int64_t last) {
   constexpr size_t kViewsMax = 256;
   const std::lock_guard lock(mutex_);
-  if (held_for_.load() == 0) return;
+  if (last <= served_) return;
   if (views_.size() == kViewsMax) views_.erase(views_.begin());
-  views_.push_back(View{kv, std::make_shared<rocksdb::ManagedSnapshot>(db), first, last});
+  views_.push_back(View{kv, std::make_shared<rocksdb::ManagedSnapshot>(db), first, last, now_});
 }
 
 std::optional<HeldHistory::View> HeldHistory::Find(int64_t revision) const {

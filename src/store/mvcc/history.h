@@ -1,7 +1,7 @@
 // Reads past changes for watches that are behind.
 #pragma once
 
-#include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -37,24 +37,28 @@ struct HistoryRequest {
   bool may_use_held = false;  // it may read compacted revisions that HeldHistory still has
 };
 
-// Keeps history readable across compactions while watches read a large revision from the store.
-// During a hold, each compaction leaves a view of what it will remove. Thread-safe.
+// Keeps history readable across compactions for watches that have yet to read it. A compaction that
+// overtakes them leaves a view of what it will remove. Thread-safe.
 class HeldHistory {
  public:
+  using Time = std::chrono::steady_clock::time_point;
+
   // Shows the revisions `first` to `last`. Keep it only for one read.
   struct View {
     FamilyHandle kv;
     std::shared_ptr<rocksdb::ManagedSnapshot> snapshot;
     int64_t first = 0;
     int64_t last = 0;
+    Time taken;
   };
 
-  // Begins or extends the hold for the sake of `revision`.
+  // Says that watches need only the revisions after `served`. Drops the views that show none of
+  // those, and views that have kept their disk space for too long.
+  void KeepAfter(int64_t served, Time now);
+  // Says that watches need `revision` too, until the next KeepAfter.
   void Hold(int64_t revision);
-  // Returns the newest such revision, or 0 if there is no hold.
-  int64_t held_for() const { return held_for_.load(); }
-  // Ends the hold, unless it is for a revision after `up_to`.
-  void Release(int64_t up_to = INT64_MAX);
+  // Drops all views.
+  void Release();
   // Call it before a compaction is published. `first` is the former compact revision.
   void BeforeCompaction(rocksdb::DB* db, const FamilyHandle& kv, int64_t first, int64_t last);
   // Returns the oldest view that shows `revision`.
@@ -62,7 +66,8 @@ class HeldHistory {
 
  private:
   mutable std::mutex mutex_;
-  std::atomic<int64_t> held_for_{0};
+  int64_t served_ = INT64_MAX;
+  Time now_;
   std::vector<View> views_;
 };
 

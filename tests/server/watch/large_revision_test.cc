@@ -188,6 +188,40 @@ TEST_F(LargeRevisionTest, ACompactionSparesLiveWatchesUntilTheyStall) {
   EXPECT_FALSE(node.node.store().held_history()->Find(deleted_at).has_value());
 }
 
+TEST_F(LargeRevisionTest, ACompactionThatOvertakesTheHubLosesNoPreviousValue) {
+  for (const int beyond : {0, 1}) {
+    for (const bool is_removed : {false, true}) {
+      HubNode node(Streaming());
+      Fill(&node);
+      FakeClient* const client = Watcher(&node, kAll);
+      node.node.Delete("k", "l");
+      node.node.Put("other", "v");
+      node.node.Compact(node.Revision() - 1 + beyond);
+      if (is_removed) node.node.CompactAll();
+      node.Settle({client});
+      ASSERT_EQ(std::ssize(EventsOf(client)), kKeys);
+      for (const auto& event : client->responses.at(0).events()) {
+        ASSERT_GE(event.prev_kv().value().size(), 800u);
+      }
+      EXPECT_FALSE(node.node.store().held_history()->Find(node.Revision()).has_value());
+    }
+  }
+}
+
+TEST_F(LargeRevisionTest, ACompactionSparesAWatchThatReadsAgainAfterAPause) {
+  FakeClient* const client = Watcher(&node_, kAll + std::string("fragment: true"));
+  node_.node.Delete("k", "l");
+  node_.node.Put("other", "v");
+  node_.Settle({});
+  node_.Pass(std::chrono::minutes(6));
+  node_.Acknowledge(client);
+  ASSERT_TRUE(client->responses.back().fragment());
+  node_.node.Compact(node_.Revision());
+  node_.node.CompactAll();
+  node_.Settle({client});
+  EXPECT_EQ(std::ssize(EventsOf(client)), kKeys);
+}
+
 TEST_F(LargeRevisionTest, ALostPermissionCancelsTheWatchAfterTheLastFragment) {
   FakeClient* const client = Watcher(&node_, kAll + std::string("fragment: true"));
   node_.node.Delete("k", "l");
