@@ -35,7 +35,7 @@ TEST(MemoryBudget, StopsLendingBeforeItWantsMemoryBack) {
 }
 
 TEST(MemoryBudget, RefusesConnectionsFirstAndProbesLastEvenIfLeasesHaveTakenTheirShare) {
-  MemoryBudget budget(256 << 20, 90 << 20, [] { return 0; });
+  MemoryBudget budget(256 << 20, 90 << 20, [] { return 200 << 20; });  // has nothing to lend
   EXPECT_TRUE(budget.Take(MemoryBudget::kLeases, 64 << 20));
   EXPECT_FALSE(budget.Take(MemoryBudget::kLeases, 64));
   for (const auto rank : {MemoryBudget::kConnection, MemoryBudget::kStream, MemoryBudget::kRenewal,
@@ -46,6 +46,36 @@ TEST(MemoryBudget, RefusesConnectionsFirstAndProbesLastEvenIfLeasesHaveTakenThei
   }
   EXPECT_LT(budget.lasting_bytes(), 140u << 20);
   EXPECT_EQ(budget.refusals(MemoryBudget::kClients), 5u);
+}
+
+TEST(MemoryBudget, LendsFreeMemoryToConnectionsAndKeepsRoomForCalls) {
+  uint64_t held = 100 << 20;
+  MemoryBudget budget(256 << 20, 90 << 20, [&held] { return held; });
+  const auto fill = [&budget](MemoryBudget::Rank rank) {
+    int taken = 0;
+    while (taken < 20'000 && budget.Take(MemoryBudget::kClients, 24 << 10, rank)) ++taken;
+    return taken;
+  };
+  EXPECT_EQ(fill(MemoryBudget::kConnection), 10'240);
+  held = 200 << 20;
+  EXPECT_EQ(fill(MemoryBudget::kCall), 32 * 1024 / 24);
+  EXPECT_GT(fill(MemoryBudget::kProbe), 600);
+  budget.Set(MemoryBudget::kClients, 0);
+  EXPECT_EQ(fill(MemoryBudget::kConnection), 4096) << "the loan ends when the clients leave";
+}
+
+TEST(MemoryBudget, AdmitsSmallWritesAfterLargeOnesHaveBorrowedBeyondThePool) {
+  uint64_t held = 20 << 20;
+  MemoryBudget budget(96 << 20, 34 << 20, [&held] { return held; });
+  for (int i = 0; i < 26; ++i) ASSERT_TRUE(budget.AddWrite(400'000));
+  held = 80 << 20;
+  EXPECT_FALSE(budget.AddWrite(400'000));
+  int admitted = 0;
+  while (admitted < 1000 && budget.AddWrite(1000)) ++admitted;
+  EXPECT_GT(admitted, 500);
+  EXPECT_LT(admitted, 1000);
+  for (int i = 0; i < 2; ++i) budget.RemoveWrite(1000);
+  EXPECT_TRUE(budget.AddWrite(1000));
 }
 
 TEST(MemoryBudget, AdmitsOneRequestBeyondThePoolIfMemoryIsFree) {

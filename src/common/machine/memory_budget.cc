@@ -32,7 +32,26 @@ bool MemoryBudget::Take(Use use, uint64_t bytes, Rank rank) {
   return true;
 }
 
-bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) const {
+bool MemoryBudget::AddWrite(uint64_t command_bytes) {
+  if (command_bytes == 0) return true;
+  const uint64_t bytes = kCopiesOfAWrite * command_bytes;
+  const uint64_t before = used_[kWrites].fetch_add(bytes, std::memory_order_relaxed);
+  // Small writes have a count of their own, because large ones can be far beyond the pool: they
+  // borrow, and the pool shrinks under them.
+  const uint64_t reserve = command_bytes <= kSmallBytes ? pool_bytes() / 12 : 0;
+  if (reserve > 0 && small_write_bytes_.fetch_add(bytes, std::memory_order_relaxed) < reserve)
+    return true;
+  return before < RoomFor(kWrites) + reserve || before < SpareBytes();
+}
+
+void MemoryBudget::RemoveWrite(uint64_t command_bytes) {
+  if (command_bytes == 0) return;
+  const uint64_t bytes = kCopiesOfAWrite * command_bytes;
+  used_[kWrites].fetch_sub(bytes, std::memory_order_relaxed);
+  if (command_bytes <= kSmallBytes) small_write_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
+}
+
+bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) {
   const uint64_t limit = limit_bytes();
   if (limit == 0) return true;
   const uint64_t wanted = before + bytes;
@@ -45,10 +64,36 @@ bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) con
   const uint64_t left = Rest(limit / 2, Rest(lasting_bytes(), used(use)));
   // Each use keeps a part to itself, so that leases can't lock out clients, nor clients leases.
   if (use != kClients) return wanted <= std::min(std::max(left, limit / 32), LastingShare(use));
-  if (wanted <= limit / 16) return true;
-  if (wanted > std::max(left, limit / 8) / kCall * rank) return false;
+  return FitsClients(std::max(left, limit / 8), before, bytes, rank);
+}
+
+bool MemoryBudget::FitsClients(uint64_t room, uint64_t before, uint64_t bytes, Rank rank) {
+  // The loan shrinks as clients leave. If the exchange fails, another thread has a newer value.
+  uint64_t lent = lent_bytes_;
+  const uint64_t needed = Rest(before, room / kCall * kConnection);
+  if (needed < lent && lent_bytes_.compare_exchange_strong(lent, needed)) lent = needed;
+
+  const uint64_t wanted = before + bytes;
+  if (wanted <= limit_bytes() / 16) return true;
+  // The loan raises the bounds of all ranks alike, so that calls and probes keep their room.
+  const uint64_t planned = room / kCall * rank;
   // The caches need a moment to make room. Calls are too frequent to measure the process for each.
-  return rank > kStream || !IsShort();
+  if (wanted <= planned + lent) return rank > kStream || !IsShort();
+  if (rank > kStream || !CanLendToClients(bytes)) return false;
+  lent_bytes_ = wanted - planned;
+  return true;
+}
+
+bool MemoryBudget::CanLendToClients(uint64_t bytes) const {
+  // This loan can't be called back, so it leaves what the smallest caches and budget need.
+  const uint64_t limit = limit_bytes();
+  const uint64_t most = Rest(limit, std::max(limit / 4, uint64_t{64} << 20));
+  // A connection takes its memory only after it is admitted, so measuring alone would let in any
+  // burst. An idle one takes less than four fifths of what it counts as.
+  if (lasting_bytes() + bytes > most / 4 * 5) return false;
+  // Sockets count against a container's limit, but not in the size of the process.
+  const uint64_t socket_bytes = used(kClients) / 6;
+  return held_bytes_() + socket_bytes + bytes <= most;
 }
 
 }  // namespace raftkv

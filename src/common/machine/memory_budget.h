@@ -3,7 +3,8 @@
 // Scans, writes, large requests and connections' buffers share one pool, so that each alone can be
 // large. Other work has a fixed share. What lasts for as long as clients like, such as connections
 // and leases, may take half of the limit, and the caches, the pool and the shares shrink to make
-// room for it (memory_plan.h). Nothing that members must compute alike depends on this.
+// room for it (memory_plan.h). Connections and streams may also borrow memory that is really free.
+// Nothing that members must compute alike depends on this.
 #pragma once
 
 #include <algorithm>
@@ -78,6 +79,9 @@ class MemoryBudget {
   uint64_t RoomFor(Use use) const;
   // Counts `bytes` if they fit. Otherwise it counts a refusal, and returns false.
   bool Take(Use use, uint64_t bytes, Rank rank = kCall);
+  // Counts a write in progress, whether or not it fits, until RemoveWrite. Returns whether it fits.
+  bool AddWrite(uint64_t command_bytes);
+  void RemoveWrite(uint64_t command_bytes);
   // Replaces the count of a use that is measured from time to time.
   void Set(Use use, uint64_t bytes) { used_[use].store(bytes, std::memory_order_relaxed); }
 
@@ -107,8 +111,13 @@ class MemoryBudget {
 
  private:
   static constexpr uint64_t kUnlimitedBytes = uint64_t{1} << 60;
+  // A command is also in the log writer's batch, and then in that of the apply thread.
+  static constexpr uint64_t kCopiesOfAWrite = 3;
 
-  bool Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) const;
+  bool Fits(Use use, uint64_t before, uint64_t bytes, Rank rank);
+  // Does the same for kClients, for which `room` is planned. Borrows more if it can.
+  bool FitsClients(uint64_t room, uint64_t before, uint64_t bytes, Rank rank);
+  bool CanLendToClients(uint64_t bytes) const;
   static uint64_t Rest(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
   uint64_t Share(uint64_t usual, uint64_t parts) const {
     return std::min(usual, work_bytes_ / parts);
@@ -120,6 +129,8 @@ class MemoryBudget {
   // These lie between the limit, which all threads read, and the counts, which they write.
   std::array<std::atomic<uint64_t>, kUses> refusals_{};
   std::array<std::atomic<uint64_t>, kUses> used_{};
+  std::atomic<uint64_t> small_write_bytes_{0};  // a part of kWrites
+  std::atomic<uint64_t> lent_bytes_{0};  // what kClients has borrowed beyond its planned room
 };
 
 // For parts that are used outside a node.

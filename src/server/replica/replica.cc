@@ -218,12 +218,17 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       waiting_writes_.pop_front();
       continue;
     }
+    if (IsTooLargeForNow(waiting_writes_.front().command)) {
+      FailWrite(waiting_writes_.front().done, ErrTooManyRequests());
+      waiting_writes_.pop_front();
+      continue;
+    }
     payloads.clear();
     size_t bytes = 0;
     while (payloads.size() < waiting_writes_.size() && payloads.size() < kProposeCommandsMax &&
            bytes < kProposeBytesMax) {
       std::string& command = waiting_writes_[payloads.size()].command;
-      if (store::FeatureLevelOf(command) > level) break;
+      if (store::FeatureLevelOf(command) > level || IsTooLargeForNow(command)) break;
       bytes += command.size();
       store::StampCommandTime(&command, time_ms);
       payloads.push_back(std::make_shared<const std::string>(std::move(command)));

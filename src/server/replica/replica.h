@@ -139,7 +139,9 @@ class Replica {
   // Gives Raft its shares of the budget, in place of those in its options.
   void FitTo(const MemoryBudget& memory) {
     const raft::Options usual;
-    core_->LimitMemory(memory.ForUncommittedEntries(usual.pending_bytes_max),
+    uncommitted_share_ = memory.ForUncommittedEntries(usual.pending_bytes_max);
+    // Only small writes get the additional half, so that large ones can't crowd them out.
+    core_->LimitMemory(uncommitted_share_ + uncommitted_share_ / 2,
                        memory.ForBuffer(usual.inflight_bytes_max),
                        memory.ForBuffer(usual.cache_bytes_max));
   }
@@ -252,6 +254,11 @@ class Replica {
   bool WaitsForRound(Time now);
   bool MustWaitForFormerLeader(const std::string& command, Time now) const;
   void ProposeWrites(uint64_t time_ms);
+  // Returns whether the command is large, and the log has room only for small ones.
+  bool IsTooLargeForNow(const std::string& command) const {
+    return command.size() > MemoryBudget::kSmallBytes &&
+           core_->log().held_bytes() > uncommitted_share_;
+  }
   void ExpireRequests(Time now);
   void FailDropped(const std::vector<LogPosition>& dropped);
   void FailWrite(store::ApplyCallback& done, Status status);
@@ -332,6 +339,7 @@ class Replica {
   uint64_t log_cuts_ = 0;
   uint64_t snapshots_installed_ = 0;
   uint64_t leader_changes_ = 0;
+  uint64_t uncommitted_share_ = UINT64_MAX;  // in bytes; FitTo sets it
   uint64_t proposals_ = 0;
   uint64_t proposals_failed_ = 0;
   uint64_t forwards_ = 0;

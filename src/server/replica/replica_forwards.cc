@@ -43,6 +43,7 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
   std::vector<uint64_t> ids;
   std::vector<uint64_t> invalid;
   std::vector<uint64_t> not_now;
+  std::vector<uint64_t> too_large;
   for (std::string& command : commands) {
     const uint64_t id = store::CommandRequestId(command);
     if (!time_ms || !is_in_term || MustWaitForFormerLeader(command, now)) {
@@ -58,12 +59,18 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
       invalid.push_back(id);
       continue;
     }
+    if (IsTooLargeForNow(command)) {
+      too_large.push_back(id);
+      continue;
+    }
     ids.push_back(id);
     store::StampCommandTime(&command, *time_ms);
     payloads.push_back(std::make_shared<const std::string>(std::move(command)));
   }
   if (!invalid.empty()) io_->RefuseForward(from, bound_to, invalid, ForwardRefusal::kInvalid);
   if (!not_now.empty()) io_->RefuseForward(from, bound_to, not_now, ForwardRefusal::kNotLeader);
+  if (!too_large.empty())
+    io_->RefuseForward(from, bound_to, too_large, ForwardRefusal::kOverloaded);
   if (payloads.empty()) return;
   const StatusOr<LogPosition> first = core_->Propose(payloads);
   if (!first.ok()) {
