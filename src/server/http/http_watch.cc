@@ -122,17 +122,22 @@ HttpAnswer LargeRevisionPiece(EncodedMessage message, bool keys_only) {
   return AnswerInParts(std::move(text), HttpAnswer::End::kMore);
 }
 
+HttpRefusal RefusalOfCanceledWatch(const etcdserverpb::WatchResponse& response) {
+  const std::string& text = response.cancel_reason();
+  const Reason reason = ReasonOfText(text);
+  if (reason == Reason::kPermissionDenied) return {403, "permission_denied", text};
+  // The query is valid, and errors of logins have known texts. That leaves the limits on watches.
+  if (reason == Reason::kNone && response.created())
+    return RefusalOf(Status(Code::kResourceExhausted, text));
+  return {401, "unauthenticated", text};
+}
+
 HttpAnswer PieceOf(const EncodedMessage& message, const WatchQuery& query) {
   if (!message.deferred.empty()) return LargeRevisionPiece(message, query.keys_only);
   const etcdserverpb::WatchResponse response = ParseWatchResponse(Join(message));
   const int64_t revision = response.header().revision();
   if (response.canceled() && response.compact_revision() == 0) {
-    // The client has no right to the keys, or has lost it.
-    const bool is_known = ReasonOfText(response.cancel_reason()) == Reason::kPermissionDenied;
-    const HttpRefusal reason{is_known ? 403 : 401,
-                             is_known ? "permission_denied" : "unauthenticated",
-                             response.cancel_reason()};
-    return LastPiece(reason, /*has_head=*/!response.created());
+    return LastPiece(RefusalOfCanceledWatch(response), /*has_head=*/!response.created());
   }
   if (response.canceled()) {
     // The client has missed events. If it comes back by itself, it is refused.
