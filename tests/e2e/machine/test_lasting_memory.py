@@ -1,6 +1,7 @@
 """What clients keep open or leave behind is refused before a node passes its memory limit. Probes still work."""
 
 import contextlib
+import http.client
 import resource
 import socket
 import ssl
@@ -28,6 +29,13 @@ def lasting(node, use):
     return node.metric(f'raftkv_memory_lasting_bytes{{by="{use}"}}')
 
 
+def allow_many_files():
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if files_max < 8192:
+        pytest.skip("needs 8,192 open files")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+
+
 def assert_probes_work(node):
     wait_until(node.ready, "the node is ready", 60)
     doctor = run_raftkvctl([node], "doctor")
@@ -43,10 +51,7 @@ LONG_HEAD = b"GET /version HTTP/1.1\r\n" + b"Cookie: %s\r\n" % (b"c" * 60) * 900
                           (LONG_HEAD, 1500, False)],
                          ids=["grpc", "tls", "http"])
 def test_too_many_connections_leave_those_before_them_alone(make_cluster, tmp_path, first_bytes, count, uses_tls):
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    if files_max < 8192:
-        pytest.skip("needs 8,192 open files")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    allow_many_files()
     node = limited_node(make_cluster, limit=SMALL)
     authority = Authority(tmp_path)
     context = ssl.create_default_context(cafile=authority.cert)
@@ -72,6 +77,28 @@ def test_too_many_connections_leave_those_before_them_alone(make_cluster, tmp_pa
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the connections' memory is free")
 
 
+def test_connections_borrow_memory_that_is_free(make_cluster):
+    allow_many_files()
+    node = limited_node(make_cluster).start().wait_ready()
+    with contextlib.ExitStack() as stack:
+        for _ in range(5000):
+            connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port), 60))
+            connection.sendall(GET)
+            assert connection.recv(1)
+        node.client.put(b"k", b"v", timeout_s=60)
+        assert_probes_work(node)
+        assert refusals(node, "clients") == 0
+        assert_peak_below(node)
+
+
+def test_rest_reports_a_watch_beyond_a_limit_as_429(make_cluster):
+    node = limited_node(make_cluster, max_watches=1).start().wait_ready()
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=60)) as rest:
+        rest.request("GET", "/v1/watch?key=" + "k" * 600)  # so long a key counts as two watches
+        with rest.getresponse() as response:
+            assert response.status == 429 and b"too many watches" in response.read()
+
+
 @pytest.mark.parametrize("path, message, count", [
     (b"/etcdserverpb.Watch/Watch", field(3), 15_000),
     (b"/etcdserverpb.Lease/LeaseKeepAlive", b"\x08\x01", 15_000),
@@ -92,7 +119,9 @@ def test_too_many_open_calls_leave_room_for_puts(make_cluster, path, message, co
         assert_probes_work(node)
         assert_peak_below(node, SMALL)
         # Streams of watches also have a share of their own, which is smaller.
-        assert refusals(node, "clients") + node.metric("raftkv_watches_refused_total")
+        wait_until(lambda: refusals(node, "clients") + node.metric("raftkv_watches_refused_total"),
+                   "the refusals are counted")
+        assert b"has refused" in run_raftkvctl([node], "doctor").stdout
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the calls' memory is free", 60)
 
 

@@ -250,7 +250,24 @@ class Examination {
             "memory, or more free disk space for temporary files.");
   }
 
+  void RefusedClients(const MemberOverview& member) {
+    if (const double times = MetricOf(member, "raftkv_memory_refusals_total"); times > 0) {
+      Warning(fmt::format("since {} started, its memory limit has refused {:.0f} of its clients' "
+                          "requests or connections",
+                          NameOf(member), times),
+              "The metric raftkv_memory_refusals_total says what had no room. If it still grows, "
+              "give the member more memory, or find the cause with 'raftkvctl clients'.");
+    }
+    if (const double watches = MetricOf(member, "raftkv_watches_refused_total"); watches > 0) {
+      Warning(fmt::format("since {} started, it has refused {:.0f} of its clients' watches",
+                          NameOf(member), watches),
+              "Look for a client that never cancels its watches. Otherwise raise --max-watches, or "
+              "the memory limit.");
+    }
+  }
+
   void Limits(const MemberOverview& member) {
+    RefusedClients(member);
     RefusedReads(member);
     const double open = MetricOf(member, "process_open_fds");
     const double limit = MetricOf(member, "process_max_fds");
