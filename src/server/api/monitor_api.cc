@@ -34,6 +34,9 @@ void AddToReport(const prometheus::MetricFamily& family, raftkvpb::ReportRespons
       if (std::ranges::any_of(series.label, is_kv)) {
         AddSamples(series.histogram, report->mutable_requests());
       }
+    } else if (family.name == "raftkv_memory_refusals_total") {
+      // A report has no labels, and `doctor` needs only the sum.
+      (*report->mutable_metrics())[family.name] += series.counter.value;
     } else if (series.label.empty() && family.type != prometheus::MetricType::Histogram) {
       const bool is_gauge = family.type == prometheus::MetricType::Gauge;
       (*report->mutable_metrics())[family.name] =

@@ -18,8 +18,6 @@ using Refused = peer::v1::ForwardRefused;
 
 // The maximum size of the commands of all client requests in progress. More are refused.
 constexpr size_t kInflightBytesMax = 256u << 20;
-// A command is also in the log writer's batch, and then in that of the apply thread.
-constexpr int64_t kCopiesOfACommand = 3;
 // The maximum number of unread batches from peers. More are dropped.
 constexpr size_t kPeerBatchesMax = 4096;
 
@@ -112,13 +110,8 @@ bool RaftLoop::Admit(size_t bytes, bool internal) {
   const size_t requests = inflight_.fetch_add(1, std::memory_order_relaxed);
   const size_t total = inflight_bytes_.fetch_add(bytes, std::memory_order_relaxed);
   MemoryBudget* const memory = options_.memory;
-  memory->Add(MemoryBudget::kWrites, kCopiesOfACommand * static_cast<int64_t>(bytes));
+  const bool fits = memory->AddWrite(bytes);
   if (internal) return true;
-  // Small ones get some more, so that large ones can't crowd them out.
-  const size_t spare = bytes <= MemoryBudget::kSmallBytes ? memory->pool_bytes() / 12 : 0;
-  const bool fits = bytes == 0 ||
-                    kCopiesOfACommand * total < memory->RoomFor(MemoryBudget::kWrites) + spare ||
-                    kCopiesOfACommand * total < memory->SpareBytes();
   if (requests < options_.inflight_max && total < kInflightBytesMax && fits) return true;
   if (!fits) memory->CountRefusal(MemoryBudget::kWrites);
   Depart(bytes);
@@ -126,7 +119,7 @@ bool RaftLoop::Admit(size_t bytes, bool internal) {
 }
 
 void RaftLoop::Depart(size_t bytes) {
-  options_.memory->Add(MemoryBudget::kWrites, -kCopiesOfACommand * static_cast<int64_t>(bytes));
+  options_.memory->RemoveWrite(bytes);
   inflight_.fetch_sub(1, std::memory_order_relaxed);
   inflight_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
