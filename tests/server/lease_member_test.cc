@@ -125,6 +125,19 @@ TEST_F(LeaseMemberTest, ALeaseIsNotRenewedWhileItsRevocationWaitsToBeApplied) {
   EXPECT_EQ(ttl_, 0);
 }
 
+TEST_F(LeaseMemberTest, OnlyAChangeOfRightsPutsACommittedRevocationInDoubt) {
+  LogGrant(8, 60);
+  Apply();
+  Show(node_.AppendNoop(), store::EncodeCommand(kMemberAttributes, 1, {}, ""));
+  Log(kLeaseRevoke, Revocation(8));
+  Commit();
+  EXPECT_EQ(Renew(8), 0);
+  Show(node_.AppendNoop(), store::EncodeCommand(kAuth, 1, {}, ""));
+  Log(kLeaseRevoke, Revocation(kLease));
+  Commit();
+  EXPECT_EQ(Renew(), std::nullopt);
+}
+
 TEST_F(LeaseMemberTest, ARevocationThatFailsOnlyDelaysARenewal) {
   Log(kLeaseRevoke, Revocation(8), {"client", 1});
   Apply();

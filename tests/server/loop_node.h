@@ -127,10 +127,10 @@ class LoopNode {
     return false;
   }
 
-  std::future<Status> Read(milliseconds timeout = {}) {
+  std::future<Status> Read(milliseconds timeout = {}, ReadNeeds needs = ReadNeeds::kEverything) {
     auto promise = std::make_shared<std::promise<Status>>();
-    loop_->ReadBarrier([promise](Status status) { promise->set_value(std::move(status)); },
-                       timeout);
+    loop_->ReadBarrier([promise](Status status) { promise->set_value(std::move(status)); }, timeout,
+                       /*internal=*/false, needs);
     return promise->get_future();
   }
 

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "common/etcd_errors.h"
+#include "rights.pb.h"
 #include "server/eventually.h"
 #include "server/loop_node.h"
 
@@ -233,6 +234,31 @@ TEST_F(RaftLoopTest, AReadWaitsUntilWhatIsCommittedIsApplied) {
   EXPECT_TRUE(Await(std::move(read)).ok());
   EXPECT_EQ(node.ValueOf("k"), "v2");
   EXPECT_TRUE(Await(std::move(behind)).status.ok());
+}
+
+TEST_F(RaftLoopTest, ProbesWaitForNoSettingAndLoginsOnlyForRights) {
+  LoopNode node(dir_, 1, options_);
+  node.loop().SetFeatureLevel(store::kFeatureLevel);
+  ASSERT_TRUE(Await(node.Put("k", "v1")).status.ok());
+  ApplyGate gate(&node);
+  Index last = node.store().applied().position.index;
+  const auto commit = [&](store::CommandType type, const std::string& body) {
+    last = last + 1;
+    node.loop().Write(store::EncodeCommand(type, last.value(), {}, body),
+                      [](store::ApplyResult&&) {});
+    EXPECT_TRUE(Eventually([&] { return node.loop().status().commit >= last; }));
+  };
+  commit(store::CommandType::kAlarm, "");
+  EXPECT_TRUE(Await(node.Read({}, ReadNeeds::kRights)).ok());
+  EXPECT_EQ(Await(node.Read(milliseconds(50), ReadNeeds::kSettings)), ErrTimeout());
+
+  rights::Change change;
+  change.mutable_role_add()->set_name("role");
+  commit(store::CommandType::kAuth, change.SerializeAsString());
+  EXPECT_TRUE(Await(node.Read({}, ReadNeeds::kReadiness)).ok());
+  EXPECT_EQ(Await(node.Read(milliseconds(50), ReadNeeds::kRights)), ErrTimeout());
+  gate.Open();
+  EXPECT_TRUE(Await(node.Read({}, ReadNeeds::kRights)).ok());
 }
 
 TEST_F(RaftLoopTest, AReadThatWaitsForApplyIsRefusedAtTheStop) {

@@ -98,8 +98,8 @@ void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request,
     done(std::move(status), {});
     return;
   }
-  path_->Barrier(ReadNeeds::kSettings, [this, request = std::move(request),
-                                        done = std::move(done)](raftkv::Status confirmed) {
+  path_->Barrier(ReadNeeds::kRights, [this, request = std::move(request),
+                                      done = std::move(done)](raftkv::Status confirmed) {
     if (!confirmed.ok()) {
       done(std::move(confirmed), {});
       return;

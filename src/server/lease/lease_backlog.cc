@@ -10,7 +10,7 @@ namespace raftkv::server {
 
 void LeaseBacklog::Update(const BacklogUpdate& update) {
   unseen_to_ = update.unseen_to;
-  last_setting_ = update.last_setting;
+  last_rights_change_ = update.last_rights_change;
   commit_ = update.commit;
   applied_ = update.applied;
   if (const Index from = update.truncate_from; !from.none()) {
@@ -107,7 +107,7 @@ const LeaseBacklog::Change* LeaseBacklog::FindDecisive(int64_t id,
 bool LeaseBacklog::CannotBeRefused(const Change& change, const store::AuthState& auth) const {
   if (change.type == store::CommandType::kLeaseExpire) return true;
   // A command of a session may repeat an earlier one, and then does nothing.
-  if (change.has_session || !IsApplied(last_setting_)) return false;
+  if (change.has_session || !IsApplied(last_rights_change_)) return false;
   if (!auth.enabled()) return true;
   const store::User* user = change.caller ? auth.FindUser(change.caller->user) : nullptr;
   if (user == nullptr) return false;

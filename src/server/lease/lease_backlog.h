@@ -62,7 +62,7 @@ class LeaseBacklog {
   std::deque<Changes::iterator> in_log_order_;
   Index last_;
   Index last_copy_;  // a copy from another cluster may grant any lease
-  Index last_setting_;
+  Index last_rights_change_;
   Index unseen_to_;
   Index dropped_to_;
   Index checkpoints_dropped_to_;

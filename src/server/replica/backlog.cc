@@ -17,15 +17,16 @@ bool IsCommandAmong(const Entry& entry, std::initializer_list<store::CommandType
 
 }  // namespace
 
-Backlog::Backlog(Index last_at_start) : last_noted_(last_at_start) {
-  update_.unseen_to = update_.last_setting = last_at_start;
+Backlog::Backlog(Index last_at_start) : last_setting_(last_at_start), last_noted_(last_at_start) {
+  update_.unseen_to = update_.last_rights_change = last_at_start;
 }
 
 void Backlog::OnAppend(const raft::AppendTask& task) {
   using enum store::CommandType;
   if (task.install || !task.truncate_from.none()) {
     const Index from = task.install ? Index(1) : task.truncate_from;
-    for (Index* index : {&update_.unseen_to, &update_.last_setting, &last_noted_}) {
+    for (Index* index :
+         {&update_.unseen_to, &update_.last_rights_change, &last_setting_, &last_noted_}) {
       *index = task.install ? task.install->last.index : std::min(*index, from - 1);
     }
     std::erase_if(update_.lease_commands, [from](const Entry& each) { return each.index >= from; });
@@ -39,7 +40,8 @@ void Backlog::OnAppend(const raft::AppendTask& task) {
     if (IsCommandAmong(entry, {kLeaseGrant, kLeaseRevoke, kLeaseExpire, kLeaseCheckpoint, kCopy})) {
       update_.lease_commands.push_back(entry);
     } else {
-      update_.last_setting = entry.index;
+      last_setting_ = entry.index;
+      if (IsCommandAmong(entry, {kAuth})) update_.last_rights_change = entry.index;
     }
     last_noted_ = entry.index;
     has_news_ = true;

@@ -18,7 +18,7 @@ struct BacklogUpdate {
   std::vector<Entry> lease_commands;  // appended after that
   // No update lists the entries up to here, because they came before the start or in a snapshot.
   Index unseen_to;
-  Index last_setting;  // see Backlog
+  Index last_rights_change;  // see Backlog
   Index commit;
   Index applied;
 };
@@ -38,7 +38,11 @@ class Backlog {
 
   // Returns the last entry that may change anything but keys and leases, such as users, members or
   // alarms.
-  Index last_setting() const { return update_.last_setting; }
+  Index last_setting() const { return last_setting_; }
+  // Returns the last entry that may change users or roles, or turn authentication on or off.
+  Index last_rights_change() const { return update_.last_rights_change; }
+  // Returns the last entry that came before the start or in a snapshot.
+  Index unseen_to() const { return update_.unseen_to; }
   // Returns for how many ticks at least some committed entry has been waiting to be applied.
   uint64_t lag_ticks() const { return unapplied_.empty() ? 0 : ticks_ - unapplied_.front().tick; }
 
@@ -50,6 +54,7 @@ class Backlog {
 
   BacklogUpdate update_;
   bool has_news_ = true;
+  Index last_setting_;
   Index last_noted_;                  // the last setting or lease command
   std::deque<SeenCommit> unapplied_;  // oldest first
   uint64_t ticks_ = 0;

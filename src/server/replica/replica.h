@@ -89,10 +89,11 @@ struct ReplicaWrite {
 // Says which of the committed entries must be applied here before a read is ready.
 enum class ReadNeeds : uint8_t {
   kEverything,
-  // This is for probes. It is like kSettings while the member is healthy and only busy for a while,
-  // and like kEverything otherwise.
+  // This is for probes. A member that has replayed its log, is healthy, and is only busy for a
+  // while needs none of them. Any other member needs all.
   kReadiness,
   kSettings,  // all but changes of keys and leases
+  kRights,    // changes of users, roles and authentication
   kNothing,   // the read only proves that the leader has a quorum
 };
 
@@ -273,6 +274,7 @@ class Replica {
   // In replica_reads.cc.
   void DispatchReads();
   void AnswerReads();
+  bool HasAppliedEnough(ReadNeeds needs, Index applied) const;
   bool IsOnlyBusy() const;
   void NoticeEndOfReplay();
   void ExpireReads(Time now);

@@ -35,13 +35,18 @@ void Replica::AnswerReads() {
   }
   std::erase_if(partial_reads_, [&](const std::pair<Index, ReplicaRead>& each) {
     const auto& [index, read] = each;
-    // Only a log that has the committed entries can tell which of them are settings.
-    const bool has_settings = core_->commit() >= index && applied >= backlog_.last_setting();
+    // Only a log that has the committed entries can tell which of them the read needs.
     const bool is_ready =
-        applied >= index || (has_settings && (read.needs == ReadNeeds::kSettings || IsOnlyBusy()));
+        applied >= index || (core_->commit() >= index && HasAppliedEnough(read.needs, applied));
     if (is_ready) read.ready(Status::Ok());
     return is_ready;
   });
+}
+
+bool Replica::HasAppliedEnough(ReadNeeds needs, Index applied) const {
+  if (needs == ReadNeeds::kSettings) return applied >= backlog_.last_setting();
+  if (needs == ReadNeeds::kRights) return applied >= backlog_.last_rights_change();
+  return needs == ReadNeeds::kReadiness && applied >= backlog_.unseen_to() && IsOnlyBusy();
 }
 
 // All members apply a large entry at the same time. If that failed their probes, a load balancer
