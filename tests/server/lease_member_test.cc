@@ -98,12 +98,15 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
   Backlog backlog_{Index()};
   Index last_;
   Index commit_;
+  size_t answers_sent_ = 0;
   std::vector<store::CommandType> proposed_;
   std::function<void(const Status&)> end_proposal_;
 
  private:
   void SendQuestions(NodeId, const std::vector<LeaseRelay::Sent>&) override {}
-  void SendAnswers(NodeId, const std::vector<LeaseAnswer>&) override {}
+  void SendAnswers(NodeId, const std::vector<LeaseAnswer>& answers) override {
+    answers_sent_ += answers.size();
+  }
   void AskQuorum(std::function<void(const Status&)> done) override { quorum_ = std::move(done); }
   void Propose(Term, store::CommandType type, const std::string&,
                std::function<void(const Status&)> done) override {
@@ -136,6 +139,35 @@ TEST_F(LeaseMemberTest, OnlyAChangeOfRightsPutsACommittedRevocationInDoubt) {
   Log(kLeaseRevoke, Revocation(kLease));
   Commit();
   EXPECT_EQ(Renew(), std::nullopt);
+}
+
+TEST_F(LeaseMemberTest, ARepeatedQuestionWaitsOnlyOnce) {
+  const LeaseRelay::Sent question{.number = 5, .id = kLease, .renew = true};
+  Log(kLeaseRevoke, Revocation(kLease));
+  for (int copy = 0; copy < 3; ++copy) {
+    member_.OnQuestion(NodeId(2), question);
+    member_.OnQuestion(NodeId(3), question);
+    Settle(1000);
+  }
+  Commit();
+  EXPECT_EQ(answers_sent_, 2U);
+  member_.OnQuestion(NodeId(2), question);
+  Settle();
+  EXPECT_EQ(answers_sent_, 3U) << "the first answer may have been lost";
+}
+
+TEST_F(LeaseMemberTest, NoLeaseRunsOutWhileTheLeaderReplaysItsLog) {
+  LogGrant(8, 2);
+  Apply();
+  last_ = node_.AppendNoop();
+  backlog_ = Backlog(last_);
+  Commit();
+  Lead();
+  Settle(10'000);
+  Apply();
+  Settle(2000);
+  EXPECT_TRUE(proposed_.empty());
+  EXPECT_EQ(Renew(8), 2);
 }
 
 TEST_F(LeaseMemberTest, ARevocationThatFailsOnlyDelaysARenewal) {

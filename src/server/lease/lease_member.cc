@@ -79,8 +79,11 @@ void LeaseMember::Ask(LeaseQuestion question) {
 }
 
 void LeaseMember::OnQuestion(NodeId from, const LeaseRelay::Sent& question) {
+  // A member repeats its question every election timeout. The first copy's answer serves for all.
+  if (!unanswered_.emplace(from, question.number).second) return;
   const auto answer = [this, from,
                        number = question.number](const StatusOr<LeaseStanding>& standing) {
+    unanswered_.erase(std::make_pair(from, number));
     answers_[from].push_back({number, !standing.ok(), standing.ok() ? *standing : LeaseStanding()});
   };
   if (leads_in_.none()) {

@@ -11,7 +11,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/status.h"
@@ -139,6 +141,8 @@ class LeaseMember {
   LeaseBacklog backlog_;
   Index inherited_to_;  // a former leader may have renewed the leases granted up to here
   std::vector<Waiting> waiting_;
+  // The sender and number of each question from another member that has no answer yet.
+  std::set<std::pair<NodeId, uint64_t>> unanswered_;
   bool try_again_ = false;  // something has happened that waiting_ may have waited for
   bool loading_ = false;
   std::optional<int64_t> loaded_to_;
