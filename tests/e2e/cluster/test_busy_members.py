@@ -1,5 +1,6 @@
 """The log, renewals, logins, probes and doctor go on while applying is far behind."""
 
+import contextlib
 import json
 import os
 import time
@@ -13,10 +14,10 @@ from harness.client import Client, attempt, op_put
 from harness.cluster import STEADY
 from harness.lease import Leases
 from harness.slow_disk import SlowDisk
-from harness.tiers import assert_below
+from harness.tiers import assert_below, generous
 from harness.tools import member_id, run_raftkvctl
 from harness.wait import wait_until
-from harness.watch import WatchStream, end_of
+from harness.watch import WatchStream, end_of, shape
 
 pytestmark = pytest.mark.raftkv_only
 
@@ -93,12 +94,17 @@ def test_a_large_delete_on_a_third_of_a_processor_disturbs_nobody(make_cluster, 
     wait_until_settled(cluster, started)
     revision = client.status().header.revision
     share_one_processor(cluster)
-    with Bystanders(cluster) as bystanders:
+    with Bystanders(cluster) as bystanders, contextlib.ExitStack() as stack:
+        watches = [stack.enter_context(WatchStream(node.client, REQUIRE_LEADER)) for node in cluster.nodes]
+        for watch in watches:
+            watch.create(b"k/0000000")
         if how == "revoke":
             attempt(Leases(client).revoke, lease)
         else:
             attempt(client.delete, b"k/", b"k0")
         wait_until(lambda: all(node.status().header.revision > revision for node in cluster.nodes), "it is applied", 90)
+        for watch in watches:
+            assert shape(watch.events(1, generous(90))[0]) == ("delete", b"k/0000000", revision + 1)
     bystanders.assert_undisturbed()
 
 
@@ -161,6 +167,20 @@ def test_the_log_and_renewals_go_on_while_no_member_can_apply(make_cluster):
         disk.heal()
     cluster.wait_ready()
     assert sorted(Leases(old.client).ids()) == [77, kept]
+
+
+def test_a_watch_that_requires_a_leader_is_served_by_a_single_member_that_restarts(make_cluster):
+    """Slow syncs delay the member's vote for itself, so that the watch comes first."""
+    cluster = make_cluster(1, **STEADY)
+    (node,) = cluster.nodes
+    disk = SlowDisk(node)
+    cluster.before_close.append(disk.heal)
+    cluster.start().kill()
+    disk.slow(0.3, "syncs", suffix=".log")
+    node.start(election_timeout=5000)
+    wait_until(lambda: attempt(node.client.raw, "/grpc.health.v1.Health/Check", b""), "it listens", poll_s=0.01)
+    with WatchStream(node.client, REQUIRE_LEADER) as watch:
+        assert not watch.create(b"k").canceled
 
 
 def test_a_watch_that_requires_a_leader_waits_for_the_first_election(make_cluster):

@@ -226,8 +226,10 @@ def test_a_lock_outlasts_a_pause_of_its_members_disk(start, pause_begins):
     if pause_begins == "while it waits":
         wait_until(lambda: node.metric("raftkv_watches") > 0, "the second client waits")
         node.disk.hang("syncs")
+    pause_ends = time.monotonic() + 3
     locks.Unlock(key=held)
     node.wait_for_log("health state=stuck")
+    time.sleep(max(pause_ends - time.monotonic(), 0))
     node.disk.heal()
     assert [waiter.result().key] == [kv.key for kv in leader.client.prefix(b"l/").kvs]
 
