@@ -241,6 +241,31 @@ TEST_F(AuthStateTest, RightsFollowFromAllRolesAtOnce) {
   EXPECT_EQ(RightsOf("u").reads, KeySet()) << "a new role of that name is nobody's yet";
 }
 
+TEST_F(AuthStateTest, ALargeRoleIsInMemoryOnceHoweverItIsCombined) {
+  Must(AddRole("large"));
+  for (char letter = 'a'; letter <= 'z'; ++letter) {
+    const std::string name(1, letter);
+    Must(AddUser(name));
+    Must(AddRole(name));
+    Must(Grant(name, authpb::Permission::READ, "2", name));
+    Must(GrantRole(name, name));
+    Must(GrantRole(name, "large"));
+  }
+  const std::string key(100'000, '1');
+  Must(Grant("large", authpb::Permission::READWRITE, key, "2"));
+  EXPECT_LT(state_.MemoryBytes(), 5 * key.size());
+  EXPECT_LT(Loaded().MemoryBytes(), 5 * key.size());
+  EXPECT_TRUE(RightsOf("b").reads.Covers(key, "b"));
+  EXPECT_FALSE(RightsOf("a").reads.Covers(key, "b"));
+  EXPECT_TRUE(RightsOf("b").writes.Covers(key, "2"));
+  Must(Grant("large", authpb::Permission::READ, key, "2"));
+  EXPECT_FALSE(RightsOf("b").writes.Covers(key, ""));
+  Must(DeleteRole("large"));
+  Must(AddRole("large"));
+  Must(GrantRole("b", "large"));
+  EXPECT_FALSE(RightsOf("b").reads.Covers(key, ""));
+}
+
 // Readers share copies while the apply thread changes its own.
 TEST_F(AuthStateTest, ACopyKeepsWhatItHad) {
   AddRootAndUser();

@@ -101,7 +101,7 @@ std::vector<std::string> AllKeys() {
 
 TEST(KeySet, HoldsWhatAPlainSetOfKeysHolds) {
   const std::vector<std::string> all = AllKeys();
-  for (uint64_t seed = 1; seed <= 3000; ++seed) {
+  for (uint64_t seed = 1; seed <= 6000; ++seed) {
     Rng rng(seed);
     const auto pick = [&] { return all[rng.Below(all.size())]; };
     const auto pick_end = [&](const std::string& key) {
@@ -126,7 +126,13 @@ TEST(KeySet, HoldsWhatAPlainSetOfKeysHolds) {
     for (uint64_t i = 1 + rng.Below(6); i > 0; --i) {
       const std::string key = pick();
       const std::string end = pick_end(key);
-      keys.Add(key, end);
+      if (seed % 2 == 0 && rng.Percent(60)) {
+        const auto shared = std::make_shared<KeySet>();
+        shared->Add(key, end);
+        keys.Share(shared);
+      } else {
+        keys.Add(key, end);
+      }
       plain.merge(keys_of(key, end));
     }
     for (int i = 0; i < 30; ++i) {

@@ -47,6 +47,22 @@ Status CheckSize(const Grants& grants) {
                 Reason::kRightsLimit);
 }
 
+constexpr size_t kTreeNodeBytes = 128;  // of an entry of a map or a set
+
+size_t MemoryOfRole(const Permissions& permissions) {
+  size_t bytes = 0;
+  for (const auto& [range, type] : permissions)
+    bytes += kTreeNodeBytes + range.first.size() + range.second.size();
+  return bytes;
+}
+
+void AddPermissions(const Permissions& permissions, Rights* rights) {
+  for (const auto& [range, type] : permissions) {
+    if (type != Permission::WRITE) rights->reads.Add(range.first, range.second);
+    if (type != Permission::READ) rights->writes.Add(range.first, range.second);
+  }
+}
+
 }  // namespace
 
 const User* AuthState::FindUser(std::string_view name) const {
@@ -246,16 +262,25 @@ Status AuthState::RevokePermission(const etcdserverpb::AuthRoleRevokePermissionR
 
 // --- What follows from it ---------------------------------------------------------------------
 
-Rights AuthState::Join(const RoleNames& names) const {
+Rights AuthState::Join(const RoleNames& names) {
+  constexpr size_t kCopiedBytesMax = 1 << 10;
   Rights rights;
   for (const std::string& name : names) {
     if (name == kRootRole) rights.is_root = true;
     const auto role = roles_.find(name);
     if (role == roles_.end()) continue;
-    for (const auto& [range, type] : *role->second) {
-      if (type != Permission::WRITE) rights.reads.Add(range.first, range.second);
-      if (type != Permission::READ) rights.writes.Add(range.first, range.second);
+    auto large = large_roles_.find(name);
+    if (large == large_roles_.end()) {
+      if (MemoryOfRole(*role->second) <= kCopiedBytesMax) {
+        AddPermissions(*role->second, &rights);
+        continue;
+      }
+      auto of_role = std::make_shared<Rights>();
+      AddPermissions(*role->second, of_role.get());
+      large = large_roles_.emplace(name, std::move(of_role)).first;
     }
+    rights.reads.Share({large->second, &large->second->reads});
+    rights.writes.Share({large->second, &large->second->writes});
   }
   return rights;
 }
@@ -267,6 +292,7 @@ std::shared_ptr<const Rights> AuthState::RightsOf(const User& user) {
 }
 
 void AuthState::ForgetRights(std::string_view role) {
+  large_roles_.erase(std::string(role));
   std::erase_if(rights_, [role](const auto& entry) { return entry.first.contains(role); });
 }
 
@@ -293,23 +319,21 @@ void AuthState::Refresh(std::string_view role) {
 }
 
 size_t AuthState::MemoryBytes() const {
-  constexpr size_t kEntryBytes = 128;  // of a map or a set
   size_t bytes = 0;
   const auto add_names = [&](const RoleNames& names) {
-    for (const std::string& name : names) bytes += kEntryBytes + name.size();
+    for (const std::string& name : names) bytes += kTreeNodeBytes + name.size();
   };
   // A change copies the maps of users and roles, so their names count twice.
   for (const auto& [name, user] : users_) {
-    bytes += 3 * kEntryBytes + 2 * name.size();
+    bytes += 3 * kTreeNodeBytes + 2 * name.size();
     add_names(user->roles);
   }
-  for (const auto& [name, permissions] : roles_) {
-    bytes += 2 * kEntryBytes + 2 * name.size();
-    for (const auto& [range, type] : *permissions)
-      bytes += kEntryBytes + range.first.size() + range.second.size();
-  }
+  for (const auto& [name, permissions] : roles_)
+    bytes += 2 * kTreeNodeBytes + 2 * name.size() + MemoryOfRole(*permissions);
+  for (const auto& [name, rights] : large_roles_)
+    bytes += rights->reads.MemoryBytes() + rights->writes.MemoryBytes();
   for (const auto& [names, rights] : rights_) {
-    bytes += 2 * kEntryBytes + rights->reads.MemoryBytes() + rights->writes.MemoryBytes();
+    bytes += 2 * kTreeNodeBytes + rights->reads.MemoryBytes() + rights->writes.MemoryBytes();
     add_names(names);
   }
   return bytes;

@@ -97,7 +97,7 @@ class AuthState {
   // Returns the rights that the user's roles give it. Users with the same roles share one object,
   // since there may be many users and large roles.
   std::shared_ptr<const Rights> RightsOf(const User& user);
-  Rights Join(const RoleNames& names) const;
+  Rights Join(const RoleNames& names);
   // Drops the stored rights that depend on this role.
   void ForgetRights(std::string_view role);
   // Updates the rights of the users that have this role.
@@ -112,6 +112,8 @@ class AuthState {
   Users users_;
   Roles roles_;
   std::map<RoleNames, std::shared_ptr<const Rights>> rights_;  // by roles, for RightsOf
+  // By name. A copy for each combination of roles could take any amount of memory.
+  std::map<std::string, std::shared_ptr<const Rights>> large_roles_;
   std::set<std::string> touched_;  // the keys of records that the current change concerns
 };
 

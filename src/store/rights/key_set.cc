@@ -34,22 +34,32 @@ void KeySet::Add(std::string_view key, std::string_view range_end) {
   ranges_.emplace(std::move(begin), std::move(end));
 }
 
+void KeySet::Share(std::shared_ptr<const KeySet> other) { shared_.push_back(std::move(other)); }
+
 std::optional<KeySet::End> KeySet::EndOfPartWith(std::string_view key) const {
-  const auto next = ranges_.upper_bound(key);
-  if (next == ranges_.begin()) return std::nullopt;
-  const std::optional<std::string>& end = std::prev(next)->second;
-  if (!end) return End{{}, /*is_last=*/true};
-  if (key >= *end) return std::nullopt;
-  return End{*end};
+  if (const auto next = ranges_.upper_bound(key); next != ranges_.begin()) {
+    const std::optional<std::string>& end = std::prev(next)->second;
+    if (!end) return End{{}, /*is_last=*/true};
+    if (key < *end) return End{*end};
+  }
+  for (const auto& other : shared_) {
+    if (const std::optional<End> end = other->EndOfPartWith(key)) return end;
+  }
+  return std::nullopt;
 }
 
+// The ranges of shared sets may touch, so that only several together cover the keys.
 bool KeySet::Covers(std::string_view key, std::string_view range_end) const {
-  const std::optional<End> end = EndOfPartWith(key);
-  if (!end) return false;
-  if (end->is_last || range_end <= key) {
-    return end->is_last || range_end != std::string_view("\0", 1);
+  const bool has_end = range_end != std::string_view("\0", 1);
+  for (std::optional<End> end = EndOfPartWith(key); end; end = EndOfPartWith(end->key)) {
+    if (end->is_last || (has_end && range_end <= end->key)) return true;
   }
-  return range_end <= end->key;
+  return false;
+}
+
+bool KeySet::operator==(const KeySet& other) const {
+  const auto is_same = [](const auto& a, const auto& b) { return *a == *b; };
+  return ranges_ == other.ranges_ && std::ranges::equal(shared_, other.shared_, is_same);
 }
 
 size_t KeySet::MemoryBytes() const {

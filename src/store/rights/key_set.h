@@ -2,9 +2,11 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace raftkv::store {
 
@@ -13,6 +15,8 @@ namespace raftkv::store {
 class KeySet {
  public:
   void Add(std::string_view key, std::string_view range_end);
+  // Adds the keys of `other` without copying them. Each such set makes all searches slower.
+  void Share(std::shared_ptr<const KeySet> other);
 
   // Returns whether all keys of the range are in the set. A range whose end is not above its key
   // counts as that one key.
@@ -23,18 +27,19 @@ class KeySet {
     std::string_view key;  // the first key after the range
     bool is_last = false;  // the range has no end, so no key comes after it
   };
-  // Returns where the range that contains `key` ends: all keys from `key` up to there are in the
+  // Returns where a range that contains `key` ends: all keys from `key` up to there are in the
   // set. Returns nullopt if `key` is not in the set.
   std::optional<End> EndOfPartWith(std::string_view key) const;
 
-  // Returns about how much memory the set takes.
+  // Returns about how much memory the set takes, without those that it shares.
   size_t MemoryBytes() const;
 
-  bool operator==(const KeySet&) const = default;
+  bool operator==(const KeySet& other) const;
 
  private:
   // The first key of each range, and its end, which is exclusive; nullopt if it has none.
   std::map<std::string, std::optional<std::string>, std::less<>> ranges_;
+  std::vector<std::shared_ptr<const KeySet>> shared_;
 };
 
 }  // namespace raftkv::store
