@@ -232,10 +232,6 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const int64_t before = current_.revision;
   // Watches must read past a raise in the store, which tells them of the compaction.
   const bool was_raised = applier.applied().bumped_to != current_.bumped_to || applier.has_gaps();
-  // Watches may need longer for so many changes than a compaction needs to arrive.
-  constexpr size_t kManyChanges = 4096;
-  if (observed && (is_sliced || changes_.size() >= kManyChanges))
-    held_history_.Hold(applier.applied().revision);
   if (was_raised) {
     held_history_.Release();
   } else if (applier.applied().compact_revision != current_.compact_revision) {

@@ -157,6 +157,37 @@ TEST(MergePlannerTest, AMergeTakesHalfOfTheFreeSpaceAtMost) {
   EXPECT_EQ(merge_mib(4800), 1600);
 }
 
+TEST(MergePlannerTest, ACompactionStopsBeforeTheDiskIsFullAndGoesOnWithMoreRoom) {
+  store::MergePlanner planner({.reserve_bytes = 256 << 20});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  facts.is_disk_full = facts.is_requested = true;
+  facts.compact_revision = 10;
+  facts.free_bytes = 3 << 20;
+  store::MergeOrders orders;
+  for (int steps = 0; steps < 100 && !orders.answer; ++steps) {
+    for (const store::MergeJob& job : orders.jobs) planner.OnDone(job.lane, size_t{0}, facts);
+    orders = planner.Step(facts);
+    EXPECT_EQ(orders.compaction_limit.value(), 0u);
+  }
+  EXPECT_EQ(orders.answer.value().code(), Code::kResourceExhausted);
+  facts.is_requested = false;
+  facts.free_bytes = 100 << 20;
+  EXPECT_GT(planner.Step(facts).compaction_limit.value(), 0u);
+}
+
+TEST(MergePlannerTest, TablesFitTheReserveUnlessThereWouldBeTooMany) {
+  const auto table_mib = [](uint64_t reserve_mib, uint64_t store_mib) {
+    store::MergeFacts facts = FactsOfAnEmptyStore();
+    facts.free_bytes = uint64_t{1} << 40;
+    facts.kv.blob_file_size = store_mib << 20;
+    store::MergePlanner planner({.reserve_bytes = reserve_mib << 20});
+    return planner.Step(facts).settings.file_bytes >> 20;
+  };
+  EXPECT_EQ(table_mib(256, 0), 64);
+  EXPECT_EQ(table_mib(64, 0), 16);
+  EXPECT_EQ(table_mib(64, 100'000), 64);
+}
+
 TEST(MergePlannerTest, TheOldCopiesOfMovedValuesAreFreedWhenMovingPauses) {
   store::MergePlanner planner({});
   store::MergeFacts facts = FactsOfAnEmptyStore();

@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -38,7 +39,6 @@ void Merges::Stop() {
   }
   changed_.notify_one();
   thread_ = {};
-  LimitCompaction(std::nullopt);
   for (Lane& lane : lanes_) lane.canceled = true;
   for (Lane& lane : lanes_) lane.thread = {};
   Answer(ErrStopped());
@@ -53,6 +53,10 @@ void Merges::Step(const Results& results, bool is_requested) {
   facts_.revision = applied.revision;
   facts_.compact_revision = applied.compact_revision;
   facts_.compacted_to = applied.compacted_to;
+  // No merge can free history that is held for watches. But an operator must not wait for those
+  // while the disk has room.
+  if (!is_requested || facts_.is_disk_full)
+    facts_.compacted_to = std::min(facts_.compacted_to, state_->held_history()->oldest());
   facts_.moved_bytes = state_->moved_value_bytes();
   const UpkeepStats log = upkeep_->stats();
   facts_.log_tidyings = log.tidyings;
@@ -64,6 +68,8 @@ void Merges::Step(const Results& results, bool is_requested) {
   }
   store::MergeOrders orders = planner_.Step(facts_);
   LimitCompaction(orders.compaction_limit);
+  // The compaction waits for space, which the held history would keep.
+  if (orders.compaction_limit == uint64_t{0}) state_->held_history()->Release();
   if (orders.cancels)
     lanes_[store::MergeJob::kMain].canceled = lanes_[store::MergeJob::kJoin].canceled = true;
   if (const Status status = executor_.Apply(orders.settings); !status.ok())

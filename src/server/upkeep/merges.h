@@ -32,7 +32,9 @@ class Merges {
         space_(space),
         upkeep_(upkeep),
         planner_(options),
-        executor_(engine) {}
+        executor_(engine) {
+    LimitCompaction(0);  // until the first step knows how full the disk is
+  }
   ~Merges() { Stop(); }
 
   void Start();

@@ -28,7 +28,8 @@ RunSummary FillingCluster::Run() {
   for (const uint64_t bytes : {shrinks ? 100 * kReserveBytes : small, usual, usual}) {
     members_.emplace_back(rng_.Next(), bytes);
   }
-  for (int round = 0; round < 2; ++round) {
+  // A long history has many more entries, and takes that much longer.
+  for (int rounds = has_long_history_ ? 1 : 2; rounds > 0; --rounds) {
     while (!HasAlarm()) {
       Fill();
       FillingMember& first = members_.front();
@@ -90,21 +91,22 @@ uint64_t FillingCluster::Put() {
   return put.value().size();
 }
 
+// Longer keys would fill the disk with the MANIFEST, which is not shrunk like the other sizes.
 uint64_t FillingCluster::PutAndDelete() {
   etcdserverpb::PutRequest put;
-  put.set_key("brief/" + RandomBytes(300));
-  put.set_value(RandomBytes(600));
+  put.set_key("brief/" + RandomBytes(100));
+  put.set_value(RandomBytes(100));
   Append(store::CommandType::kPut, put);
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(put.key());
   Append(store::CommandType::kDeleteRange, request);
   revision_ += 2;
-  return 3 * put.key().size() + put.value().size();
+  return 4 * put.key().size() + put.value().size();
 }
 
 void FillingCluster::Fill() {
   for (uint64_t bytes = 0; bytes < kReserveBytes / 16;)
-    bytes += has_long_history_ && rng_.Percent(90) ? PutAndDelete() : Put();
+    bytes += has_long_history_ && rng_.Percent(98) ? PutAndDelete() : Put();
   if (rng_.Below(60) == 0) members_[rng_.Below(members_.size())].RequestDefragmentation();
   Tick();
 }

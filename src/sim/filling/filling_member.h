@@ -51,7 +51,7 @@ class FillingMember {
     store::MergeFacts facts;
     std::vector<store::MergeJob> jobs;  // planned, and not run yet
     bool cancels = false;
-    std::optional<uint64_t> compaction_limit;
+    std::optional<uint64_t> compaction_limit = 0;  // until the first orders
     uint64_t unflushed_bytes = 0;
   };
 

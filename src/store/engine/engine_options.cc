@@ -9,6 +9,7 @@
 
 #include "store/engine/kv_prefix.h"
 #include "store/engine/long_key_blocks.h"
+#include "store/engine/table_cuts.h"
 #include "store/engine/write_room.h"
 #include "store/files/wal_file_system.h"
 
@@ -202,6 +203,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
     family.level0_stop_writes_trigger += WriteRoom::kSpareTables;
   }
   family.target_file_size_base = kKvFileMebibytes << 20;
+  family.sst_partitioner_factory = std::make_shared<TableCuts>();
   // None where tables live for seconds, cheap on the way down, tight at the bottom where most of
   // the data rests. With dynamic levels the second one is that of every level below 0.
   family.compression_per_level = {rocksdb::kNoCompression, rocksdb::kLZ4Compression};

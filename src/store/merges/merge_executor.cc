@@ -7,6 +7,7 @@
 
 #include "store/engine/background_error_log.h"
 #include "store/engine/merge_guard.h"
+#include "store/engine/table_cuts.h"
 
 namespace raftkv::store {
 namespace {
@@ -39,8 +40,10 @@ rocksdb::Status MergeTables(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family
   options.compression = is_as_usual ? rocksdb::kDisableCompressionOption : own;
   SetReserveOfThread(std::max<uint64_t>(job.keep_free_bytes, 1), canceled);
   BackgroundErrorLog::SetCallerGetsError(true);
+  TableCuts::SetForThread(job.cuts);
   rocksdb::Status status =
       db->CompactFiles(options, family, job.tables, job.level, /*output_path_id=*/-1, outputs);
+  TableCuts::SetForThread({});
   BackgroundErrorLog::SetCallerGetsError(false);
   SetReserveOfThread(0);
   return status;

@@ -86,6 +86,7 @@ struct MergeJob {
   std::vector<std::string> tables;
   int level = 0;
   uint64_t table_bytes_max = UINT64_MAX;  // of the output
+  std::vector<std::string> cuts;          // sorted keys, after each of which a new table begins
   std::string first_key;                  // empty: no bound
   std::string last_key;
   bool rewrites_last_level = false;  // even where no newer table overlaps it

@@ -1,6 +1,7 @@
 #include "store/merges/merge_planner.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "common/events/events.h"
@@ -20,6 +21,15 @@ constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 bool HasMuchGarbage(const StateSize& size) {
   return static_cast<double>(size.Bytes() - size.BytesInUse()) >
          kGarbageShareMax * static_cast<double>(size.Bytes());
+}
+
+// The disk may fill up at any time, and then the reserve must hold the copy of a table. But a large
+// store must not have too many tables.
+uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts) {
+  const uint64_t usual = kKvFileMebibytes * options.mebibyte;
+  if (options.reserve_bytes == 0) return usual;
+  const uint64_t least = std::bit_floor((facts.kv.size + facts.kv.blob_file_size) / 512);
+  return std::clamp(std::max(options.reserve_bytes / 4, least), usual / 8, usual);
 }
 
 // Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
@@ -66,9 +76,11 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
     orders.cancels = lacks_room || facts.is_requested || facts.is_damaged;
   }
   // The limit is in force before a compaction begins, because one can fill the disk between two steps.
-  if (IsCompactionLimited(options_, facts))
-    orders.compaction_limit =
-        rewrite_ && rewrite_->HoldsCompaction(facts) ? 0 : MarkerBytesPerFlush(options_, facts);
+  if (IsCompactionLimited(options_, facts)) {
+    const bool holds =
+        HasNoRoomForMarkers(options_, facts) || (rewrite_ && rewrite_->HoldsCompaction(facts));
+    orders.compaction_limit = holds ? 0 : MarkerBytesPerFlush(options_, facts);
+  }
   if (!rewrite_ && !orders.cancels) Begin(NextTierJob(facts), &orders);
   Begin(NextLogJob(facts), &orders);
   // While writes are stopped, RocksDB takes new settings only once they go on. If those settings leave
@@ -213,7 +225,7 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
     }
   }
   job.level = last.level;
-  job.table_bytes_max = kKvFileMebibytes * options_.mebibyte;
+  job.table_bytes_max = TableBytesMax(options_, facts);
   merged_ = job.tables;
   return job;
 }
@@ -294,7 +306,7 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
           .level_base_bytes =
               halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, tier_bytes), least),
           .merge_bytes = halved(merge_bytes, least),
-          .file_bytes = halved(file_bytes, least)};
+          .file_bytes = std::min(halved(file_bytes, least), TableBytesMax(options_, facts))};
 }
 
 }  // namespace raftkv::store

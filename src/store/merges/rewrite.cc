@@ -20,6 +20,14 @@ uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
 }
 
+Status ErrTooFull(uint64_t bytes_missing, const MergeOptions& options) {
+  return {Code::kResourceExhausted,
+          "raftkv: the disk is too full to defragment, because data in use is copied before its "
+          "old place is freed; free at least " +
+              std::to_string(bytes_missing / options.mebibyte + 1) +
+              " MiB more, or delete and compact more keys, and try again"};
+}
+
 // A compaction may take a quarter of the reserve, or of what is left of it.
 uint64_t BytesLeftByCompaction(uint64_t reserve_bytes) { return reserve_bytes - reserve_bytes / 4; }
 
@@ -31,6 +39,25 @@ auto AllTables(const Tables& kv) {
 const rocksdb::LevelMetaData& LevelBelow(const Tables& kv, int level) {
   return *std::find_if(kv.levels.begin() + level + 1, kv.levels.end() - 1,
                        [](const rocksdb::LevelMetaData& below) { return !below.files.empty(); });
+}
+
+// Returns where to cut `table`, so that each part overlaps at most `bytes_max` of the level below, or
+// only one of its tables.
+std::vector<std::string> CutsOf(const rocksdb::SstFileMetaData& table,
+                                const rocksdb::LevelMetaData& below, uint64_t bytes_max) {
+  std::vector<std::string> cuts;
+  const std::string* last_key = nullptr;
+  uint64_t bytes = 0;
+  for (const auto& other : below.files) {
+    if (other.largestkey < table.smallestkey || table.largestkey < other.smallestkey) continue;
+    if (last_key != nullptr && bytes + other.size > bytes_max) {
+      cuts.push_back(*last_key);
+      bytes = 0;
+    }
+    bytes += other.size;
+    last_key = &other.largestkey;
+  }
+  return cuts;
 }
 
 // Returns the number of the newest blob file that is worth emptying together with all older ones, or
@@ -74,8 +101,15 @@ uint64_t BytesOfReferringTables(const Tables& kv) {
 }
 
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts) {
-  // RocksDB 9 counts up to 1 MiB for an empty memtable.
-  return std::max(facts.free_bytes / 8, 2 * options.mebibyte);
+  // A memtable grows in blocks, and RocksDB counts the last one as full.
+  const uint64_t block_bytes = std::min<uint64_t>(options.memtable_bytes / 8, 1 << 20);
+  return block_bytes + std::max(facts.free_bytes / 8, options.mebibyte);
+}
+
+bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts) {
+  const uint64_t kept =
+      std::clamp(options.reserve_bytes / 32, 4 * options.mebibyte, 8 * options.mebibyte);
+  return facts.free_bytes < std::min(kept, options.reserve_bytes / 4);
 }
 
 Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts)
@@ -104,7 +138,8 @@ void Rewrite::BeginPass(const MergeFacts& facts) {
 
 // If an early pass lacked room, the next one may not, because less data is in use by then.
 void Rewrite::EndPass(Status status, const MergeFacts& facts) {
-  if (is_early_pass_) return AwaitCompaction(facts);
+  if (is_early_pass_ && !HasNoRoomForMarkers(options_, facts)) return AwaitCompaction(facts);
+  if (is_early_pass_ && status.ok()) status = ErrTooFull(FloorBytes(options_), options_);
   result_ = std::move(status);
 }
 
@@ -120,7 +155,8 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
   if (result_ || facts.now < retry_at_) return std::nullopt;
   if (phase_ == Phase::kCompaction) {
     // A compaction is answered before the old versions are deleted.
-    if (facts.compacted_to < compact_revision_ && facts.free_bytes >= early_pass_below_) {
+    if (facts.compacted_to < compact_revision_ && facts.free_bytes >= early_pass_below_ &&
+        !HasNoRoomForMarkers(options_, facts)) {
       if (facts.unflushed_bytes < MarkerBytesPerFlush(options_, facts)) return std::nullopt;
       return MergeJob{.kind = Kind::kFlush};
     }
@@ -182,12 +218,7 @@ void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
     tries_ = 0;
     return;
   }
-  EndPass({Code::kResourceExhausted,
-           "raftkv: the disk is too full to defragment, because data in use is copied before its "
-           "old place is freed; free at least " +
-               std::to_string(bytes_missing / options_.mebibyte + 1) +
-               " MiB more, or delete and compact more keys, and try again"},
-          facts);
+  EndPass(ErrTooFull(bytes_missing, options_), facts);
 }
 
 void Rewrite::BeginPieces(const MergeFacts& facts) {
@@ -298,18 +329,11 @@ std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
     for (const auto& table : level->files) {
       if (table.smallest_seqno > small_steps_up_to_) continue;
       const rocksdb::LevelMetaData& below = LevelBelow(kv, level->level);
-      bytes = table.size;
-      int overlapped = 0;
-      for (const auto& other : below.files) {
-        if (other.largestkey < table.smallestkey || table.largestkey < other.smallestkey) continue;
-        bytes += other.size;
-        ++overlapped;
-      }
-      // Splitting does not help below three, because even a tiny table may overlap two.
-      is_splitting_ = may_split_ && bytes > step_bytes && overlapped > 2;
+      // A table that overlaps too much is first split within its level.
+      if (may_split_) job.cuts = CutsOf(table, below, BytesAbove(step_bytes, table.size));
+      is_splitting_ = !job.cuts.empty();
       job.tables = {table.name};
       job.level = is_splitting_ ? level->level : below.level;
-      if (is_splitting_) job.table_bytes_max = table.size / 4;
       return job;
     }
   }

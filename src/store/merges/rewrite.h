@@ -28,6 +28,9 @@ uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 // much room its markers take, and each table must be copied whole later.
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts);
 
+// Returns whether a compaction must stop, because the log and flushes need the last free bytes.
+bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts);
+
 // A rewrite may use the reserve, because it is how a full disk gets its space back.
 class Rewrite {
  public:
@@ -65,8 +68,8 @@ class Rewrite {
   const int64_t compact_revision_;
   uint64_t floor_bytes_ = 0;  // stay free, for the log and for flushes
   Phase phase_ = Phase::kCompaction;
-  uint64_t early_pass_below_ =
-      0;  // free bytes at which a pass begins before the compaction has ended
+  // With fewer free bytes, a pass begins before the compaction has ended.
+  uint64_t early_pass_below_ = 0;
   bool is_early_pass_ = false;
   std::optional<Status> result_;
   MergeFacts::Time retry_at_;

@@ -40,9 +40,9 @@ void HeldHistory::KeepAfter(int64_t served, Time now) {
   });
 }
 
-void HeldHistory::Hold(int64_t revision) {
+int64_t HeldHistory::oldest() const {
   const std::lock_guard lock(mutex_);
-  if (revision <= served_) served_ = revision - 1;
+  return views_.empty() ? INT64_MAX : views_.front().first;
 }
 
 void HeldHistory::Release() {

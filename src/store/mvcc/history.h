@@ -55,8 +55,8 @@ class HeldHistory {
   // Says that watches need only the revisions after `served`. Drops the views that show none of
   // those, and views that have kept their disk space for too long.
   void KeepAfter(int64_t served, Time now);
-  // Says that watches need `revision` too, until the next KeepAfter.
-  void Hold(int64_t revision);
+  // Returns the lowest revision that a view keeps on the disk, or INT64_MAX.
+  int64_t oldest() const;
   // Drops all views.
   void Release();
   // Call it before a compaction is published. `first` is the former compact revision.
