@@ -2,38 +2,6 @@
 
 namespace raftkv {
 
-bool ConsumeByte(std::string_view* in, uint8_t* v) {
-  if (in->empty()) return false;
-  *v = static_cast<uint8_t>(in->front());
-  in->remove_prefix(1);
-  return true;
-}
-
-bool ConsumeBigEndian64(std::string_view* in, uint64_t* v) {
-  if (in->size() < 8) return false;
-  uint64_t number = 0;
-  for (int i = 0; i < 8; ++i) number = (number << 8) | static_cast<uint8_t>((*in)[i]);
-  *v = number;
-  in->remove_prefix(8);
-  return true;
-}
-
-bool ConsumeLittleEndian32(std::string_view* in, uint32_t* v) {
-  if (in->size() < 4) return false;
-  *v = 0;
-  for (int i = 3; i >= 0; --i) *v = (*v << 8) | static_cast<uint8_t>((*in)[i]);
-  in->remove_prefix(4);
-  return true;
-}
-
-bool ConsumeLittleEndian64(std::string_view* in, uint64_t* v) {
-  if (in->size() < 8) return false;
-  *v = 0;
-  for (int i = 7; i >= 0; --i) *v = (*v << 8) | static_cast<uint8_t>((*in)[i]);
-  in->remove_prefix(8);
-  return true;
-}
-
 bool ConsumeVarint(std::string_view* in, uint64_t* v) {
   *v = 0;
   for (int shift = 0; shift < 64; shift += 7) {

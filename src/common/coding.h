@@ -2,23 +2,38 @@
 // number order, and little-endian in record fields. Varints are LEB128, as in protobuf.
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 
 namespace raftkv {
 
-// Write `v` to `out` in big-endian or little-endian order. The compiler turns each loop into one
-// store, with a byte swap if needed.
+// Converts between the machine's byte order and `order`. g++ would not unroll a loop over the bytes.
+template <std::endian order, typename Unsigned>
+Unsigned InByteOrder(Unsigned v) {
+  if constexpr (order == std::endian::native) {
+    return v;
+  } else if constexpr (sizeof(v) == 4) {
+    return __builtin_bswap32(v);
+  } else {
+    static_assert(sizeof(v) == 8);
+    return __builtin_bswap64(v);
+  }
+}
+
 template <typename Unsigned>
 void StoreBigEndian(char* out, Unsigned v) {
-  for (size_t i = 0; i < sizeof(v); ++i) out[i] = static_cast<char>(v >> (8 * (sizeof(v) - 1 - i)));
+  v = InByteOrder<std::endian::big>(v);
+  std::memcpy(out, &v, sizeof(v));
 }
 
 template <typename Unsigned>
 void StoreLittleEndian(char* out, Unsigned v) {
-  for (size_t i = 0; i < sizeof(v); ++i) out[i] = static_cast<char>(v >> (8 * i));
+  v = InByteOrder<std::endian::little>(v);
+  std::memcpy(out, &v, sizeof(v));
 }
 
 inline void AppendBigEndian32(std::string* out, uint32_t v) {
@@ -48,6 +63,7 @@ inline void AppendLittleEndian64(std::string* out, uint64_t v) {
 inline constexpr size_t kVarintBytesMax = 10;
 
 inline void AppendVarint(std::string* out, uint64_t v) {
+  if (v < 0x80) return out->push_back(static_cast<char>(v));
   char bytes[kVarintBytesMax];
   size_t size = 0;
   for (; v >= 0x80; v >>= 7) bytes[size++] = static_cast<char>(v | 0x80);
@@ -63,10 +79,30 @@ inline void AppendLengthPrefixed(std::string* out, std::string_view bytes) {
 
 // Take a value off the front of `in`. All these functions return false, and leave `in` and `v`
 // unspecified, when there are not enough bytes or the encoding is malformed.
-bool ConsumeByte(std::string_view* in, uint8_t* v);
-bool ConsumeBigEndian64(std::string_view* in, uint64_t* v);
-bool ConsumeLittleEndian32(std::string_view* in, uint32_t* v);
-bool ConsumeLittleEndian64(std::string_view* in, uint64_t* v);
+template <std::endian order, typename Unsigned>
+bool ConsumeFixed(std::string_view* in, Unsigned* v) {
+  if (in->size() < sizeof(*v)) return false;
+  std::memcpy(v, in->data(), sizeof(*v));
+  *v = InByteOrder<order>(*v);
+  in->remove_prefix(sizeof(*v));
+  return true;
+}
+
+inline bool ConsumeByte(std::string_view* in, uint8_t* v) {
+  return ConsumeFixed<std::endian::native>(in, v);
+}
+inline bool ConsumeBigEndian32(std::string_view* in, uint32_t* v) {
+  return ConsumeFixed<std::endian::big>(in, v);
+}
+inline bool ConsumeBigEndian64(std::string_view* in, uint64_t* v) {
+  return ConsumeFixed<std::endian::big>(in, v);
+}
+inline bool ConsumeLittleEndian32(std::string_view* in, uint32_t* v) {
+  return ConsumeFixed<std::endian::little>(in, v);
+}
+inline bool ConsumeLittleEndian64(std::string_view* in, uint64_t* v) {
+  return ConsumeFixed<std::endian::little>(in, v);
+}
 bool ConsumeVarint(std::string_view* in, uint64_t* v);
 bool ConsumeLengthPrefixed(std::string_view* in, std::string_view* bytes);
 

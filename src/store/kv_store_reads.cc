@@ -150,9 +150,16 @@ StatusOr<etcdserverpb::TxnResponse> KvStore::ReadOnlyTxn(const etcdserverpb::Txn
 template <typename Request>
 Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on,
                              const DeleteLimits& limits) const {
+  DeleteLimits with_disk = limits;
+  if (!limits.free_bytes) {
+    with_disk.free_bytes = [this] {
+      const StatusOr<uint64_t> bytes = engine_->FreeBytes();
+      return bytes.ok() ? *bytes : UINT64_MAX;
+    };
+  }
   return ReadRanges(may_go_on,
                     [&](MvccView* view, const ReadBounds& bounds, const RangeShortcuts&) {
-                      return store::CheckDeletes(view, bounds.revision, request, limits);
+                      return store::CheckDeletes(view, bounds.revision, request, with_disk);
                     });
 }
 

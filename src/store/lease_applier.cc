@@ -57,9 +57,10 @@ void LeaseApplier::Checkpoint(const LeaseCheckpoint& checkpoint) {
 
 // `keys` must be in order.
 void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys) {
-  std::vector<Revision> mods;
+  std::vector<BatchWriter::LiveKey> found;
   const auto note = [&](const KeyVersion& version) {
-    if (version.lease == id && version.key == keys[mods.size()]) mods.push_back(version.mod);
+    const std::string_view next = keys[found.size()];
+    if (version.lease == id && version.key == next) found.push_back({next, version.mod, id});
   };
   // The keys of a large lease mostly lie together, and then one scan is much faster than a search for
   // each. The scan gives up if it meets too many others.
@@ -70,7 +71,7 @@ void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys
   if (keys.size() >= kKeysForScan) {
     size_t steps = 0;
     const MayGoOn pays = [&](const ScanWork&) {
-      return ++steps < kKeysForScan + kStepsPerSearch * mods.size();
+      return ++steps < kKeysForScan + kStepsPerSearch * found.size();
     };
     view->Supervise(&pays);
     status = view->Scan({.key = keys.front(), .end = keys.back()}, writer_->begin_revision(),
@@ -81,14 +82,14 @@ void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys
     view->Supervise(nullptr);
     if (status.code() == Code::kCancelled) status = Status::Ok();
   }
-  for (size_t i = mods.size(); i < keys.size() && status.ok(); ++i) {
+  for (size_t i = found.size(); i < keys.size() && status.ok(); ++i) {
     std::optional<KeyVersion> version;
     status = view->GetWithoutValue(keys[i], writer_->begin_revision(), &version);
     if (version) note(*version);
   }
   RAFTKV_CHECK(status.ok(), "reading applied state: " + status.message());
-  RAFTKV_CHECK(mods.size() == keys.size(), "a key is listed under a lease that it does not have");
-  for (size_t i = 0; i < keys.size(); ++i) writer_->Delete(keys[i], mods[i], id);
+  RAFTKV_CHECK(found.size() == keys.size(), "a key is listed under a lease that it does not have");
+  writer_->DeleteInOrder(found);
 }
 
 // Deletes as many keys as there is room for, and takes that off the room.

@@ -64,6 +64,31 @@ TEST_F(DeleteCountTest, AMemoryLimitCountsKeysAndTheirBytesTogether) {
   EXPECT_EQ(check(needed - 1), ErrTooManyDeletes(2, 2));
 }
 
+TEST_F(DeleteCountTest, DeletionsThatWouldFillTheDiskAreRefused) {
+  const std::string padding(100'000, 'k');
+  for (char last = 'a'; last < 'k'; ++last) {
+    node_.Put("similar" + padding + last, "1");
+    node_.Put(std::string("unlike") + last + padding, "1");
+  }
+  const auto check = [&](const DeleteRangeRequest& request, uint64_t free_bytes) {
+    return node_.store().CheckDeletes(request, {}, {.free_bytes = [=] { return free_bytes; }});
+  };
+  EXPECT_EQ(check(DeleteOf("u", "v"), 3'000'000), Status::Ok());
+  EXPECT_EQ(check(DeleteOf("u", "v"), 1'500'000).code(), Code::kResourceExhausted);
+  EXPECT_EQ(check(DeleteOf("s", "t"), 1'500'000), Status::Ok()) << "these compress";
+}
+
+TEST_F(DeleteCountTest, ARangeThatIsTooLargeToCacheIsCountedExactly) {
+  for (int group = 0; group < 201; ++group) {
+    TxnRequest txn;
+    for (int n = 0; n < 100; ++n)
+      txn.add_success()->mutable_request_put()->set_key("many" + std::to_string(100 * group + n));
+    ASSERT_EQ(node_.Apply(CommandType::kTxn, txn).status, Status::Ok());
+  }
+  EXPECT_FALSE(Refused(DeleteOf("m", "n"), {.keys_max = 20'100}));
+  EXPECT_TRUE(Refused(DeleteOf("m", "n"), {.keys_max = 20'099}));
+}
+
 // However small each branch is, there is an end to the looking.
 TEST_F(DeleteCountTest, ManyBranchesAreTooMuchToCount) {
   TxnRequest txn;

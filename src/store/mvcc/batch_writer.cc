@@ -31,13 +31,17 @@ size_t BatchWriter::MakeRoom() {
   const SliceLimits& limits = slices_->limits();
   const size_t limit = is_sliced() ? limits.slice_bytes : limits.first_slice_bytes;
   if (overlay_.bytes() < limit) return limit - overlay_.bytes();
+  EndSlice();
+  return limits.slice_bytes;
+}
+
+void BatchWriter::EndSlice() {
   AddVersions(/*is_slice=*/true);
   leases_->FlushKeys(/*now=*/{}, batch_);
   slices_->Add(batch_);
   if (changes_ != nullptr) *std::exchange(changes_, nullptr) = std::vector<Change>();
   overlay_.Clear();
   view_.Include(&sliced_);
-  return limits.slice_bytes;
 }
 
 bool BatchWriter::Finish() {
@@ -79,9 +83,11 @@ void BatchWriter::AddVersions(bool is_slice) {
     for (const KeyVersion& version : versions.older) add(version);
     add(versions.newest);
   }
-  if (!is_slice || overlay_.versions().empty()) return;
-  const std::string_view lowest = overlay_.versions().begin()->first;
-  const std::string_view highest = overlay_.versions().rbegin()->first;
+  if (is_slice && !overlay_.versions().empty())
+    WidenSlicedBounds(overlay_.versions().begin()->first, overlay_.versions().rbegin()->first);
+}
+
+void BatchWriter::WidenSlicedBounds(std::string_view lowest, std::string_view highest) {
   if (!sliced_bounds_) sliced_bounds_.emplace().lowest = lowest;
   if (lowest < sliced_bounds_->lowest) sliced_bounds_->lowest = lowest;
   if (highest > sliced_bounds_->highest) sliced_bounds_->highest = highest;
@@ -103,13 +109,44 @@ void BatchWriter::Put(std::string_view key, std::string_view value, int64_t leas
   Write(version, previous ? previous->mod : Revision{});
 }
 
-void BatchWriter::Delete(std::string_view key, Revision mod, int64_t lease) {
-  if (lease != 0) leases_->Move(key, lease, 0);
-  KeyVersion version;
-  version.key = key;
-  version.mod = {revision_ + 1, sub_};
-  version.tombstone = true;
-  Write(version, mod);
+void BatchWriter::Delete(const LiveKey& live) {
+  if (live.lease != 0) leases_->Move(live.key, live.lease, 0);
+  Write({.key = live.key, .mod = {revision_ + 1, sub_}, .tombstone = true}, live.mod);
+}
+
+void BatchWriter::DeleteInOrder(std::span<const LiveKey> keys) {
+  size_t bytes = 0;
+  for (const LiveKey& live : keys) bytes += VersionBytes(live.key);
+  if (!is_sliced() || !overlay_.versions().empty() || bytes < slices_->limits().slice_bytes) {
+    for (const LiveKey& live : keys) Delete(live);
+    return;
+  }
+  // These keys fill a slice by themselves, so they need not be sorted in the overlay first.
+  RAFTKV_CHECK(keys.size() < UINT32_MAX - sub_, "too many changes in one transaction");
+  const auto mod_of = [this](size_t i) {
+    return Revision{revision_ + 1, sub_ + static_cast<uint32_t>(i)};
+  };
+  std::string key;
+  slices_->AddInOrder(keys.size(), [&](size_t i) {
+    key = RevisionKey(mod_of(i));
+    EncodeRevisionRecord(key, mod_of(i), {/*tombstone=*/true, keys[i].mod, keys[i].key}, &record_);
+    return RunRecord{key, record_};
+  });
+  slices_->AddInOrder(keys.size(), [&](size_t i) {
+    key.clear();
+    AppendDataPrefix(&key, keys[i].key);
+    AppendInvertedRevision(&key, mod_of(i));
+    EncodeDataRecordHead(key, revision_ + 1, {.tombstone = true}, &record_);
+    return RunRecord{key, record_};
+  });
+  for (const LiveKey& live : keys) {
+    if (live.lease != 0) leases_->Move(live.key, live.lease, 0);
+    sliced_.Note(live.key);
+  }
+  sub_ += static_cast<uint32_t>(keys.size());
+  sliced_writes_.deletes += keys.size();
+  WidenSlicedBounds(keys.front().key, keys.back().key);
+  EndSlice();
 }
 
 void BatchWriter::Write(const KeyVersion& version, Revision previous) {

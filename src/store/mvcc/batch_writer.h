@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -54,8 +55,15 @@ class BatchWriter {
   // Writes a key. `previous` is what view()->Get found at revision(), null if there is no such key.
   // It may still point into the view.
   void Put(std::string_view key, std::string_view value, int64_t lease, const KeyVersion* previous);
-  // Deletes a key; `mod` and `lease` are those of its live version.
-  void Delete(std::string_view key, Revision mod, int64_t lease);
+  // Names a key with the revision and the lease of its live version.
+  struct LiveKey {
+    std::string_view key;
+    Revision mod;
+    int64_t lease = 0;
+  };
+  void Delete(const LiveKey& live);
+  // Deletes keys that are in order. Like MakeRoom, this may end a slice.
+  void DeleteInOrder(std::span<const LiveKey> keys);
   void End();
   // Makes `revision`, which must be higher, the store's revision without any change. Call this
   // between revisions.
@@ -83,6 +91,8 @@ class BatchWriter {
   rocksdb::WriteBatch* batch() { return batch_; }
 
  private:
+  void EndSlice();
+  void WidenSlicedBounds(std::string_view lowest, std::string_view highest);
   void AddVersions(bool is_slice);
   void Write(const KeyVersion& version, Revision previous);
   void AddToBatch(const KeyVersion& version, bool is_apart);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "common/status.h"
 #include "rpc.pb.h"
@@ -19,6 +20,8 @@ struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
   uint64_t memory_max = UINT64_MAX;  // only while some member is below kFeatureLevelOfSlices
+  // Returns the free disk space. It is asked only for a large delete.
+  std::function<uint64_t()> free_bytes = nullptr;
 };
 
 // Returns ErrTooManyDeletes if `request` would delete more at revision `at`. Looks at keys until

@@ -26,8 +26,7 @@ class MvccView::Cursor final : public LiveWalk {
       : LiveWalk(view->live_, at, values != Values::kSkip, visit), view_(view) {
     // All writes wait for a scan on the apply thread.
     if (view->overlay_ != nullptr) Insist();
-    // The index is about to forget the keys of a sliced batch.
-    if (view->sliced_ != nullptr) LearnNothing();
+    if (!view->fills_index_) LearnNothing();
   }
 
  private:

@@ -83,6 +83,16 @@ MvccView MvccView::ForApply(rocksdb::DB* db, FamilyHandle kv, const Overlay* ove
   return MvccView(db, std::move(kv), overlay, live);
 }
 
+void MvccView::Include(const SlicedVersions* sliced) {
+  sliced_ = sliced;
+  StopCaching();
+}
+
+void MvccView::StopCaching() {
+  fills_index_ = false;
+  if (std::exchange(caches_blocks_, false)) scan_.reset();
+}
+
 // A scan crosses prefixes, which only total order gets right.
 rocksdb::ReadOptions MvccView::ScanOptions() const {
   rocksdb::ReadOptions options;

@@ -73,7 +73,10 @@ class MvccView {
                            LiveIndex* live);
 
   // Makes such a view also see `sliced`, which is older than the overlay and newer than RocksDB.
-  void Include(const SlicedVersions* sliced) { sliced_ = sliced; }
+  void Include(const SlicedVersions* sliced);
+  // From now on, scans add nothing to the block cache and the index. This is for a large range that
+  // is about to be deleted. Don't call it during a scan.
+  void StopCaching();
 
   // Finds the newest version of `key` at or below revision `at`. `found` is empty if there is no
   // such version or it is a tombstone. `found` stays valid until the next read from this view.
@@ -151,6 +154,7 @@ class MvccView {
   std::unique_ptr<rocksdb::ManagedSnapshot> snapshot_;
   size_t readahead_bytes_ = 0;  // 0: as RocksDB chooses
   bool caches_blocks_ = true;
+  bool fills_index_ = true;
   bool has_scanned_ = false;
   bool has_met_large_inline_value_ = false;
   int64_t scanned_at_ = 0;  // the revision of the scan that is under way; 0: none is

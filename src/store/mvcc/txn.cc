@@ -136,12 +136,7 @@ Status Transaction::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
 StatusOr<std::string> Transaction::DeleteSome(const KeyRange& range, bool prev_kv, int64_t* deleted,
                                               etcdserverpb::DeleteRangeResponse* response) {
   // Found first, then deleted: a scan must not see the writes it causes.
-  struct Found {
-    std::string_view key;
-    Revision mod;
-    int64_t lease;
-  };
-  std::vector<Found> found;
+  std::vector<BatchWriter::LiveKey> found;
   std::string next_key;
   size_t free_bytes = writer_->MakeRoom();
   Status loaded = Status::Ok();
@@ -164,7 +159,7 @@ StatusOr<std::string> Transaction::DeleteSome(const KeyRange& range, bool prev_k
   const Values values = prev_kv && room_.open() ? Values::kSome : Values::kSkip;
   RAFTKV_RETURN_IF_ERROR(view_->Scan(range, bounds().revision, values, take));
   RAFTKV_RETURN_IF_ERROR(loaded);
-  for (const Found& one : found) writer_->Delete(one.key, one.mod, one.lease);
+  writer_->DeleteInOrder(found);
   *deleted += std::ssize(found);
   return next_key;
 }

@@ -12,14 +12,6 @@ constexpr char kTerminator = '\x01';
 constexpr uint8_t kTombstoneFlag = 1;
 constexpr uint8_t kPreviousFlag = 2;
 
-bool ConsumeBigEndian32(std::string_view* in, uint32_t* v) {
-  if (in->size() < 4) return false;
-  *v = 0;
-  for (int i = 0; i < 4; ++i) *v = (*v << 8) | static_cast<uint8_t>((*in)[i]);
-  in->remove_prefix(4);
-  return true;
-}
-
 void AppendEscaped(std::string* out, std::string_view user_key) {
   size_t from = 0;
   for (size_t zero; (zero = user_key.find(kEscape, from)) != std::string_view::npos;) {
@@ -90,8 +82,10 @@ std::string DataKeysStartingWith(std::string_view prefix) {
 }
 
 void AppendInvertedRevision(std::string* out, Revision revision) {
-  AppendBigEndian64(out, ~static_cast<uint64_t>(revision.main));
-  AppendBigEndian32(out, ~revision.sub);
+  char bytes[kRevisionBytes];
+  StoreBigEndian(bytes, ~static_cast<uint64_t>(revision.main));
+  StoreBigEndian(bytes + 8, ~revision.sub);
+  out->append(bytes, sizeof(bytes));
 }
 
 std::string DataKey(std::string_view user_key, Revision revision) {
@@ -121,10 +115,10 @@ Status DecodeDataKey(std::string_view data_key, std::string* user_key, Revision*
 }
 
 std::string RevisionKey(Revision revision) {
-  std::string out(1, kRevisionKind);
-  AppendBigEndian64(&out, static_cast<uint64_t>(revision.main));
-  AppendBigEndian32(&out, revision.sub);
-  return out;
+  char bytes[1 + kRevisionBytes] = {kRevisionKind};
+  StoreBigEndian(bytes + 1, static_cast<uint64_t>(revision.main));
+  StoreBigEndian(bytes + 9, revision.sub);
+  return {bytes, sizeof(bytes)};
 }
 
 Status DecodeRevisionKey(std::string_view revision_key, Revision* revision) {

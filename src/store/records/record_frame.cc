@@ -16,7 +16,7 @@ uint32_t Checksum(std::string_view key, std::string_view bytes) {
 }
 
 uint8_t NewestVersionOf(std::string_view key) {
-  if (key == AppliedKey()) return kAppliedVersionWithLayout;
+  if (key.size() == 1 && key[0] == kAppliedKind) return kAppliedVersionWithLayout;
   return key.starts_with(kSessionKind) ? kSessionVersionWithUser : kRecordVersion;
 }
 
@@ -32,12 +32,13 @@ Status BadRecord(std::string_view key, const std::string& what) {
 
 void BeginRecord(std::string* out) {
   out->clear();
-  out->push_back(static_cast<char>(kRecordVersion));
-  out->append(4, '\0');
+  constexpr char kHeader[kRecordHeaderBytes] = {kRecordVersion};
+  out->append(kHeader, sizeof(kHeader));
 }
 
 void SealRecord(std::string_view key, std::string* out, std::string_view rest) {
-  StoreLittleEndian(out->data() + 1, ExtendCrc32c(Checksum(key, *out), rest));
+  const uint32_t crc = Checksum(key, *out);
+  StoreLittleEndian(out->data() + 1, rest.empty() ? crc : ExtendCrc32c(crc, rest));
 }
 
 // The version comes first: a record of a newer format may have another checksum.

@@ -50,15 +50,17 @@ void SlicedBatch::Add(rocksdb::WriteBatch* slice) {
   CheckStateWritten(slice->Iterate(&records));
   for (auto& [kind, of_kind] : records.kinds) {
     SortRunRecords(&of_kind);
-    AddOfOneKind(of_kind);
+    AddInOrder(of_kind.size(), [sorted = std::span(of_kind)](size_t i) { return sorted[i]; });
   }
   slice->Clear();
 }
 
-void SlicedBatch::AddOfOneKind(std::span<const RunRecord> records) {
-  std::vector<SortedRun>& runs = runs_[records.front().key.front()];
-  if (runs.empty() || records.front().key <= runs.back().last_key()) runs.push_back(NewRun());
-  for (const RunRecord& record : records) runs.back().Append(record);
+void SlicedBatch::AddInOrder(size_t count, const std::function<RunRecord(size_t)>& make) {
+  const RunRecord first = make(0);
+  std::vector<SortedRun>& runs = runs_[first.key.front()];
+  if (runs.empty() || first.key <= runs.back().last_key()) runs.push_back(NewRun());
+  runs.back().Append(first);
+  for (size_t i = 1; i < count; ++i) runs.back().Append(make(i));
   runs.back().EndBlock();
 
   // Each run costs two descriptors and a reader's memory, so their number must grow only slowly.

@@ -32,6 +32,9 @@ class SlicedBatch {
 
   // Takes the records out of `slice`, which must all be for kv. They replace earlier ones of their keys.
   void Add(rocksdb::WriteBatch* slice);
+  // Does the same for `count` records of one kind, with rising keys. `make` is called once for each
+  // number from 0 on, and its result must be valid until the next call.
+  void AddInOrder(size_t count, const std::function<RunRecord(size_t)>& make);
 
   // Returns the records of one kind, for a RunReader.
   std::span<const SortedRun> RunsOf(char kind) const;
@@ -41,7 +44,6 @@ class SlicedBatch {
   void Commit(const std::function<void(std::string_view key)>& announce);
 
  private:
-  void AddOfOneKind(std::span<const RunRecord> records);
   std::string NewPath() { return engine_->SlicePath(files_++); }
   SortedRun NewRun();
 
