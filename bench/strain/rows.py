@@ -102,5 +102,3 @@ def backlog(members: Members, load: Load) -> Figures:
 
 
 ROWS: dict[str, Callable[[Members, Load], Figures]] = {row.__name__: row for row in (delete, expiry, burst, backlog)}
-# A memory limit could refuse a part of a burst, so that raftkv would have less to do than the others.
-UNDER_A_LIMIT = ("delete", "expiry")
