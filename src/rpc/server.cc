@@ -218,7 +218,7 @@ void Server::RemoveLargestIfFull() {
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "
       "and it had the most ({} bytes)",
       largest->address(), largest->buffered_bytes());
-  group_->memory->CountRefusal(MemoryBudget::kConnections);
+  if (group_->memory->is_limited()) group_->memory->CountRefusal(MemoryBudget::kConnections);
   Remove(largest);
 }
 

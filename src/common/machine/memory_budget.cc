@@ -61,9 +61,11 @@ bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) {
     const bool is_alone = before <= pool_bytes() / 12;
     return wanted <= RoomFor(use) || wanted <= (is_alone ? HeadroomBytes() : SpareBytes());
   }
-  const uint64_t left = Rest(limit / 2, Rest(lasting_bytes(), used(use)));
+  const uint64_t lent = use == kClients ? 0 : std::min(lent_bytes_.load(), used(kClients));
+  const uint64_t left = Rest(limit / 2, Rest(lasting_bytes(), used(use) + lent));
   // Each use keeps a part to itself, so that leases can't lock out clients, nor clients leases.
-  if (use != kClients) return wanted <= std::min(std::max(left, limit / 32), LastingShare(use));
+  if (use != kClients)
+    return wanted <= std::min(std::max(Rest(left, limit / 32), limit / 32), LastingShare(use));
   return FitsClients(std::max(left, limit / 8), before, bytes, rank);
 }
 
@@ -79,7 +81,7 @@ bool MemoryBudget::FitsClients(uint64_t room, uint64_t before, uint64_t bytes, R
   const uint64_t planned = room / kCall * rank;
   // The caches need a moment to make room. Calls are too frequent to measure the process for each.
   if (wanted <= planned + lent) return rank > kStream || !IsShort();
-  if (rank > kStream || !CanLendToClients(bytes)) return false;
+  if (rank > kRenewal || !CanLendToClients(bytes)) return false;
   lent_bytes_ = wanted - planned;
   return true;
 }

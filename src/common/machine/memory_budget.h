@@ -128,8 +128,8 @@ class MemoryBudget {
   std::function<uint64_t()> held_bytes_;
   // These lie between the limit, which all threads read, and the counts, which they write.
   std::array<std::atomic<uint64_t>, kUses> refusals_{};
+  std::atomic<uint64_t> small_write_bytes_{0};  // a part of kWrites, and near it in memory
   std::array<std::atomic<uint64_t>, kUses> used_{};
-  std::atomic<uint64_t> small_write_bytes_{0};  // a part of kWrites
   std::atomic<uint64_t> lent_bytes_{0};  // what kClients has borrowed beyond its planned room
 };
 

@@ -36,6 +36,14 @@ Done<Response> SpillIfLarge(const ReadLanes* lanes, store::EncodedKeys* keys, Do
         4 * bytes + memory.used(MemoryBudget::kConnections) > memory.pool_bytes() / 4) {
       keys->SpillTo(lanes->spill_space(), /*memory_max=*/0);
       store::ForEachOperation(&response, [keys](auto* operation) { keys->MoveFrom(operation); });
+      // On a full disk they stay in memory, where the next write's response must still find room.
+      const size_t kept = keys->memory_bytes();
+      if (kept > store::kWriteAnswerBytesMax / 16 &&
+          kept + memory.used(MemoryBudget::kConnections) > memory.pool_bytes() &&
+          memory.SpareBytes() < kept) {
+        keys->Clear();
+        return done(ErrAnswerTooLarge(response.header().revision()), {});
+      }
     }
     done(std::move(status), std::move(response));
   };

@@ -34,8 +34,8 @@ void DeferredSender::OnRead(const StatusOr<SharedBytes>& chunk) {
     Abandon();
     if (answers_write_) {
       return stream_->Finish(rpc::kInternalCode,
-                             "raftkv: the request was applied, but its large response could not be "
-                             "read back from this member's disk; don't send a write again",
+                             "raftkv: the write was applied once, but its large response could "
+                             "not be read back from this member's disk; don't send it again",
                              {{kOutcomeMeta, "applied"}});
     }
     return stream_->Finish(ToGrpcCode(chunk.status().code()), chunk.status().message());

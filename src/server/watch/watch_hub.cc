@@ -73,6 +73,9 @@ Status WatchHub::CheckMemory(size_t bytes) const {
   // Keys count twice, because measuring a large revision copies them.
   const size_t used = streams_.size() * kWatchStreamBytes + watches_ * kWatchBytes + 2 * key_bytes_;
   if (used + bytes <= options_.memory->ForWatches(UINT64_MAX)) return Status::Ok();
+  // That share shrinks as connections grow, but each of those may want a watch.
+  if (used + bytes <= options_.memory->limit_bytes() / 8 && bytes <= options_.memory->SpareBytes())
+    return Status::Ok();
   return {Code::kResourceExhausted,
           "raftkv: this node has too many watches for its memory limit of " +
               std::to_string(options_.memory->limit_bytes() >> 20) +

@@ -105,9 +105,8 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
       if (!matches_.empty() && matches_[0].change->version.mod.main != change.version.mod.main) {
         DeliverMatches(encoding);
       }
-      index.Match(change.version.key, [&](const Watchers& watchers) {
-        matches_.push_back({&watchers, &change});
-      });
+      index.Match(change.version.key,
+                  [&](const Watchers& watchers) { matches_.push_back({&watchers, &change}); });
     }
   }
   DeliverMatches(encoding);

@@ -1,13 +1,17 @@
 """A small request with a large effect is applied within the memory limit, as a whole or not at all."""
 
+import contextlib
+import socket
+
 import pytest
 from bulk import LEASE, load_keys
 from harness import auth, gateway
-from harness.client import Client, attempt
+from harness.client import Client, attempt, op_delete, op_range
 from harness.dump import dumped, raftkv_dump, run_dump
 from harness.lease import Leases, Renewals
+from harness.raw_grpc import DATA, END_STREAM, SETTINGS, begin, frame, prefix
 from harness.wait import wait_until
-from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, limited_node
+from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, field, limited_node
 
 pytestmark = MARKS
 
@@ -80,6 +84,24 @@ def test_salvage_orders_the_tables_of_a_sliced_revision(make_cluster, tmp_path, 
     raftkv_dump("verify", "--deep", out)
     assert len(dumped("keys", out)["key"]) == 2
     assert not dumped("leases", out)["lease"]
+
+
+def test_unread_responses_to_writes_stay_within_the_limit_on_a_full_disk(make_cluster):
+    node = limited_node(make_cluster).start().wait_ready()
+    load_keys(node.client, b"large/", 66, RANDOM[:1_000_000])
+    revision = node.client.put(b"other", b"stays").header.revision
+    node.stop()
+    node.start(free_space_reserve_bytes=1 << 50).wait_ready()
+    with contextlib.ExitStack() as stack:
+        for number in range(5):
+            operations = [op_delete(b"large/%07d" % number), op_range(b"large/", b"large0")]
+            request = b"".join(field(2, operation.SerializeToString()) for operation in operations)
+            stalled = stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port), 60))
+            stalled.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0)
+                            + begin(1, b"/etcdserverpb.KV/Txn")
+                            + frame(DATA, prefix(len(request)) + request, flags=END_STREAM))
+            wait_for_revision(node, revision + number + 1)
+        assert_peak_below(node)
 
 
 def test_the_large_response_of_a_write_arrives_whole_as_json(make_cluster):

@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import dataclasses
 import io
 import json
 import shutil
@@ -11,6 +10,7 @@ import struct
 import pytest
 from confined import (ADDRESS, CTL, LIMIT, NODE, booted, events, load_on_host, metric, new_cgroup, on_host, start,
                       wait_until)
+from harness import auth, wait
 from harness.client import Client, op_put
 from harness.lease import Leases
 from harness.watch import DELETE, WatchRequest, WatchResponse
@@ -100,9 +100,10 @@ def test_a_lease_with_very_many_keys_ends(rig, leased, end):
 
 def test_a_node_starts_that_has_the_end_of_such_a_lease_only_in_its_log(rig, leased, tmp_path):
     data, revision = shutil.copytree(leased[0], tmp_path / "data"), leased[1]
-    never_flushing = dataclasses.replace(NODE, flags=[f"--memtable-bytes={1 << 30}", "--replay-ms-max=60000"])
-    with on_host(data, never_flushing), Client(ADDRESS, timeout_s=60) as client:
-        Leases(client).revoke(LEASE)
+    with Client(ADDRESS, timeout_s=60) as client, on_host(data):
+        revoking = auth.begin(client.channel, "Lease/LeaseRevoke", ID=LEASE)
+        wait.wait_until(lambda: revoking.done() or any(data.glob("**/slice.*")), "applying has begun", 60, poll_s=0.001)
+    assert any(data.glob("**/slice.*")), "the node was killed too late"
     with surviving_node(rig, data) as shell:
         assert_the_lease_ends_for_good(shell, revision)
 

@@ -86,10 +86,10 @@ TEST_F(MonitorTest, DoctorWarnsOfLongHistoryThatWasNeverCompacted) {
 TEST_F(MonitorTest, DoctorWarnsOfRefusalsAtLimits) {
   Metric(1, "raftkv_memory_refusals_total") = 7;
   Metric(2, "raftkv_watches_refused_total") = 3;
-  EXPECT_EQ(
-      Trouble(),
-      "since n1 started, its memory limit has refused 7 of its clients' requests or connections\n"
-      "since n2 started, it has refused 3 of its clients' watches\n");
+  EXPECT_EQ(Trouble(),
+            "since n1 started, its memory limit had no room for 7 of its clients' requests or "
+            "connections\n"
+            "since n2 started, it has refused 3 of its clients' watches\n");
 }
 
 TEST_F(MonitorTest, DoctorCountsOnlyVotersForTheQuorum) {

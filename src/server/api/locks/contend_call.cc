@@ -193,7 +193,7 @@ void ContendCall::OnLooked(const Status& status, const TxnResponse& response) {
 
 void ContendCall::Own(const ResponseHeader& header) {
   // Nobody would know of it. But what was there before this call may belong to another.
-  if (HasLeft() && !joined_) {
+  if (HasLeft() && (!joined_ || claim_.lease == 0)) {
     OnLeft();
     return;
   }

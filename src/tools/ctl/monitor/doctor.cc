@@ -252,8 +252,8 @@ class Examination {
 
   void RefusedClients(const MemberOverview& member) {
     if (const double times = MetricOf(member, "raftkv_memory_refusals_total"); times > 0) {
-      Warning(fmt::format("since {} started, its memory limit has refused {:.0f} of its clients' "
-                          "requests or connections",
+      Warning(fmt::format("since {} started, its memory limit had no room for {:.0f} of its "
+                          "clients' requests or connections",
                           NameOf(member), times),
               "The metric raftkv_memory_refusals_total says what had no room. If it still grows, "
               "give the member more memory, or find the cause with 'raftkvctl clients'.");
