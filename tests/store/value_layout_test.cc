@@ -70,6 +70,23 @@ TEST_F(ValueLayoutTest, AStubHasTheDocumentedBytes) {
   EXPECT_EQ(records.at(AppliedKey()).front(), 6);
 }
 
+TEST_F(ValueLayoutTest, NoFlushedTableBeginsOrEndsWithALongKey) {
+  const std::string key(100'000, 'k');
+  for (const char letter : {'a', 'b'}) {
+    node_.Put(key, Large(letter));
+    ASSERT_TRUE(node_.engine().FlushKv().ok());
+  }
+  node_.Compact(store().revision());
+  node_.CompactAll();
+  ASSERT_TRUE(node_.engine().FlushKv().ok());
+  rocksdb::ColumnFamilyMetaData kv;
+  node_.engine().db()->GetColumnFamilyMetaData(node_.engine().kv().get(), &kv);
+  EXPECT_GE(kv.levels.front().files.size(), 3u);
+  for (const auto& table : kv.levels.front().files)
+    EXPECT_LT(table.smallestkey.size() + table.largestkey.size(), 100u);
+  EXPECT_EQ(node_.CountKind(kValueKind), 1u);
+}
+
 TEST_F(ValueLayoutTest, AStoreWithOnlySmallValuesKeepsFormat1) {
   Publish(&node_, 1, kFeatureLevelOfAuth);
   node_.Put("k", std::string(kApartValueBytes - 1, 'v'));

@@ -12,6 +12,8 @@
 #include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 
+#include "store/engine/long_keys.h"
+
 namespace raftkv::store {
 
 // It keeps the name of RocksDB's usual policy, so that ldb can read the OPTIONS file.
@@ -33,7 +35,6 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
 
     // Returns whether the record begins a new block.
     bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
-      constexpr size_t kLongKeyBytes = 8 << 10;
       if (key.size() < kLongKeyBytes) return by_size_->Update(key, value);
       const size_t shared = key.difference_offset(last_long_key_);
       last_long_key_.assign(key.data(), key.size());

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/check.h"
+#include "store/engine/long_keys.h"
 #include "store/records/value_record.h"
 
 namespace raftkv::store {
@@ -177,6 +178,8 @@ void BatchWriter::AddToBatch(const KeyVersion& version, bool is_apart) {
     data_key_.front() = kDataKind;
     EncodeStub(data_key_, data, &record_);
     status = batch_->Put(kv_.get(), data_key_, record_);
+    if (status.ok() && data_key_.size() >= kLongKeyBytes)
+      status = batch_->Delete(kv_.get(), KeyAfterValues());
   }
   RAFTKV_CHECK(status.ok(), status.ToString());
   data_key_.resize(prefix_bytes);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "store/engine/long_keys.h"
 #include "store/records/times.h"
 #include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
@@ -70,13 +71,16 @@ void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be
   removed_.push_back(DataKey(user_key, revision));
   if (!may_be_apart) return;
   std::string value_key = ValueKeyOf(removed_.back());
-  if (MayExist(value_key)) removed_.push_back(std::move(value_key));
+  if (!MayExist(value_key)) return;
+  if (value_key.size() >= kLongKeyBytes) removed_.push_back(KeyAfterValues());
+  removed_.push_back(std::move(value_key));
 }
 
 // Asks only what is in memory. For a key with small values, that is usually the Bloom filters.
+// The needless deletion of a long key would cost more than a read.
 bool Compactor::MayExist(const std::string& key) const {
   rocksdb::ReadOptions options;
-  options.read_tier = rocksdb::kBlockCacheTier;
+  if (key.size() < kLongKeyBytes) options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice unused;
   return !db_->Get(options, kv_.get(), key, &unused).IsNotFound();
 }

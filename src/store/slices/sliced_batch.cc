@@ -8,6 +8,7 @@
 
 #include "store/engine/added_tables.h"
 #include "store/engine/kv_kinds.h"
+#include "store/engine/long_keys.h"
 #include "store/slices/state_write.h"
 
 namespace raftkv::store {
@@ -52,7 +53,7 @@ void SlicedBatch::Add(rocksdb::WriteBatch* slice) {
     SortRunRecords(&of_kind);
     AddInOrder(of_kind.size(), [sorted = std::span(of_kind)](size_t i) { return sorted[i]; });
   }
-  slice->Clear();
+  *slice = rocksdb::WriteBatch();  // unlike Clear, frees its memory
 }
 
 void SlicedBatch::AddInOrder(size_t count, const std::function<RunRecord(size_t)>& make) {
@@ -102,7 +103,8 @@ void SlicedBatch::Commit(const std::function<void(std::string_view key)>& announ
   begin_table();
   for (auto& [kind, runs] : runs_) {
     for (RunReader reader(runs, ""); const RunRecord* record = reader.Next();) {
-      if (bytes >= limits_.table_bytes && MayBeginTable(kind)) begin_table();
+      const size_t bytes_max = limits_.table_bytes * (record->key.size() < kLongKeyBytes ? 1 : 4);
+      if (bytes >= bytes_max && MayBeginTable(kind)) begin_table();
       announce(record->key);
       CheckStateWritten(record->is_deletion() ? table->Delete(record->key)
                                               : table->Put(record->key, record->value));

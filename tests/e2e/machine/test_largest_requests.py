@@ -61,7 +61,9 @@ class Requests:
 
     def longest_keys(self):
         keys = int(100_000_000 * self.share) // REQUEST_BYTES_MAX
-        load_keys(self.client, b"long/", keys, suffix=self.bytes)
+        # A value of this size has a record of its own, which repeats the key.
+        load_keys(self.client, b"long/a", keys // 2, self.bytes[:5000], suffix=self.bytes[5000:])
+        load_keys(self.client, b"long/b", keys - keys // 2, suffix=self.bytes)
         assert self.delete(b"long/").deleted == keys
 
     def kept_values(self):

@@ -101,7 +101,7 @@ def test_a_lease_with_very_many_keys_ends(rig, leased, end):
 def test_a_node_starts_that_has_the_end_of_such_a_lease_only_in_its_log(rig, leased, tmp_path):
     data, revision = shutil.copytree(leased[0], tmp_path / "data"), leased[1]
     with Client(ADDRESS, timeout_s=60) as client, on_host(data):
-        revoking = auth.begin(client.channel, "Lease/LeaseRevoke", ID=LEASE)
+        revoking = auth.begin(client.channel, "Lease/LeaseRevoke", wait_for_ready=True, ID=LEASE)
         wait.wait_until(lambda: revoking.done() or any(data.glob("**/slice.*")), "applying has begun", 60, poll_s=0.001)
     assert any(data.glob("**/slice.*")), "the node was killed too late"
     with surviving_node(rig, data) as shell:

@@ -1,0 +1,18 @@
+// Keeps very long keys away from the ends of a table. RocksDB holds about ten copies of each table's
+// first and last key in memory, and a key can be as large as a request.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "store/engine/kv_kinds.h"
+
+namespace raftkv::store {
+
+inline constexpr size_t kLongKeyBytes = 8 << 10;
+
+// No record has this key. A batch that has a long key of a value deletes it, so that the flushed table
+// ends with a short key. Other long keys lie between the applied record and a revision's.
+inline std::string KeyAfterValues() { return std::string(1, kValueKind + 1); }
+
+}  // namespace raftkv::store
