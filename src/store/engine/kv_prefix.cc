@@ -25,6 +25,13 @@ class KvPrefixTransform : public rocksdb::SliceTransform {
     if (key[0] == kSessionKind) return key.size();
     if (key[0] != kDataKind && key[0] != kValueKind) return 0;
     // The escaped user key ends with 00 01; a zero byte within it is 00 FF.
+    // In a stored key, only the revision follows. Look there first: RocksDB asks about the key
+    // at which a seek lands, and a search through a huge one would slow down all its neighbours.
+    constexpr size_t kSuffixBytes = 12;
+    if (key.size() > kSuffixBytes + 2) {
+      const size_t end = key.size() - kSuffixBytes;
+      if (key[end - 2] == '\0' && key[end - 1] == '\x01') return end;
+    }
     for (size_t from = 1; from + 1 < key.size();) {
       const void* zero = std::memchr(key.data() + from, '\0', key.size() - 1 - from);
       if (zero == nullptr) return 0;
