@@ -100,11 +100,17 @@ void SlicedBatch::Commit(const std::function<void(std::string_view key)>& announ
     CheckStateWritten(table->Open(paths.back()));
     bytes = 0;
   };
+  // Each table brings the next merge of level 0 closer, so records that compress well share one.
+  const auto is_table_full = [&](std::string_view next_key) {
+    constexpr size_t kUnwrittenBytes = 8 << 10;  // FileSize leaves out the open block
+    const size_t most = limits_.table_bytes;
+    if (next_key.size() >= kLongKeyBytes) return bytes >= 4 * most;
+    return bytes >= most && (table->FileSize() + kUnwrittenBytes >= most || bytes >= 8 * most);
+  };
   begin_table();
   for (auto& [kind, runs] : runs_) {
     for (RunReader reader(runs, ""); const RunRecord* record = reader.Next();) {
-      const size_t bytes_max = limits_.table_bytes * (record->key.size() < kLongKeyBytes ? 1 : 4);
-      if (bytes >= bytes_max && MayBeginTable(kind)) begin_table();
+      if (MayBeginTable(kind) && is_table_full(record->key)) begin_table();
       announce(record->key);
       CheckStateWritten(record->is_deletion() ? table->Delete(record->key)
                                               : table->Put(record->key, record->value));
