@@ -11,8 +11,9 @@ namespace raftkv::store {
 
 inline constexpr size_t kLongKeyBytes = 8 << 10;
 
-// No record has this key. A batch that has a long key of a value deletes it, so that the flushed table
-// ends with a short key. Other long keys lie between the applied record and a revision's.
+// No record has this key, because those of alarms are longer. A put or a compaction deletes it
+// whenever it writes a value's long key, so that the flushed table ends with a short one. Other
+// long keys lie between the applied record and a revision's.
 inline std::string KeyAfterValues() { return std::string(1, kValueKind + 1); }
 
 }  // namespace raftkv::store

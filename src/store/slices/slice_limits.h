@@ -13,6 +13,7 @@ struct SliceLimits {
   size_t first_slice_bytes = 16 << 20;
   size_t slice_bytes = 4 << 20;
   // These two are sizes before compression: of a block of a run, and of a finished table.
+  // A table that compresses well may hold up to eight times as much.
   size_t block_bytes = 32 << 10;
   size_t table_bytes = 32 << 20;
 };
