@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <filesystem>
 
 #include "common/events/events.h"
 #include "common/log.h"
@@ -46,17 +45,19 @@ std::string TrialCopyPath(const store::EngineOptions& engine) { return engine.pa
 bool NeedsTrialCopy(const store::EngineOptions& engine, uint64_t wal_bytes) {
   const uint64_t memory_bytes =
       engine.block_cache_bytes + 3 * engine.kv_memtable_bytes + 2 * engine.log_memtable_bytes;
-  if (engine.env != nullptr || wal_bytes <= memory_bytes) return false;
-  std::error_code error;
-  return std::filesystem::space(engine.path, error).available / 3 > wal_bytes && !error;
+  return engine.env == nullptr && wal_bytes > memory_bytes;
 }
 
+// The copy links the large files, so it needs about as much disk space as the start itself.
 Status CheckTrialCopy(const store::EngineOptions& original, uint64_t wal_bytes,
                       const OpenOptions& options) {
   store::EngineOptions copy = original;
   copy.path = TrialCopyPath(original);
   copy.merges_tables = false;
-  RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(original.path, copy.path));
+  copy.shares_wal = true;
+  // These go even if the start is refused: they repeat the log, and the check may need their space.
+  RAFTKV_RETURN_IF_ERROR(store::Engine::RemoveSlices(original.path, rocksdb::Env::Default()));
+  RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(original.path, copy.path, copy.shares_wal));
   RAFTKV_ASSIGN_OR_RETURN(const auto engine, OpenWithFewLogTables(copy, wal_bytes));
   return CheckAndRecover(engine.get(), options).status();
 }
@@ -73,6 +74,9 @@ Status CheckBeforeDropping(const store::EngineOptions& engine_options, uint64_t 
     Status checked = CheckTrialCopy(engine_options, wal_bytes, options);
     RAFTKV_RETURN_IF_ERROR(store::RemoveTree(TrialCopyPath(engine_options)));
     if (checked.code() != Code::kIoError) return checked;
+    // A file system without hard links may have no room for the copy, and yet enough for the start.
+    LogWarning("checking {} MiB of WAL in memory, because that failed on the disk: {}",
+               wal_bytes >> 20, checked.message());
   }
   RAFTKV_ASSIGN_OR_RETURN(const auto engine, store::Engine::OpenReadOnly(engine_options));
   return CheckAndRecover(engine.get(), options).status();

@@ -172,7 +172,10 @@ class Inspector {
           wal::FirstStart::OfStarted(flags_.data_dir + "/" + wal::kFirstStartFile, env_);
       if (first.ok()) own.history.founders = (*first)->Directories(flags_.id);
     }
-    const auto directory = datadir::Open({flags_.data_dir, datadir::Purpose::kInspect, engine_});
+    store::EngineOptions without_log = engine_;
+    without_log.skips_log = true;
+    const auto directory =
+        datadir::Open({flags_.data_dir, datadir::Purpose::kInspect, without_log});
     if (!directory.ok()) return;
     store::Engine* const engine = directory->engine.get();
     own.name = engine->identity().node_name;

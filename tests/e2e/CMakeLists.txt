@@ -3,7 +3,7 @@
 set(quick auth_clients clients gateway history ports replay)  # also in `make check`
 # These keep a processor busy. The others mostly wait, so more of them can run at once.
 set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
-    changed_limit costly_requests large_responses large_writes largest_requests lasting_memory
+    changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal
     python_etcd3 rest_watch snapshot torture torture_etcd watch_cluster web_page)
 # These start first, so that no run ends with one of them alone.
 set(long auth_secrets bench crash damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate

@@ -206,12 +206,14 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
         std::make_shared<MergeGuard>(options.reserve_bytes, options.merges_tables);
     db_options.listeners.push_back(engine->merge_guard_);
   }
-  RAFTKV_RETURN_IF_ERROR(engine->RemoveSlices(db_options.env));  // opening may need their space
+  // Opening may need their space.
+  RAFTKV_RETURN_IF_ERROR(RemoveSlices(options.path, db_options.env));
   RAFTKV_RETURN_IF_ERROR(engine->OpenDatabase(db_options, options, kv_families, Access::kWrite));
   RAFTKV_ASSIGN_OR_RETURN(engine->identity_,
                           ReadIdentity(engine->db(), engine->raft_meta(), options.path));
   RAFTKV_RETURN_IF_ERROR(engine->DropUnusedKv());
-  if (!Mutated(Mutation::kTornTailKept)) RAFTKV_RETURN_IF_ERROR(engine->RetireWal());
+  if (!options.shares_wal && !Mutated(Mutation::kTornTailKept))
+    RAFTKV_RETURN_IF_ERROR(engine->RetireWal());
   return engine;
 }
 
@@ -291,8 +293,10 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
   const bool keep_log = access == Access::kWrite && options.env == nullptr;
   with_listener.info_log = keep_log ? OpenInfoLog(options.path) : NoInfoLog();
   with_listener.info_log_level = rocksdb::InfoLogLevel::INFO_LEVEL;
-  const std::vector<rocksdb::ColumnFamilyDescriptor> families =
-      ColumnFamilies(options, kv_families);
+  std::vector<rocksdb::ColumnFamilyDescriptor> families = ColumnFamilies(options, kv_families);
+  if (options.skips_log) {
+    std::erase_if(families, [](const auto& family) { return family.name == kRaftLogFamily; });
+  }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::Status status;
   switch (access) {
@@ -310,14 +314,14 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
   }
   if (!status.ok()) return OpenFailed(options.path, status);
   // In the order of ColumnFamilies. The default family is not used.
-  constexpr size_t kFirstKv = 3;
+  const size_t first_kv = families.size() - kv_families.size();
   db_->DestroyColumnFamilyHandle(handles[0]);
   raft_meta_ = handles[1];
-  raft_log_ = handles[2];
+  if (!options.skips_log) raft_log_ = handles[2];
   std::map<uint64_t, FamilyHandle> kv;
   for (size_t i = 0; i < kv_families.size(); ++i) {
-    kv_options_ = families[kFirstKv + i].options;
-    kv.emplace(*ParseKvFamilyName(kv_families[i]), Own(handles[kFirstKv + i]));
+    kv_options_ = families[first_kv + i].options;
+    kv.emplace(*ParseKvFamilyName(kv_families[i]), Own(handles[first_kv + i]));
   }
   RAFTKV_RETURN_IF_ERROR(ChooseKv(kv));
   // A running node may remove one meanwhile.

@@ -60,12 +60,21 @@ struct EngineOptions {
   // raft_meta need them until something else causes a flush of raft_meta. A start reads all WAL
   // files, so this limit allows no more than the memtables of the log and of kv would need anyway.
   uint64_t wal_bytes_max = 256 << 20;
+  // The MANIFEST is read twice at each start; RocksDB starts a new one past this size. That holds
+  // more than the tables of a terabyte need: no change of the tables may pass it by itself.
+  uint64_t manifest_bytes_max = 16 << 20;
   // How many tables are kept open, each with a descriptor. A read or a compaction that needs more
   // at once may exceed this for a while.
   int open_tables_max = 1024;
   // Tells OpenReadOnly that the database is read in key order, and that its files do not change
   // (scan_file_system.h). It is ignored with a `secondary_path`.
   bool is_scanned = false;
+  // Tells OpenReadOnly to leave out raft_log, whose part of the WAL would otherwise be held in memory.
+  // Engine::raft_log is then null.
+  bool skips_log = false;
+  // Tells Open that the WAL files are links to those of another database, and must keep their
+  // contents. Nothing that has to survive a crash may then be written.
+  bool shares_wal = false;
   // What one read of the whole database may take for the buffers of its blob files.
   uint64_t scan_buffers_bytes = kScanBuffersBytes;
   // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
@@ -181,6 +190,8 @@ class Engine {
 
   // Returns the path for a temporary file of a batch that is written in slices. Open deletes such files.
   std::string SlicePath(uint64_t number) const;
+  // Deletes such files from the database in `path`, which nobody may have open for writing.
+  static Status RemoveSlices(const std::string& path, rocksdb::Env* env);
   // Moves tables (added_tables.h) into kv, durably and all at once, as if they were its newest write.
   // Their keys must not overlap. Only the thread that writes kv may call this.
   Status AddKvTables(const std::vector<std::string>& tables);
@@ -223,7 +234,6 @@ class Engine {
   Status CheckBlobFiles() const;
   Status FindBlobFiles() const;
   Status ChooseKv(const std::map<uint64_t, FamilyHandle>& families);
-  Status RemoveSlices(rocksdb::Env* env) const;
   Status DropUnusedKv();
   StatusOr<uint64_t> KvFamilyOnRecord() const;
   StatusOr<FamilyHandle> TakeStaged(uint64_t id);

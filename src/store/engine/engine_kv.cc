@@ -263,12 +263,12 @@ std::string Engine::SlicePath(uint64_t number) const {
   return path_ + "/" + kSliceFilePrefix + std::to_string(number);
 }
 
-Status Engine::RemoveSlices(rocksdb::Env* env) const {
+Status Engine::RemoveSlices(const std::string& path, rocksdb::Env* env) {
   std::vector<std::string> names;
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->GetChildren(path_, &names), "listing " + path_));
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->GetChildren(path, &names), "listing " + path));
   for (const std::string& name : names) {
     if (!name.starts_with(kSliceFilePrefix)) continue;
-    RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->DeleteFile(path_ + "/" + name), "deleting " + name));
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->DeleteFile(path + "/" + name), "deleting " + name));
   }
   return Status::Ok();
 }

@@ -2,6 +2,8 @@
 
 #include <filesystem>
 
+#include "store/files/engine_files.h"
+
 namespace raftkv::store {
 namespace {
 
@@ -9,6 +11,13 @@ namespace fs = std::filesystem;
 
 Status CopyFailed(const std::string& what, const std::error_code& error) {
   return {Code::kIoError, what + ": " + error.message()};
+}
+
+// This fails across file systems, and for a file that is not ours to link.
+bool TryToLink(const fs::path& from, const fs::path& to) {
+  std::error_code error;
+  fs::create_hard_link(from, to, error);
+  return !error;
 }
 
 }  // namespace
@@ -20,19 +29,15 @@ Status MakeDirectory(const std::string& path) {
 }
 
 Status CopyFile(const std::string& from, const std::string& to) {
-  std::error_code error;
   // Tables and blob files never change once they are written.
-  if (from.ends_with(".sst") || from.ends_with(".blob")) {
-    fs::create_hard_link(from, to, error);
-    if (!error) return Status::Ok();
-    // Another file system, or a file that is not ours to link: copy.
-    error.clear();
-  }
+  if ((from.ends_with(".sst") || from.ends_with(".blob")) && TryToLink(from, to))
+    return Status::Ok();
+  std::error_code error;
   fs::copy_file(from, to, error);
   return error ? CopyFailed("copying " + from + " to " + to, error) : Status::Ok();
 }
 
-Status CopyDatabase(const std::string& db_path, const std::string& copy_path) {
+Status CopyDatabase(const std::string& db_path, const std::string& copy_path, bool shares_wal) {
   RAFTKV_RETURN_IF_ERROR(MakeDirectory(copy_path));
   std::error_code error;
   fs::directory_iterator it(db_path, error);
@@ -40,7 +45,9 @@ Status CopyDatabase(const std::string& db_path, const std::string& copy_path) {
   for (; it != fs::directory_iterator(); it.increment(error)) {
     if (error) return CopyFailed("listing " + db_path, error);
     if (!it->is_regular_file(error)) continue;
-    RAFTKV_RETURN_IF_ERROR(CopyFile(it->path(), fs::path(copy_path) / it->path().filename()));
+    const fs::path to = fs::path(copy_path) / it->path().filename();
+    if (shares_wal && WalNumber(to.filename()) != 0 && TryToLink(it->path(), to)) continue;
+    RAFTKV_RETURN_IF_ERROR(CopyFile(it->path(), to));
   }
   return Status::Ok();
 }

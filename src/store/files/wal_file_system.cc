@@ -121,6 +121,7 @@ class FilledFile : public rocksdb::FSWritableFileOwnerWrapper {
 // allocated, though it is about to delete it. That writes the page of the log's end anew. Where a
 // sync had failed and the machine went on, what is before that page is only in the page cache:
 // after a power failure there would be a hole. So the file is left as it is.
+// EngineOptions::shares_wal relies on that too.
 class UncutFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;

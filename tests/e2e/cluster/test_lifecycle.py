@@ -12,6 +12,7 @@ import time
 import pytest
 from harness.client import Client, RpcFailed, op_put
 from harness.cluster import REPO, spawn
+from harness.disk import logged_bytes
 from harness.http import curl, key_path
 from harness.ports import free_port
 from harness.tiers import assert_below, generous
@@ -388,17 +389,6 @@ def test_deleted_database_is_refused_every_time(single):
 
 def newest(directory, pattern):
     return max(directory.glob(pattern), key=lambda path: path.name)
-
-
-def logged_bytes(wal):
-    """Of a WAL file, without the zeros that are written ahead of the log."""
-    block, header = 32768, 7  # src/store/files/wal_format.h
-    data, end = wal.read_bytes().rstrip(b"\0"), 0
-    # The last chunk may end with zeros of its own.
-    while end < len(data):
-        room = block - end % block
-        end += room if room < header else header + int.from_bytes(data[end + 4:end + 6], "little")
-    return end
 
 
 def test_damaged_files_are_refused_every_time(single):

@@ -1,4 +1,4 @@
-"""File systems that a test can fill."""
+"""File systems that a test can fill, and the files that a node keeps there."""
 
 import os
 import subprocess
@@ -15,3 +15,14 @@ def small_file_system(path, mib=512):
     done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs", path],
                           capture_output=True, check=False)
     return done.returncode == 0
+
+
+def logged_bytes(wal):
+    """Of a WAL file, without the zeros that are written ahead of the log."""
+    block, header = 32768, 7  # src/store/files/wal_format.h
+    data, end = wal.read_bytes().rstrip(b"\0"), 0
+    # The last chunk may end with zeros of its own.
+    while end < len(data):
+        room = block - end % block
+        end += room if room < header else header + int.from_bytes(data[end + 4:end + 6], "little")
+    return end
