@@ -1,6 +1,7 @@
 #include "sim/filling/filling_cluster.h"
 
 #include <algorithm>
+#include <array>
 #include <numeric>
 #include <string>
 
@@ -15,6 +16,7 @@ FillingCluster::FillingCluster(const Plan& plan, bool trace)
     : rng_(plan.seed),
       trace_(trace),
       has_long_history_(plan.seed % 4 == 0),
+      brief_key_bytes_(std::array<size_t, 3>{600, 100, 300}[plan.seed % 3]),
       group_bytes_(rng_.Percent(50) ? 10 : 200) {
   SeedRocksDb(static_cast<uint32_t>(rng_.Next()));
   if (trace) spdlog::set_level(spdlog::level::info);
@@ -28,8 +30,7 @@ RunSummary FillingCluster::Run() {
   for (const uint64_t bytes : {shrinks ? 100 * kReserveBytes : small, usual, usual}) {
     members_.emplace_back(rng_.Next(), bytes);
   }
-  // A long history has many more entries, and takes that much longer.
-  for (int rounds = has_long_history_ ? 1 : 2; rounds > 0; --rounds) {
+  for (int round = 0; round < 2; ++round) {
     while (!HasAlarm()) {
       Fill();
       FillingMember& first = members_.front();
@@ -91,10 +92,9 @@ uint64_t FillingCluster::Put() {
   return put.value().size();
 }
 
-// Longer keys would fill the disk with the MANIFEST, which is not shrunk like the other sizes.
 uint64_t FillingCluster::PutAndDelete() {
   etcdserverpb::PutRequest put;
-  put.set_key("brief/" + RandomBytes(100));
+  put.set_key("brief/" + RandomBytes(brief_key_bytes_));
   put.set_value(RandomBytes(100));
   Append(store::CommandType::kPut, put);
   etcdserverpb::DeleteRangeRequest request;

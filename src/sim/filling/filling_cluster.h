@@ -41,6 +41,7 @@ class FillingCluster {
   Rng rng_;
   const bool trace_;
   const bool has_long_history_;
+  const size_t brief_key_bytes_;  // of the keys in that history
   const uint32_t large_percent_ =
       rng_.Percent(50) ? 0 : rng_.Below(101);  // of values, for blob files
   std::deque<FillingMember> members_;

@@ -45,6 +45,7 @@ store::EngineOptions FillingMember::Options() {
   return {.path = "/data/db",
           .block_cache_bytes = 64 << 20,
           .kv_memtable_bytes = 64 * kUnit,
+          .manifest_bytes_max = 16 * kUnit,
           .reserve_bytes = kReserveBytes,
           .has_merge_planner = true,
           .env = &env_};

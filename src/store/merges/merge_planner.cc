@@ -32,11 +32,6 @@ uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts) {
   return std::clamp(std::max(options.reserve_bytes / 4, least), usual / 8, usual);
 }
 
-// Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
-bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
-  return !facts.is_damaged && (facts.is_disk_full || facts.free_bytes / 2 < options.reserve_bytes);
-}
-
 }  // namespace
 
 std::optional<std::chrono::milliseconds> ReclaimDelay(const StateSize& size, bool disk_is_full,
@@ -55,13 +50,14 @@ std::optional<std::chrono::milliseconds> ReclaimDelay(const StateSize& size, boo
 
 MergeOrders MergePlanner::Step(const MergeFacts& facts) {
   MergeOrders orders;
+  resumes_compaction_ = resumes_compaction_ && facts.is_compacting();
   const bool is_merging = is_running_[MergeJob::kMain] || is_running_[MergeJob::kJoin];
   if (!is_merging) {
     if (!rewrite_) LookForGarbage(facts);
     // A request takes the place of an automatic rewrite.
     if (rewrite_ ? facts.is_requested && !rewrite_->is_requested()
                  : facts.is_requested || IsRewriteDue(facts)) {
-      rewrite_.emplace(options_, facts);
+      rewrite_.emplace(options_, facts, std::exchange(resumes_compaction_, false));
       due_at_.reset();
       began_at_ = facts.now;
       bytes_before_ = facts.measure_disk();

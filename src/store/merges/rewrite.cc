@@ -100,6 +100,11 @@ uint64_t BytesOfReferringTables(const Tables& kv) {
   return bytes;
 }
 
+// Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
+bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
+  return !facts.is_damaged && (facts.is_disk_full || facts.free_bytes / 2 < options.reserve_bytes);
+}
+
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts) {
   // A memtable grows in blocks, and RocksDB counts the last one as full.
   const uint64_t block_bytes = std::min<uint64_t>(options.memtable_bytes / 8, 1 << 20);
@@ -112,13 +117,16 @@ bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts) {
   return facts.free_bytes < std::min(kept, options.reserve_bytes / 4);
 }
 
-Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts)
+Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts, bool follows_restart)
     : options_(options),
       family_(facts.kv.name),
       is_requested_(facts.is_requested),
       is_thorough_(facts.is_requested || facts.is_disk_full),
       compact_revision_(facts.compact_revision) {
   AwaitCompaction(facts);
+  // The restart may have interrupted a pass. If the compaction got a new share after each restart,
+  // no room would be left to free anything.
+  if (follows_restart) early_pass_below_ = BytesLeftByCompaction(options_.reserve_bytes);
 }
 
 void Rewrite::AwaitCompaction(const MergeFacts& facts) {
@@ -126,9 +134,21 @@ void Rewrite::AwaitCompaction(const MergeFacts& facts) {
   early_pass_below_ = BytesLeftByCompaction(std::min(options_.reserve_bytes, facts.free_bytes));
 }
 
+bool Rewrite::IsEarlyPassDue(const MergeFacts& facts) const {
+  if (facts.free_bytes < early_pass_below_ || HasNoRoomForMarkers(options_, facts)) return true;
+  if (!IsCompactionLimited(options_, facts) || facts.compacted_to == passed_to_) return false;
+  // A table from before the compaction was limited can be large, and must be copied while it still fits.
+  const uint64_t flush_bytes = MarkerBytesPerFlush(options_, facts);
+  const uint64_t room = BytesAbove(facts.free_bytes, FloorBytes(options_) + 2 * flush_bytes);
+  return std::ranges::any_of(facts.kv.levels.front().files, [&](const auto& table) {
+    return table.size > std::max(room, flush_bytes);
+  });
+}
+
 void Rewrite::BeginPass(const MergeFacts& facts) {
   phase_ = Phase::kFlush;
   is_early_pass_ = facts.compacted_to < compact_revision_;
+  passed_to_ = facts.compacted_to;
   is_thorough_ = is_thorough_ || facts.is_disk_full;
   small_steps_up_to_.reset();
   tries_ = 0;
@@ -155,8 +175,7 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
   if (result_ || facts.now < retry_at_) return std::nullopt;
   if (phase_ == Phase::kCompaction) {
     // A compaction is answered before the old versions are deleted.
-    if (facts.compacted_to < compact_revision_ && facts.free_bytes >= early_pass_below_ &&
-        !HasNoRoomForMarkers(options_, facts)) {
+    if (facts.compacted_to < compact_revision_ && !IsEarlyPassDue(facts)) {
       if (facts.unflushed_bytes < MarkerBytesPerFlush(options_, facts)) return std::nullopt;
       return MergeJob{.kind = Kind::kFlush};
     }
@@ -313,6 +332,8 @@ std::optional<MergeJob> Rewrite::NextBlobs(const MergeFacts& facts) {
 // and from there down one by one. The upper levels come first, so that the last is rewritten once.
 std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
   const Tables& kv = facts.kv;
+  // The steps above the last level take a little space before any is freed, and must not end at the floor.
+  floor_bytes_ = std::min(floor_bytes_, facts.free_bytes / 2 + 1);
   // Half of the room, because the log and flushes go on writing.
   const uint64_t step_bytes = std::clamp(BytesAbove(facts.free_bytes, floor_bytes_) / 2,
                                          options_.mebibyte / 4, 256 * options_.mebibyte);

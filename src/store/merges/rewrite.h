@@ -24,6 +24,9 @@ inline constexpr double kGarbageShareMax = 0.28;
 // Returns the size of the tables that refer to blob files.
 uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 
+// Returns whether the disk is so full that the next two functions apply.
+bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts);
+
 // Returns how much a compaction may write between two flushes on a full disk. Only a flush shows how
 // much room its markers take, and each table must be copied whole later.
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts);
@@ -34,7 +37,8 @@ bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts);
 // A rewrite may use the reserve, because it is how a full disk gets its space back.
 class Rewrite {
  public:
-  Rewrite(const MergeOptions& options, const MergeFacts& facts);
+  // `follows_restart` says that the compaction in progress began before the node's start.
+  Rewrite(const MergeOptions& options, const MergeFacts& facts, bool follows_restart);
 
   // Returns nothing if it waits, or has ended.
   std::optional<MergeJob> Next(const MergeFacts& facts);
@@ -53,6 +57,7 @@ class Rewrite {
   enum class Phase : uint8_t { kCompaction, kFlush, kPieces, kBlobs, kSmallSteps };
 
   void AwaitCompaction(const MergeFacts& facts);
+  bool IsEarlyPassDue(const MergeFacts& facts) const;
   void BeginPass(const MergeFacts& facts);
   void EndPass(Status status, const MergeFacts& facts);
   void BeginPieces(const MergeFacts& facts);
@@ -71,6 +76,7 @@ class Rewrite {
   // With fewer free bytes, a pass begins before the compaction has ended.
   uint64_t early_pass_below_ = 0;
   bool is_early_pass_ = false;
+  int64_t passed_to_ = -1;  // how far the compaction had come at the last pass
   std::optional<Status> result_;
   MergeFacts::Time retry_at_;
   int tries_ = 0;  // in a row that got no further
