@@ -190,6 +190,9 @@ class Connection {
   bool Send();
   // Says whether the connection may keep large buffers for its next messages, as it does at first.
   void KeepBuffers(bool keeps) { keeps_buffers_ = keeps; }
+  // Asks the server to read this connection ahead of others when it is overloaded (EventLoop::Favor).
+  void Favor() { is_favored_ = true; }
+  bool is_favored() const { return is_favored_; }
   // Returns what to wait for at the socket, as epoll's events. Then call Receive, and Send.
   uint32_t events() const;
 
@@ -245,6 +248,7 @@ class Connection {
   bool waits_for_ping_ = false;
   ByteQueue output_;
   bool is_blocked_ = false;
+  bool is_favored_ = false;
   bool keeps_buffers_ = true;
   bool is_busy_ = false;  // within Receive or Send
 };

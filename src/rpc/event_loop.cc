@@ -32,6 +32,7 @@ EventLoop::~EventLoop() {
   Stop();
   close(wake_);
   close(epoll_);
+  if (favored_ >= 0) close(favored_);
 }
 
 void EventLoop::Start(const char* name, bool is_for_clients) {
@@ -61,8 +62,18 @@ bool EventLoop::ChangeEvents(int descriptor, uint32_t events, Socket* socket) {
   return epoll_ctl(epoll_, EPOLL_CTL_MOD, descriptor, &event) == 0;
 }
 
+// If the system refuses, the socket is still served with all the others.
+void EventLoop::Favor(int descriptor, Socket* socket) {
+  if (socket->is_favored_) return;
+  if (favored_ < 0) favored_ = epoll_create1(EPOLL_CLOEXEC);
+  epoll_event event{EPOLLIN, {socket}};
+  socket->is_favored_ = epoll_ctl(favored_, EPOLL_CTL_ADD, descriptor, &event) == 0;
+}
+
 void EventLoop::Remove(int descriptor, Socket* socket) {
   epoll_ctl(epoll_, EPOLL_CTL_DEL, descriptor, nullptr);
+  if (std::exchange(socket->is_favored_, false))
+    epoll_ctl(favored_, EPOLL_CTL_DEL, descriptor, nullptr);
   // It may have news that are still to be handled.
   for (int i = next_event_; i < events_count_; ++i) {
     if (events_[i].data.ptr == socket) events_[i].data.ptr = nullptr;
@@ -90,12 +101,25 @@ void EventLoop::HandleEvents(Clock::time_point deadline) {
   turn_taken_ = false;
   if (is_behind || events_count_ == kEventsMax) {
     for (size_t i = 0; i < preferred_.size(); ++i) preferred_[i]->OnReady(EPOLLIN);
+    if (favored_ >= 0) HandleFavored();
   }
   while (next_event_ < events_count_) {
     const epoll_event& event = events_[next_event_++];
     if (auto* const socket = static_cast<Socket*>(event.data.ptr)) socket->OnReady(event.events);
     if (!HasTime()) break;  // Raft must take its turn in time
   }
+}
+
+// Asks for one socket at a time, which epoll then moves to the end of its queue.
+void EventLoop::HandleFavored() {
+  constexpr auto kShare = std::chrono::milliseconds(1);
+  const Clock::time_point begin = Clock::now();
+  epoll_event event;
+  while (epoll_wait(favored_, &event, 1, 0) == 1) {
+    static_cast<Socket*>(event.data.ptr)->OnReady(event.events);
+    if (Clock::now() - begin >= kShare) break;
+  }
+  busy_since_ += Clock::now() - begin;  // The other sockets keep their time.
 }
 
 void EventLoop::FlushAll() {

@@ -51,6 +51,7 @@ class EventLoop {
    private:
     friend class EventLoop;
     size_t flush_place_ = 0;  // in to_flush_, if it is there
+    bool is_favored_ = false;
   };
 
   EventLoop();
@@ -77,6 +78,9 @@ class EventLoop {
   // Lets a watched socket go first when there is more to do than one round has time for. Its
   // OnReady may then be called though nothing has arrived. Call it on the loop's thread.
   void Prefer(Socket* socket) { preferred_.push_back(socket); }
+  // Like Prefer, but for any number of sockets, which need not be trusted: those with input take
+  // turns in a short part of each round. Calling it again has no effect.
+  void Favor(int descriptor, Socket* socket);
   // Makes the loop call socket->Flush once at the end of this round. Call it on the loop's thread.
   // Don't call it again before then.
   void FlushSoon(Socket* socket) {
@@ -113,6 +117,7 @@ class EventLoop {
   void Run();
   void WaitForEvents(Clock::time_point deadline);
   void HandleEvents(Clock::time_point deadline);
+  void HandleFavored();
   void RunTasks();
   void RunTimers();
   Clock::time_point TakeTurn();
@@ -137,6 +142,7 @@ class EventLoop {
   int events_count_ = 0;
   int next_event_ = 0;  // the first of events_ that was not handled yet
   std::vector<Socket*> preferred_;
+  int favored_ = -1;  // an epoll that has only the favored sockets, once there is one
   std::vector<Task> running_tasks_;
   std::vector<Socket*> to_flush_;
   std::map<Timer, Task> timers_;

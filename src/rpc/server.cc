@@ -70,6 +70,7 @@ class Server::Client final : public EventLoop::Socket {
       server_->Remove(this);
       return;
     }
+    if (connection_.is_favored()) server_->loop_->Favor(socket_, this);
     FlushSoon();
   }
 

@@ -225,13 +225,17 @@ TEST(EventLoopTest, NoSocketHearsOfAnythingAfterItWasRemoved) {
   }
 }
 
-TEST(EventLoopTest, BusySocketsTakeTurnsAndAPreferredOneGoesFirst) {
+// Returns the order in which a loop serves sockets with these names. P is preferred, and digits are
+// favored.
+std::string ServeBusySockets(std::string_view names) {
   // It always has news, and uses up the time of a whole round.
   struct Busy final : EventLoop::Socket {
     void OnReady(uint32_t) override {
       *order += name;
       while (loop->HasTime()) {
       }
+      std::this_thread::sleep_for(
+          std::chrono::milliseconds(1));  // and the share of favored sockets
     }
     EventLoop* loop = nullptr;
     std::string* order = nullptr;
@@ -239,23 +243,32 @@ TEST(EventLoopTest, BusySocketsTakeTurnsAndAPreferredOneGoesFirst) {
   };
   EventLoop loop;
   std::string order;
-  Busy sockets[4];
+  std::vector<Busy> sockets(names.size());
   std::vector<int> descriptors;
   for (Busy& socket : sockets) {
     socket.loop = &loop;
     socket.order = &order;
-    socket.name = "abcP"[descriptors.size()];
+    socket.name = names[descriptors.size()];
     descriptors.push_back(eventfd(1, 0));
-    ASSERT_TRUE(loop.Watch(descriptors.back(), EPOLLIN, &socket));
+    EXPECT_TRUE(loop.Watch(descriptors.back(), EPOLLIN, &socket));
+    if (socket.name == 'P') loop.Prefer(&socket);
+    if (socket.name <= '9') loop.Favor(descriptors.back(), &socket);
   }
-  loop.Prefer(&sockets[3]);
   Turns turns;
   loop.SetTurn(turns.Take());
   loop.Start();
   EXPECT_TRUE(turns.WaitFor(6));
   loop.Stop();
-  EXPECT_EQ(order.substr(0, 5), "aPbPc");
   for (const int descriptor : descriptors) close(descriptor);
+  return order;
+}
+
+TEST(EventLoopTest, BusySocketsTakeTurnsAndAPreferredOneGoesFirst) {
+  EXPECT_EQ(ServeBusySockets("abcP").substr(0, 5), "aPbPc");
+}
+
+TEST(EventLoopTest, FavoredSocketsTakeTurnsInGoingFirst) {
+  EXPECT_EQ(ServeBusySockets("abcd12").substr(0, 7), "a1b2c1d");
 }
 
 }  // namespace

@@ -552,6 +552,7 @@ void MethodServer::Incoming::OnHeaders() {
     Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
     return;
   }
+  if (method_->admission.rank == MemoryBudget::kRenewal) connection()->Favor();
   if (method_->serve_stream) {
     Admit<TwoWayCall>();
   } else if (method_->streams) {
