@@ -51,11 +51,10 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   Recovered recovered;
   recovered.log_store = std::make_unique<wal::LogStore>(engine);
   std::map<Index, std::string> attributes;
-  const auto note_command = [&](Index index, std::string_view command) {
-    if (store::HasCommandType(command, store::CommandType::kAuth)) {
-      recovered.last_rights_change = index;
-    } else if (store::HasCommandType(command, store::CommandType::kMemberAttributes)) {
-      attributes[index] = command;
+  const auto note_command = [&](LogPosition position, std::string_view command) {
+    recovered.summary.Add(position, command);
+    if (store::HasCommandType(command, store::CommandType::kMemberAttributes)) {
+      attributes[position.index] = command;
     }
   };
   RAFTKV_ASSIGN_OR_RETURN(recovered.log, recovered.log_store->Recover(options.stop, note_command));
@@ -82,6 +81,7 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store, store::KvStore::Open(engine));
   RAFTKV_RETURN_IF_ERROR(
       recovered.log_store->CheckApplied(recovered.kv_store->applied().position, recovered.log));
+  recovered.summary.ForgetLeaseCommandsTo(recovered.kv_store->applied().position.index);
   RAFTKV_RETURN_IF_ERROR(RecoverHistory(engine, options, attributes, &recovered));
   AddIdHolders(recovered.published, &recovered.history);
   return recovered;

@@ -12,6 +12,7 @@
 #include "datadir/former_clusters.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
+#include "store/records/log_summary.h"
 #include "wal/fence.h"
 #include "wal/log_store.h"
 #include "wal/start_check.h"
@@ -38,8 +39,7 @@ struct Recovered {
   FormerClusters former;
   // The fence is of a former cluster. Its promises were made to that one, so BeginRun replaces it.
   bool has_former_fence = false;
-  // The index of the last log entry that changes users or roles, if the log has one.
-  Index last_rights_change;
+  store::LogSummary summary;
 
   // Returns the last entry that is known to be committed. A start applies the log up to there.
   Index ReplayTo() const;

@@ -80,7 +80,7 @@ Status App::Open() {
   // before they are applied.
   const datadir::Recovered& recovered = directory_.started->data.recovered;
   if (recovered.kv_store->auth_stamp() != 0 ||
-      recovered.last_rights_change > recovered.kv_store->applied().position.index) {
+      recovered.summary.last_rights_change() > recovered.kv_store->applied().position.index) {
     ForbidCoreFiles();
   }
   return Status::Ok();
@@ -91,6 +91,8 @@ void App::Assemble(wal::CommitNote commit_note) {
   member_ = std::make_unique<Member>(options_, directory_.started->data, std::move(commit_note),
                                      certificates_.peer, event_loop_.get(), &metrics_,
                                      static_cast<MemberListener*>(this));
+  // The member has its own list now.
+  directory_.started->data.recovered.summary.ForgetLeaseCommandsTo(member_->recovered().log.last);
   recovery_watch_ =
       std::make_unique<RecoveryWatch>(options_, *directory_.started, member_.get(), certificates_,
                                       &metrics_, std::bind_front(&App::End, this));
@@ -108,7 +110,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.dialer = certificates_.client.dialer;
   parts.logins = authentication_.logins.get();
   parts.audit = authentication_.audit.get();
-  parts.last_rights_change = member_->recovered().last_rights_change;
+  parts.last_rights_change = member_->recovered().summary.last_rights_change();
   parts.journal = &journal_;
   parts.metrics = [this] { return metrics_.Collect(); };
   parts.complete_report = [this](auto* report) {

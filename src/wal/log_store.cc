@@ -141,7 +141,8 @@ Status LogStore::RecoverEntries(const std::stop_token& stop, const OnCommand& on
         return Refusal(Name(*index) + " holds a configuration that is malformed");
       log->configs.push_back({*index, std::move(*membership)});
     }
-    if (entry->kind == EntryKind::kCommand && on_command) on_command(*index, entry->payload);
+    if (entry->kind == EntryKind::kCommand && on_command)
+      on_command({*index, entry->term}, entry->payload);
     last_term = entry->term;
     log->last = *index;
     log->bytes += entry->payload.size();

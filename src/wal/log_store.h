@@ -63,7 +63,7 @@ class LogStore : public raft::LogReader {
   // Returns kCorruption for any violation, with a message that names the index and says what to do.
   // Returns kCancelled if `stop` is requested. `on_command` is called for each entry with a
   // command, in order.
-  using OnCommand = std::function<void(Index, std::string_view command)>;
+  using OnCommand = std::function<void(LogPosition, std::string_view command)>;
   StatusOr<RecoveredLog> Recover(const std::stop_token& stop = {},
                                  const OnCommand& on_command = nullptr);
 

@@ -43,8 +43,17 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
     entry.term = term();
     entry.kind = EntryKind::kCommand;
     entry.payload = std::make_shared<const std::string>(command);
+    summary_.Add(entry.position(), command);
     backlog_.OnAppend(task);
     Report();
+  }
+  // Makes the member know only what a start finds in the log, and lets it lead.
+  void Restart() {
+    member_.OnBacklog({.truncate_from = Index(1)});
+    summary_.ForgetLeaseCommandsTo(node_.store().applied().position.index);
+    backlog_ = Backlog(last_, summary_);
+    Commit();
+    Lead();
   }
   void Log(store::CommandType type, const std::string& body,
            const store::SessionRef& session = {}) {
@@ -95,7 +104,8 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
   store::TestNode node_;
   LeaseMember member_{{}, 1, &node_.store(), this};
   std::optional<int64_t> ttl_;
-  Backlog backlog_{Index()};
+  Backlog backlog_{Index(), {}};
+  store::LogSummary summary_;
   Index last_;
   Index commit_;
   size_t answers_sent_ = 0;
@@ -160,14 +170,50 @@ TEST_F(LeaseMemberTest, NoLeaseRunsOutWhileTheLeaderReplaysItsLog) {
   LogGrant(8, 2);
   Apply();
   last_ = node_.AppendNoop();
-  backlog_ = Backlog(last_);
-  Commit();
-  Lead();
+  Restart();
   Settle(10'000);
   Apply();
   Settle(2000);
   EXPECT_TRUE(proposed_.empty());
   EXPECT_EQ(Renew(8), 2);
+  Settle(3000);
+  EXPECT_EQ(proposed_, std::vector{kLeaseExpire});
+}
+
+TEST_F(LeaseMemberTest, ALeaderThatReplaysItsLogRenewsAllButTheLeasesThatTheLogEnds) {
+  LogGrant(8, 60);
+  Apply();
+  Log(kLeaseRevoke, Revocation(8));
+  LogGrant(9, 30);
+  Restart();
+  EXPECT_EQ(Renew(kLease), 60);
+  EXPECT_EQ(Renew(8), 0);
+  EXPECT_EQ(Renew(9), 30);
+}
+
+TEST_F(LeaseMemberTest, AChangeOfRightsInTheReplayPutsARevocationInDoubt) {
+  Show(node_.AppendNoop(), store::EncodeCommand(kAuth, 1, {}, ""));
+  Log(kLeaseRevoke, Revocation(kLease));
+  Restart();
+  EXPECT_EQ(Renew(), std::nullopt);
+}
+
+TEST_F(LeaseMemberTest, ARemainingTimeInTheReplayCounts) {
+  const Index granted = LogGrant(8, 600);
+  Apply();
+  store::LeaseCheckpoint many{term(), {}};
+  many.leases.assign(LeaseBacklog::kChangesMax / 2, {9, Index(1), 300});
+  Show(node_.AppendNoop(),
+       store::EncodeCommand(kLeaseCheckpoint, 1, {}, store::EncodeLeaseCheckpoint(many)));
+  for (const int64_t remaining_s : {1, 0, 5}) {
+    Log(kLeaseCheckpoint, store::EncodeLeaseCheckpoint({term(), {{8, granted, remaining_s}}}));
+  }
+  Restart();
+  Apply();
+  Settle(5900);
+  EXPECT_TRUE(proposed_.empty());
+  Settle(1000);
+  EXPECT_EQ(proposed_, std::vector{kLeaseExpire});
 }
 
 TEST_F(LeaseMemberTest, ARevocationThatFailsOnlyDelaysARenewal) {
@@ -242,11 +288,12 @@ TEST_F(LeaseMemberTest, AnOverwrittenRevocationIsForgotten) {
   EXPECT_EQ(Renew(), 60);
 }
 
-TEST_F(LeaseMemberTest, EntriesFromBeforeTheStartMayRevokeAnyLease) {
-  last_ = node_.AppendRaw(kLeaseRevoke, Revocation(kLease));
-  backlog_ = Backlog(last_);
-  Commit();
-  Lead();
+TEST_F(LeaseMemberTest, ARevocationThatDoesNotFitTheSummaryOfTheLogStillCounts) {
+  Log(kLeaseRevoke, Revocation(kLease));
+  Show(node_.AppendNoop(),
+       store::EncodeCommand(kCopy, 1, {}, std::string(store::LogSummary::kBytesMax, 'x')));
+  ASSERT_TRUE(summary_.lease_commands().empty());
+  Restart();
   EXPECT_EQ(Renew(), std::nullopt);
   Apply();
   Settle();
@@ -264,7 +311,7 @@ TEST_F(LeaseMemberTest, CheckpointsThatDoNotFitTheBacklogStopNoRenewal) {
 }
 
 TEST(BacklogTest, ASteadyLagIsReportedAtEveryTick) {
-  Backlog backlog{Index()};
+  Backlog backlog{Index(), {}};
   for (uint64_t tick = 1; tick <= 10; ++tick) backlog.OnTick(Index(tick), Index());
   for (uint64_t tick = 11; tick <= 40; ++tick) {
     backlog.OnTick(Index(tick), Index(tick - 10));

@@ -53,7 +53,9 @@ class LoopNode {
     }
     engine_ = store::Engine::Open(engine_options).value();
     log_store_ = std::make_unique<wal::LogStore>(engine_.get());
-    const wal::RecoveredLog recovered = log_store_->Recover().value();
+    store::LogSummary summary;
+    const wal::RecoveredLog recovered =
+        log_store_->Recover({}, std::bind_front(&store::LogSummary::Add, &summary)).value();
     kv_store_ = store::KvStore::Open(engine_.get()).value();
     std::vector<MemberOptions> members;
     for (int i = 1; i <= voters; ++i) {
@@ -75,7 +77,7 @@ class LoopNode {
     const raft::PersistentState state =
         wal::StartingState(recovered, kv_store_->applied().position);
     loop_ = std::make_unique<RaftLoop>(
-        options, std::make_unique<raft::Core>(raft_options, state, *log_store_, Rng(7)),
+        options, std::make_unique<raft::Core>(raft_options, state, *log_store_, Rng(7)), summary,
         transport_.get(), apply_loop_.get(), std::move(hooks));
     LeaseLoopHooks lease_hooks;
     lease_hooks.read_only = [] { return false; };

@@ -31,7 +31,9 @@ int64_t LeaseIds::Next(uint64_t wall_ms) {
 }
 
 LeaseApi::LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, const Parts& parts)
-    : ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000), parts_(parts), ids_(self) {}
+    : ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000), parts_(parts), ids_(self) {
+  room_->memory = parts.memory;
+}
 
 // --- Grant and revoke -------------------------------------------------------------------------
 
@@ -200,7 +202,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
     std::lock_guard lock(mutex_);
     streams_.erase(stream);
   };
-  const auto stream = std::make_shared<RenewalStream>(call, std::move(hooks));
+  const auto stream = std::make_shared<RenewalStream>(call, room_, std::move(hooks));
   Status status = CheckRenewalsWork();
   if (status.ok()) status = parts_.path->CheckLeader(call->context);
   if (status.ok()) status = parts_.path->CheckVoting();
@@ -214,7 +216,8 @@ void LeaseApi::KeepAlive(StreamCall* call) {
 }
 
 void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
-  if (!parts_.path->IsStartingFor(context) && parts_.gate->auth_is_off()) {
+  // Only the check of permissions needs the applied keys, and so waits for the replay after a start.
+  if (parts_.gate->auth_is_off()) {
     parts_.leases->Renew(id, std::move(done));
     return;
   }

@@ -48,6 +48,7 @@ class LeaseApi {
     LeaseLoop* leases = nullptr;
     WorkerPool* readers = nullptr;
     ActivityRecorder* recorder = nullptr;
+    const MemoryBudget* memory = NoMemoryLimit();
   };
   // Keeps the parts, which must outlive this object. The TTL that can be granted is at least one
   // and a half election timeouts, so that an election does not end leases that are renewed in time.
@@ -87,6 +88,7 @@ class LeaseApi {
   const int64_t ttl_min_s_;
   const Parts parts_;
   LeaseIds ids_;
+  const std::shared_ptr<RenewalStream::Room> room_ = std::make_shared<RenewalStream::Room>();
 
   LeaderLoss leader_loss_;  // used by LookForLeader only
   std::mutex mutex_;

@@ -22,9 +22,11 @@ WatchHubOptions WatchOptions(const ServerOptions& options) {
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
   watch.memory = options.memory.get();
-  watch.limits.may_borrow = [usual = watch.limits.events_bytes_max, memory = options.memory](size_t half_bytes) {
+  watch.limits.may_borrow = [usual = watch.limits.events_bytes_max,
+                             memory = options.memory](size_t half_bytes) {
     // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
-    return memory->ForWatchEvents(usual) < usual && half_bytes <= usual / 2 && 2 * half_bytes <= memory->SpareBytes();
+    return memory->ForWatchEvents(usual) < usual && half_bytes <= usual / 2 &&
+           2 * half_bytes <= memory->SpareBytes();
   };
   return watch;
 }
@@ -143,7 +145,7 @@ NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWo
              WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),
       leases_(options.id, std::chrono::milliseconds(options.election_timeout_ms),
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
-               parts.readers, &recorder_}),
+               parts.readers, &recorder_, memory_}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
                 parts.dialer, parts.metrics, parts.complete_report, options.id}),

@@ -44,7 +44,7 @@ class NodeApi {
     AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
     CompleteReport complete_report = nullptr;
-    Index last_rights_change = {};  // see Recovered
+    Index last_rights_change = {};  // see store::LogSummary
     EventJournal* journal = nullptr;
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.

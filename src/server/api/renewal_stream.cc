@@ -10,8 +10,11 @@ constexpr size_t kAnswersMax = 1000;
 
 }  // namespace
 
-RenewalStream::RenewalStream(StreamCall* call, Hooks hooks)
-    : call_(call), hooks_(std::move(hooks)), requires_leader_(call->context.requires_leader) {}
+RenewalStream::RenewalStream(StreamCall* call, std::shared_ptr<Room> room, Hooks hooks)
+    : call_(call),
+      room_(std::move(room)),
+      hooks_(std::move(hooks)),
+      requires_leader_(call->context.requires_leader) {}
 
 void RenewalStream::Start() {
   self_ = shared_from_this();
@@ -29,12 +32,26 @@ void RenewalStream::FinishOnce(const Status& status) {
   if (!std::exchange(finished_, true)) call_->Finish(status);
 }
 
+// A stream can always have a few requests, so that those with many don't stop the others.
+bool RenewalStream::HasRoom() const {
+  constexpr size_t kAnswersMin = 2;
+  constexpr uint64_t kBytesPerRequest = 512;
+  if (answers_.size() < kAnswersMin) return true;
+  return answers_.size() < kAnswersMax &&
+         room_->waiting * kBytesPerRequest < room_->memory->ForBuffer(UINT64_MAX);
+}
+
+// The call stays open while its renewals are in progress, so that the memory budget still counts it.
+void RenewalStream::FinishIfAbandoned() {
+  if (renewed_ == first_ + answers_.size())
+    FinishOnce({Code::kCancelled, "the client has gone away"});
+}
+
 void RenewalStream::OnRead(bool ok) {
-  uint64_t number = 0;
-  int64_t id = 0;
+  Request renewal;
   {
     std::lock_guard lock(mutex_);
-    if (finished_) return;
+    if (finished_ || is_cancelled_) return;
     if (!ok) {
       read_all_ = true;
       if (answers_.empty() && !writing_) FinishOnce(Status::Ok());
@@ -45,29 +62,34 @@ void RenewalStream::OnRead(bool ok) {
       FinishOnce({Code::kInternal, "raftkv: the request is not a valid message"});
       return;
     }
-    id = request.id();
-    number = first_ + answers_.size();
+    const uint64_t number = first_ + answers_.size();
     Answer& answer = answers_.emplace_back();
+    ++room_->waiting;
     *answer.response.mutable_header() = hooks_.header();
-    answer.response.set_id(id);
+    renewal = {number, request.id(), answer.response.header().revision()};
   }
-  hooks_.renew(id, [self = shared_from_this(), number](const StatusOr<LeaseStanding>& standing) {
-    self->OnRenewed(number, standing);
-  });
+  hooks_.renew(renewal.id,
+               [self = shared_from_this(), renewal](const StatusOr<LeaseStanding>& standing) {
+                 self->OnRenewed(renewal, standing);
+               });
   std::lock_guard lock(mutex_);
   if (finished_) return;
-  paused_ = answers_.size() >= kAnswersMax;
+  paused_ = !HasRoom();
   if (!paused_) call_->StartRead();
 }
 
-void RenewalStream::OnRenewed(uint64_t number, const StatusOr<LeaseStanding>& standing) {
+void RenewalStream::OnRenewed(const Request& request, const StatusOr<LeaseStanding>& standing) {
   std::lock_guard lock(mutex_);
   if (finished_) return;
   if (!standing.ok()) {
     FinishOnce(standing.status());
     return;
   }
-  Answer& answer = answers_[number - first_];
+  Answer& answer = answers_[(keeps_order_ ? request.number : renewed_) - first_];
+  ++renewed_;
+  if (is_cancelled_) return FinishIfAbandoned();
+  answer.response.mutable_header()->set_revision(request.revision);
+  answer.response.set_id(request.id);
   answer.response.set_ttl(standing->ttl_s);
   answer.ready = true;
   WriteNext();
@@ -76,7 +98,7 @@ void RenewalStream::OnRenewed(uint64_t number, const StatusOr<LeaseStanding>& st
 void RenewalStream::OnWritten() {
   std::lock_guard lock(mutex_);
   writing_ = false;
-  if (finished_) return;
+  if (finished_ || is_cancelled_) return;
   WriteNext();
   if (!writing_ && answers_.empty() && read_all_) FinishOnce(Status::Ok());
 }
@@ -87,13 +109,18 @@ void RenewalStream::WriteNext() {
   call_->StartWrite(Encode(answers_.front().response));
   answers_.pop_front();
   ++first_;
-  if (paused_ && answers_.size() < kAnswersMax) {
+  --room_->waiting;
+  if (paused_ && HasRoom()) {
     paused_ = false;
     call_->StartRead();
   }
 }
 
-void RenewalStream::OnCancelled() { End({Code::kCancelled, "the client has gone away"}); }
+void RenewalStream::OnCancelled() {
+  std::lock_guard lock(mutex_);
+  is_cancelled_ = true;
+  FinishIfAbandoned();
+}
 
 void RenewalStream::OnDone() {
   const std::shared_ptr<RenewalStream> self = std::move(self_);

@@ -91,7 +91,7 @@ class RequestPath {
   // Returns the error for requests that only voting members serve, or OK.
   Status CheckVoting() const;
   // Returns the error for a request that wants a leader while this node knows none, or OK.
-  // During the first election it returns OK, and leaves the decision to AwaitStart.
+  // During the first election it returns OK, because calls wait for that.
   Status CheckLeader(const RequestContext& context) const;
 
  private:

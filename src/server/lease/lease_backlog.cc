@@ -10,6 +10,7 @@ namespace raftkv::server {
 
 void LeaseBacklog::Update(const BacklogUpdate& update) {
   unseen_to_ = update.unseen_to;
+  replay_to_ = update.replay_to;
   last_rights_change_ = update.last_rights_change;
   commit_ = update.commit;
   applied_ = update.applied;
@@ -52,6 +53,7 @@ void LeaseBacklog::Add(const Entry& entry) {
     for (const auto& one : list->leases) {
       change.id = one.id;
       change.granted = one.granted;
+      if constexpr (requires { one.remaining_s; }) change.remaining_s = one.remaining_s;
       Add(change);
     }
   };
@@ -64,7 +66,9 @@ void LeaseBacklog::Add(const Entry& entry) {
 
 void LeaseBacklog::Add(const Change& change) {
   // An unlisted checkpoint stops no renewal, so checkpoints leave room for the other changes.
-  if (change.type == store::CommandType::kLeaseCheckpoint && changes_.size() >= kChangesMax / 2) {
+  // Those from before the start don't, or each crash could give all leases their full TTL again.
+  if (change.type == store::CommandType::kLeaseCheckpoint && change.index > replay_to_ &&
+      changes_.size() >= kChangesMax / 2) {
     checkpoints_dropped_to_ = change.index;
   } else if (changes_.size() < kChangesMax) {
     in_log_order_.push_back(changes_.emplace(change.id, change));
@@ -101,6 +105,18 @@ const LeaseBacklog::Change* LeaseBacklog::FindDecisive(int64_t id,
     }
   }
   return nullptr;
+}
+
+std::optional<int64_t> LeaseBacklog::FindRemainingSeconds(int64_t id, Index granted) const {
+  const Change* last = nullptr;
+  for (auto [it, end] = changes_.equal_range(id); it != end; ++it) {
+    const Change& change = it->second;
+    if (change.type == store::CommandType::kLeaseCheckpoint && change.granted == granted)
+      last = &change;
+  }
+  const Index unlisted = std::max({unseen_to_, dropped_to_, checkpoints_dropped_to_});
+  if (last == nullptr || last->index <= unlisted || last->remaining_s == 0) return std::nullopt;
+  return last->remaining_s;
 }
 
 // This must accept no more than RightsApplier does.

@@ -27,8 +27,9 @@ class LeaseBacklog {
     Index index;
     store::CommandType type = store::CommandType::kLeaseGrant;
     bool has_session = false;
-    int64_t ttl_s = 0;  // of a grant
-    Index granted;      // of an expiry: which lease of that id it ends
+    int64_t ttl_s = 0;        // of a grant
+    int64_t remaining_s = 0;  // of a checkpoint
+    Index granted;            // of an expiry or a checkpoint: which lease of that id it means
     std::optional<store::Caller> caller;
   };
   // Holds the last entries that may change a lease in each way. They may be applied already.
@@ -44,12 +45,16 @@ class LeaseBacklog {
   bool IsApplied(Index index) const { return index <= applied_; }
   // Returns whether all unapplied grants, revocations and expiries are listed.
   bool is_complete() const { return IsApplied(unseen_to_) && IsApplied(dropped_to_); }
+  bool is_replaying() const { return !IsApplied(replay_to_); }
   // Returns an index that no command about leases is beyond.
   Index last() const { return last_; }
 
   // Returns a committed grant, revocation or expiry that settles whether the lease exists and that
   // can't be refused, or null. `auth` holds the applied users.
   const Change* FindDecisive(int64_t id, const store::AuthState& auth) const;
+  // Returns the remaining time that the log saves last for a lease. Returns nullopt if the log clears
+  // that time, or if the checkpoint is not listed.
+  std::optional<int64_t> FindRemainingSeconds(int64_t id, Index granted) const;
 
  private:
   using Changes = std::multimap<int64_t, Change>;  // those of one lease are in log order
@@ -64,6 +69,7 @@ class LeaseBacklog {
   Index last_copy_;  // a copy from another cluster may grant any lease
   Index last_rights_change_;
   Index unseen_to_;
+  Index replay_to_;
   Index dropped_to_;
   Index checkpoints_dropped_to_;
   Index commit_;

@@ -32,10 +32,15 @@ uint64_t Scatter(int64_t id) {
 
 LeaseKeeper::Ms LeaseKeeper::Observe(Time now) {
   if (now > seen_) {
-    if (now - seen_ > kStandstill) stood_still_ += now - seen_;
+    if (is_paused_ || now - seen_ > kStandstill) stood_still_ += now - seen_;
     seen_ = now;
   }
   return duration_cast<milliseconds>(seen_ - began_ - stood_still_).count();
+}
+
+void LeaseKeeper::SetPaused(bool is_paused, Time now) {
+  Observe(now);
+  is_paused_ = is_paused;
 }
 
 void LeaseKeeper::Lead(Term term, Time now) {

@@ -100,6 +100,8 @@ class LeaseKeeper {
 
   // Notices deadlines that have passed.
   void Tick(Time now);
+  // While paused, no time passes for leases, but they can be renewed. StepDown does not end a pause.
+  void SetPaused(bool is_paused, Time now);
 
   // Returns leases to end now, or nothing. Propose them as kLeaseExpire, in term() only, and report
   // the result to OnExpiryEnd. One such command is under way at a time. `cost` is how long it took
@@ -162,6 +164,7 @@ class LeaseKeeper {
   Time began_{};
   Time seen_{};
   Clock::duration stood_still_{};
+  bool is_paused_ = false;
   Time quorum_{};
 
   // The leases, the free places among them, and a hash table from id to place. A lease keeps its

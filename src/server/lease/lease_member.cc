@@ -67,6 +67,8 @@ void LeaseMember::OnEvents(const std::vector<store::LeaseEvent>& events) {
 
 void LeaseMember::OnBacklog(const BacklogUpdate& update) {
   backlog_.Update(update);
+  // Until its log is replayed, a member serves few calls, and so some clients can't renew.
+  keeper_.SetPaused(backlog_.is_replaying(), now_);
   try_again_ = true;
 }
 
@@ -218,7 +220,7 @@ bool LeaseMember::TryToServe(const Waiting& waiting) {
   return true;
 }
 
-// A stream's responses are sent in order, so one renewal that waits holds up those of other leases.
+// Most streams' responses are sent in order, so one renewal that waits holds up those of other leases.
 bool LeaseMember::TryToServeFromLog(const LeaseQuestion& question, bool exists) {
   using enum store::CommandType;
   // The lease must not run out while its renewal waits for a revocation that then fails.
@@ -237,10 +239,13 @@ bool LeaseMember::TryToServeFromLog(const LeaseQuestion& question, bool exists) 
   return true;
 }
 
-// An unapplied checkpoint may set or clear the remaining time. To be safe in both cases, the lease
+// An unapplied checkpoint may set or clear the remaining time. Unless it is known to set it, the lease
 // gets its full TTL, and its next renewal clears the remaining time.
 void LeaseMember::Load(store::Lease lease) {
-  if (!backlog_.IsApplied(backlog_.Of(lease.id).checkpoint)) lease.remaining_s = lease.ttl_s;
+  if (!backlog_.IsApplied(backlog_.Of(lease.id).checkpoint)) {
+    lease.remaining_s =
+        backlog_.FindRemainingSeconds(lease.id, lease.granted).value_or(lease.ttl_s);
+  }
   keeper_.Load(lease, now_);
 }
 

@@ -56,7 +56,8 @@ uint64_t WallClockMs() {
 }
 
 RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
-                   Transport* transport, store::ApplyLoop* apply_loop, RaftLoopHooks hooks)
+                   const store::LogSummary& log, Transport* transport, store::ApplyLoop* apply_loop,
+                   RaftLoopHooks hooks)
     : options_(options),
       transport_(transport),
       apply_loop_(apply_loop),
@@ -64,7 +65,7 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       mailbox_(std::numeric_limits<size_t>::max()),
       votes_(core->membership().IsVoter(core->id())),
       replica_({.tick = options.tick, .election_ticks = options.election_ticks}, std::move(core),
-               this) {
+               log, this) {
   has_replayed_ = replica_.has_replayed();
 }
 

@@ -74,8 +74,9 @@ class RaftLoop final : private ReplicaIo {
   using ReadCallback = std::function<void(Status)>;
 
   // Creates the loop, which all arguments must outlive. Call SetLogWriter before Start.
-  RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core, Transport* transport,
-           store::ApplyLoop* apply_loop, RaftLoopHooks hooks);
+  RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
+           const store::LogSummary& log, Transport* transport, store::ApplyLoop* apply_loop,
+           RaftLoopHooks hooks);
   ~RaftLoop() override;
 
   void SetLogWriter(wal::LogWriter* log_writer) { log_writer_ = log_writer; }

@@ -17,16 +17,20 @@ bool IsCommandAmong(const Entry& entry, std::initializer_list<store::CommandType
 
 }  // namespace
 
-Backlog::Backlog(Index last_at_start) : last_setting_(last_at_start), last_noted_(last_at_start) {
-  update_.unseen_to = update_.last_rights_change = last_at_start;
+Backlog::Backlog(Index last_at_start, const store::LogSummary& log)
+    : last_setting_(last_at_start), last_noted_(last_at_start) {
+  update_.lease_commands.assign(log.lease_commands().begin(), log.lease_commands().end());
+  update_.unseen_to = log.unlisted_to();
+  update_.replay_to = last_at_start;
+  update_.last_rights_change = log.last_rights_change();
 }
 
 void Backlog::OnAppend(const raft::AppendTask& task) {
   using enum store::CommandType;
   if (task.install || !task.truncate_from.none()) {
     const Index from = task.install ? Index(1) : task.truncate_from;
-    for (Index* index :
-         {&update_.unseen_to, &update_.last_rights_change, &last_setting_, &last_noted_}) {
+    for (Index* index : {&update_.unseen_to, &update_.replay_to, &update_.last_rights_change,
+                         &last_setting_, &last_noted_}) {
       *index = task.install ? task.install->last.index : std::min(*index, from - 1);
     }
     std::erase_if(update_.lease_commands, [from](const Entry& each) { return each.index >= from; });
@@ -37,7 +41,7 @@ void Backlog::OnAppend(const raft::AppendTask& task) {
     if (entry.kind == EntryKind::kNoop ||
         IsCommandAmong(entry, {kPut, kTxn, kDeleteRange, kCompact}))
       continue;
-    if (IsCommandAmong(entry, {kLeaseGrant, kLeaseRevoke, kLeaseExpire, kLeaseCheckpoint, kCopy})) {
+    if (entry.kind == EntryKind::kCommand && store::IsLeaseCommand(entry.bytes())) {
       update_.lease_commands.push_back(entry);
     } else {
       last_setting_ = entry.index;

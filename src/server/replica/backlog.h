@@ -9,6 +9,7 @@
 
 #include "common/types.h"
 #include "raft/core.h"
+#include "store/records/log_summary.h"
 
 namespace raftkv::server {
 
@@ -16,8 +17,10 @@ namespace raftkv::server {
 struct BacklogUpdate {
   Index truncate_from;  // the entries from here on are gone; none: all are still there
   std::vector<Entry> lease_commands;  // appended after that
-  // No update lists the entries up to here, because they came before the start or in a snapshot.
+  // No update lists the entries up to here, because they came in a snapshot or did not fit the
+  // summary of the log at the start.
   Index unseen_to;
+  Index replay_to;           // see Backlog
   Index last_rights_change;  // see Backlog
   Index commit;
   Index applied;
@@ -26,7 +29,7 @@ struct BacklogUpdate {
 // Not thread-safe.
 class Backlog {
  public:
-  explicit Backlog(Index last_at_start);
+  Backlog(Index last_at_start, const store::LogSummary& log);
 
   void OnAppend(const raft::AppendTask& task);
   void OnTick(Index commit, Index applied);
@@ -42,7 +45,7 @@ class Backlog {
   // Returns the last entry that may change users or roles, or turn authentication on or off.
   Index last_rights_change() const { return update_.last_rights_change; }
   // Returns the last entry that came before the start or in a snapshot.
-  Index unseen_to() const { return update_.unseen_to; }
+  Index replay_to() const { return update_.replay_to; }
   // Returns for how many ticks at least some committed entry has been waiting to be applied.
   uint64_t lag_ticks() const { return unapplied_.empty() ? 0 : ticks_ - unapplied_.front().tick; }
 

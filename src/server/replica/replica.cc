@@ -12,13 +12,15 @@
 
 namespace raftkv::server {
 
-Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core, ReplicaIo* io)
+Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core,
+                 const store::LogSummary& log, ReplicaIo* io)
     : options_(options),
       core_(std::move(core)),
       io_(io),
       last_at_start_(core_->log().last_position()),
       has_replayed_(core_->applied() >= last_at_start_.index ||
                     Mutated(Mutation::kServeBeforeReplay)),
+      backlog_(last_at_start_.index, log),
       rounds_(options.round_spacing_max),
       pacer_(core_->id(), options.batch_delay),
       succession_(core_.get(), options.tick, options.election_ticks),

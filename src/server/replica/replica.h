@@ -121,7 +121,8 @@ class Replica {
   using Time = Clock::time_point;
 
   // Creates a replica. `io` must outlive it, and is not used before Start.
-  Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core, ReplicaIo* io);
+  Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core,
+          const store::LogSummary& log, ReplicaIo* io);
 
   void Start(Time now);
 
@@ -300,7 +301,7 @@ class Replica {
   uint64_t ticks_without_leader_ = 0;
   std::vector<ReplicaRead> replay_waiters_;
   std::vector<ReplicaRead> leader_waiters_;
-  Backlog backlog_{last_at_start_.index};
+  Backlog backlog_;
 
   Time next_tick_;
   Time next_catch_up_{};

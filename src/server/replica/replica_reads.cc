@@ -46,7 +46,7 @@ void Replica::AnswerReads() {
 bool Replica::HasAppliedEnough(ReadNeeds needs, Index applied) const {
   if (needs == ReadNeeds::kSettings) return applied >= backlog_.last_setting();
   if (needs == ReadNeeds::kRights) return applied >= backlog_.last_rights_change();
-  return needs == ReadNeeds::kReadiness && applied >= backlog_.unseen_to() && IsOnlyBusy();
+  return needs == ReadNeeds::kReadiness && applied >= backlog_.replay_to() && IsOnlyBusy();
 }
 
 // All members apply a large entry at the same time. If that failed their probes, a load balancer

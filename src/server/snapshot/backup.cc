@@ -35,8 +35,8 @@ StatusOr<uint64_t> CheckUnappliedEntries(const store::EngineOptions& checkpoint)
   const Index applied = state->applied().position.index;
   uint64_t bytes = 0;
   Status allowed = Status::Ok();
-  const auto on_command = [&](Index index, std::string_view command) {
-    if (index <= applied || !allowed.ok()) return;
+  const auto on_command = [&](LogPosition position, std::string_view command) {
+    if (position.index <= applied || !allowed.ok()) return;
     bytes += command.size();
     allowed = CheckMayApplyUnconfirmed(command);
   };

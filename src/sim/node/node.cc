@@ -163,7 +163,7 @@ Status SimNode::Recover(Process* process) {
   replica.election_ticks = raft.election_ticks;
   process->replica = std::make_unique<server::Replica>(
       replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
-      static_cast<server::ReplicaIo*>(this));
+      recovered.summary, static_cast<server::ReplicaIo*>(this));
   process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
                                                    process->replica.get(), rng_.Next());
   process->scans = std::make_unique<ScanService>(options_.scans, recovered.kv_store.get(), &env_);

@@ -1,15 +1,19 @@
 """A small request with a large effect is applied within the memory limit, as a whole or not at all."""
 
 import contextlib
+import itertools
 import socket
 
 import pytest
 from bulk import LEASE, load_keys
+from etcd3 import etcdrpc
 from harness import auth, gateway
+from harness.backups import QUICK, restored, wait_backed_up
 from harness.client import Client, attempt, op_delete, op_range
 from harness.dump import dumped, raftkv_dump, run_dump
 from harness.lease import Leases, Renewals
 from harness.raw_grpc import DATA, END_STREAM, SETTINGS, begin, frame, prefix
+from harness.slow_disk import SlowDisk
 from harness.wait import wait_until
 from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, field, limited_node
 
@@ -67,6 +71,62 @@ def test_a_crash_between_slices_shows_nothing_and_the_start_applies_all(make_clu
     assert Leases(node.client).ids() == []
     assert not any(node.db_dir.glob("slice.*"))
     assert_peak_below(node)
+
+
+@pytest.mark.quiet
+def test_a_large_revocation_beside_a_continuous_backup(make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    node = limited_node(make_cluster, backup_to=place, backup_full_every="500ms", **QUICK).start().wait_ready()
+    before = load_lease(node, 250_000)
+    attempt(Leases(node.client).revoke, LEASE)
+    wait_for_revision(node, before + 1)
+    wait_backed_up(node)
+    assert_peak_below(node)
+    node.stop()
+    assert restored(place) == {b"other": b"stays"}
+
+
+def hang_in_revocation(make_cluster, metadata=()):
+    """Returns a node that can't finish revoking LEASE until its disk is healed, that disk, and another lease."""
+    node = limited_node(make_cluster)
+    disk = SlowDisk(node)
+    node.cluster.before_close.append(disk.heal)
+    kept = Leases(node.start().wait_ready().client).grant(600).ID
+    load_lease(node, 15_000)
+    disk.hang("writes", suffix="slice.0")
+    revoking = Leases(node.client).stub.LeaseRevoke.future(etcdrpc.LeaseRevokeRequest(ID=LEASE), metadata=metadata)
+    wait_until(lambda: disk.delayed_calls, "the revocation hangs", 30)
+    revoking.cancel()
+    return node, disk, kept
+
+
+def test_leases_are_renewed_while_a_start_replays_a_large_revocation(make_cluster):
+    node, disk, kept = hang_in_revocation(make_cluster)
+    node.kill()
+    node.start()
+    wait_until(lambda: disk.delayed_calls > 1, "the replay hangs", 30)
+    leases = Leases(node.client)
+    assert wait_until(lambda: attempt(leases.keep_alive, kept), "the lease is renewed", 20) == 600
+    assert leases.keep_alive(LEASE) == 0
+    assert not attempt(node.client.range, b"other", serializable=True, timeout_s=0.3)
+    disk.heal()
+    node.wait_ready()
+    assert leases.ids() == [kept]
+
+
+def test_only_etcds_go_client_gets_renewals_ahead_of_one_that_waits(make_cluster):
+    """A revocation with a session may turn out to be a repetition, so a renewal of that lease waits for it."""
+    node, disk, kept = hang_in_revocation(make_cluster, (("raftkv-client", "c"), ("raftkv-sequence", "1")))
+    with (Client(node.address, options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go,
+          Renewals(Leases(go)) as plain, Renewals(Leases(go), [("client-api-version", "3.5")]) as etcds):
+        for stream in (plain, etcds):
+            stream.send(LEASE)
+            stream.send(kept)
+        first = next(etcds.answers)
+        wait_until(lambda: node.metric("raftkv_lease_renewals_total") == 2, "both streams have renewed the other lease")
+        disk.heal()
+        assert [(each.ID, each.TTL) for each in (first, next(etcds.answers))] == [(kept, 600), (LEASE, 0)]
+        assert [(each.ID, each.TTL) for each in itertools.islice(plain.answers, 2)] == [(LEASE, 0), (kept, 600)]
 
 
 @pytest.mark.parametrize("has_manifest", [True, False])
