@@ -7,7 +7,7 @@ namespace {
 
 TEST(FillingDisks, MergesLeaveTheReserveAndFreeTheSpace) {
   const PlanLimits limits{.has_filling_disks = true};
-  // With 12, crashes interrupt a compaction. With 48, one writes a table that is hard to copy.
+  // Seeds 12 and 48 have a history of the longest keys, whose compaction needs the most room.
   for (const uint64_t seed : {1U, 2U, 3U, 4U, 5U, 6U, 12U, 48U}) {
     const RunResult result = RunApart(MakePlan(seed, limits), /*trace=*/false);
     EXPECT_EQ(result.outcome, Outcome::kOk)

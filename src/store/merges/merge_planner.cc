@@ -57,7 +57,8 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
     // A request takes the place of an automatic rewrite.
     if (rewrite_ ? facts.is_requested && !rewrite_->is_requested()
                  : facts.is_requested || IsRewriteDue(facts)) {
-      rewrite_.emplace(options_, facts, std::exchange(resumes_compaction_, false));
+      rewrite_.emplace(options_, facts,
+                       std::exchange(resumes_compaction_, false) || rewrite_.has_value());
       due_at_.reset();
       began_at_ = facts.now;
       bytes_before_ = facts.measure_disk();

@@ -71,7 +71,8 @@ class MergePlanner {
   std::array<bool, MergeJob::kLanes> is_running_{};
   std::array<Time, MergeJob::kLanes> rests_until_{};  // after a job that failed, outside a rewrite
 
-  bool resumes_compaction_ = true;  // from before the start, and no rewrite has begun since
+  // A compaction from before the node's start is in progress, and no rewrite has begun yet.
+  bool resumes_compaction_ = true;
   std::optional<Rewrite> rewrite_;
   Time began_at_;
   uint64_t bytes_before_ = 0;

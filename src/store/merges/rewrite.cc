@@ -20,6 +20,13 @@ uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
 }
 
+// Returns what the log and flushes need even on a full disk.
+uint64_t LastBytes(const MergeOptions& options) {
+  const uint64_t kept =
+      std::clamp(options.reserve_bytes / 32, 4 * options.mebibyte, 8 * options.mebibyte);
+  return std::min(kept, options.reserve_bytes / 4);
+}
+
 Status ErrTooFull(uint64_t bytes_missing, const MergeOptions& options) {
   return {Code::kResourceExhausted,
           "raftkv: the disk is too full to defragment, because data in use is copied before its "
@@ -112,21 +119,19 @@ uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& fact
 }
 
 bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts) {
-  const uint64_t kept =
-      std::clamp(options.reserve_bytes / 32, 4 * options.mebibyte, 8 * options.mebibyte);
-  return facts.free_bytes < std::min(kept, options.reserve_bytes / 4);
+  return facts.free_bytes < LastBytes(options);
 }
 
-Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts, bool follows_restart)
+Rewrite::Rewrite(const MergeOptions& options, const MergeFacts& facts, bool resumes)
     : options_(options),
       family_(facts.kv.name),
       is_requested_(facts.is_requested),
       is_thorough_(facts.is_requested || facts.is_disk_full),
       compact_revision_(facts.compact_revision) {
   AwaitCompaction(facts);
-  // The restart may have interrupted a pass. If the compaction got a new share after each restart,
-  // no room would be left to free anything.
-  if (follows_restart) early_pass_below_ = BytesLeftByCompaction(options_.reserve_bytes);
+  // If the compaction could take another quarter of the free space after each interruption, no room
+  // would be left to free anything.
+  if (resumes) early_pass_below_ = BytesLeftByCompaction(options_.reserve_bytes);
 }
 
 void Rewrite::AwaitCompaction(const MergeFacts& facts) {
@@ -141,7 +146,8 @@ bool Rewrite::IsEarlyPassDue(const MergeFacts& facts) const {
   const uint64_t flush_bytes = MarkerBytesPerFlush(options_, facts);
   const uint64_t room = BytesAbove(facts.free_bytes, FloorBytes(options_) + 2 * flush_bytes);
   return std::ranges::any_of(facts.kv.levels.front().files, [&](const auto& table) {
-    return table.size > std::max(room, flush_bytes);
+    return table.smallest_seqno > passed_sequence_ &&
+           table.size > std::max(room, flush_bytes * 3 / 2);
   });
 }
 
@@ -149,6 +155,7 @@ void Rewrite::BeginPass(const MergeFacts& facts) {
   phase_ = Phase::kFlush;
   is_early_pass_ = facts.compacted_to < compact_revision_;
   passed_to_ = facts.compacted_to;
+  passed_sequence_ = facts.sequence;
   is_thorough_ = is_thorough_ || facts.is_disk_full;
   small_steps_up_to_.reset();
   tries_ = 0;
@@ -228,6 +235,11 @@ void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
 
 void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
   retry_at_ = facts.now + kRetryPause;
+  // Nothing else can end the alarm, so a small step gets most of the floor before the pass gives up.
+  if (phase_ == Phase::kSmallSteps && facts.is_disk_full && tries_ >= kTriesWithoutRoom / 2) {
+    const uint64_t lowest = std::max(LastBytes(options_), 4 * options_.mebibyte);
+    floor_bytes_ = std::min(floor_bytes_, std::max(floor_bytes_ / 2, lowest));
+  }
   if (phase_ != Phase::kPieces && ++tries_ < kTriesWithoutRoom) return;
   if (!small_steps_up_to_ && facts.kv.size > facts.kv.levels.back().size) {
     LogInfo("merging tables in small steps, because the disk has little room");
@@ -332,8 +344,6 @@ std::optional<MergeJob> Rewrite::NextBlobs(const MergeFacts& facts) {
 // and from there down one by one. The upper levels come first, so that the last is rewritten once.
 std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
   const Tables& kv = facts.kv;
-  // The steps above the last level take a little space before any is freed, and must not end at the floor.
-  floor_bytes_ = std::min(floor_bytes_, facts.free_bytes / 2 + 1);
   // Half of the room, because the log and flushes go on writing.
   const uint64_t step_bytes = std::clamp(BytesAbove(facts.free_bytes, floor_bytes_) / 2,
                                          options_.mebibyte / 4, 256 * options_.mebibyte);

@@ -24,7 +24,7 @@ inline constexpr double kGarbageShareMax = 0.28;
 // Returns the size of the tables that refer to blob files.
 uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 
-// Returns whether the disk is so full that the next two functions apply.
+// Returns whether the disk is so full that the planner limits what a compaction writes.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts);
 
 // Returns how much a compaction may write between two flushes on a full disk. Only a flush shows how
@@ -37,8 +37,8 @@ bool HasNoRoomForMarkers(const MergeOptions& options, const MergeFacts& facts);
 // A rewrite may use the reserve, because it is how a full disk gets its space back.
 class Rewrite {
  public:
-  // `follows_restart` says that the compaction in progress began before the node's start.
-  Rewrite(const MergeOptions& options, const MergeFacts& facts, bool follows_restart);
+  // `resumes` says that a restart or a request may have interrupted an earlier rewrite.
+  Rewrite(const MergeOptions& options, const MergeFacts& facts, bool resumes);
 
   // Returns nothing if it waits, or has ended.
   std::optional<MergeJob> Next(const MergeFacts& facts);
@@ -76,7 +76,9 @@ class Rewrite {
   // With fewer free bytes, a pass begins before the compaction has ended.
   uint64_t early_pass_below_ = 0;
   bool is_early_pass_ = false;
-  int64_t passed_to_ = -1;  // how far the compaction had come at the last pass
+  // These say how far the compaction and RocksDB's sequence number had come at the last pass.
+  int64_t passed_to_ = -1;
+  uint64_t passed_sequence_ = 0;
   std::optional<Status> result_;
   MergeFacts::Time retry_at_;
   int tries_ = 0;  // in a row that got no further
