@@ -314,7 +314,7 @@ class NoEntries final : public raft::LogReader {
 class UnstartedLoop {
  public:
   explicit UnstartedLoop(std::set<NodeId> voters)
-      : loop_({}, MakeCore(std::move(voters)), nullptr, nullptr, {}) {}
+      : loop_({}, MakeCore(std::move(voters)), {}, nullptr, nullptr, {}) {}
   RaftLoop& loop() { return loop_; }
 
  private:

@@ -91,6 +91,9 @@ void LocalStream::Cancel() {
   {
     std::lock_guard lock(mutex_);
     cancelled_ = true;
+    // The call may outlive its client, whose memory is then no longer counted.
+    requests_.clear();
+    unread_bytes_ = 0;
   }
   // As with gRPC, a read or a write under way ends too.
   EndRequests();

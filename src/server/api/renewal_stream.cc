@@ -14,7 +14,14 @@ RenewalStream::RenewalStream(StreamCall* call, std::shared_ptr<Room> room, Hooks
     : call_(call),
       room_(std::move(room)),
       hooks_(std::move(hooks)),
-      requires_leader_(call->context.requires_leader) {}
+      requires_leader_(call->context.requires_leader) {
+  ++room_->streams;
+}
+
+RenewalStream::~RenewalStream() {
+  room_->waiting -= answers_.size();
+  --room_->streams;
+}
 
 void RenewalStream::Start() {
   self_ = shared_from_this();
@@ -32,16 +39,17 @@ void RenewalStream::FinishOnce(const Status& status) {
   if (!std::exchange(finished_, true)) call_->Finish(status);
 }
 
-// A stream can always have a few requests, so that those with many don't stop the others.
+// Clients that don't read their responses can fill the room, so each stream has an equal share too.
 bool RenewalStream::HasRoom() const {
   constexpr size_t kAnswersMin = 2;
   constexpr uint64_t kBytesPerRequest = 512;
   if (answers_.size() < kAnswersMin) return true;
+  const uint64_t places = room_->memory->ForBuffer(UINT64_MAX) / kBytesPerRequest;
   return answers_.size() < kAnswersMax &&
-         room_->waiting * kBytesPerRequest < room_->memory->ForBuffer(UINT64_MAX);
+         (room_->waiting < places || answers_.size() < places / 2 / room_->streams);
 }
 
-// The call stays open while its renewals are in progress, so that the memory budget still counts it.
+// A gRPC call stays open while its renewals are in progress, so that the memory budget still counts it.
 void RenewalStream::FinishIfAbandoned() {
   if (renewed_ == first_ + answers_.size())
     FinishOnce({Code::kCancelled, "the client has gone away"});
@@ -81,13 +89,14 @@ void RenewalStream::OnRead(bool ok) {
 void RenewalStream::OnRenewed(const Request& request, const StatusOr<LeaseStanding>& standing) {
   std::lock_guard lock(mutex_);
   if (finished_) return;
+  const uint64_t number = keeps_order_ ? request.number : renewed_;
+  ++renewed_;
+  if (is_cancelled_) return FinishIfAbandoned();
   if (!standing.ok()) {
     FinishOnce(standing.status());
     return;
   }
-  Answer& answer = answers_[(keeps_order_ ? request.number : renewed_) - first_];
-  ++renewed_;
-  if (is_cancelled_) return FinishIfAbandoned();
+  Answer& answer = answers_[number - first_];
   answer.response.mutable_header()->set_revision(request.revision);
   answer.response.set_id(request.id);
   answer.response.set_ttl(standing->ttl_s);

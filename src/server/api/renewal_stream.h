@@ -35,10 +35,11 @@ class RenewalStream final : public StreamCall::Handler,
   struct Room {
     const MemoryBudget* memory = nullptr;
     std::atomic<uint64_t> waiting{0};
+    std::atomic<uint64_t> streams{0};
   };
 
   RenewalStream(StreamCall* call, std::shared_ptr<Room> room, Hooks hooks);
-  ~RenewalStream() override { room_->waiting -= answers_.size(); }
+  ~RenewalStream() override;
 
   // Begins to serve the call.
   void Start();

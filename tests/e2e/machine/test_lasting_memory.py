@@ -127,19 +127,21 @@ def test_too_many_open_calls_leave_room_for_puts(make_cluster, path, message, co
 
 def test_renewals_that_wait_for_a_leader_stay_within_the_limit(make_cluster):
     """A member reads up to 1,000 renewals ahead on each stream."""
-    cluster = make_cluster(2, memory_limit_bytes=SMALL, heartbeat_ms=100, election_ms=3000).start()
+    cluster = make_cluster(2, memory_limit_bytes=SMALL, processors=2, heartbeat_ms=100, election_ms=3000).start()
     leader, node = cluster.leader(), cluster.follower()
     Leases(leader.client).grant(600, 1)
     leader.pause()
-    # The member may close connections whose unread requests take too much.
+    renewals = b"".join(begin(stream, b"/etcdserverpb.Lease/LeaseKeepAlive")
+                        + frame(DATA, (prefix(2) + b"\x08\x01") * 1000, stream) for stream in range(1, 20, 2))
     with contextlib.ExitStack() as stack:
-        for _ in range(40):
+        connections = [stack.enter_context(RawGrpc(node)) for _ in range(40)]
+        for connection in connections:
+            # The member may close connections whose unread requests take too much.
             with contextlib.suppress(ConnectionError):
-                stack.enter_context(RawGrpc(node)).send(b"".join(
-                    begin(stream, b"/etcdserverpb.Lease/LeaseKeepAlive")
-                    + frame(DATA, (prefix(2) + b"\x08\x01") * 1000, stream) for stream in range(1, 20, 2)))
-        leader.resume()
-        assert wait_until(lambda: attempt(Leases(node.client).keep_alive, 1), "the lease is renewed", 60) == 600
+                connection.send(renewals + call(21, b"/no.such/Method", b""))
+        wait_until(lambda: all(21 in each.ended or each.closed.is_set() for each in connections), "all have arrived")
+    leader.resume()
+    assert wait_until(lambda: attempt(Leases(node.client).keep_alive, 1), "the lease is renewed", 60) == 600
     assert_peak_below(node, SMALL)
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the calls' memory is free", 60)
 

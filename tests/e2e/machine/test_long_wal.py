@@ -5,11 +5,10 @@ import os
 import subprocess
 import time
 
-from harness.cluster import STEADY
 from harness.disk import free_bytes, logged_bytes, small_file_system
 from harness.slow_disk import SlowDisk
 from harness.tiers import unavailable
-from memory_limit import MARKS, RANDOM, assert_peak_below
+from memory_limit import MARKS, RANDOM, assert_peak_below, limited_node
 
 pytestmark = MARKS
 
@@ -36,7 +35,7 @@ def test_a_torn_write_is_dropped_on_a_disk_without_room_for_a_second_wal(make_cl
     if not small_file_system(disk):
         unavailable("this user may not mount a tmpfs")
     try:
-        (node,) = make_cluster(1, **STEADY, free_space_reserve_bytes=16 << 20).nodes
+        node = limited_node(make_cluster, limit=SMALL, free_space_reserve_bytes=16 << 20)
         node.data_dir.symlink_to(disk)
         wal = crash_with_long_wal(node)
         with open(wal, "r+b") as file:
@@ -44,7 +43,7 @@ def test_a_torn_write_is_dropped_on_a_disk_without_room_for_a_second_wal(make_cl
             file.write(b"\x12\x34\x56\x78\x00\x02\x01" + b"z" * 100)  # 100 bytes of a record of 512
         with open(disk / "ballast", "wb") as ballast:
             os.posix_fallocate(ballast.fileno(), 0, free_bytes(disk) - PUTS * len(VALUE) * 9 // 5)
-        node.start(memory_limit_bytes=SMALL).wait_ready(60).wait_for_log("cut off")
+        node.start().wait_ready(60).wait_for_log("cut off")
         assert node.client.prefix(b"k/", count_only=True).count == PUTS
         assert not (node.db_dir / "trial").exists()
         assert_peak_below(node, SMALL)
@@ -58,13 +57,13 @@ def test_a_refused_start_changes_no_file(make_cluster):
     def contents():
         return {path.name: hashlib.sha1(path.read_bytes()).digest() for path in node.db_dir.iterdir()}
 
-    (node,) = make_cluster(1, **STEADY).nodes
+    node = limited_node(make_cluster, limit=SMALL)
     wal = crash_with_long_wal(node)
     end = logged_bytes(wal)
     os.truncate(wal, end - len(VALUE) // 2)
     os.truncate(wal, end)  # RocksDB would cut off these zeros.
     before, peak = contents(), 0
-    node.start(memory_limit_bytes=SMALL)
+    node.start()
     while node.process.poll() is None:
         with open(f"/proc/{node.process.pid}/statm", encoding="ascii") as statm:
             _, resident, shared, *_ = map(int, statm.read().split())
