@@ -27,6 +27,7 @@ class SliceFileSystem : public rocksdb::FileSystemWrapper {
  public:
   static inline std::function<void()> on_new_file;
   static inline int reads_until_failure = -1;
+  static inline bool fails_silently = false;  // with no bytes, and no error
 
   static EngineOptions Use(EngineOptions options) {
     static const auto env =
@@ -62,8 +63,10 @@ class SliceFileSystem : public rocksdb::FileSystemWrapper {
     rocksdb::IOStatus Read(uint64_t offset, size_t bytes, const rocksdb::IOOptions& options,
                            rocksdb::Slice* result, char* scratch,
                            rocksdb::IODebugContext* debug) const override {
-      if (reads_until_failure-- == 0) return rocksdb::IOStatus::IOError("bad sector");
-      return target()->Read(offset, bytes, options, result, scratch, debug);
+      if (reads_until_failure-- != 0)
+        return target()->Read(offset, bytes, options, result, scratch, debug);
+      *result = {scratch, 0};
+      return fails_silently ? rocksdb::IOStatus::OK() : rocksdb::IOStatus::IOError("bad sector");
     }
   };
 };
@@ -211,8 +214,8 @@ TEST_F(SlicesTest, ALargeLeaseLosesOnlyItsOwnKeysAlsoAmongManyOthers) {
   EXPECT_EQ(whole_.CountKind(kDataKind), 4901U);
 }
 
-TEST_F(SlicesTest, ATableThatCannotBeReadIsNotAddedAsAnEmptyOne) {
-  Engine& engine = sliced_.engine();
+void ExpectNoTableAddedAsEmpty(Engine& engine, bool fails_silently) {
+  SliceFileSystem::fails_silently = fails_silently;
   for (int read = 0;; ++read) {
     const std::string path = engine.SlicePath(read);
     const std::string key = "z" + std::to_string(read);
@@ -226,6 +229,14 @@ TEST_F(SlicesTest, ATableThatCannotBeReadIsNotAddedAsAnEmptyOne) {
     EXPECT_TRUE(is_added);
     break;
   }
+}
+
+TEST_F(SlicesTest, ATableThatCannotBeReadIsNotAddedAsAnEmptyOne) {
+  ExpectNoTableAddedAsEmpty(sliced_.engine(), /*fails_silently=*/false);
+}
+
+TEST_F(SlicesTest, AShortReadDoesNotAddATableAsAnEmptyOne) {
+  ExpectNoTableAddedAsEmpty(sliced_.engine(), /*fails_silently=*/true);
 }
 
 }  // namespace

@@ -177,26 +177,31 @@ class TableTail {
   std::string tail_;
 };
 
-// RocksDB 7.8 ignores a read error while it looks for the first key of a table that it is to add, and
-// adds the table as an empty one. It links the table only afterwards, so that step reports the error.
+// RocksDB 7.8 ignores a failed or short read while it looks for the first key of a table that it is
+// to add, and adds the table as an empty one. It links the table only afterwards, so that step
+// reports the error.
 thread_local std::string unreadable_slice;
 
 class SliceFile : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  SliceFile(std::unique_ptr<FSRandomAccessFile> file, std::string path)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)) {
+  SliceFile(std::unique_ptr<FSRandomAccessFile> file, std::string path, uint64_t file_bytes)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)),
+        path_(std::move(path)),
+        file_bytes_(file_bytes) {
     if (unreadable_slice == path_) unreadable_slice.clear();
   }
 
   IOStatus Read(uint64_t offset, size_t bytes, const IOOptions& options, Slice* result,
                 char* scratch, IODebugContext* debug) const override {
     IOStatus status = target()->Read(offset, bytes, options, result, scratch, debug);
-    if (!status.ok()) unreadable_slice = path_;
+    if (!status.ok() || offset + result->size() < std::min<uint64_t>(offset + bytes, file_bytes_))
+      unreadable_slice = path_;
     return status;
   }
 
  private:
   const std::string path_;
+  const uint64_t file_bytes_;
 };
 
 class TableFileSystem : public rocksdb::FileSystemWrapper {
@@ -214,13 +219,13 @@ class TableFileSystem : public rocksdb::FileSystemWrapper {
                                std::unique_ptr<FSRandomAccessFile>* out,
                                IODebugContext* debug) override {
     IOStatus status = FileSystemWrapper::NewRandomAccessFile(path, options, out, debug);
-    if (status.ok() && path.substr(path.rfind('/') + 1).starts_with(kSliceFilePrefix)) {
-      *out = std::make_unique<SliceFile>(std::move(*out), path);
-    }
-    if (!status.ok() || !path.ends_with(".sst")) return status;
+    const bool is_slice = path.substr(path.rfind('/') + 1).starts_with(kSliceFilePrefix);
+    if (!status.ok() || (!is_slice && !path.ends_with(".sst"))) return status;
     uint64_t bytes = 0;
     status = GetFileSize(path, options.io_options, &bytes, debug);
-    if (status.ok()) {
+    if (status.ok() && is_slice) {
+      *out = std::make_unique<SliceFile>(std::move(*out), path, bytes);
+    } else if (status.ok()) {
       status = TableTail(path, out->get(), options.io_options, debug).Check(bytes);
     }
     if (!status.ok()) out->reset();
