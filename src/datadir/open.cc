@@ -55,7 +55,7 @@ Status CheckTrialCopy(const store::EngineOptions& original, uint64_t wal_bytes,
   copy.path = TrialCopyPath(original);
   copy.merges_tables = false;
   copy.shares_wal = true;
-  // These go even if the start is refused: they repeat the log, and the check may need their space.
+  // The check may need the slices' space. Deleting them loses nothing, as the log has their entry.
   RAFTKV_RETURN_IF_ERROR(store::Engine::RemoveSlices(original.path, rocksdb::Env::Default()));
   RAFTKV_RETURN_IF_ERROR(store::CopyDatabase(original.path, copy.path, copy.shares_wal));
   RAFTKV_ASSIGN_OR_RETURN(const auto engine, OpenWithFewLogTables(copy, wal_bytes));

@@ -91,7 +91,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   member_ = std::make_unique<Member>(options_, directory_.started->data, std::move(commit_note),
                                      certificates_.peer, event_loop_.get(), &metrics_,
                                      static_cast<MemberListener*>(this));
-  // The member has its own list now.
+  // The member has copied the list of lease commands, so free this one.
   directory_.started->data.recovered.summary.ForgetLeaseCommandsTo(member_->recovered().log.last);
   recovery_watch_ =
       std::make_unique<RecoveryWatch>(options_, *directory_.started, member_.get(), certificates_,

@@ -216,7 +216,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
 }
 
 void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
-  // Only the check of permissions needs the applied keys, and so waits for the replay after a start.
+  // Without a permission check, a renewal reads no keys, so it need not wait for the log's replay.
   if (parts_.gate->auth_is_off()) {
     parts_.leases->Renew(id, std::move(done));
     return;

@@ -91,7 +91,7 @@ void LocalStream::Cancel() {
   {
     std::lock_guard lock(mutex_);
     cancelled_ = true;
-    // The call may outlive its client, whose memory is then no longer counted.
+    // The call may go on for a while, but the memory budget no longer counts its unread requests.
     requests_.clear();
     unread_bytes_ = 0;
   }

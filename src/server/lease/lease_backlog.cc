@@ -66,7 +66,7 @@ void LeaseBacklog::Add(const Entry& entry) {
 
 void LeaseBacklog::Add(const Change& change) {
   // An unlisted checkpoint stops no renewal, so checkpoints leave room for the other changes.
-  // Those from before the start don't, or each crash could give all leases their full TTL again.
+  // Replayed checkpoints may fill the list: dropping them would reset all TTLs at each crash.
   if (change.type == store::CommandType::kLeaseCheckpoint && change.index > replay_to_ &&
       changes_.size() >= kChangesMax / 2) {
     checkpoints_dropped_to_ = change.index;

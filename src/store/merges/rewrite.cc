@@ -235,7 +235,7 @@ void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
 
 void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
   retry_at_ = facts.now + kRetryPause;
-  // Nothing else can end the alarm, so a small step gets most of the floor before the pass gives up.
+  // Only a merge can end the alarm, so keep less space free for the log before giving up.
   if (phase_ == Phase::kSmallSteps && facts.is_disk_full && tries_ >= kTriesWithoutRoom / 2) {
     const uint64_t lowest = std::max(LastBytes(options_), 4 * options_.mebibyte);
     floor_bytes_ = std::min(floor_bytes_, std::max(floor_bytes_ / 2, lowest));

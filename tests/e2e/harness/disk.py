@@ -18,7 +18,7 @@ def small_file_system(path, mib=512):
 
 
 def logged_bytes(wal):
-    """Of a WAL file, without the zeros that are written ahead of the log."""
+    """Returns the size of a WAL file, without the zeros that are written ahead of the log."""
     block, header = 32768, 7  # src/store/files/wal_format.h
     data, end = wal.read_bytes().rstrip(b"\0"), 0
     # The last chunk may end with zeros of its own.
