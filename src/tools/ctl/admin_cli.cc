@@ -72,10 +72,11 @@ StatusOr<std::chrono::milliseconds> ParseTimeout(const std::string& text) {
 }
 
 void AdminCli::AddMembers(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "member", "The members of the cluster and changes of them",
-                               "raftkvctl member list");
+  CLI::App* group =
+      AddCommand(app, "member", {.topic = HelpTopic::kMembers, .order = -1},
+                 "The members of the cluster and changes of them", "raftkvctl member list");
   group->require_subcommand(1);
-  Add(group, "list", "List the members", "raftkvctl member list -w table",
+  Add(group, "list", {.only_reads = true}, "List the members", "raftkvctl member list -w table",
       [](const Context& c) { return RunMemberList(c.client, c.output); });
   CLI::App* add = Add(
       group, "add",
@@ -126,22 +127,23 @@ void AdminCli::AddMembers(CLI::App* app) {
 }
 
 void AdminCli::AddMaintenance(CLI::App* app) {
-  CLI::App* alarm = AddCommand(app, "alarm", "Alarms that are raised", "raftkvctl alarm list");
+  CLI::App* alarm = AddCommand(app, "alarm", {.topic = HelpTopic::kHealth, .order = 1},
+                               "Alarms that are raised", "raftkvctl alarm list");
   alarm->require_subcommand(1);
-  Add(alarm, "list", "List the alarms", "raftkvctl alarm list",
+  Add(alarm, "list", {.only_reads = true}, "List the alarms", "raftkvctl alarm list",
       [](const Context& c) { return RunAlarmList(c.client, c.output); });
   Add(alarm, "disarm", "Take all alarms back", "raftkvctl alarm disarm",
       [](const Context& c) { return RunAlarmDisarm(c.client, c.output); });
   CLI::App* defrag = Add(
-      app, "defrag",
+      app, "defrag", {.topic = HelpTopic::kMembers},
       "Rewrite the store of each endpoint without what was deleted, and wait until that is done; "
       "reads and writes go on",
       "raftkvctl defrag --cluster",
       [this](const Context& c) { return RunDefrag(c.client, c.output, cluster); });
-  CLI::App* hashkv =
-      Add(app, "hashkv", "Compare a hash of the data at one revision between endpoints",
-          "raftkvctl hashkv --cluster",
-          [this](const Context& c) { return RunHashKv(c.client, c.output, cluster, revision); });
+  CLI::App* hashkv = Add(
+      app, "hashkv", {.topic = HelpTopic::kHealth, .order = 1, .only_reads = true},
+      "Compare a hash of the data at one revision between endpoints", "raftkvctl hashkv --cluster",
+      [this](const Context& c) { return RunHashKv(c.client, c.output, cluster, revision); });
   hashkv->add_option("--rev", revision, "The revision (default: the newest that all have)");
   for (CLI::App* command : {defrag, hashkv}) {
     command->add_flag("--cluster", cluster, "Every member, not only --endpoints");
@@ -149,16 +151,17 @@ void AdminCli::AddMaintenance(CLI::App* app) {
 }
 
 void AdminCli::AddSnapshot(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "snapshot", "Backups", "raftkvctl snapshot save backup.db");
+  CLI::App* group = AddCommand(app, "snapshot", {.topic = HelpTopic::kBackups}, "Backups",
+                               "raftkvctl snapshot save backup.db");
   group->require_subcommand(1);
   CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
                        "raftkvctl snapshot save backup.db", [this](const Context& c) {
                          return RunSnapshotSave(c.client, c.output, path, format == "etcd");
                        });
-  CLI::App* status =
-      Add(group, "status", "Check a snapshot of raftkv or etcd, and say what it holds",
-          "raftkvctl snapshot status backup.db -w table",
-          [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
+  CLI::App* status = Add(group, "status", {.only_reads = true},
+                         "Check a snapshot of raftkv or etcd, and say what it holds",
+                         "raftkvctl snapshot status backup.db -w table",
+                         [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
   CLI::App* const r =
       Add(group, "restore",
           "Make the data directory of one node of a new cluster; no node needs to run",

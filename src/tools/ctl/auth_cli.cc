@@ -66,7 +66,7 @@ int AuthCli::WithPermission(const Context& c,
 
 void AuthCli::AddUser(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "user", "Add, change and list users",
+      AddCommand(app, "user", {.topic = HelpTopic::kSecurity}, "Add, change and list users",
                  "raftkvctl user add alice\n  raftkvctl user grant-role alice reader");
   group->require_subcommand(1);
   CLI::App* add = Add(group, "add", "Add a user; asks for the new password",
@@ -74,10 +74,11 @@ void AuthCli::AddUser(CLI::App* app) {
   CLI::App* remove =
       Add(group, "delete", "Delete a user, and end its logins", "raftkvctl user delete alice",
           [this](const Context& c) { return RunUserDelete(c.client, c.output, user); });
-  CLI::App* get =
-      Add(group, "get", "Show the roles of a user", "raftkvctl user get alice --detail",
-          [this](const Context& c) { return RunUserGet(c.client, c.output, user, is_detailed); });
-  Add(group, "list", "List the users", "raftkvctl user list",
+  CLI::App* get = Add(group, "get", {.only_reads = true}, "Show the roles of a user",
+                      "raftkvctl user get alice --detail", [this](const Context& c) {
+                        return RunUserGet(c.client, c.output, user, is_detailed);
+                      });
+  Add(group, "list", {.only_reads = true}, "List the users", "raftkvctl user list",
       [](const Context& c) { return RunUserList(c.client, c.output); });
   CLI::App* passwd = Add(group, "passwd", "Change the password of a user, and end its logins",
                          "raftkvctl user passwd alice", [this](const Context& c) {
@@ -113,7 +114,8 @@ void AuthCli::AddUser(CLI::App* app) {
 
 void AuthCli::AddRole(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "role", "Add, change and list roles, which say what users may read and write",
+      AddCommand(app, "role", {.topic = HelpTopic::kSecurity},
+                 "Add, change and list roles, which say what users may read and write",
                  "raftkvctl role add reader\n"
                  "  raftkvctl role grant-permission reader read --prefix config/");
   group->require_subcommand(1);
@@ -123,9 +125,10 @@ void AuthCli::AddRole(CLI::App* app) {
   CLI::App* remove = Add(
       group, "delete", "Delete a role, and take it from all users", "raftkvctl role delete reader",
       [this](const Context& c) { return RunRoleDelete(c.client, c.output, role); });
-  CLI::App* get = Add(group, "get", "Show the permissions of a role", "raftkvctl role get reader",
+  CLI::App* get = Add(group, "get", {.only_reads = true}, "Show the permissions of a role",
+                      "raftkvctl role get reader",
                       [this](const Context& c) { return RunRoleGet(c.client, c.output, role); });
-  Add(group, "list", "List the roles", "raftkvctl role list",
+  Add(group, "list", {.only_reads = true}, "List the roles", "raftkvctl role list",
       [](const Context& c) { return RunRoleList(c.client, c.output); });
   CLI::App* grant =
       Add(group, "grant-permission", "Allow a role to read or write keys",
@@ -151,8 +154,9 @@ void AuthCli::AddRole(CLI::App* app) {
 }
 
 void AuthCli::AddAuth(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "auth", "Turn authentication on or off",
-                               "raftkvctl user add root\n  raftkvctl auth enable");
+  CLI::App* group =
+      AddCommand(app, "auth", {.topic = HelpTopic::kSecurity}, "Turn authentication on or off",
+                 "raftkvctl user add root\n  raftkvctl auth enable");
   group->require_subcommand(1);
   Add(group, "enable",
       "Turn authentication on, so that clients must log in. This needs the user root, who gets the "
@@ -161,8 +165,8 @@ void AuthCli::AddAuth(CLI::App* app) {
   Add(group, "disable", "Turn authentication off, so that everybody can read and change everything",
       "raftkvctl --user root auth disable",
       [](const Context& c) { return RunAuthDisable(c.client, c.output); });
-  Add(group, "status", "Show whether authentication is on", "raftkvctl auth status",
-      [](const Context& c) { return RunAuthStatus(c.client, c.output); });
+  Add(group, "status", {.only_reads = true}, "Show whether authentication is on",
+      "raftkvctl auth status", [](const Context& c) { return RunAuthStatus(c.client, c.output); });
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "tools/ctl/call.h"
 #include "tools/ctl/certificate_directory.h"
 #include "tools/ctl/subcommands.h"
+#include "tools/support/columns.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -291,22 +292,14 @@ Status CertsCli::Show(const Output& output) const {
                     each.revoked ? "revoked" : (expired ? "expired " : "") + Day(each.expiry),
                     each.hosts.empty() ? "(a client)" : Join(each.hosts, ", ")});
   }
-  std::vector<size_t> widths = {0, 0};
-  for (const auto& row : rows) {
-    for (size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  for (const auto& row : rows) {
-    for (size_t i = 0; i < widths.size(); ++i) {
-      *output.out << row[i] << std::string(widths[i] - row[i].size() + 2, ' ');
-    }
-    *output.out << row.back() << "\n";
-  }
+  *output.out << PlainTable(rows);
   return Status::Ok();
 }
 
 CertsCli::CertsCli(CLI::App* app) {
   CLI::App* const group =
-      AddCommand(app, "certs", "Make and keep the certificates of a cluster; no node needs to run",
+      AddCommand(app, "certs", {.topic = HelpTopic::kSecurity},
+                 "Make and keep the certificates of a cluster; no node needs to run",
                  "raftkvctl certs create --member n1=n1.example.com,10.0.0.1 --client root");
   group->require_subcommand(1);
   CLI::App* const create = AddWithDirectory(

@@ -53,7 +53,7 @@ struct CoordinationCli : Subcommands {
 
 void CoordinationCli::AddWatch(CLI::App* app) {
   CLI::App* command =
-      Add(app, "watch",
+      Add(app, "watch", {.topic = HelpTopic::kKeys, .only_reads = true},
           "Print changes as they happen, or run a command for each. When a node fails, the watch "
           "goes on at the next endpoint without losing a change",
           "raftkvctl watch --prefix config/ --rev 100\n"
@@ -105,8 +105,9 @@ int CoordinationCli::WithLease(const Context& context,
 }
 
 void CoordinationCli::AddLease(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "lease", "Leases: keys that go when nobody renews them",
-                               "raftkvctl lease grant 60");
+  CLI::App* group =
+      AddCommand(app, "lease", {.topic = HelpTopic::kLeases},
+                 "Leases: keys that go when nobody renews them", "raftkvctl lease grant 60");
   group->require_subcommand(1);
   Add(group, "grant", "Make a lease; 'put --lease ID' attaches keys to it",
       "raftkvctl lease grant 60",
@@ -114,7 +115,7 @@ void CoordinationCli::AddLease(CLI::App* app) {
       ->add_option("ttl", ttl, "How many seconds it lasts without being renewed")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->required();
-  Add(group, "list", "List the leases", "raftkvctl lease list",
+  Add(group, "list", {.only_reads = true}, "List the leases", "raftkvctl lease list",
       [](const Context& c) { return RunLeaseList(c.client, c.output); });
   CLI::App* revoke =
       Add(group, "revoke", "End a lease, and delete its keys",
@@ -122,7 +123,7 @@ void CoordinationCli::AddLease(CLI::App* app) {
             return WithLease(c, [&](int64_t id) { return RunLeaseRevoke(c.client, c.output, id); });
           });
   CLI::App* timetolive =
-      Add(group, "timetolive", "How long a lease still lasts",
+      Add(group, "timetolive", {.only_reads = true}, "How long a lease still lasts",
           "raftkvctl lease timetolive 694d81417acd4b07 --keys", [this](const Context& c) {
             return WithLease(
                 c, [&](int64_t id) { return RunLeaseTimeToLive(c.client, c.output, id, keys); });
@@ -142,7 +143,7 @@ void CoordinationCli::AddLease(CLI::App* app) {
 
 void CoordinationCli::AddLocks(CLI::App* app) {
   CLI::App* lock = Add(
-      app, "lock",
+      app, "lock", {.topic = HelpTopic::kLeases},
       "Wait for a lock, and hold it until Ctrl-C or while a command runs, whose exit code is then "
       "returned. If the lock is lost, because no node was reached for the TTL, the command is "
       "ended",
@@ -157,7 +158,8 @@ void CoordinationCli::AddLocks(CLI::App* app) {
       ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
   CLI::App* elect =
-      Add(app, "elect", "Wait to be elected leader, and lead until Ctrl-C; or see who leads",
+      Add(app, "elect", {.topic = HelpTopic::kLeases},
+          "Wait to be elected leader, and lead until Ctrl-C; or see who leads",
           "raftkvctl elect scheduler \"$(hostname)\"\n  raftkvctl elect --listen scheduler",
           [this](const Context& c) {
             if (listen) return RunElectListen(c.client, c.output, contended);

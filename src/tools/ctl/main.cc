@@ -7,7 +7,6 @@
 #include <iostream>
 #include <iterator>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -141,21 +140,24 @@ int Compact(const Context& c, const Flags& flags) {
 }
 
 void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
-  CLI::App* put = commands->Add(
-      app, "put", "Set a key", "raftkvctl put greeting hello", [flags](const Context& c) {
-        return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
-      });
+  CLI::App* put =
+      commands->Add(app, "put", {.topic = HelpTopic::kKeys}, "Set a key",
+                    "raftkvctl put greeting hello", [flags](const Context& c) {
+                      return WithRequest(c, ToPut(flags->put, c.words, ReadStandardInput), RunPut);
+                    });
   AddPutArguments(put, &flags->put);
-  CLI::App* get = commands->Add(app, "get", "Read a key, a range or a prefix",
-                                "raftkvctl get --prefix config/ --limit 10",
-                                [flags](const Context& c) { return Get(c, *flags); });
+  CLI::App* get =
+      commands->Add(app, "get", {.topic = HelpTopic::kKeys, .only_reads = true},
+                    "Read a key, a range or a prefix", "raftkvctl get --prefix config/ --limit 10",
+                    [flags](const Context& c) { return Get(c, *flags); });
   AddGetArguments(get, &flags->get);
   CLI::App* del = commands->Add(
-      app, "del", "Delete a key, a range or a prefix", "raftkvctl del --prefix config/ --prev-kv",
+      app, "del", {.topic = HelpTopic::kKeys}, "Delete a key, a range or a prefix",
+      "raftkvctl del --prefix config/ --prev-kv",
       [flags](const Context& c) { return WithRequest(c, ToDelete(flags->del, c.words), RunDel); });
   AddDelArguments(del, &flags->del);
   commands->Add(
-      app, "txn",
+      app, "txn", {.topic = HelpTopic::kKeys},
       "Compare and change in one step; reads compares, a blank line, what to do if "
       "they hold, a blank line, what to do otherwise",
       "printf 'value(\"k\") = \"old\"\\n\\nput k new\\n\\nget k\\n' | raftkvctl txn",
@@ -169,32 +171,38 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   const auto run_health = [flags](const Context& c) {
     return RunHealth(c.client, c.output, flags->cluster);
   };
-  CLI::App* status = commands->Add(app, "status", "What each endpoint says about itself",
+  CLI::App* status = commands->Add(app, "status", {.topic = HelpTopic::kHealth, .only_reads = true},
+                                   "What each endpoint says about itself",
                                    "raftkvctl status --cluster -w table", run_status);
   CLI::App* health =
-      commands->Add(app, "health", "Whether each endpoint serves linearizable reads",
+      commands->Add(app, "health", {.topic = HelpTopic::kHealth, .only_reads = true},
+                    "Whether each endpoint serves linearizable reads",
                     "raftkvctl health --endpoints 127.0.0.1:2379,127.0.0.1:22379", run_health);
-  CLI::App* endpoint = AddCommand(app, "endpoint", "status and health under etcdctl's names",
-                                  "raftkvctl endpoint status -w json");
-  CLI::App* endpoint_status = commands->Add(endpoint, "status", "As 'raftkvctl status'",
-                                            "raftkvctl endpoint status --cluster", run_status);
-  CLI::App* endpoint_health = commands->Add(endpoint, "health", "As 'raftkvctl health'",
-                                            "raftkvctl endpoint health --cluster", run_health);
+  CLI::App* endpoint =
+      AddCommand(app, "endpoint", {.topic = HelpTopic::kHealth},
+                 "status and health under etcdctl's names", "raftkvctl endpoint status -w json");
+  CLI::App* endpoint_status =
+      commands->Add(endpoint, "status", {.only_reads = true}, "As 'raftkvctl status'",
+                    "raftkvctl endpoint status --cluster", run_status);
+  CLI::App* endpoint_health =
+      commands->Add(endpoint, "health", {.only_reads = true}, "As 'raftkvctl health'",
+                    "raftkvctl endpoint health --cluster", run_health);
   endpoint->require_subcommand(1);
   for (CLI::App* command : {status, health, endpoint_status, endpoint_health}) {
     command->add_flag("--cluster", flags->cluster, "Every member, not only --endpoints");
   }
   CLI::App* move_leader =
-      commands->Add(app, "move-leader", "Hand leadership to another member",
-                    "raftkvctl move-leader n2", [flags](const Context& c) {
+      commands->Add(app, "move-leader", {.topic = HelpTopic::kMembers},
+                    "Hand leadership to another member", "raftkvctl move-leader n2",
+                    [flags](const Context& c) {
                       return WithMember(c.client, c.output, "move-leader", flags->move_leader_to,
                                         std::bind_front(RunMoveLeader, c.client, c.output));
                     });
   move_leader->add_option("member", flags->move_leader_to, kMemberArgumentHelp)->required();
-  CLI::App* compact =
-      commands->Add(app, "compact", "Give up the history before a revision or a time",
-                    "raftkvctl compact 1000\n  raftkvctl compact --at '1h ago'",
-                    [flags](const Context& c) { return Compact(c, *flags); });
+  CLI::App* compact = commands->Add(app, "compact", {.topic = HelpTopic::kHistory, .order = 1},
+                                    "Give up the history before a revision or a time",
+                                    "raftkvctl compact 1000\n  raftkvctl compact --at '1h ago'",
+                                    [flags](const Context& c) { return Compact(c, *flags); });
   compact->alias("compaction");
   CLI::Option* revision =
       compact->add_option("revision", flags->compact_revision,
@@ -232,30 +240,16 @@ size_t WordsAfterDashes(int argc, char** argv) {
   return dashes == end ? 0 : static_cast<size_t>(end - dashes - 1);
 }
 
-// Returns whether the parsed command is known to change nothing.
-bool OnlyReads(const CLI::App& app) {
-  static const std::set<std::string> kReads = {"doctor",  "get",        "hashkv", "health", "list",
-                                               "status",  "timetolive", "top",    "watch",  "slow",
-                                               "clients", "usage",      "locks",  "events"};
-  const std::vector<CLI::App*> given = app.get_subcommands();
-  return given.empty() ? kReads.contains(app.get_name()) : OnlyReads(*given.front());
-}
-
-std::vector<cli::Topic> Topics() {
-  return {
-      {"Keys", {"put", "get", "del", "txn", "watch"}},
-      {"History", {"undo", "compact"}},
-      {"Leases and locks", {"lease", "lock", "elect"}},
-      {"Health", {"status", "health", "endpoint", "top", "doctor", "alarm", "hashkv"}},
-      {"Who, what and why", {"slow", "clients", "usage", "locks", "events"}},
-      {"Members", {"member", "move-leader", "defrag"}},
-      {"Backups, recovery and moving", {"snapshot", "backup", "recover", "migrate"}},
-      {"Security", {"user", "role", "auth", "certs"}},
+std::vector<cli::Topic> Topics(const CLI::App& app) {
+  std::vector<cli::Topic> topics = SubcommandTopics(app);
+  topics.push_back(
       {"Connection",
-       {"--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"}},
-      {"TLS", {"--cacert", "--cert", "--key", "--insecure-*"}},
+       {"--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"}});
+  topics.push_back({"TLS", {"--cacert", "--cert", "--key", "--insecure-*"}});
+  topics.push_back(
       {"Input and output",
-       {"--write-out", "--hex*", "--decode", "--show-secrets", "--descriptor-set", "--message"}}};
+       {"--write-out", "--hex*", "--decode", "--show-secrets", "--descriptor-set", "--message"}});
+  return topics;
 }
 
 int PrintVersion(const Flags& flags) {
@@ -285,9 +279,10 @@ int Main(int argc, char** argv) {
   const auto activity = AddActivityCommands(&app);
   MigrateCli migrate(&app);
   const CLI::App* const version =
-      AddCommand(&app, "version", "Print the version of this program", "raftkvctl version");
+      AddCommand(&app, "version", {.only_reads = true}, "Print the version of this program",
+                 "raftkvctl version");
   app.require_subcommand(1);
-  if (const auto code = cli::Parse(&app, argc, argv, Topics())) {
+  if (const auto code = cli::Parse(&app, argc, argv, Topics(app))) {
     // CLI11 has a number for every kind of mistake; scripts need only one.
     return *code == 0 ? kExitOk : kExitUsage;
   }

@@ -1,5 +1,4 @@
 // Prints the two formats for people: simple and table.
-#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 
@@ -9,6 +8,7 @@
 #include "decode/decoder.h"
 #include "tools/ctl/printer.h"
 #include "tools/ctl/requests.h"
+#include "tools/support/columns.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -312,36 +312,6 @@ class SimplePrinter : public Printer {
   const PrinterOptions options_;
 };
 
-using Row = std::vector<std::string>;
-
-// Draws a table as etcdctl does: a frame of +, - and |, centered headings, right-aligned cells.
-std::string Table(const Row& headings, const std::vector<Row>& rows) {
-  std::vector<size_t> widths;
-  for (size_t column = 0; column < headings.size(); ++column) {
-    size_t width = headings[column].size();
-    for (const Row& row : rows) width = std::max(width, row[column].size());
-    widths.push_back(width);
-  }
-  std::string rule = "+";
-  for (const size_t width : widths) rule += std::string(width + 2, '-') + "+";
-  rule += "\n";
-  std::string out = rule + "|";
-  for (size_t column = 0; column < headings.size(); ++column) {
-    const size_t padding = widths[column] - headings[column].size();
-    out += std::string(padding / 2 + 1, ' ') + headings[column] +
-           std::string(padding - padding / 2 + 1, ' ') + "|";
-  }
-  out += "\n" + rule;
-  for (const Row& row : rows) {
-    out += "|";
-    for (size_t column = 0; column < row.size(); ++column) {
-      out += std::string(widths[column] - row[column].size() + 1, ' ') + row[column] + " |";
-    }
-    out += "\n";
-  }
-  return out + rule;
-}
-
 // Prints as SimplePrinter does wherever etcdctl has no table.
 class TablePrinter : public SimplePrinter {
  public:
@@ -349,14 +319,15 @@ class TablePrinter : public SimplePrinter {
 
   std::string Get(const etcdserverpb::RangeResponse& response,
                   const etcdserverpb::RangeRequest& request) override {
-    if (request.count_only()) return Table({"COUNT"}, {{std::to_string(response.count())}});
-    std::vector<Row> rows;
+    if (request.count_only()) return FramedTable({"COUNT"}, {{std::to_string(response.count())}});
+    std::vector<TableRow> rows;
     for (const auto& kv : response.kvs()) {
       rows.push_back({EscapeText(kv.key()), EscapeText(kv.value()),
                       std::to_string(kv.create_revision()), std::to_string(kv.mod_revision()),
                       std::to_string(kv.version()), IdText(static_cast<uint64_t>(kv.lease()))});
     }
-    return Table({"KEY", "VALUE", "CREATE REVISION", "MOD REVISION", "VERSION", "LEASE"}, rows);
+    return FramedTable({"KEY", "VALUE", "CREATE REVISION", "MOD REVISION", "VERSION", "LEASE"},
+                       rows);
   }
 
   // The width of the columns is known only after the last row.
@@ -368,40 +339,40 @@ class TablePrinter : public SimplePrinter {
   }
 
   std::string MemberList(const etcdserverpb::MemberListResponse& response) override {
-    std::vector<Row> rows;
+    std::vector<TableRow> rows;
     for (const auto& member : response.members()) rows.push_back(MemberCells(member));
-    return Table({"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"}, rows);
+    return FramedTable({"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"}, rows);
   }
 
   std::string Status(const std::vector<EndpointStatus>& endpoints) override {
-    std::vector<Row> rows;
+    std::vector<TableRow> rows;
     for (const auto& endpoint : endpoints) rows.push_back(StatusCells(endpoint));
-    return Table({"ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER", "RAFT TERM",
-                  "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"},
-                 rows);
+    return FramedTable({"ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER",
+                        "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"},
+                       rows);
   }
 
   std::string Health(const std::vector<EndpointHealth>& endpoints) override {
-    std::vector<Row> rows;
+    std::vector<TableRow> rows;
     for (const auto& endpoint : endpoints) {
       rows.push_back({endpoint.endpoint, endpoint.healthy ? "true" : "false",
                       DurationText(endpoint.took_us), EscapeControls(endpoint.error)});
     }
-    return Table({"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, rows);
+    return FramedTable({"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, rows);
   }
 
   std::string HashKv(const std::vector<EndpointHash>& endpoints) override {
-    std::vector<Row> rows;
+    std::vector<TableRow> rows;
     for (const auto& endpoint : endpoints) {
       rows.push_back({endpoint.endpoint, std::to_string(endpoint.response.hash()),
                       std::to_string(endpoint.revision)});
     }
-    return Table({"ENDPOINT", "HASH", "HASH REVISION"}, rows);
+    return FramedTable({"ENDPOINT", "HASH", "HASH REVISION"}, rows);
   }
 
   std::string SnapshotStatus(const SnapshotSummary& snapshot) override {
-    return Table({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "RECORDS", "CLUSTER"},
-                 {SnapshotCells(snapshot)});
+    return FramedTable({"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "RECORDS", "CLUSTER"},
+                       {SnapshotCells(snapshot)});
   }
 
  private:

@@ -1,14 +1,80 @@
 #include "tools/ctl/subcommands.h"
 
+#include <map>
+
 #include <CLI/CLI.hpp>
 
 namespace raftkv::tools::ctl {
+namespace {
 
-CLI::App* AddCommand(CLI::App* app, const std::string& name, const std::string& description,
-                     const std::string& example) {
-  CLI::App* command = app->add_subcommand(name, description);
+// CLI::App has no field for a program's own data, so this class adds one.
+class CommandWithTraits final : public CLI::App {
+ public:
+  // Inherits the settings of `parent`, as a subcommand that CLI11 creates does.
+  CommandWithTraits(CLI::App* parent, const std::string& command_name, const std::string& summary,
+                    CommandTraits traits)
+      : CLI::App(summary, command_name, parent), traits_(traits) {}
+
+  static CommandTraits TraitsOf(const CLI::App* command) {
+    const auto* const own = dynamic_cast<const CommandWithTraits*>(command);
+    return own == nullptr ? CommandTraits{} : own->traits_;
+  }
+
+ private:
+  const CommandTraits traits_;
+};
+
+const char* HelpTopicTitle(HelpTopic topic) {
+  switch (topic) {
+    case HelpTopic::kKeys:
+      return "Keys";
+    case HelpTopic::kHistory:
+      return "History";
+    case HelpTopic::kLeases:
+      return "Leases and locks";
+    case HelpTopic::kHealth:
+      return "Health";
+    case HelpTopic::kDiagnostics:
+      return "Who, what and why";
+    case HelpTopic::kMembers:
+      return "Members";
+    case HelpTopic::kBackups:
+      return "Backups, recovery and moving";
+    case HelpTopic::kSecurity:
+      return "Security";
+    case HelpTopic::kOther:
+      break;
+  }
+  return "Other";
+}
+
+}  // namespace
+
+CLI::App* AddCommand(CLI::App* app, const std::string& name, CommandTraits traits,
+                     const std::string& description, const std::string& example) {
+  CLI::App* command =
+      app->add_subcommand(std::make_shared<CommandWithTraits>(app, name, description, traits));
   command->footer("Example:\n  " + example);
   return command;
+}
+
+std::vector<cli::Topic> SubcommandTopics(const CLI::App& app) {
+  std::map<HelpTopic, std::multimap<int, std::string>> sorted;
+  for (const CLI::App* command : app.get_subcommands({})) {
+    const CommandTraits traits = CommandWithTraits::TraitsOf(command);
+    sorted[traits.topic].emplace(traits.order, command->get_name());
+  }
+  std::vector<cli::Topic> topics;
+  for (const auto& [topic, names] : sorted) {
+    topics.push_back({HelpTopicTitle(topic), {}});
+    for (const auto& [order, name] : names) topics.back().names.push_back(name);
+  }
+  return topics;
+}
+
+bool OnlyReads(const CLI::App& app) {
+  const std::vector<CLI::App*> given = app.get_subcommands();
+  return given.empty() ? CommandWithTraits::TraitsOf(&app).only_reads : OnlyReads(*given.front());
 }
 
 int UsageError(const Output& output, const std::string& message) {
@@ -16,9 +82,10 @@ int UsageError(const Output& output, const std::string& message) {
   return kExitUsage;
 }
 
-CLI::App* Subcommands::Add(CLI::App* app, const std::string& name, const std::string& description,
-                           const std::string& example, Runner run) {
-  return runners_.emplace_back(AddCommand(app, name, description, example), std::move(run)).first;
+CLI::App* Subcommands::Add(CLI::App* app, const std::string& name, CommandTraits traits,
+                           const std::string& description, const std::string& example, Runner run) {
+  return runners_.emplace_back(AddCommand(app, name, traits, description, example), std::move(run))
+      .first;
 }
 
 std::optional<int> Subcommands::Run(const Context& context) const {

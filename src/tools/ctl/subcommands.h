@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/cli/help.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/requests.h"
 
@@ -18,9 +19,36 @@ class App;
 
 namespace raftkv::tools::ctl {
 
+// The headings of raftkvctl --help, in their order.
+enum class HelpTopic {
+  kKeys,
+  kHistory,
+  kLeases,
+  kHealth,
+  kDiagnostics,
+  kMembers,
+  kBackups,
+  kSecurity,
+  kOther
+};
+
+struct CommandTraits {
+  HelpTopic topic = HelpTopic::kOther;  // only top-level subcommands need one
+  // A topic lists lower numbers first, and equal ones in the order in which they were added.
+  int order = 0;
+  // If the output is lost, a subcommand that only reads exits with kExitFailed, not kExitUnknown.
+  bool only_reads = false;
+};
+
 // Adds a subcommand with an example in its help.
-CLI::App* AddCommand(CLI::App* app, const std::string& name, const std::string& description,
-                     const std::string& example);
+CLI::App* AddCommand(CLI::App* app, const std::string& name, CommandTraits traits,
+                     const std::string& description, const std::string& example);
+
+// Returns the subcommands of `app`, grouped for its help.
+std::vector<cli::Topic> SubcommandTopics(const CLI::App& app);
+
+// Returns whether the subcommand that `app` has parsed is known to change nothing.
+bool OnlyReads(const CLI::App& app);
 
 // Prints what is wrong with the command line, and returns kExitUsage.
 int UsageError(const Output& output, const std::string& message);
@@ -43,8 +71,12 @@ class Subcommands {
   virtual ~Subcommands() = default;
 
   // Calls AddCommand, and remembers `run` for the new subcommand.
+  CLI::App* Add(CLI::App* app, const std::string& name, CommandTraits traits,
+                const std::string& description, const std::string& example, Runner run);
   CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
-                const std::string& example, Runner run);
+                const std::string& example, Runner run) {
+    return Add(app, name, CommandTraits{}, description, example, std::move(run));
+  }
 
   // Runs the subcommand that was given, and returns its exit code. Returns std::nullopt if it is
   // not one of these.

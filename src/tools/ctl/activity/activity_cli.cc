@@ -10,16 +10,19 @@ namespace {
 class ActivityCommands final : public Subcommands {
  public:
   explicit ActivityCommands(CLI::App* app) {
-    Add(app, "slow", "List the recent slow requests: who sent them, and where the time went",
+    Add(app, "slow", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
+        "List the recent slow requests: who sent them, and where the time went",
         "raftkvctl slow --since 10m",
         WithArguments([this](const Context& context) { return RunSlow(context, since_ms_); }))
         ->add_option("--since", since_, "Only from this time on, such as 02:50 or 1h");
 
-    Add(app, "clients", "List the connections, calls, bytes and watches of each client",
-        "raftkvctl clients", RunClients);
+    Add(app, "clients", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
+        "List the connections, calls, bytes and watches of each client", "raftkvctl clients",
+        RunClients);
 
     CLI::App* const usage =
-        Add(app, "usage", "Show which prefixes take the space, the reads and the writes",
+        Add(app, "usage", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
+            "Show which prefixes take the space, the reads and the writes",
             "raftkvctl usage /registry/",
             WithArguments(std::bind_front(&ActivityCommands::ShowUsage, this)));
     usage->add_option("prefix,--prefix", prefix_, "Only keys that start so");
@@ -32,13 +35,13 @@ class ActivityCommands final : public Subcommands {
     usage->add_option("--since", since_,
                       "Count the traffic from this time on (default, and at most: 1h)");
 
-    Add(app, "locks", "Show who holds each lock or leads each election, and who waits",
-        "raftkvctl locks jobs/",
+    Add(app, "locks", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
+        "Show who holds each lock or leads each election, and who waits", "raftkvctl locks jobs/",
         WithArguments([this](const Context& context) { return RunLocks(context, prefix_); }))
         ->add_option("prefix", prefix_, "Only locks whose names start so");
 
     events_.AddFlags(
-        Add(app, "events",
+        Add(app, "events", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
             "Show one timeline of all members: elections, sickness, alarms, repairs, backups",
             "raftkvctl events --since 1h",
             WithArguments([this](const Context& context) { return RunEvents(context, events_); })));

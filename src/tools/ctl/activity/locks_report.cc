@@ -8,6 +8,7 @@
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/activity/reports.h"
 #include "tools/ctl/call.h"
+#include "tools/support/columns.h"
 #include "tools/support/text.h"
 #include "tools/support/usage_text.h"
 
@@ -80,7 +81,7 @@ std::string LockText(const raftkvpb::HeldLock& lock, const LockDetails& details)
   add("  holds", lock.holder(), lock.held_since_ms());
   for (const raftkvpb::LockClaim& waiter : lock.waiters()) add("  waits", waiter, 0);
   const uint64_t unlisted = lock.waiting() - lock.waiters().size();
-  return KeyLabel(lock.name()) + "\n" + AlignedColumns(std::move(rows)) +
+  return KeyLabel(lock.name()) + "\n" + EscapedTable(std::move(rows)) +
          (unlisted > 0 ? fmt::format("  {} more wait\n", unlisted) : "");
 }
 

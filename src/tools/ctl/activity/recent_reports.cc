@@ -7,6 +7,7 @@
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/activity/reports.h"
 #include "tools/ctl/call.h"
+#include "tools/support/columns.h"
 #include "tools/support/text.h"
 #include "tools/support/usage_text.h"
 
@@ -45,7 +46,7 @@ std::string ClientsText(const raftkvpb::RecentResponse& response) {
                     HumanBytes(load.request_bytes()), HumanBytes(load.answer_bytes()),
                     program.substr(0, program.find(' '))});
   }
-  return AlignedColumns(std::move(rows));
+  return EscapedTable(std::move(rows));
 }
 
 std::string TimelineText(const raftkvpb::RecentResponse& response) {

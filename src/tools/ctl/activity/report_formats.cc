@@ -1,8 +1,6 @@
 #include "tools/ctl/activity/report_formats.h"
 
-#include <fmt/core.h>
-
-#include <algorithm>
+#include <utility>
 
 #include "common/formats/base64.h"
 #include "common/formats/terminal.h"
@@ -77,23 +75,6 @@ nlohmann::ordered_json MessageJson(const google::protobuf::Message& message) {
     }
   }
   return json;
-}
-
-std::string AlignedColumns(std::vector<std::vector<std::string>> rows) {
-  constexpr size_t kWidthMax = 60;  // one long key must not widen all lines
-  std::vector<size_t> widths(rows.front().size());
-  for (std::vector<std::string>& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) {
-      row[i] = row[i].empty() ? "-" : EscapeControls(row[i]);
-      if (row[i].size() <= kWidthMax) widths[i] = std::max(widths[i], row[i].size());
-    }
-  }
-  std::string text;
-  for (const std::vector<std::string>& row : rows) {
-    for (size_t i = 0; i + 1 < row.size(); ++i) text += fmt::format("{:<{}}  ", row[i], widths[i]);
-    text += row.back() + "\n";
-  }
-  return text;
 }
 
 std::string ClientText(const raftkvpb::ClientName& client) {

@@ -3,7 +3,6 @@
 
 #include <nlohmann/json.hpp>
 #include <string>
-#include <vector>
 
 #include "activity.pb.h"
 
@@ -12,9 +11,6 @@ namespace raftkv::tools::ctl {
 // Unlike protobuf's own JSON, this keeps numbers as numbers, as etcdctl does. Bytes are in base64,
 // and readable in a second field whose name ends with _text.
 nlohmann::ordered_json MessageJson(const google::protobuf::Message& message);
-
-// Aligns the cells in columns, and escapes them. An empty cell shows as a dash.
-std::string AlignedColumns(std::vector<std::vector<std::string>> rows);
 
 // Returns a text such as "alice@10.0.0.7:41234".
 std::string ClientText(const raftkvpb::ClientName& client);

@@ -9,6 +9,7 @@
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/activity/reports.h"
 #include "tools/ctl/call.h"
+#include "tools/support/columns.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 #include "tools/support/usage_text.h"
@@ -61,7 +62,7 @@ std::string TrafficText(const std::vector<PrefixTraffic>& traffic, size_t top) {
   }
   const int64_t since_ms = std::ranges::min(traffic, {}, &PrefixTraffic::time_ms).time_ms();
   return fmt::format("Traffic since {}, {} of {} prefixes\n{}", FormatMoment(since_ms),
-                     rows.size() - 1, traffic.size(), AlignedColumns(rows));
+                     rows.size() - 1, traffic.size(), EscapedTable(rows));
 }
 
 // Wider ranges, deeper prefixes and those for which there was no room are counted further up.

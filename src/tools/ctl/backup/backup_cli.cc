@@ -13,16 +13,17 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
     const CLI::Option* const format = app->get_option("--write-out");
     return format->count() > 0 && format->as<std::string>() == "json";
   };
-  CLI::App* group =
-      AddCommand(app, "backup", "The continuous backup that raftkvd --backup-to keeps",
-                 "raftkvctl backup list /mnt/backup");
+  CLI::App* group = AddCommand(app, "backup", {.topic = HelpTopic::kBackups},
+                               "The continuous backup that raftkvd --backup-to keeps",
+                               "raftkvctl backup list /mnt/backup");
   group->require_subcommand(1);
   commands->Add(group, "now", "Have the cluster write a full copy, and wait until it was read back",
                 "raftkvctl backup now", [as_json](const Context& c) {
                   return RunBackupNow(c.client, c.output, as_json());
                 });
   CLI::App* list = commands->Add(
-      group, "list", "Say which moments can be restored, and which files are missing",
+      group, "list", {.only_reads = true},
+      "Say which moments can be restored, and which files are missing",
       "raftkvctl backup list s3://backups/raftkv",
       [this, as_json](const Context& c) { return RunBackupList(c.output, source_, as_json()); });
   CLI::App* verify = commands->Add(
@@ -71,7 +72,7 @@ void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
   using Context = Subcommands::Context;
   AddBackup(app, commands);
   CLI::App* recover =
-      commands->Add(app, "recover",
+      commands->Add(app, "recover", {.topic = HelpTopic::kBackups},
                     "After the loss of a majority: make a surviving member a cluster of its own, "
                     "with every write "
                     "that it has. Run it on that machine; it needs no login",

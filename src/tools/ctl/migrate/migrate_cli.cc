@@ -25,7 +25,7 @@ Status MigrateCli::ClusterFlags::ApplyTo(ClientOptions* options) const {
 }
 
 MigrateCli::MigrateCli(CLI::App* app)
-    : command_(AddCommand(app, "migrate",
+    : command_(AddCommand(app, "migrate", {.topic = HelpTopic::kBackups},
                           "Copy a running etcd or raftkv cluster to an empty one, and follow its "
                           "changes until Ctrl-C",
                           "raftkvctl migrate --from etcd1:2379 --to raftkv1:2379")) {

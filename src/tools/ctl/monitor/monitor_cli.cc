@@ -10,9 +10,10 @@
 namespace raftkv::tools::ctl {
 
 MonitorCli::MonitorCli(CLI::App* app)
-    : top_(AddCommand(app, "top", "Show requests, latency, lag and memory of each member, live",
+    : top_(AddCommand(app, "top", {.topic = HelpTopic::kHealth, .only_reads = true},
+                      "Show requests, latency, lag and memory of each member, live",
                       "raftkvctl top --interval 5s")),
-      doctor_(AddCommand(app, "doctor",
+      doctor_(AddCommand(app, "doctor", {.topic = HelpTopic::kHealth, .only_reads = true},
                          "Check the cluster and its machines, and say what to do; exits with 1 if "
                          "there is a problem",
                          "raftkvctl doctor")) {

@@ -29,7 +29,7 @@ class UndoCli : public Subcommands {
  public:
   explicit UndoCli(CLI::App* app) {
     CLI::App* command =
-        Add(app, "undo",
+        Add(app, "undo", {.topic = HelpTopic::kHistory},
             "Make keys or prefixes what they were at an earlier time, with new writes. Shows what "
             "would change, and asks. Reads history, or else the continuous backup. A key that "
             "changes meanwhile is left alone; then the exit code is 1, though others were written",
