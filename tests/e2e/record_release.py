@@ -34,6 +34,14 @@ def methods_of(commit):
             yield from (f"/{package}.{service}/{name}" for name in re.findall(r"^ *rpc (\w+)", body, re.M))
 
 
+def gateway_paths_of(commit: str) -> list[str]:
+    """Returns the strings that look like a path of the JSON gateway. Only those that a member serves get recorded."""
+    # Releases up to 0.4.0 list the paths in json_gateway.cc.
+    texts = sources(commit, r"src/server/(api/node_api|http/json_gateway)\.cc")
+    return [path for text in texts for row in re.findall(r'\{("[^{}]*")\}', text)
+            for path in re.findall(r'"(\w[\w/-]*)"', row)]
+
+
 def interface_of(commit, bin_dir, tmp):
     lines = {line for program in interface.PROGRAMS for line in interface.from_help(bin_dir, [program])}
     flags = {line.split()[2] for line in lines if line.startswith("flag raftkvd --")} - {"--help", "--version"}
@@ -41,8 +49,7 @@ def interface_of(commit, bin_dir, tmp):
         flags.update(re.findall(r'[",](--[a-z0-9-]*[a-z0-9])(?=[",])', text))
     flags -= {"--version", "--config-file"}
     lines |= interface.server_settings(bin_dir, flags, {flag.removeprefix("--") for flag in flags}, tmp)
-    gateway = [prefix + path for text in sources(commit, r"src/server/http/json_gateway\.cc")
-               for path in re.findall(r'\{"([\w/]+)", "/', text) for prefix in ("/v3/", "/v3beta/")]
+    gateway = [prefix + path for path in gateway_paths_of(commit) for prefix in ("/v3/", "/v3beta/")]
     return lines | interface.from_cluster(bin_dir, lines, gateway, list(methods_of(commit)), tmp)
 
 

@@ -351,6 +351,16 @@ TEST_F(NodeApiTest, ReadsThatAreStuckAreNoticed) {
   EXPECT_TRUE(api_.CheckReads(kPatience).ok());
 }
 
+TEST_F(NodeApiTest, NoTwoMethodsShareAGatewayPath) {
+  std::set<std::string_view> paths;
+  for (const Method& method : api_.methods()) {
+    for (const std::string_view path : method.gateway_paths) {
+      EXPECT_TRUE(paths.insert(path).second) << path;
+    }
+  }
+  EXPECT_TRUE(paths.contains("kv/lease/revoke"));
+}
+
 // Every method can be called through the table, and answers something.
 TEST_F(NodeApiTest, EveryMethodIsServed) {
   std::set<std::string_view> paths;

@@ -55,6 +55,13 @@ EncodedMessage Encode(const google::protobuf::Message& message) {
   return EncodeMeasured(message, message.ByteSizeLong());
 }
 
+Admission AdmissionOf(const Method& method, MemoryBudget* budget, int txn_ops_max) {
+  Admission admission =
+      AdmissionOf(method.path, method.serve_stream != nullptr, budget, txn_ops_max);
+  if (method.is_probe) admission.rank = MemoryBudget::kProbe;
+  return admission;
+}
+
 const Method* FindMethod(const Methods& methods, std::string_view path) {
   const auto it = std::ranges::find(methods, path, &Method::path);
   return it == methods.end() ? nullptr : &*it;

@@ -130,6 +130,9 @@ class StreamCall {
   virtual void OnFinish(const Status& status) = 0;
 };
 
+// The paths of a method in the JSON gateway, after /v3/: "kv/put".
+using GatewayPaths = std::vector<std::string_view>;
+
 struct Method {
   std::string_view path;  // as gRPC names it: "/etcdserverpb.KV/Put"
   // Whether the method changes something. If so, its context needs `session` and `forwarded`.
@@ -141,7 +144,13 @@ struct Method {
   std::function<void(ServerCall*)> serve = nullptr;
   std::function<void(StreamCall*)> serve_stream = nullptr;
   Admission admission = {};
+  // Health checks or `raftkvctl doctor` need the method, so it is admitted when memory is short.
+  bool is_probe = false;
+  GatewayPaths gateway_paths = {};
 };
+
+Admission AdmissionOf(const Method& method, MemoryBudget* budget,
+                      int txn_ops_max = store::kTxnOpsMax);
 
 using Methods = std::vector<Method>;
 

@@ -52,8 +52,8 @@ Methods WithMetrics(Methods methods, CallMetrics* metrics) {
 
 Methods WithAdmission(Methods methods, const ServerOptions& options) {
   for (Method& method : methods) {
-    method.admission = AdmissionOf(method.path, method.serve_stream != nullptr,
-                                   options.memory.get(), static_cast<int>(options.max_txn_ops));
+    method.admission =
+        AdmissionOf(method, options.memory.get(), static_cast<int>(options.max_txn_ops));
   }
   return methods;
 }
@@ -61,57 +61,62 @@ Methods WithAdmission(Methods methods, const ServerOptions& options) {
 }  // namespace
 
 template <typename Api, typename Request, typename Response>
-Method NodeApi::Unary(std::string_view path, Use use, Api* api,
+Method NodeApi::Unary(std::string_view path, GatewayPaths gateway_paths, unsigned use, Api* api,
                       void (Api::*method)(Request, const RequestContext&, Done<Response>)) {
-  const CallKind kind{path, use.changes};
+  const CallKind kind{path, (use & kChange) != 0};
   const auto serve = [api, method, budget = memory_](Request request, const RequestContext& context,
                                                      Done<Response> done) {
     if (Status room = AdmitGrowth(request, budget); !room.ok()) return done(std::move(room), {});
     (api->*method)(std::move(request), context, std::move(done));
   };
-  return {
-      path, use.changes, use.is_frequent, /*streams=*/false, [this, kind, serve](ServerCall* call) {
-        call->trace.Begin(&recorder_, kind.path, call->timer.start());
-        const Health health = path_.health();
-        if (Status status = path_.CheckLeader(call->context); !status.ok() && !health.is_stuck()) {
-          call->Finish(status, nullptr);
-          return;
-        }
-        Request request;
-        if (!call->Read(&request)) {
-          call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
-          return;
-        }
-        call->trace.SetRequest(request);
-        call->context.trace = &call->trace;
-        if constexpr (requires { CheckFields(request); }) {
-          if (Status status = CheckFields(request); !status.ok()) {
-            call->Finish(status, nullptr);
-            return;
-          }
-        }
-        if (SendsAway(health, call->context) && !IsServedWhileStuck(request, health)) {
-          call->Finish(RefusalWhileStuck(health, kind.changes, call->context), nullptr);
-          return;
-        }
-        gate_.Pass<Response>(call, kind, std::move(request), serve);
-      }};
+  const auto check_and_serve = [this, kind, use, serve](ServerCall* call) {
+    call->trace.Begin(&recorder_, kind.path, call->timer.start());
+    const Health health = path_.health();
+    if (Status status = path_.CheckLeader(call->context); !status.ok() && !health.is_stuck()) {
+      call->Finish(status, nullptr);
+      return;
+    }
+    Request request;
+    if (!call->Read(&request)) {
+      call->Finish({Code::kInternal, "raftkv: the request is not a valid message"}, nullptr);
+      return;
+    }
+    call->trace.SetRequest(request);
+    call->context.trace = &call->trace;
+    if constexpr (requires { CheckFields(request); }) {
+      if (Status status = CheckFields(request); !status.ok()) {
+        call->Finish(status, nullptr);
+        return;
+      }
+    }
+    if (SendsAway(health, call->context) && (use & kWhileStuck) == 0 &&
+        !IsServedWhileStuck(request, health)) {
+      call->Finish(RefusalWhileStuck(health, kind.changes, call->context), nullptr);
+      return;
+    }
+    gate_.Pass<Response>(call, kind, std::move(request), serve);
+  };
+  return {.path = path,
+          .changes = kind.changes,
+          .is_frequent = (use & kFrequent) != 0,
+          .serve = check_and_serve,
+          .is_probe = (use & kProbe) != 0,
+          .gateway_paths = std::move(gateway_paths)};
 }
 
 template <typename Request, typename Api>
-Method NodeApi::TwoWay(std::string_view path, bool streams, Api* api,
+Method NodeApi::TwoWay(std::string_view path, GatewayPaths gateway_paths, bool streams, Api* api,
                        void (Api::*method)(StreamCall*)) {
   static_assert(Right<Request>::kNeedsUser, "every method needs an entry in call_rights.h");
-  return {path,
-          /*changes=*/false,
-          /*is_frequent=*/false,
-          streams,
-          /*serve=*/nullptr,
-          [this, api, method](StreamCall* call) {
-            gate_.Recognize(&call->context);
-            ++recorder_.CountsOf(SenderOf(call->context))->calls;
-            (api->*method)(call);
-          }};
+  const auto serve = [this, api, method](StreamCall* call) {
+    gate_.Recognize(&call->context);
+    ++recorder_.CountsOf(SenderOf(call->context))->calls;
+    (api->*method)(call);
+  };
+  return {.path = path,
+          .streams = streams,
+          .serve_stream = serve,
+          .gateway_paths = std::move(gateway_paths)};
 }
 
 NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
@@ -176,90 +181,120 @@ Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   return Status::Ok();
 }
 
+// A row begins with the gRPC path and the paths in the JSON gateway. tests/e2e/record_release.py
+// reads the latter from this file.
 Methods NodeApi::MakeMethods() {
-  constexpr Use kRead{.changes = false, .is_frequent = false};
-  constexpr Use kOftenRead{.changes = false, .is_frequent = true};
-  constexpr Use kChange{.changes = true, .is_frequent = false};
-  constexpr Use kOftenChange{.changes = true, .is_frequent = true};
   constexpr bool kStreams = true;
   return {
-      Unary("/etcdserverpb.KV/Range", kOftenRead, &kv_, &KvApi::Range),
-      TwoWay<etcdserverpb::RangeRequest>("/etcdserverpb.KV/RangeStream", kStreams, &range_streams_,
-                                         &RangeStreamApi::RangeStream),
-      Unary("/etcdserverpb.KV/Put", kOftenChange, &kv_, &KvApi::Put),
-      Unary("/etcdserverpb.KV/DeleteRange", kOftenChange, &kv_, &KvApi::DeleteRange),
-      Unary("/etcdserverpb.KV/Txn", kOftenChange, &kv_, &KvApi::Txn),
-      Unary("/etcdserverpb.KV/Compact", kChange, &kv_, &KvApi::Compact),
+      Unary("/etcdserverpb.KV/Range", {"kv/range"}, kRead | kFrequent, &kv_, &KvApi::Range),
+      TwoWay<etcdserverpb::RangeRequest>("/etcdserverpb.KV/RangeStream", {}, kStreams,
+                                         &range_streams_, &RangeStreamApi::RangeStream),
+      Unary("/etcdserverpb.KV/Put", {"kv/put"}, kChange | kFrequent, &kv_, &KvApi::Put),
+      Unary("/etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, kChange | kFrequent, &kv_,
+            &KvApi::DeleteRange),
+      Unary("/etcdserverpb.KV/Txn", {"kv/txn"}, kChange | kFrequent, &kv_, &KvApi::Txn),
+      Unary("/etcdserverpb.KV/Compact", {"kv/compaction"}, kChange, &kv_, &KvApi::Compact),
 
-      TwoWay<etcdserverpb::WatchCreateRequest>("/etcdserverpb.Watch/Watch", kStreams, &watch_,
-                                               &WatchApi::Watch),
-      Unary("/etcdserverpb.Lease/LeaseGrant", kOftenChange, &leases_, &LeaseApi::Grant),
-      Unary("/etcdserverpb.Lease/LeaseRevoke", kOftenChange, &leases_, &LeaseApi::Revoke),
-      Unary("/etcdserverpb.Lease/LeaseTimeToLive", kOftenRead, &leases_, &LeaseApi::TimeToLive),
-      Unary("/etcdserverpb.Lease/LeaseLeases", kRead, &leases_, &LeaseApi::Leases),
-      TwoWay<etcdserverpb::LeaseKeepAliveRequest>("/etcdserverpb.Lease/LeaseKeepAlive", kStreams,
-                                                  &leases_, &LeaseApi::KeepAlive),
+      TwoWay<etcdserverpb::WatchCreateRequest>("/etcdserverpb.Watch/Watch", {"watch"}, kStreams,
+                                               &watch_, &WatchApi::Watch),
+      Unary("/etcdserverpb.Lease/LeaseGrant", {"lease/grant"}, kChange | kFrequent, &leases_,
+            &LeaseApi::Grant),
+      Unary("/etcdserverpb.Lease/LeaseRevoke", {"lease/revoke", "kv/lease/revoke"},
+            kChange | kFrequent, &leases_, &LeaseApi::Revoke),
+      Unary("/etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"},
+            kRead | kFrequent, &leases_, &LeaseApi::TimeToLive),
+      Unary("/etcdserverpb.Lease/LeaseLeases", {"lease/leases", "kv/lease/leases"}, kRead, &leases_,
+            &LeaseApi::Leases),
+      TwoWay<etcdserverpb::LeaseKeepAliveRequest>("/etcdserverpb.Lease/LeaseKeepAlive",
+                                                  {"lease/keepalive"}, kStreams, &leases_,
+                                                  &LeaseApi::KeepAlive),
 
       // Lock and Campaign answer once, but must learn that their client has gone.
-      TwoWay<v3lockpb::LockRequest>("/v3lockpb.Lock/Lock", !kStreams, &locks_, &LockApi::Lock),
-      Unary("/v3lockpb.Lock/Unlock", kChange, &locks_, &LockApi::Unlock),
-      TwoWay<v3electionpb::CampaignRequest>("/v3electionpb.Election/Campaign", !kStreams,
-                                            &elections_, &ElectionApi::Campaign),
-      Unary("/v3electionpb.Election/Proclaim", kChange, &elections_, &ElectionApi::Proclaim),
-      Unary("/v3electionpb.Election/Leader", kRead, &elections_, &ElectionApi::Leader),
-      TwoWay<v3electionpb::LeaderRequest>("/v3electionpb.Election/Observe", kStreams, &elections_,
-                                          &ElectionApi::Observe),
-      Unary("/v3electionpb.Election/Resign", kChange, &elections_, &ElectionApi::Resign),
+      TwoWay<v3lockpb::LockRequest>("/v3lockpb.Lock/Lock", {"lock/lock"}, !kStreams, &locks_,
+                                    &LockApi::Lock),
+      Unary("/v3lockpb.Lock/Unlock", {"lock/unlock"}, kChange, &locks_, &LockApi::Unlock),
+      TwoWay<v3electionpb::CampaignRequest>("/v3electionpb.Election/Campaign",
+                                            {"election/campaign"}, !kStreams, &elections_,
+                                            &ElectionApi::Campaign),
+      Unary("/v3electionpb.Election/Proclaim", {"election/proclaim"}, kChange, &elections_,
+            &ElectionApi::Proclaim),
+      Unary("/v3electionpb.Election/Leader", {"election/leader"}, kRead, &elections_,
+            &ElectionApi::Leader),
+      TwoWay<v3electionpb::LeaderRequest>("/v3electionpb.Election/Observe", {"election/observe"},
+                                          kStreams, &elections_, &ElectionApi::Observe),
+      Unary("/v3electionpb.Election/Resign", {"election/resign"}, kChange, &elections_,
+            &ElectionApi::Resign),
 
-      Unary("/etcdserverpb.Cluster/MemberList", kRead, &cluster_, &ClusterApi::MemberList),
-      Unary("/etcdserverpb.Cluster/MemberAdd", kChange, &cluster_, &ClusterApi::MemberAdd),
-      Unary("/etcdserverpb.Cluster/MemberRemove", kChange, &cluster_, &ClusterApi::MemberRemove),
-      Unary("/etcdserverpb.Cluster/MemberUpdate", kChange, &cluster_, &ClusterApi::MemberUpdate),
-      Unary("/etcdserverpb.Cluster/MemberPromote", kChange, &cluster_, &ClusterApi::MemberPromote),
+      Unary("/etcdserverpb.Cluster/MemberList", {"cluster/member/list"}, kRead | kProbe, &cluster_,
+            &ClusterApi::MemberList),
+      Unary("/etcdserverpb.Cluster/MemberAdd", {"cluster/member/add"}, kChange, &cluster_,
+            &ClusterApi::MemberAdd),
+      Unary("/etcdserverpb.Cluster/MemberRemove", {"cluster/member/remove"}, kChange, &cluster_,
+            &ClusterApi::MemberRemove),
+      Unary("/etcdserverpb.Cluster/MemberUpdate", {"cluster/member/update"}, kChange, &cluster_,
+            &ClusterApi::MemberUpdate),
+      Unary("/etcdserverpb.Cluster/MemberPromote", {"cluster/member/promote"}, kChange, &cluster_,
+            &ClusterApi::MemberPromote),
 
-      Unary("/etcdserverpb.Maintenance/Status", kRead, &maintenance_, &MaintenanceApi::Status),
-      Unary("/etcdserverpb.Maintenance/Alarm", kChange, &maintenance_, &MaintenanceApi::Alarm),
-      Unary("/etcdserverpb.Maintenance/MoveLeader", kChange, &maintenance_,
-            &MaintenanceApi::MoveLeader),
-      Unary("/etcdserverpb.Maintenance/Defragment", kRead, &maintenance_,
-            &MaintenanceApi::Defragment),
-      Unary("/etcdserverpb.Maintenance/Hash", kRead, &maintenance_, &MaintenanceApi::Hash),
-      Unary("/etcdserverpb.Maintenance/HashKV", kRead, &maintenance_, &MaintenanceApi::HashKV),
-      {"/etcdserverpb.Maintenance/Snapshot", /*changes=*/false, /*is_frequent=*/false, kStreams,
-       [this](ServerCall* call) { Snapshot(call); }},
+      Unary("/etcdserverpb.Maintenance/Status", {"maintenance/status"},
+            kRead | kProbe | kWhileStuck, &maintenance_, &MaintenanceApi::Status),
+      Unary("/etcdserverpb.Maintenance/Alarm", {"maintenance/alarm"}, kChange, &maintenance_,
+            &MaintenanceApi::Alarm),
+      Unary("/etcdserverpb.Maintenance/MoveLeader", {"maintenance/transfer-leadership"},
+            kChange | kWhileStuck, &maintenance_, &MaintenanceApi::MoveLeader),
+      Unary("/etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, kRead,
+            &maintenance_, &MaintenanceApi::Defragment),
+      Unary("/etcdserverpb.Maintenance/Hash", {"maintenance/hash"}, kRead, &maintenance_,
+            &MaintenanceApi::Hash),
+      Unary("/etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, kRead, &maintenance_,
+            &MaintenanceApi::HashKV),
+      {.path = "/etcdserverpb.Maintenance/Snapshot",
+       .streams = true,
+       .serve = [this](ServerCall* call) { Snapshot(call); },
+       .gateway_paths = {"maintenance/snapshot"}},
 
-      Unary("/etcdserverpb.Auth/AuthEnable", kChange, &auth_, &AuthApi::Enable),
-      Unary("/etcdserverpb.Auth/AuthDisable", kChange, &auth_, &AuthApi::Disable),
-      Unary("/etcdserverpb.Auth/AuthStatus", kRead, &auth_, &AuthApi::Status),
-      Unary("/etcdserverpb.Auth/Authenticate", kRead, &auth_, &AuthApi::Authenticate),
-      Unary("/etcdserverpb.Auth/UserAdd", kChange, &auth_, &AuthApi::UserAdd),
-      Unary("/etcdserverpb.Auth/UserGet", kRead, &auth_, &AuthApi::UserGet),
-      Unary("/etcdserverpb.Auth/UserList", kRead, &auth_, &AuthApi::UserList),
-      Unary("/etcdserverpb.Auth/UserDelete", kChange, &auth_, &AuthApi::UserDelete),
-      Unary("/etcdserverpb.Auth/UserChangePassword", kChange, &auth_, &AuthApi::UserChangePassword),
-      Unary("/etcdserverpb.Auth/UserGrantRole", kChange, &auth_, &AuthApi::UserGrantRole),
-      Unary("/etcdserverpb.Auth/UserRevokeRole", kChange, &auth_, &AuthApi::UserRevokeRole),
-      Unary("/etcdserverpb.Auth/RoleAdd", kChange, &auth_, &AuthApi::RoleAdd),
-      Unary("/etcdserverpb.Auth/RoleGet", kRead, &auth_, &AuthApi::RoleGet),
-      Unary("/etcdserverpb.Auth/RoleList", kRead, &auth_, &AuthApi::RoleList),
-      Unary("/etcdserverpb.Auth/RoleDelete", kChange, &auth_, &AuthApi::RoleDelete),
-      Unary("/etcdserverpb.Auth/RoleGrantPermission", kChange, &auth_,
+      Unary("/etcdserverpb.Auth/AuthEnable", {"auth/enable"}, kChange, &auth_, &AuthApi::Enable),
+      Unary("/etcdserverpb.Auth/AuthDisable", {"auth/disable"}, kChange, &auth_, &AuthApi::Disable),
+      Unary("/etcdserverpb.Auth/AuthStatus", {"auth/status"}, kRead, &auth_, &AuthApi::Status),
+      Unary("/etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, kRead | kProbe, &auth_,
+            &AuthApi::Authenticate),
+      Unary("/etcdserverpb.Auth/UserAdd", {"auth/user/add"}, kChange, &auth_, &AuthApi::UserAdd),
+      Unary("/etcdserverpb.Auth/UserGet", {"auth/user/get"}, kRead, &auth_, &AuthApi::UserGet),
+      Unary("/etcdserverpb.Auth/UserList", {"auth/user/list"}, kRead, &auth_, &AuthApi::UserList),
+      Unary("/etcdserverpb.Auth/UserDelete", {"auth/user/delete"}, kChange, &auth_,
+            &AuthApi::UserDelete),
+      Unary("/etcdserverpb.Auth/UserChangePassword", {"auth/user/changepw"}, kChange, &auth_,
+            &AuthApi::UserChangePassword),
+      Unary("/etcdserverpb.Auth/UserGrantRole", {"auth/user/grant"}, kChange, &auth_,
+            &AuthApi::UserGrantRole),
+      Unary("/etcdserverpb.Auth/UserRevokeRole", {"auth/user/revoke"}, kChange, &auth_,
+            &AuthApi::UserRevokeRole),
+      Unary("/etcdserverpb.Auth/RoleAdd", {"auth/role/add"}, kChange, &auth_, &AuthApi::RoleAdd),
+      Unary("/etcdserverpb.Auth/RoleGet", {"auth/role/get"}, kRead, &auth_, &AuthApi::RoleGet),
+      Unary("/etcdserverpb.Auth/RoleList", {"auth/role/list"}, kRead, &auth_, &AuthApi::RoleList),
+      Unary("/etcdserverpb.Auth/RoleDelete", {"auth/role/delete"}, kChange, &auth_,
+            &AuthApi::RoleDelete),
+      Unary("/etcdserverpb.Auth/RoleGrantPermission", {"auth/role/grant"}, kChange, &auth_,
             &AuthApi::RoleGrantPermission),
-      Unary("/etcdserverpb.Auth/RoleRevokePermission", kChange, &auth_,
+      Unary("/etcdserverpb.Auth/RoleRevokePermission", {"auth/role/revoke"}, kChange, &auth_,
             &AuthApi::RoleRevokePermission),
 
-      Unary("/raftkvpb.Monitor/Report", kRead, &monitor_, &MonitorApi::Report),
-      Unary("/raftkvpb.Monitor/Overview", kRead, &monitor_, &MonitorApi::Overview),
-      Unary("/raftkvpb.Monitor/Log", kRead, &monitor_, &MonitorApi::Log),
-      Unary("/raftkvpb.Activity/Recent", kRead, &activity_, &ActivityApi::Recent),
-      Unary("/raftkvpb.Activity/Space", kRead, &activity_, &ActivityApi::Space),
-      Unary("/raftkvpb.Activity/Locks", kRead, &activity_, &ActivityApi::Locks),
-      Unary("/raftkvpb.Revisions/Raise", kChange, &revisions_, &RevisionApi::Raise),
-      Unary("/raftkvpb.Revisions/Copy", kChange, &revisions_, &RevisionApi::Copy),
-      Unary("/raftkvpb.Revisions/At", kRead, &revisions_, &RevisionApi::At),
-      Unary("/raftkvpb.Revisions/Times", kRead, &revisions_, &RevisionApi::Times),
-      Unary("/raftkvpb.Recovery/Heal", kChange, &cluster_, &ClusterApi::Heal),
-      Unary("/raftkvpb.Recovery/BackUp", kChange, &cluster_, &ClusterApi::BackUp),
+      Unary("/raftkvpb.Monitor/Report", {"raftkv/report"}, kRead | kProbe | kWhileStuck, &monitor_,
+            &MonitorApi::Report),
+      Unary("/raftkvpb.Monitor/Overview", {"raftkv/overview"}, kRead | kProbe | kWhileStuck,
+            &monitor_, &MonitorApi::Overview),
+      Unary("/raftkvpb.Monitor/Log", {"raftkv/log"}, kRead | kProbe | kWhileStuck, &monitor_,
+            &MonitorApi::Log),
+      Unary("/raftkvpb.Activity/Recent", {"raftkv/recent"}, kRead | kWhileStuck, &activity_,
+            &ActivityApi::Recent),
+      Unary("/raftkvpb.Activity/Space", {"raftkv/space"}, kRead, &activity_, &ActivityApi::Space),
+      Unary("/raftkvpb.Activity/Locks", {"raftkv/locks"}, kRead, &activity_, &ActivityApi::Locks),
+      Unary("/raftkvpb.Revisions/Raise", {}, kChange, &revisions_, &RevisionApi::Raise),
+      Unary("/raftkvpb.Revisions/Copy", {}, kChange, &revisions_, &RevisionApi::Copy),
+      Unary("/raftkvpb.Revisions/At", {"raftkv/at"}, kRead, &revisions_, &RevisionApi::At),
+      Unary("/raftkvpb.Revisions/Times", {"raftkv/times"}, kRead, &revisions_, &RevisionApi::Times),
+      Unary("/raftkvpb.Recovery/Heal", {}, kChange, &cluster_, &ClusterApi::Heal),
+      Unary("/raftkvpb.Recovery/BackUp", {}, kChange, &cluster_, &ClusterApi::BackUp),
   };
 }
 

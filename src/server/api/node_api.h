@@ -89,22 +89,26 @@ class NodeApi {
   }
 
  private:
-  // Says how a method is used; see Method.
-  struct Use {
-    bool changes = false;
-    bool is_frequent = false;
+  // Says how a method is used. A row combines these with |.
+  enum Use : unsigned {
+    kRead = 0,
+    kChange = 1,      // see Method::changes
+    kFrequent = 2,    // see Method::is_frequent
+    kProbe = 4,       // see Method::is_probe
+    kWhileStuck = 8,  // a stuck member serves every request of this method
   };
 
   Methods MakeMethods();
   // Returns a method with one request and one answer. The gate checks each call before `method` of
   // `api` serves it.
   template <typename Api, typename Request, typename Response>
-  Method Unary(std::string_view path, Use use, Api* api,
+  Method Unary(std::string_view path, GatewayPaths gateway_paths, unsigned use, Api* api,
                void (Api::*method)(Request, const RequestContext&, Done<Response>));
   // Returns a method that exchanges messages with its client. Such a method asks the gate itself,
   // because each message may need other rights.
   template <typename Request, typename Api>
-  Method TwoWay(std::string_view path, bool streams, Api* api, void (Api::*method)(StreamCall*));
+  Method TwoWay(std::string_view path, GatewayPaths gateway_paths, bool streams, Api* api,
+                void (Api::*method)(StreamCall*));
   void Snapshot(ServerCall* call);
 
   WorkerPool* const readers_;

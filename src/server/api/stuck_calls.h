@@ -30,12 +30,10 @@ bool NeedsOnlyOwnData(const Request& request) {
   }
 }
 
+// Decides for the methods whose row in node_api.cc lacks kWhileStuck.
 template <typename Request>
 bool IsServedWhileStuck(const Request& request, Health health) {
-  return kIsOneOf<Request, raftkvpb::ReportRequest, raftkvpb::OverviewRequest, raftkvpb::LogRequest,
-                  raftkvpb::RecentRequest, etcdserverpb::StatusRequest,
-                  etcdserverpb::MoveLeaderRequest> ||
-         (health.cause != HealthCause::kReadsHang && NeedsOnlyOwnData(request));
+  return health.cause != HealthCause::kReadsHang && NeedsOnlyOwnData(request);
 }
 
 // Use it only for a call of which nothing was done. etcd's Go client sends a read to the next member

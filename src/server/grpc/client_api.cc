@@ -32,7 +32,7 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
                                                                      connections, {certificates}));
   // The methods of health and reflection follow the node's own.
   for (Method& added : std::span(api->methods_).subspan(methods.size()))
-    added.admission = AdmissionOf(added.path, added.serve_stream != nullptr, options.memory.get());
+    added.admission = AdmissionOf(added, options.memory.get());
   api->group_.servers = loops.size();
   api->group_.memory = options.memory.get();
   for (rpc::EventLoop* const loop : loops) {

@@ -103,6 +103,7 @@ void HealthService::AddTo(Methods* methods) {
          call->Finish(is_known ? Status::Ok() : Status(Code::kNotFound, "service name unknown"),
                       &response);
        }});
+  methods->back().is_probe = true;
   methods->push_back({.path = "/grpc.health.v1.Health/Watch",
                       .streams = true,
                       .serve_stream = [this](StreamCall* call) {

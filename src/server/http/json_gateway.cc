@@ -18,71 +18,6 @@ namespace {
 
 using google::protobuf::Message;
 
-struct GatewayPath {
-  std::string_view path;  // behind /v3/
-  std::string_view method;
-};
-
-constexpr GatewayPath kPaths[] = {
-    {"kv/range", "/etcdserverpb.KV/Range"},
-    {"kv/put", "/etcdserverpb.KV/Put"},
-    {"kv/deleterange", "/etcdserverpb.KV/DeleteRange"},
-    {"kv/txn", "/etcdserverpb.KV/Txn"},
-    {"kv/compaction", "/etcdserverpb.KV/Compact"},
-    {"watch", "/etcdserverpb.Watch/Watch"},
-    {"lease/grant", "/etcdserverpb.Lease/LeaseGrant"},
-    {"lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
-    {"kv/lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
-    {"lease/keepalive", "/etcdserverpb.Lease/LeaseKeepAlive"},
-    {"lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
-    {"kv/lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
-    {"lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
-    {"kv/lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
-    {"cluster/member/add", "/etcdserverpb.Cluster/MemberAdd"},
-    {"cluster/member/remove", "/etcdserverpb.Cluster/MemberRemove"},
-    {"cluster/member/update", "/etcdserverpb.Cluster/MemberUpdate"},
-    {"cluster/member/list", "/etcdserverpb.Cluster/MemberList"},
-    {"cluster/member/promote", "/etcdserverpb.Cluster/MemberPromote"},
-    {"maintenance/alarm", "/etcdserverpb.Maintenance/Alarm"},
-    {"maintenance/status", "/etcdserverpb.Maintenance/Status"},
-    {"maintenance/defragment", "/etcdserverpb.Maintenance/Defragment"},
-    {"maintenance/hash", "/etcdserverpb.Maintenance/Hash"},
-    {"maintenance/hashkv", "/etcdserverpb.Maintenance/HashKV"},
-    {"maintenance/snapshot", "/etcdserverpb.Maintenance/Snapshot"},
-    {"maintenance/transfer-leadership", "/etcdserverpb.Maintenance/MoveLeader"},
-    {"lock/lock", "/v3lockpb.Lock/Lock"},
-    {"lock/unlock", "/v3lockpb.Lock/Unlock"},
-    {"election/campaign", "/v3electionpb.Election/Campaign"},
-    {"election/proclaim", "/v3electionpb.Election/Proclaim"},
-    {"election/leader", "/v3electionpb.Election/Leader"},
-    {"election/observe", "/v3electionpb.Election/Observe"},
-    {"election/resign", "/v3electionpb.Election/Resign"},
-    {"auth/enable", "/etcdserverpb.Auth/AuthEnable"},
-    {"auth/disable", "/etcdserverpb.Auth/AuthDisable"},
-    {"auth/status", "/etcdserverpb.Auth/AuthStatus"},
-    {"auth/authenticate", "/etcdserverpb.Auth/Authenticate"},
-    {"auth/user/add", "/etcdserverpb.Auth/UserAdd"},
-    {"auth/user/get", "/etcdserverpb.Auth/UserGet"},
-    {"auth/user/list", "/etcdserverpb.Auth/UserList"},
-    {"auth/user/delete", "/etcdserverpb.Auth/UserDelete"},
-    {"auth/user/changepw", "/etcdserverpb.Auth/UserChangePassword"},
-    {"auth/user/grant", "/etcdserverpb.Auth/UserGrantRole"},
-    {"auth/user/revoke", "/etcdserverpb.Auth/UserRevokeRole"},
-    {"auth/role/add", "/etcdserverpb.Auth/RoleAdd"},
-    {"auth/role/get", "/etcdserverpb.Auth/RoleGet"},
-    {"auth/role/list", "/etcdserverpb.Auth/RoleList"},
-    {"auth/role/delete", "/etcdserverpb.Auth/RoleDelete"},
-    {"auth/role/grant", "/etcdserverpb.Auth/RoleGrantPermission"},
-    {"auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"},
-    {"raftkv/recent", "/raftkvpb.Activity/Recent"},
-    {"raftkv/space", "/raftkvpb.Activity/Space"},
-    {"raftkv/locks", "/raftkvpb.Activity/Locks"},
-    {"raftkv/report", "/raftkvpb.Monitor/Report"},
-    {"raftkv/overview", "/raftkvpb.Monitor/Overview"},
-    {"raftkv/log", "/raftkvpb.Monitor/Log"},
-    {"raftkv/at", "/raftkvpb.Revisions/At"},
-    {"raftkv/times", "/raftkvpb.Revisions/Times"},
-};
 constexpr std::string_view kPrefixes[] = {"/v3/", "/v3beta/"};
 
 // Returns the part of a path behind /v3/, or "" for paths that the gateway does not own.
@@ -181,8 +116,11 @@ bool JsonGateway::Owns(std::string_view path) {
 }
 
 const Method* JsonGateway::Find(std::string_view path) const {
-  const auto* const known = std::ranges::find(kPaths, CallOf(path), &GatewayPath::path);
-  return known == std::end(kPaths) ? nullptr : FindMethod(api_->methods(), known->method);
+  const std::string_view call = CallOf(path);
+  for (const Method& method : api_->methods()) {
+    if (std::ranges::count(method.gateway_paths, call) > 0) return &method;
+  }
+  return nullptr;
 }
 
 std::optional<HttpRefusal> JsonGateway::Check(const HttpRequest& head) const {

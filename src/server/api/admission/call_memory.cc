@@ -1,6 +1,5 @@
 #include "server/api/admission/call_memory.h"
 
-#include <algorithm>
 #include <optional>
 
 #include "server/api/admission/parse_request.h"
@@ -19,14 +18,8 @@ bool HasQueue(std::string_view full_name) {
 
 Admission AdmissionOf(std::string_view path, bool is_stream, MemoryBudget* budget,
                       int txn_ops_max) {
-  // Health checks and `raftkvctl doctor` need these.
-  constexpr std::string_view kProbes[] = {
-      "/grpc.health.v1.Health/Check", "/raftkvpb.Monitor/", "/etcdserverpb.Maintenance/Status",
-      "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Auth/Authenticate"};
   Admission admission{budget, txn_ops_max, MemoryBudget::kCall, /*call_bytes=*/4 << 10};
-  if (std::ranges::any_of(kProbes, [&](auto probe) { return path.starts_with(probe); })) {
-    admission.rank = MemoryBudget::kProbe;
-  } else if (is_stream) {
+  if (is_stream) {
     const bool renews = path == "/etcdserverpb.Lease/LeaseKeepAlive";
     admission.rank = renews ? MemoryBudget::kRenewal : MemoryBudget::kStream;
     // A call that waits in the queue of a lock or an election has a watch stream of its own.
