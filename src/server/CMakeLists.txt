@@ -14,8 +14,8 @@ target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT
 # What reads bytes from outside and needs neither threads nor sockets for it: tests/fuzz feeds it.
 raftkv_library(raftkv_server_decoders
   SOURCES http/http_request.cc http/http_target.cc http/site_guard.cc http/wire/websocket.cc
-          net/client_hello.cc peer/peer_codec.cc
-  DEPENDS raftkv_server_flags raftkv_raft raftkv_proto ${WSLAY})
+          net/client_hello.cc peer/peer_codec.cc auth/jwt.cc
+  DEPENDS raftkv_server_flags raftkv_raft raftkv_proto raftkv_tls ${WSLAY})
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
@@ -34,8 +34,8 @@ raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    node/etcd_takeover.cc node/self_signed.cc node/key_counter.cc
-    auth/audit_log.cc auth/hmac.cc auth/jwt.cc auth/logins.cc auth/password.cc
+    node/etcd_takeover.cc node/self_signed.cc
+    auth/audit_log.cc auth/hmac.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
     api/field_checks.cc api/ranges/range_stream.cc api/read_lanes.cc

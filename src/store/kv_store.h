@@ -102,10 +102,14 @@ class KvStore {
   // Returns the size of the values that were moved since the start. Any thread.
   uint64_t moved_value_bytes() const { return moved_value_bytes_.load(); }
 
-  // Reads some live keys and leases into memory (live/warm_up.h). Returns true while more remain. Any
-  // thread, but only one at a time; may wait for the disk.
-  bool WarmUpStep() const;
-  // Returns whether none remain. A snapshot makes this false again. Any thread.
+  // Takes one step of the walk that follows a start or a snapshot. The walk reads live keys and leases
+  // into memory (live/warm_up.h), and counts the keys as it goes. Once the store is warm, it only
+  // counts the rest. Any thread, but only one at a time; may wait for the disk.
+  WarmUpPace WarmUpStep(const MayGoOn& may_go_on = nullptr,
+                        size_t keys_per_step = WarmUp::kKeysPerStep) const;
+  // Returns whether WarmUpStep has work. Snapshots and some commands give it more. Any thread.
+  bool needs_warm_up_step() const { return !is_warm() || !key_total().has_value(); }
+  // Returns whether the walk reads no more into memory. A snapshot makes this false again. Any thread.
   bool is_warm() const { return Serve()->is_warm; }
   // Returns how much memory the live keys and leases take. Any thread.
   size_t live_index_bytes() const;
@@ -113,10 +117,8 @@ class KvStore {
   // installed. Any thread.
   void FitIndexToEngine();
 
-  // Returns the number of live keys, once CountKeysStep has counted them all. Any thread.
+  // Returns the number of live keys, once WarmUpStep has counted them all. Any thread.
   std::optional<int64_t> key_total() const { return Serve()->total.Get(); }
-  // Counts up to `keys_max` more. Any thread, but only one at a time; may wait for the disk.
-  Status CountKeysStep(size_t keys_max, const MayGoOn& may_go_on = nullptr) const;
   // Returns how many keys were put and deleted since the start. Any thread.
   KeyWrites key_writes() const { return {puts_.load(), deletes_.load()}; }
 
@@ -310,9 +312,9 @@ class KvStore {
   template <typename Read>
   Status ReadRanges(const MayGoOn& may_go_on, const Read& read) const;
   KeyCounts::ReadChanges ChangesOf(const Served& served, MvccView* view) const;
-  // Works like WarmUp::Walk.
-  StatusOr<std::optional<std::string>> WarmUpKeys(Served* served, std::string_view begin,
-                                                  size_t records_max) const;
+  // Walks and counts up to `keys_max` keys from `begin` on. Returns where to go on, if anywhere.
+  StatusOr<std::optional<std::string>> WalkKeys(Served* served, std::string_view begin,
+                                                size_t keys_max, const MayGoOn& may_go_on) const;
   static void NoteLayout(const MvccView& view, Served* served);
   // Calls `read` with the UnversionedRecords, and returns the StatusOr that it returns.
   template <typename Read>

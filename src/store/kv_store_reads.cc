@@ -27,6 +27,21 @@ rocksdb::ReadOptions InMemoryOptions() {
   return options;
 }
 
+StatusOr<KeyTotal::Stretch> CountStretch(MvccView* view, std::string_view begin, int64_t at,
+                                         size_t keys_max) {
+  KeyTotal::Stretch stretch;
+  const auto add = [&](const KeyVersion& version) {
+    if (std::cmp_less(stretch.keys, keys_max)) {
+      ++stretch.keys;
+    } else {
+      stretch.next = version.key;
+    }
+    return !stretch.next.has_value();
+  };
+  RAFTKV_RETURN_IF_ERROR(view->Scan({.key = begin, .unbounded = true}, at, Values::kSkip, add));
+  return stretch;
+}
+
 }  // namespace
 
 std::pair<MvccView, ReadBounds> KvStore::Take(
@@ -290,33 +305,33 @@ StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const
   return known.ok() ? known : WithLeases(check);
 }
 
-StatusOr<std::optional<std::string>> KvStore::WarmUpKeys(Served* served, std::string_view begin,
-                                                         size_t records_max) const {
-  auto [view, bounds] = TakeView(served->revision, served->compact_revision, [&] {
-    return MvccView::ForWarmUp(engine_->db(), served->kv, &served->keys);
+StatusOr<std::optional<std::string>> KvStore::WalkKeys(Served* served, std::string_view begin,
+                                                       size_t keys_max,
+                                                       const MayGoOn& may_go_on) const {
+  return served->total.Step(begin, [&](int64_t at) -> StatusOr<KeyTotal::Stretch> {
+    // Once the store is warm, the index is left to what clients read.
+    LiveIndex* const live = served->is_warm ? nullptr : &served->keys;
+    MvccView view = MvccView::ForWarmUp(engine_->db(), served->kv, live);
+    // The view may lack versions of a compacted revision (take_view.h). The next step has a newer one.
+    if (served->compact_revision > at) return KeyTotal::Stretch{.next = std::string(begin)};
+    view.Supervise(&may_go_on);
+    if (live == nullptr) return CountStretch(&view, begin, at, keys_max);
+    // Without room, the index takes only aged ranges. Of the others, at least keep the counts.
+    StatusOr<KeyTotal::Stretch> scanned =
+        live->has_room()
+            ? CountStretch(&view, begin, at, keys_max)
+            : served->counts.CountAhead(&view, begin, at, keys_max, ChangesOf(*served, &view));
+    NoteLayout(view, served);
+    if (scanned.status().code() != Code::kCancelled) return scanned;
+    // The scan has ended among dead records, but the index has learned what came before them.
+    KeyTotal::Stretch learned;
+    learned.next = live->Count(begin, "", at, &learned.keys);
+    if (learned.next && *learned.next == begin) return scanned;
+    return learned;
   });
-  const MayGoOn may_go_on = [=](const ScanWork& work) { return work.keys < records_max; };
-  view.Supervise(&may_go_on);
-  // Without room, the index takes only aged ranges. Of the others, at least keep the counts.
-  StatusOr<std::optional<std::string>> rest = std::optional<std::string>();
-  if (served->keys.has_room()) {
-    const auto stop_after_step = [&rest,
-                                  left = WarmUp::kKeysPerStep](const KeyVersion& one) mutable {
-      if (left-- == 0) rest->emplace(one.key);
-      return !rest->has_value();
-    };
-    const Status status = view.Scan({.key = begin, .unbounded = true}, bounds.revision,
-                                    Values::kSkip, stop_after_step);
-    if (!status.ok()) rest = status;
-  } else {
-    rest = served->counts.CountAhead(&view, begin, bounds.revision, WarmUp::kKeysPerStep,
-                                     ChangesOf(*served, &view));
-  }
-  NoteLayout(view, served);
-  return rest;
 }
 
-bool KvStore::WarmUpStep() const {
+WarmUpPace KvStore::WarmUpStep(const MayGoOn& may_go_on, size_t keys_per_step) const {
   const std::shared_ptr<Served> served = Serve();
   StopCountingOnThisThread();
   const auto walk_records = [&](std::string_view begin, std::string_view end,
@@ -328,37 +343,24 @@ bool KvStore::WarmUpStep() const {
     return std::optional<std::string>();
   };
   const auto walk_keys = [&](std::string_view begin, std::string_view, size_t records_max) {
-    return WarmUpKeys(served.get(), begin, records_max);
+    return WalkKeys(served.get(), begin, keys_per_step, [&](const ScanWork& work) {
+      return work.keys < records_max && (!may_go_on || may_go_on(work));
+    });
   };
-  served->is_warm = !served->sessions_warm_up.Step(&served->unversioned, walk_records) &&
-                    !served->leases_warm_up.Step(&served->unversioned, walk_records) &&
-                    !served->keys_warm_up.Step(&served->keys, walk_keys);
-  return !served->is_warm;
-}
-
-Status KvStore::CountKeysStep(size_t keys_max, const MayGoOn& may_go_on) const {
-  const std::shared_ptr<Served> served = Serve();
-  StopCountingOnThisThread();
-  return served->total.Step([&](std::string_view begin, int64_t at) -> StatusOr<KeyTotal::Stretch> {
-    // Without the index, which is for what clients read.
-    MvccView view = MvccView::ForWarmUp(engine_->db(), served->kv, /*live=*/nullptr);
-    KeyTotal::Stretch stretch;
-    if (served->compact_revision > at) {
-      stretch.next = begin;  // the next step has a newer revision
-      return stretch;
+  if (!served->is_warm) {
+    if (served->sessions_warm_up.Step(&served->unversioned, walk_records) ||
+        served->leases_warm_up.Step(&served->unversioned, walk_records) ||
+        served->keys_warm_up.Step(&served->keys, walk_keys)) {
+      return WarmUpPace::kAtOnce;
     }
-    view.Supervise(&may_go_on);
-    const auto add = [&](const KeyVersion& version) {
-      if (std::cmp_less(stretch.keys, keys_max)) {
-        ++stretch.keys;
-      } else {
-        stretch.next = version.key;
-      }
-      return !stretch.next.has_value();
-    };
-    RAFTKV_RETURN_IF_ERROR(view.Scan(KeyRange::Of(begin, {"\0", 1}), at, Values::kSkip, add));
-    return stretch;
-  });
+    served->is_warm = true;
+  } else if (const std::optional<std::string> rest = served->total.first_uncounted()) {
+    // These steps can be longer, because the index need not keep up with the writes. Damage is left
+    // for reads and the comparison of members to report.
+    if (!WalkKeys(served.get(), *rest, 4 * keys_per_step, may_go_on).ok())
+      return WarmUpPace::kAfterError;
+  }
+  return served->total.Get().has_value() ? WarmUpPace::kDone : WarmUpPace::kSlowly;
 }
 
 void KvStore::FitIndexToEngine() {

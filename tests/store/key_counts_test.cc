@@ -138,7 +138,7 @@ TEST(KeyTotal, IsExactThoughWritesAndCompactionsComeDuringTheCount) {
   all.set_range_end("l");
   TestNode node;
   CountRun run(&node, 1);
-  for (int start = 0; start < 4; ++start) {
+  for (int start = 0; start < 7; ++start) {
     for (int batch = 0; batch < 30; ++batch) {
       run.Write();
       ASSERT_EQ(node.store().key_total(), node.store().Range(all)->kvs_size());
@@ -149,9 +149,15 @@ TEST(KeyTotal, IsExactThoughWritesAndCompactionsComeDuringTheCount) {
       if (run.Below(3) == 0) run.Write();
       return true;
     };
-    EXPECT_FALSE(node.store().CountKeysStep(3, [](const ScanWork&) { return false; }).ok());
-    while (!node.store().key_total()) {
-      ASSERT_TRUE(node.store().CountKeysStep(10, write).ok());
+    if (start % 2 == 1) {
+      // A warm-up that gets no further gives up, and leaves the other keys to the slow steps.
+      const MayGoOn refuse = [](const ScanWork&) { return false; };
+      ASSERT_EQ(node.store().WarmUpStep(write, 3), WarmUpPace::kAtOnce);
+      while (!node.store().is_warm()) node.store().WarmUpStep(refuse);
+      EXPECT_EQ(node.store().WarmUpStep(refuse), WarmUpPace::kAfterError);
+    }
+    while (node.store().needs_warm_up_step()) {
+      ASSERT_NE(node.store().WarmUpStep(write, 3), WarmUpPace::kAfterError);
       run.Write();
     }
   }

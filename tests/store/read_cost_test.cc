@@ -114,8 +114,17 @@ TEST_F(ReadCostTest, TheWarmUpReachesWhatLiesBehindMoreKeysThanFit) {
   node_.Delete(Numbered("p/", 5000), Numbered("p/", 8999));
   node_.Restart();
   while (!node_.store().is_warm()) node_.store().WarmUpStep();
+  EXPECT_EQ(node_.store().key_total(), 17'001) << "the same walk has counted the keys";
   EXPECT_LT(WorkOf(PageFrom("p/", 1), 5001).keys, 800);
   EXPECT_LT(WorkOf(PageFrom(Numbered("p/", 4999), 0), 2).keys, 300);
+}
+
+TEST_F(ReadCostTest, TheWarmUpCountsPastMoreDeadKeysThanAStepTakes) {
+  PutMany("p/", 9000);
+  node_.Delete(Numbered("p/", 100), Numbered("p/", 8900));
+  node_.Restart();
+  while (!node_.store().is_warm()) node_.store().WarmUpStep();
+  EXPECT_EQ(node_.store().key_total(), 200);
 }
 
 TEST_F(ReadCostTest, AReaderThatLagsPaysOnlyForWhatWasDeletedSince) {

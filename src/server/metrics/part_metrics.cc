@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -235,6 +236,16 @@ void AddMetrics(Metrics* metrics, const SnapshotReceiver* receiver) {
 }
 
 void AddMetrics(Metrics* metrics, store::KvStore* state) {
+  metrics->AddFamilies([state] {
+    prometheus::MetricFamily family{.name = "raftkv_keys",
+                                    .help = "Live keys; absent until they are counted",
+                                    .type = prometheus::MetricType::Gauge,
+                                    .metric = {}};
+    if (const std::optional<int64_t> keys = state->key_total()) {
+      family.metric.emplace_back().gauge.value = static_cast<double>(*keys);
+    }
+    return std::vector{family};
+  });
   metrics->AddFromDisk([state](Metrics* out) {
     const auto durable = state->DurableApplied();
     out->SetGauge("raftkv_durable_applied_index",

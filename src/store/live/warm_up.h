@@ -1,6 +1,7 @@
 // Walks one kind of record after a start, so that the first requests find the index of live keys filled.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -13,6 +14,21 @@
 #include "store/live/live_index.h"
 
 namespace raftkv::store {
+
+// Says when the next KvStore::WarmUpStep is due.
+enum class WarmUpPace {
+  kAtOnce,  // requests are slower until the index is filled
+  kSlowly,  // only the number of keys is still missing
+  kAfterError,
+  kDone,
+};
+
+// Returns how long to wait after a step that has returned `pace`, and has taken `took`.
+inline std::chrono::nanoseconds PauseAfter(WarmUpPace pace, std::chrono::nanoseconds took) {
+  constexpr int kPauseFactor = 50;  // so mere counting takes at most 2% of the time
+  if (pace == WarmUpPace::kAtOnce || pace == WarmUpPace::kDone) return std::chrono::nanoseconds(0);
+  return took * kPauseFactor + std::chrono::seconds(pace == WarmUpPace::kAfterError ? 10 : 0);
+}
 
 // It works in short steps, each on the newest state, because the index can't learn from a scan that
 // is far behind the writes. However large the store, it ends after a fixed number of steps, and sooner

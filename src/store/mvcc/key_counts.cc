@@ -94,13 +94,15 @@ StatusOr<int64_t> KeyCounts::Count(MvccView* view, const KeyRange& range, int64_
   return count;
 }
 
-StatusOr<std::optional<std::string>> KeyCounts::CountAhead(MvccView* view, std::string_view begin,
-                                                           int64_t at, size_t keys_max,
-                                                           const ReadChanges& read_changes) {
+StatusOr<KeyTotal::Stretch> KeyCounts::CountAhead(MvccView* view, std::string_view begin,
+                                                  int64_t at, size_t keys_max,
+                                                  const ReadChanges& read_changes) {
   RAFTKV_ASSIGN_OR_RETURN(Spans scanned, Scan(view, {std::string(begin)}, at, keys_max));
-  const std::string end = scanned.rbegin()->second.end;
+  KeyTotal::Stretch stretch;
+  for (const auto& [first, span] : scanned) stretch.keys += span.history.front().keys;
+  if (const std::string& end = scanned.rbegin()->second.end; !end.empty()) stretch.next = end;
   Learn(std::move(scanned), at, read_changes);
-  return end.empty() ? std::nullopt : std::optional(end);
+  return stretch;
 }
 
 // Returns the keys of the spans that can stand for their part of the range, and lists the rest.

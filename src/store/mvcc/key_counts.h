@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "common/status.h"
+#include "store/mvcc/key_total.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/overlay.h"
 
@@ -66,10 +67,9 @@ class KeyCounts {
   // must not be a single key.
   StatusOr<int64_t> Count(MvccView* view, const KeyRange& range, int64_t at,
                           const ReadChanges& read_changes);
-  // Counts up to `keys_max` keys from `begin` on, for later counts. Returns the next key, if any.
-  StatusOr<std::optional<std::string>> CountAhead(MvccView* view, std::string_view begin,
-                                                  int64_t at, size_t keys_max,
-                                                  const ReadChanges& read_changes);
+  // Counts up to `keys_max` keys from `begin` on, and keeps the spans for later counts.
+  StatusOr<KeyTotal::Stretch> CountAhead(MvccView* view, std::string_view begin, int64_t at,
+                                         size_t keys_max, const ReadChanges& read_changes);
 
   // Replaces KeyCountLimits::memory_bytes, and forgets what no longer fits.
   void LimitMemory(size_t bytes);

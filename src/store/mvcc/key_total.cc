@@ -39,14 +39,12 @@ KeyWrites KeyTotal::Follow(const KeyWrites& writes, int64_t revision, bool has_g
   return writes;
 }
 
-Status KeyTotal::Step(const Count& count) {
+StatusOr<std::optional<std::string>> KeyTotal::Step(std::string_view begin, const Count& count) {
   std::unique_lock lock(mutex_);
-  if (!counted_.next) return Status::Ok();
-  const std::string begin = *counted_.next;
   const int64_t at = revision_;
-  journal_.emplace();
+  if (counted_.next && *counted_.next == begin) journal_.emplace();
   lock.unlock();
-  const StatusOr<Stretch> stretch = count(begin, at);
+  const StatusOr<Stretch> stretch = count(at);
   lock.lock();
   if (stretch.ok() && journal_) {
     counted_.keys += stretch->keys;
@@ -56,7 +54,13 @@ Status KeyTotal::Step(const Count& count) {
     }
   }
   journal_.reset();
-  return stretch.status();
+  if (!stretch.ok()) return stretch.status();
+  return stretch->next;
+}
+
+std::optional<std::string> KeyTotal::first_uncounted() const {
+  const std::lock_guard lock(mutex_);
+  return counted_.next;
 }
 
 std::optional<int64_t> KeyTotal::Get() const {

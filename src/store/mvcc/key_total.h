@@ -1,6 +1,6 @@
 // Keeps the number of all live keys, for monitoring.
 //
-// The number is not stored, and a start must not read all keys. So a background thread counts them in
+// The number is not stored, and a start must not read all keys. So the warm-up counts them in
 // short steps, in key order, and the apply thread adds the changes of the part that is counted. Each
 // step reads the newest revision, so a compaction never makes the count begin again.
 #pragma once
@@ -37,8 +37,8 @@ class KeyTotal {
     int64_t keys = 0;
     std::optional<std::string> next;  // the first key that was not counted, if there is one
   };
-  // Counts some keys from `begin` on, at revision `at`.
-  using Count = std::function<StatusOr<Stretch>(std::string_view begin, int64_t at)>;
+  // Counts the keys of one stretch at revision `at`.
+  using Count = std::function<StatusOr<Stretch>(int64_t at)>;
 
   // `revision` is the store's. At revision 1 nothing was ever written.
   explicit KeyTotal(int64_t revision) : revision_(revision) {
@@ -51,8 +51,10 @@ class KeyTotal {
   // Does the same for a batch whose keys are no longer in memory. An unfinished count begins again.
   KeyWrites Follow(const KeyWrites& writes, int64_t revision, bool has_gaps);
 
-  // Counts the next stretch. One thread at a time.
-  Status Step(const Count& count);
+  // Calls `count` for a stretch from `begin` on, and returns where the stretch ends. Its keys are added
+  // only if `begin` is the first key that is not counted. One thread at a time.
+  StatusOr<std::optional<std::string>> Step(std::string_view begin, const Count& count);
+  std::optional<std::string> first_uncounted() const;
 
   // Returns nothing until all keys are counted.
   std::optional<int64_t> Get() const;
