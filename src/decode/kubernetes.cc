@@ -28,21 +28,45 @@ class ObjectReader {
 
   std::optional<Tree> Read(std::string_view bytes) {
     static const SchemaMessage kAnyKind = {{1, "metadata", "meta.v1.ObjectMeta", ""}};
-    // The envelope is Kubernetes' runtime.Unknown.
-    const WireMessage envelope = Split(bytes, 0);
-    const WireMessage type = Split(LastValue(envelope, 1).bytes, 0);
-    const std::string_view api_version = LastValue(type, 1).bytes;
-    const std::string_view kind = LastValue(type, 2).bytes;
-    if (kind.empty() || !LastValue(envelope, 2).has_bytes) return std::nullopt;
+    const auto [api_version, kind, content] = Unwrap(bytes);
+    if (kind.empty() || !content.has_bytes) return std::nullopt;
     const SchemaMessage* const schema = FindKind(api_version, kind);
-    Tree object = Message(schema ? *schema : kAnyKind, Split(LastValue(envelope, 2).bytes, 1), 1);
+    Tree object = Message(schema ? *schema : kAnyKind, Split(content.bytes, 1), 1);
     if (is_malformed_ || budget_->is_spent()) return std::nullopt;
     object["apiVersion"] = AsUtf8(api_version);
     object["kind"] = AsUtf8(kind);
     return object;
   }
 
+  std::optional<KubernetesLease> ReadLease(std::string_view bytes) {
+    const Envelope envelope = Unwrap(bytes);
+    if (envelope.kind != "Lease") return std::nullopt;
+    const WireMessage spec = Split(LastValue(Split(envelope.content.bytes, 1), 2).bytes, 2);
+    const auto seconds_at = [&](uint32_t field) {
+      return static_cast<int64_t>(LastValue(Split(LastValue(spec, field).bytes, 3), 1).number);
+    };
+    const KubernetesLease lease{.holder = LastValue(spec, 1).bytes,
+                                .duration_s = static_cast<int32_t>(LastValue(spec, 2).number),
+                                .acquired_s = seconds_at(3),
+                                .renewed_s = seconds_at(4)};
+    if (is_malformed_) return std::nullopt;
+    return lease;
+  }
+
  private:
+  // The envelope is Kubernetes' runtime.Unknown.
+  struct Envelope {
+    std::string_view api_version;
+    std::string_view kind;
+    WireValue content;
+  };
+
+  Envelope Unwrap(std::string_view bytes) {
+    const WireMessage envelope = Split(bytes, 0);
+    const WireMessage type = Split(LastValue(envelope, 1).bytes, 0);
+    return {LastValue(type, 1).bytes, LastValue(type, 2).bytes, LastValue(envelope, 2)};
+  }
+
   WireMessage Split(std::string_view bytes, int depth) {
     std::optional<WireMessage> message = ReadWire(bytes, depth, budget_);
     is_malformed_ |= !message;
@@ -125,6 +149,11 @@ class ObjectReader {
 
 std::optional<Tree> ReadKubernetes(std::string_view value, Budget* budget) {
   return ObjectReader(budget).Read(value.substr(kKubernetesMagic.size()));
+}
+
+std::optional<KubernetesLease> ReadKubernetesLease(std::string_view value) {
+  Budget budget(/*fields_max=*/1000);  // far more than a Lease has outside its metadata
+  return ObjectReader(&budget).ReadLease(value.substr(kKubernetesMagic.size()));
 }
 
 }  // namespace raftkv::decode

@@ -114,6 +114,7 @@ LAYERS = {
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[3:]},
+    "server/activity": Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "decode"], ANYTHING, ANYTHING),
     # Serves every protocol alike, so it knows none.
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")

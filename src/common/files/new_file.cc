@@ -76,12 +76,17 @@ Status NewFile::Truncate(off_t size) {
 
 Status NewFile::Publish(const std::string& path) {
   if (fsync(fd_) != 0) return SystemError("sync " + path_);
+  RAFTKV_RETURN_IF_ERROR(PublishUnsynced(path));
+  const size_t slash = path.rfind('/');
+  return SyncFolder(slash == std::string::npos ? "." : path.substr(0, slash + 1));
+}
+
+Status NewFile::PublishUnsynced(const std::string& path) {
   // Some network file systems store a file only when it is closed, or can't rename an open one.
   if (close(std::exchange(fd_, -1)) != 0) return SystemError("write " + path_);
   if (std::rename(path_.c_str(), path.c_str()) != 0) return SystemError("rename to " + path);
   has_temporary_name_ = false;
-  const size_t slash = path.rfind('/');
-  return SyncFolder(slash == std::string::npos ? "." : path.substr(0, slash + 1));
+  return Status::Ok();
 }
 
 void NewFile::Drop() {

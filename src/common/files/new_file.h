@@ -36,6 +36,8 @@ class NewFile {
   Status Truncate(off_t size);
   // Syncs the file, renames it to `path` in the same folder, and syncs the folder.
   Status Publish(const std::string& path);
+  // Only renames it, so a power failure may leave a damaged file at `path`.
+  Status PublishUnsynced(const std::string& path);
   void Drop();
 
   int fd() const { return fd_; }

@@ -12,13 +12,13 @@
 
 #include "common/formats/terminal.h"
 #include "common/usage/prefix_end.h"
+#include "decode/kubernetes.h"
 
 namespace raftkv::server {
 namespace {
 
 constexpr size_t kLockKeyBytesMax = 1024;
 constexpr size_t kIdentityBytesMax = 200;
-constexpr std::string_view kKubernetesMagic("k8s\0", 4);
 
 // etcd's recipes put NAME/LEASE, with the lease in hexadecimal. Returns NAME.
 std::optional<std::string_view> QueueNameOf(const store::KeyVersion& version) {
@@ -37,8 +37,8 @@ raftkvpb::LockClaim ClaimOf(const store::KeyVersion& version, std::string_view i
   return claim;
 }
 
-int64_t LeaseTimeMs(const raftkvpb::StoredKubernetesLease::Time& time) {
-  return std::clamp<int64_t>(time.seconds(), 0, int64_t{1} << 40) * 1000;
+int64_t LeaseTimeMs(int64_t seconds) {
+  return std::clamp<int64_t>(seconds, 0, int64_t{1} << 40) * 1000;
 }
 
 class LockFinder {
@@ -79,7 +79,7 @@ class LockFinder {
     if (version.lease == 0 && version.key.find("/leases/") == std::string_view::npos)
       return Status::Ok();
     RAFTKV_RETURN_IF_ERROR(view_->LoadValue(&version));
-    if (version.value.starts_with(kKubernetesMagic)) {
+    if (version.value.starts_with(decode::kKubernetesMagic)) {
       AddIfKubernetesLease(version);  // its events have leases too, but are no locks
     } else if (version.lease == 0) {
       return Status::Ok();
@@ -98,17 +98,14 @@ class LockFinder {
   }
 
   void AddIfKubernetesLease(const store::KeyVersion& version) {
-    const std::string_view body = version.value.substr(kKubernetesMagic.size());
-    raftkvpb::StoredKubernetesLease lease;
-    if (!lease.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-    const raftkvpb::StoredKubernetesLease::Spec& spec = lease.object().spec();
-    if (lease.type().kind() != "Lease" || spec.holder().empty()) return;
+    const std::optional<decode::KubernetesLease> lease = decode::ReadKubernetesLease(version.value);
+    if (!lease || lease->holder.empty()) return;
     raftkvpb::HeldLock* const lock = NewLock("kubernetes", version.key);
     if (lock == nullptr) return;
-    *lock->mutable_holder() = ClaimOf(version, spec.holder());
-    lock->mutable_holder()->set_lease_seconds(spec.seconds());
-    lock->mutable_holder()->set_renewed_ms(LeaseTimeMs(spec.renewed()));
-    lock->set_held_since_ms(LeaseTimeMs(spec.acquired()));
+    *lock->mutable_holder() = ClaimOf(version, lease->holder);
+    lock->mutable_holder()->set_lease_seconds(lease->duration_s);
+    lock->mutable_holder()->set_renewed_ms(LeaseTimeMs(lease->renewed_s));
+    lock->set_held_since_ms(LeaseTimeMs(lease->acquired_s));
   }
 
   // As for the recipes, every key below NAME/ stands in the queue, also a stray one without a lease.

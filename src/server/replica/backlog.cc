@@ -1,21 +1,11 @@
 #include "server/replica/backlog.h"
 
 #include <algorithm>
-#include <initializer_list>
+#include <string_view>
 
 #include "store/records/command.h"
 
 namespace raftkv::server {
-namespace {
-
-bool IsCommandAmong(const Entry& entry, std::initializer_list<store::CommandType> types) {
-  return entry.kind == EntryKind::kCommand &&
-         std::ranges::any_of(types, [&entry](store::CommandType type) {
-           return store::HasCommandType(entry.bytes(), type);
-         });
-}
-
-}  // namespace
 
 Backlog::Backlog(Index last_at_start, const store::LogSummary& log)
     : last_setting_(last_at_start), last_noted_(last_at_start) {
@@ -38,14 +28,16 @@ void Backlog::OnAppend(const raft::AppendTask& task) {
     has_news_ = true;
   }
   for (const Entry& entry : task.entries) {
+    std::string_view command;
+    if (entry.kind == EntryKind::kCommand) command = entry.bytes();
     if (entry.kind == EntryKind::kNoop ||
-        IsCommandAmong(entry, {kPut, kTxn, kDeleteRange, kCompact}))
+        store::IsCommandAmong(command, {kPut, kTxn, kDeleteRange, kCompact}))
       continue;
-    if (entry.kind == EntryKind::kCommand && store::IsLeaseCommand(entry.bytes())) {
+    if (store::IsLeaseCommand(command)) {
       update_.lease_commands.push_back(entry);
     } else {
       last_setting_ = entry.index;
-      if (IsCommandAmong(entry, {kAuth})) update_.last_rights_change = entry.index;
+      if (store::HasCommandType(command, kAuth)) update_.last_rights_change = entry.index;
     }
     last_noted_ = entry.index;
     has_news_ = true;

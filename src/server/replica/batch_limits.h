@@ -23,8 +23,7 @@ class SmallBatch {
     ++commands_;
     bytes_ += command.size();
     return commands_ <= kCommandsMax && bytes_ <= kBytesMax &&
-           (store::HasCommandType(command, kPut) || store::HasCommandType(command, kTxn) ||
-            store::HasCommandType(command, kDeleteRange));
+           store::IsCommandAmong(command, {kPut, kTxn, kDeleteRange});
   }
 
  private:

@@ -12,6 +12,7 @@
 #include <sstream>
 #include <utility>
 
+#include "common/files/new_file.h"
 #include "common/log.h"
 #include "common/sealed_record.h"
 #include "raft.grpc.pb.h"
@@ -105,11 +106,9 @@ void TokenUseSync::Save() {
   if (uses == saved_) return;
   std::string record = kTokenUsesVersion + uses;
   Seal(kTokenUsesFile, &record);
-  const std::string new_path = path_ + ".new";
-  std::ofstream file(new_path, std::ios::binary);
-  file << record;
-  file.close();
-  const bool failed = !file || std::rename(new_path.c_str(), path_.c_str()) != 0;
+  NewFile file;
+  const bool failed = !file.Create(path_ + ".new").ok() || !file.Write(record).ok() ||
+                      !file.PublishUnsynced(path_).ok();
   if (failed && !save_failed_) {
     LogWarning("can't write {}, so some clients may have to log in again after a restart", path_);
   }

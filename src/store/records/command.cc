@@ -1,5 +1,6 @@
 #include "store/records/command.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "common/check.h"
@@ -155,6 +156,11 @@ uint64_t CommandRequestId(std::string_view payload) {
 
 bool HasCommandType(std::string_view payload, CommandType type) {
   return payload.size() > 1 && static_cast<CommandType>(payload[1]) == type;
+}
+
+bool IsCommandAmong(std::string_view payload, std::initializer_list<CommandType> types) {
+  return std::ranges::any_of(types,
+                             [payload](CommandType type) { return HasCommandType(payload, type); });
 }
 
 void StampCommandTime(std::string* payload, uint64_t time_ms) {

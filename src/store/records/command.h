@@ -17,6 +17,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -118,6 +119,7 @@ uint64_t CommandRequestId(std::string_view payload);
 
 // Returns whether an encoded command has this type.
 bool HasCommandType(std::string_view payload, CommandType type);
+bool IsCommandAmong(std::string_view payload, std::initializer_list<CommandType> types);
 
 // Writes the time into an encoded command, before it is proposed.
 void StampCommandTime(std::string* payload, uint64_t time_ms);

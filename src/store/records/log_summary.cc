@@ -1,7 +1,5 @@
 #include "store/records/log_summary.h"
 
-#include <algorithm>
-#include <array>
 #include <memory>
 #include <string>
 
@@ -19,9 +17,8 @@ size_t MemoryOfListed(const Entry& entry) {
 
 bool IsLeaseCommand(std::string_view command) {
   using enum CommandType;
-  constexpr std::array kTypes{kLeaseGrant, kLeaseRevoke, kLeaseExpire, kLeaseCheckpoint, kCopy};
-  return std::ranges::any_of(kTypes,
-                             [command](CommandType type) { return HasCommandType(command, type); });
+  return IsCommandAmong(command,
+                        {kLeaseGrant, kLeaseRevoke, kLeaseExpire, kLeaseCheckpoint, kCopy});
 }
 
 void LogSummary::Add(LogPosition position, std::string_view command) {
