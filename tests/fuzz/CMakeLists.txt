@@ -2,7 +2,7 @@
 # libFuzzer's, in the preset "fuzz" (make fuzz).
 set(targets backup_files client_hello command config_file config_text etcd_files export_file fence history http2_calls
     http2_head http_request kv_record log_record membership peer_frame rest_target snapshot typed_text wal_file websocket
-    stored_value)
+    stored_value events_file jwt s3_credentials s3_response)
 # Of raftkv-dump only what is needed: all of it would have make fuzz build gRPC's stubs.
 set(dump_sources ${CMAKE_SOURCE_DIR}/src/tools/dump/commands/export_format.cc
     ${CMAKE_SOURCE_DIR}/src/tools/dump/read/wal_records.cc)
@@ -33,7 +33,7 @@ foreach(target ${targets})
 endforeach()
 
 # Writes the corpus anew: fuzz_seeds tests/fuzz/corpus. The seeds of backup_files, config_text, etcd_files,
-# http2_head, stored_value, typed_text and websocket are plain files.
+# events_file, http2_head, jwt, s3_credentials, s3_response, stored_value, typed_text and websocket are plain files.
 add_executable(fuzz_seeds EXCLUDE_FROM_ALL make_seeds.cc ${dump_sources})
 target_link_libraries(fuzz_seeds PRIVATE raftkv_check raftkv_rpc raftkv_tools_support raftkv_server_decoders
   raftkv_store raftkv_wal raftkv_options)

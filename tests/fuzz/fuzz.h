@@ -42,6 +42,14 @@ inline uint8_t TakeByte(std::string_view* input) {
   return ConsumeByte(input, &byte) ? byte : 0;
 }
 
+// Returns the input up to `separator`, or all of it, and removes that with the separator.
+inline std::string_view TakeUntil(std::string_view separator, std::string_view* input) {
+  const std::string_view taken = input->substr(0, input->find(separator));
+  input->remove_prefix(taken.size());
+  if (!input->empty()) input->remove_prefix(separator.size());
+  return taken;
+}
+
 // The input cut into pieces: each a varint length and the bytes; the last may be short.
 inline std::vector<std::string_view> Pieces(std::string_view input) {
   std::vector<std::string_view> pieces;

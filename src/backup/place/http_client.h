@@ -44,6 +44,8 @@ struct HttpCall {
   std::function<bool(const HttpAnswer&, std::string_view)> stream;
 };
 
+using HttpSend = std::function<HttpAnswer(const HttpCall&)>;
+
 // Keeps connections open between calls, and follows no redirects. Thread-safe.
 class HttpClient {
  public:

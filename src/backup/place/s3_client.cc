@@ -1,5 +1,6 @@
 #include "backup/place/s3_client.h"
 
+#include <absl/strings/numbers.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
@@ -45,16 +46,25 @@ struct DownloadProgress {
   StatusOr<uint64_t> StartOf(const HttpAnswer& answer) {
     if (given == 0) {
       etag = answer.Header("etag");
+      if (!FitsInHeader(etag)) etag.clear();  // it would go into If-Match
       if (answer.status == 200) length = answer.Header("content-length");
     }
     if (given > 0 && (etag.empty() || answer.Header("etag") != etag)) {
       return Status(Code::kUnavailable, "it may have been replaced while it was read; try again");
     }
     if (answer.status == 200) return uint64_t{0};  // a server may ignore Range
-    if (answer.Header("content-range").starts_with("bytes " + std::to_string(given) + "-")) {
+    const std::string range = answer.Header("content-range");
+    if (range.starts_with("bytes " + std::to_string(given) + "-")) {
+      if (length.empty()) length = range.substr(range.find('/') + 1);
       return given;
     }
     return Status(Code::kUnavailable, "the store sent the wrong part of it; try again");
+  }
+
+  // A complete response to a Range may still end before the object does.
+  bool LacksEnd() const {
+    uint64_t bytes = 0;
+    return absl::SimpleAtoi(length, &bytes) && given < bytes;
   }
 };
 
@@ -67,11 +77,11 @@ std::string XmlElement(const std::string& name, const std::string& text) {
 }
 
 S3Client::S3Client(S3Address address, std::unique_ptr<S3CredentialSource> credentials,
-                   std::string ca_file, S3Patience patience)
+                   HttpSend send, S3Patience patience)
     : address_(std::move(address)),
       credentials_(std::move(credentials)),
       patience_(patience),
-      http_(std::move(ca_file)) {}
+      send_(std::move(send)) {}
 
 HttpCall S3Client::CallOf(const S3Request& request) const {
   HttpCall call{.method = request.method,
@@ -93,7 +103,7 @@ StatusOr<S3Credentials> S3Client::CredentialsFor(const HttpCall& call) {
   const auto send = [&](HttpCall fetch) {
     fetch.stall_time = patience_.stall_time;
     fetch.should_stop = call.should_stop;
-    return http_.Send(fetch);
+    return send_(fetch);
   };
   return credentials_->Current({std::chrono::system_clock::now(), send, call.should_stop});
 }
@@ -105,7 +115,7 @@ S3Verdict S3Client::Try(const HttpCall& call, const std::string& root, HttpAnswe
     if (!credentials.ok()) {
       return {credentials.status(), credentials.status().code() == Code::kUnavailable};
     }
-    *answer = http_.Send(Signed(call, address_.region, *credentials));
+    *answer = send_(Signed(call, address_.region, *credentials));
     S3Verdict verdict =
         JudgeS3Answer(*answer, {call.method, root, address_, *credentials, credentials_->origin()});
     // An access key with a comment in it makes a header that the store calls malformed.
@@ -191,8 +201,11 @@ Status S3Client::Download(const std::string& key, const TakeBytes& take) {
     const S3Verdict verdict = Try(call, "", &answer);
     RAFTKV_RETURN_IF_ERROR(stopped);
     if (verdict.status.ok()) {
-      if (position.value_or(0) == progress.given) return Status::Ok();
-      return Failed(request, {Code::kUnavailable, "it shrank while it was read; try again"});
+      if (position.value_or(0) != progress.given) {
+        return Failed(request, {Code::kUnavailable, "it shrank while it was read; try again"});
+      }
+      if (!progress.LacksEnd()) return Status::Ok();
+      return Failed(request, {Code::kUnavailable, "the store sent only a part of it; try again"});
     }
     // curl counts the time in `take` as a stall. That only costs a request, unless nothing is left
     // to ask for.

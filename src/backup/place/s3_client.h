@@ -39,7 +39,7 @@ std::string XmlElement(const std::string& name, const std::string& text);
 // Thread-safe.
 class S3Client {
  public:
-  S3Client(S3Address address, std::unique_ptr<S3CredentialSource> credentials, std::string ca_file,
+  S3Client(S3Address address, std::unique_ptr<S3CredentialSource> credentials, HttpSend send,
            S3Patience patience);
 
   const S3Address& address() const { return address_; }
@@ -69,7 +69,7 @@ class S3Client {
   const S3Address address_;
   const std::unique_ptr<S3CredentialSource> credentials_;
   const S3Patience patience_;
-  HttpClient http_;
+  const HttpSend send_;
   std::stop_source stop_;
 };
 

@@ -249,7 +249,7 @@ class S3Place final : public Place {
 }  // namespace
 
 StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
-                                             const S3Patience& patience) {
+                                             const S3Patience& patience, HttpSend send) {
   RAFTKV_ASSIGN_OR_RETURN(S3Address address, ParseS3Address(options));
   RAFTKV_ASSIGN_OR_RETURN(auto credentials, S3CredentialSource::Open(options, address));
   const std::string ca_file = FlagOrVariable(options.s3_ca_file, {"AWS_CA_BUNDLE"});
@@ -257,8 +257,13 @@ StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
     return InvalidArgument(SystemError("read " + ca_file).message() +
                            "; check --backup-s3-ca-file (or AWS_CA_BUNDLE)");
   }
-  auto bucket =
-      std::make_shared<S3Bucket>(std::move(address), std::move(credentials), ca_file, patience);
+  if (!send) {
+    send = [http = std::make_shared<HttpClient>(ca_file)](const HttpCall& call) {
+      return http->Send(call);
+    };
+  }
+  auto bucket = std::make_shared<S3Bucket>(std::move(address), std::move(credentials),
+                                           std::move(send), patience);
   RAFTKV_ASSIGN_OR_RETURN(bucket->encryption, S3EncryptionHeaders(options));
   return std::unique_ptr<Place>(std::make_unique<S3Place>(options.place, std::move(bucket)));
 }

@@ -9,8 +9,9 @@
 
 namespace raftkv::backup {
 
-// Works as OpenPlace does, but without encryption.
+// Works as OpenPlace does, but without encryption. If `send` is set, it takes the network's place.
 StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
-                                             const S3Patience& patience = {});
+                                             const S3Patience& patience = {},
+                                             HttpSend send = nullptr);
 
 }  // namespace raftkv::backup

@@ -100,7 +100,8 @@ StatusOr<RoleSession> AssumeRole(const WebRole& role, const CredentialContext& c
       !credentials.secret_key.empty() &&
       FitsInHeader(credentials.access_key + credentials.session_token) &&
       absl::ParseTime(absl::RFC3339_full, given.child_value("Expiration"), &end, nullptr)) {
-    return RoleSession{credentials, absl::ToChronoTime(end)};
+    // The time that is left would overflow for a date such as the year 1, which is Go's unset time.
+    return RoleSession{credentials, absl::ToChronoTime(std::max(end, absl::UnixEpoch()))};
   }
   const pugi::xml_node wrapped = xml.child("ErrorResponse").child("Error");
   return StsRefusal(role, answer, wrapped.empty() ? xml.child("Error") : wrapped, *token);

@@ -31,6 +31,19 @@ std::string EncodeEventLine(const TimelineEvent& event) {
   return fmt::format("{:08x} {}\n", Crc32c(rest), rest);
 }
 
+StoredEvents ReadEventLines(std::istream& in) {
+  StoredEvents stored;
+  for (std::string line; std::getline(in, line);) {
+    stored.is_torn = in.eof();
+    if (std::optional<TimelineEvent> event = DecodeEventLine(line)) {
+      stored.events.push_back(*std::move(event));
+    } else if (!stored.is_torn) {
+      ++stored.damaged_lines;
+    }
+  }
+  return stored;
+}
+
 StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir) {
   constexpr uintmax_t kBytesMax = 16 << 20;  // several times what a member writes
   const std::string path = data_dir + "/" + kEventsFile;
@@ -43,15 +56,7 @@ StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir) {
                   "can't read " + path + ": " + (error ? error.message() : "it is too large"));
   }
   std::ifstream file(path, std::ios::binary);
-  StoredEvents stored;
-  for (std::string line; std::getline(file, line);) {
-    stored.is_torn = file.eof();
-    if (std::optional<TimelineEvent> event = DecodeEventLine(line)) {
-      stored.events.push_back(*std::move(event));
-    } else if (!stored.is_torn) {
-      ++stored.damaged_lines;
-    }
-  }
+  StoredEvents stored = ReadEventLines(file);
   if (!file.eof()) return SystemError("read " + path);
   return stored;
 }

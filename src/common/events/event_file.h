@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <iosfwd>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct StoredEvents {
 };
 
 std::string EncodeEventLine(const TimelineEvent& event);
+// Reads lines until `in` ends or fails.
+StoredEvents ReadEventLines(std::istream& in);
 
 // Returns kNotFound if the directory has no such file.
 StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir);

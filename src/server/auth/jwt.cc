@@ -12,9 +12,9 @@
 #include <algorithm>
 #include <cmath>
 #include <fstream>
-#include <iterator>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -46,9 +46,10 @@ constexpr size_t kKnownTokensMax = 10'000;
 constexpr auto kIssuerClockLead = std::chrono::minutes(1);
 
 StatusOr<std::string> ReadKeyFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  if (!file.bad() && !text.empty()) return text;
+  const std::ifstream file(path, std::ios::binary);
+  // Unlike a stream iterator, this does not throw if `path` is a directory. An empty file fails too.
+  std::ostringstream text;
+  if (text << file.rdbuf()) return text.str();
   return InvalidArgument("--auth-token: can't read the key file " + path);
 }
 
@@ -307,25 +308,25 @@ StatusOr<Jwt::Claims> Jwt::Open(const std::string& token) const {
   };
   // A token must not choose how it is checked: "none" is a method too.
   const json fields = parse(*header);
-  // The header's values are not copied: copying deeply nested JSON could overflow the stack.
+  // No value is copied: copying deeply nested JSON could overflow the stack.
   if (!fields.contains("alg") || fields["alg"] != key_->method() ||
       !key_->IsSignatureOf(*signature, std::string_view(token).substr(0, second))) {
     return ErrInvalidAuthToken();
   }
   // It lists extensions that the receiver must understand, and we know none (RFC 7515, 4.1.11).
   if (fields.contains("crit")) return ErrInvalidAuthToken();
-  const json claims = parse(*body);
+  json claims = parse(*body);
   if (!claims.is_object()) return ErrInvalidAuthToken();
-  const json user = claims.value("username", json());
-  const json revision = claims.value("revision", json());
-  const json expiry = claims.value("exp", json());
+  const json& user = claims["username"];
+  const json& revision = claims["revision"];
+  const json& expiry = claims["exp"];
   if (!user.is_string() || user.get<std::string>().empty() || !revision.is_number() ||
       revision.get<double>() < 0 || revision.get<double>() >= kRevisionsEnd ||
       !expiry.is_number() || expiry.get<double>() < 0) {
     return ErrInvalidAuthToken();
   }
-  const json not_before = claims.value("nbf", json(0));
-  const json issued = claims.value("iat", json(0));
+  const json& not_before = *claims.emplace("nbf", 0).first;
+  const json& issued = *claims.emplace("iat", 0).first;
   if (!not_before.is_number() || !issued.is_number()) return ErrInvalidAuthToken();
   return Claims{user.get<std::string>(), revision.get<uint64_t>(),
                 TimeOfClaim(expiry.get<double>()),

@@ -131,6 +131,8 @@ TEST_F(JwtTest, TokensThatOthersMadeAreChecked) {
         R"({"username":"u","revision":3,"exp":null})", "[]", "", "{"}) {
     EXPECT_EQ(check(header, body), ErrInvalidAuthToken()) << body;
   }
+  const std::string nested = std::string(200'000, '[') + std::string(200'000, ']');
+  EXPECT_EQ(check(header, R"({"username":)" + nested + "}"), ErrInvalidAuthToken());
   const std::string token = Sign(header, good);
   const size_t signature = token.rfind('.');
   for (const std::string& text :
@@ -170,6 +172,7 @@ TEST_F(JwtTest, AKeyThatDoesNotFitIsRefusedAtTheStart) {
   EXPECT_THAT(refusal("RS256", "rsa.pub", ""), HasSubstr("is no private key"));
   EXPECT_THAT(refusal("RS256", "", "rsa"), HasSubstr("is no public key"));
   EXPECT_THAT(refusal("RS256", "missing", ""), HasSubstr("can't read the key file"));
+  EXPECT_THAT(refusal("RS256", ".", ""), HasSubstr("can't read the key file"));
 }
 
 }  // namespace
