@@ -15,6 +15,7 @@ from harness.slow_disk import SlowDisk
 from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
 from harness.watch import WatchStream
+from kubernetes_values import field, stored
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
 
@@ -130,6 +131,17 @@ def test_locks_show_the_holder_since_its_turn_and_those_who_wait(single):
     assert "only a part" in raftkvctl([single], "locks", f"jobs/nightly/{leases[5]:x}", code=1)
     client.txn(success=[op_put(b"many/%d" % n, b"", lease=leases[1]) for n in range(101)])
     assert "give a longer prefix" in raftkvctl([single], "locks", code=1)
+
+
+def test_locks_show_the_leases_of_kubernetes_that_have_a_holder(single):
+    spec = field(2, field(1, b"node1"), field(2, 15), field(3, field(1, 1000)), field(4, field(1, 2000)))
+    for name, kind, content in ((b"held", b"Lease", spec), (b"free", b"Lease", field(2, field(2, 15))),
+                                (b"cut", b"Lease", spec[:-1]), (b"other", b"LeaseCandidate", spec)):
+        single.client.put(b"/registry/leases/" + name, stored(b"coordination.k8s.io/v1", kind, content))
+    [lock] = asked(single, "locks", "/registry/")["locks"]
+    assert (lock["kind"], lock["name_text"], lock["held_since_ms"]) == ("kubernetes", "/registry/leases/held", 10**6)
+    holder = lock["holder"]
+    assert (holder["identity"], holder["lease_seconds"], holder["renewed_ms"]) == ("node1", 15, 2 * 10**6)
 
 
 def test_one_timeline_tells_elections_alarms_and_backups_and_survives(make_cluster, tmp_path):
