@@ -13,6 +13,7 @@
 #include "common/log_pause.h"
 #include "common/stop.h"
 #include "server/metrics/part_metrics.h"
+#include "server/node/memory_keeper.h"
 #include "server/process/exposure.h"
 
 namespace raftkv::server {
@@ -26,7 +27,10 @@ constexpr auto kCallsBound = std::chrono::milliseconds(900);
 }  // namespace
 
 App::App(ServerOptions options, std::function<void()> on_end, std::stop_token stop)
-    : options_(std::move(options)), on_end_(std::move(on_end)), stop_(std::move(stop)) {}
+    : options_(std::move(options)),
+      on_end_(std::move(on_end)),
+      stop_(std::move(stop)),
+      memory_(FirstMemoryBudget(options_)) {}
 
 App::~App() { (void)Stop(); }
 
@@ -37,7 +41,7 @@ Status App::Start() {
   RAFTKV_RETURN_IF_ERROR(Open());
   if (stop_.stop_requested()) return ErrStopRequested();
   RAFTKV_ASSIGN_OR_RETURN(wal::CommitNote commit_note,
-                          wal::CommitNote::Open(options_.data_dir + "/" + wal::kFenceFile,
+                          wal::CommitNote::Open(identity().data_dir + "/" + wal::kFenceFile,
                                                 directory_.started->data.recovered.log));
   Assemble(std::move(commit_note));
   // Start the event loop before anything can fail, because stopping the other parts needs it.
@@ -69,13 +73,13 @@ Status App::Open() {
     place.keep_free_bytes = 2 * options_.free_space_reserve_bytes;
     RAFTKV_ASSIGN_OR_RETURN(backup_place_, backup::OpenPlace(place));
   }
-  RAFTKV_ASSIGN_OR_RETURN(directory_,
-                          OpenNodeDirectory(&options_, certificates_, descriptors_.tables_max,
-                                            backup_place_.get(), stop_));
-  RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, &metrics_));
-  RAFTKV_RETURN_IF_ERROR(RecordStart(options_, &directory_.started->data));
+  RAFTKV_ASSIGN_OR_RETURN(
+      directory_, OpenNodeDirectory(options_, memory_, certificates_, descriptors_.tables_max,
+                                    backup_place_.get(), stop_));
+  RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, identity().id, &metrics_));
+  RAFTKV_RETURN_IF_ERROR(RecordStart(identity().data_dir, &directory_.started->data));
   // Not earlier: a start that is refused must leave the directory as it is.
-  journal_.Open(options_.data_dir);
+  journal_.Open(identity().data_dir);
   // Entries that are not applied yet may turn authentication on, and their secrets are in memory
   // before they are applied.
   const datadir::Recovered& recovered = directory_.started->data.recovered;
@@ -88,14 +92,14 @@ Status App::Open() {
 
 void App::Assemble(wal::CommitNote commit_note) {
   event_loop_ = std::make_unique<rpc::EventLoop>();
-  member_ = std::make_unique<Member>(options_, directory_.started->data, std::move(commit_note),
-                                     certificates_.peer, event_loop_.get(), &metrics_,
-                                     static_cast<MemberListener*>(this));
+  member_ = std::make_unique<Member>(options_, identity(), &memory_, directory_.started->data,
+                                     std::move(commit_note), certificates_.peer, event_loop_.get(),
+                                     &metrics_, static_cast<MemberListener*>(this));
   // The member has copied the list of lease commands, so free this one.
   directory_.started->data.recovered.summary.ForgetLeaseCommandsTo(member_->recovered().log.last);
   recovery_watch_ =
-      std::make_unique<RecoveryWatch>(options_, *directory_.started, member_.get(), certificates_,
-                                      &metrics_, std::bind_front(&App::End, this));
+      std::make_unique<RecoveryWatch>(*directory_.started, member_.get(), certificates_, &metrics_,
+                                      std::bind_front(&App::End, this));
 
   NodeApi::Parts parts;
   parts.engine = member_->engine();
@@ -112,21 +116,22 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().summary.last_rights_change();
   parts.journal = &journal_;
+  parts.memory = &memory_;
   parts.metrics = [this] { return metrics_.Collect(); };
   parts.complete_report = [this](auto* report) {
     housekeeping_->AddToReport(report);
     recovery_watch_->AddToReport(report);
   };
-  api_ = std::make_unique<NodeApi>(options_, parts, MakeMaintenanceWork(),
+  api_ = std::make_unique<NodeApi>(options_, identity(), parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
   AddMetrics(&metrics_, [this] { return api_->watch().stats(); });
-  AddMetrics(&metrics_, options_.memory.get());
+  AddMetrics(&metrics_, &memory_);
   metrics_.Add(&api_->calls());
   api_->cluster().SetForeignNodes(
       [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
-  for (const MemberOptions& each : options_.initial_cluster)
+  for (const MemberOptions& each : identity().initial_cluster)
     journal_.NameMember(each.id.value(), each.name);
-  journal_.NameMember(options_.id.value(), options_.name);
+  journal_.NameMember(identity().id.value(), options_.name);
   state_events_.Look(*member_->state(), /*is_news=*/false);
   member_->state()->SetClusterObserver([this] {
     state_events_.Look(*member_->state(), member_->raft_loop().has_replayed());
@@ -171,7 +176,7 @@ bool App::WaitUntilWorking() {
     // Scripts go on with the list of members, and expect this one's name and client URLs there. That
     // takes a write, which a sick cluster may refuse, so the wait is bounded.
     const auto is_listed = [this] {
-      return std::ranges::count(member_->state()->Members(), options_.id.value(),
+      return std::ranges::count(member_->state()->Members(), identity().id.value(),
                                 &etcdserverpb::Member::id) > 0;
     };
     for (int pauses = 0; pauses < 100 && !is_listed(); ++pauses) {

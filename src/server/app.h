@@ -10,6 +10,7 @@
 #include <string>
 
 #include "backup/place/place.h"
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
 #include "server/activity/event_journal.h"
@@ -60,6 +61,7 @@ class App final : private MemberListener {
   std::string end_reason() const;
 
  private:
+  const MemberIdentity& identity() const { return directory_.identity; }  // Open sets it
   Status Open();
   void End(const std::string& reason);
   void Assemble(wal::CommitNote commit_note);
@@ -79,9 +81,7 @@ class App final : private MemberListener {
   bool IsReadOnly() override;
   void LookForLeader() override;
 
-  // The node's options. Once the data directory is open, they hold the ids stored there, because
-  // the ids of a member that joined can't be derived from its flags.
-  ServerOptions options_;
+  const ServerOptions options_;
   const std::function<void()> on_end_;
   const std::stop_token stop_;
   mutable std::mutex end_mutex_;
@@ -92,6 +92,7 @@ class App final : private MemberListener {
   std::atomic<bool> stopping_{false};
 
   // The parts of the node, each built on those above it. They are destroyed in reverse.
+  MemoryBudget memory_;
   EventJournal journal_;
   StateEvents state_events_{&journal_};
   Metrics metrics_;

@@ -40,8 +40,8 @@ void StartAgain(char** argv) {
 }
 
 int Main(int argc, char** argv, StopSignals* signals) {
-  StatusOr<ParsedOptions> parsed =
-      ParseOptions(argc, argv, environ, MemoryLimitBytes(), UsableProcessors());
+  const StatusOr<ParsedOptions> parsed = ParseOptions(
+      argc, argv, environ, MemoryLimitBytes(), UsableProcessors(), /*follows_system_memory=*/true);
   if (!parsed.ok()) {
     std::fprintf(stderr, "raftkvd: %s\n", EscapeControls(parsed.status().message()).c_str());
     return 2;
@@ -57,9 +57,8 @@ int Main(int argc, char** argv, StopSignals* signals) {
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
   for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);
   for (const std::string& note : parsed->notes) LogInfo("{}", note);
-  if (parsed->options.memory->is_limited())
-    ReturnFreeMemorySoon(parsed->options.memory->limit_bytes());
-  parsed->options.follows_system_memory = true;
+  if (const uint64_t limit = parsed->options.FirstMemoryPlan().limit_bytes; limit != 0)
+    ReturnFreeMemorySoon(limit);
   return RunNode(parsed->options, signals);
 }
 

@@ -14,7 +14,8 @@ namespace raftkv::server {
 int RunNode(const ServerOptions& options, StopSignals* signals) {
   const std::stop_token stop = signals->token();
   LogInfo("starting raftkvd version={} name={} node={:x} cluster={:x} dir={}", Version(),
-          options.name, options.id.value(), options.cluster_id.value(), options.data_dir);
+          options.name, options.derived_id.value(), options.derived_cluster_id.value(),
+          options.given_data_dir);
   // A node that can't go on stops as if it had been asked to.
   auto app = std::make_unique<App>(options, [signals] { signals->StopItself(); }, stop);
   // A start may wait for other members for as long as it takes.
@@ -24,7 +25,7 @@ int RunNode(const ServerOptions& options, StopSignals* signals) {
     if (asked) {
       LogInfo("stopping before the start was finished");
     } else {
-      const std::string advice = AdviceOnOwner(options.data_dir);
+      const std::string advice = AdviceOnOwner(options.given_data_dir);
       LogEvent(EventKind::kProcess, LogLevel::kError, "can't start: {}{}{}", status.message(),
                advice.empty() ? "" : ". ", advice);
     }

@@ -13,8 +13,8 @@ FUZZ_TARGET(config_file) {
     const server::ServerOptions& options = parsed->options;
     Require(options.election_timeout_ms >= 5 * options.heartbeat_interval_ms,
             "timeouts that --help forbids");
-    Require(!options.initial_cluster.empty() && !options.listen_client_urls.empty() &&
-                !options.data_dir.empty(),
+    Require(!options.given_members.empty() && !options.listen_client_urls.empty() &&
+                !options.given_data_dir.empty(),
             "options that a node can't start with");
   }
 }

@@ -106,7 +106,7 @@ class AppTest : public DirectoryFixture {
     for (grpc::Status put; put.ok(); ++taken) {
       grpc::ClientContext context;
       context.set_wait_for_ready(true);
-      context.AddMetadata("raftkv-client", options.data_dir + std::to_string(taken));
+      context.AddMetadata("raftkv-client", options.given_data_dir + std::to_string(taken));
       context.AddMetadata("raftkv-sequence", "1");
       etcdserverpb::PutRequest request;
       request.set_key("k");
@@ -330,12 +330,15 @@ TEST_F(AppTest, ATermThatOnlyTheFenceRemembersIsNotUsedAgain) {
   const ServerOptions options = Options();
   const std::string path = data() + "/" + wal::kFenceFile;
   {
-    const auto fence = wal::Fence::Open(path, options.cluster_id, options.id, /*now_us=*/0).value();
+    const auto fence =
+        wal::Fence::Open(path, options.derived_cluster_id, options.derived_id, /*now_us=*/0)
+            .value();
     const LogPosition last = fence->found().acknowledged.at_least;
     ASSERT_TRUE(fence->Cover(Term(50), NodeId(7), last, {}).ok());
   }
   ASSERT_TRUE(RunAndPut().ok());
-  EXPECT_GT(wal::Fence::Read(path, options.cluster_id, options.id).value()->term, Term(50));
+  EXPECT_GT(wal::Fence::Read(path, options.derived_cluster_id, options.derived_id).value()->term,
+            Term(50));
 }
 
 // The same after a write that looks cut off: opening would drop it, but what a start refuses is

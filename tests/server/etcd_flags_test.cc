@@ -31,7 +31,7 @@ TEST(EtcdFlags, TheTutorialsClusterStarts) {
        "infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,infra3=http://127.0.0.1:32380",
        "--initial-cluster-state", "new", "--enable-pprof", "--logger=zap", "--log-outputs=stderr"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
-  EXPECT_EQ(parsed->options.initial_cluster.size(), 3u);
+  EXPECT_EQ(parsed->options.given_members.size(), 3u);
   EXPECT_EQ(parsed->notes.size(), 1u) << "what is as they ask needs no word";
   EXPECT_TRUE(HasNote(*parsed, "--enable-pprof has no effect"));
 }
@@ -53,7 +53,7 @@ TEST(EtcdFlags, OneDashIsAsGoodAsTwo) {
   const auto parsed = ParseFlags({"-name", "n1", "-data-dir=/tmp/x"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "n1");
-  EXPECT_EQ(parsed->options.data_dir, "/tmp/x");
+  EXPECT_EQ(parsed->options.given_data_dir, "/tmp/x");
 }
 
 TEST(EtcdFlags, WhatWouldHarmIsRefused) {
@@ -86,7 +86,7 @@ TEST(EtcdFlags, AnEmptyValueDoesNotSwallowTheNextFlag) {
       ParseFlags({"--trusted-ca-file=", "--initial-cluster-token=", "--data-dir=/var/lib/kv",
                   "--listen-client-urls=", "--auto-compaction-mode", "", "--name", "-n1", ""});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
-  EXPECT_EQ(parsed->options.data_dir + " " + parsed->options.name, "/var/lib/kv -n1");
+  EXPECT_EQ(parsed->options.given_data_dir + " " + parsed->options.name, "/var/lib/kv -n1");
   EXPECT_EQ(parsed->options.initial_cluster_token, "");
   EXPECT_EQ(parsed->options.listen_client_urls[0].port, 2379);
 }
@@ -129,7 +129,7 @@ TEST(EtcdEnvironment, SetsFlagsThatTheCommandLineDoesNot) {
                                    "ETCD_HEARTBEAT_INTERVAL=", "HOME=/root"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.name, "flag");
-  EXPECT_EQ(parsed->options.data_dir, "/var/lib/etcd");
+  EXPECT_EQ(parsed->options.given_data_dir, "/var/lib/etcd");
   EXPECT_EQ(parsed->options.heartbeat_interval_ms, 100u) << "an empty one is none";
   EXPECT_TRUE(HasNote(*parsed, "ETCD_DATA_DIR"));
 }

@@ -59,8 +59,8 @@ StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::stop_t
   start::Questions questions;
   for (const Url& url : ask)
     start::AddUrls({url.ToString()}, facts.flags.peer_urls, &questions.urls);
-  const ServerOptions options;
-  RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(options, {}, {}, stop).Ask(questions));
+  const MemberIdentity identity;
+  RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(identity, {}, {}, stop).Ask(questions));
   const start::Decision decision = start::Decide(facts);
   if (decision.action != start::Action::kJoin) return Status(decision.code, decision.why);
   const start::Peer& peer = facts.peers->at(decision.peer);

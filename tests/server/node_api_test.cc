@@ -44,7 +44,8 @@ class NodeApiTest : public RaftLoopTest {
   explicit NodeApiTest(int voters = 1, milliseconds timeout = seconds(30))
       : node_(dir_, voters, WithTimeout(timeout)),
         readers_(1, "reader"),
-        api_(Options(), PartsOf(&node_, &readers_, &lanes_, /*event_loop=*/nullptr),
+        api_(ServerOptions(), MemberIdentity{.id = NodeId(1)},
+             PartsOf(&node_, &readers_, &lanes_, /*event_loop=*/nullptr),
              {.room_bytes = [] { return 0; }}, {}) {}
   ~NodeApiTest() override {
     lanes_.Stop();
@@ -54,11 +55,6 @@ class NodeApiTest : public RaftLoopTest {
   RaftLoopOptions WithTimeout(milliseconds timeout) {
     options_.request_timeout = timeout;
     return options_;
-  }
-  static ServerOptions Options() {
-    ServerOptions options;
-    options.id = NodeId(1);
-    return options;
   }
 
   // Starts a call; its error text, or "".
@@ -264,7 +260,7 @@ class ReadThreadTest : public RaftLoopTest {
   ReadThreadTest()
       : node_(dir_, /*voters=*/1, options_),
         readers_(1, "reader"),
-        api_({}, PartsOf(&node_, &readers_, &lanes_, node_.event_loop()), {}, {}) {
+        api_({}, {}, PartsOf(&node_, &readers_, &lanes_, node_.event_loop()), {}, {}) {
     EXPECT_TRUE(Await(node_.Put("k", "1")).status.ok());
     node_.loop().ReadBarrier(
         [this](Status) { loop_thread_.set_value(std::this_thread::get_id()); });

@@ -15,9 +15,9 @@ TEST(Options, DefaultsAreASingleNode) {
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   const ServerOptions& o = parsed->options;
   EXPECT_EQ(o.name, "default");
-  EXPECT_EQ(o.data_dir, "default.raftkv");
-  ASSERT_EQ(o.initial_cluster.size(), 1u);
-  EXPECT_EQ(o.initial_cluster[0].id, o.id);
+  EXPECT_EQ(o.given_data_dir, "default.raftkv");
+  ASSERT_EQ(o.given_members.size(), 1u);
+  EXPECT_EQ(o.given_members[0].id, o.derived_id);
   EXPECT_EQ(o.listen_client_urls[0].ToString(), "http://127.0.0.1:2379");
   EXPECT_EQ(o.advertise_client_urls, o.listen_client_urls);
 }
@@ -26,13 +26,13 @@ TEST(Options, MembersAgreeOnIdsWhateverTheirAddresses) {
   const auto a = ParseFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2"});
   const auto b = ParseFlags({"--name=n2", "--initial-cluster=n2=http://proxy:9,n1=http://h1:1"});
   ASSERT_TRUE(a.ok() && b.ok());
-  EXPECT_EQ(a->options.cluster_id, b->options.cluster_id);
-  EXPECT_EQ(a->options.initial_cluster[1].id, b->options.id);
+  EXPECT_EQ(a->options.derived_cluster_id, b->options.derived_cluster_id);
+  EXPECT_EQ(a->options.given_members[1].id, b->options.derived_id);
   const auto other = ParseFlags({"--name=n1", "--initial-cluster=n1=http://h1:1,n2=http://h2:2",
                                  "--initial-cluster-token=other"});
   ASSERT_TRUE(other.ok());
-  EXPECT_NE(a->options.cluster_id, other->options.cluster_id);
-  EXPECT_NE(a->options.id, other->options.id);
+  EXPECT_NE(a->options.derived_cluster_id, other->options.derived_cluster_id);
+  EXPECT_NE(a->options.derived_id, other->options.derived_id);
 }
 
 // So that a node which was told nothing asks its cluster for nothing.
@@ -90,7 +90,7 @@ TEST(Options, AnAddressThatNobodyCanConnectToIsNotAdvertised) {
   }
   const auto alone = ParseFlags({"--listen-peer-urls=http://0.0.0.0:2"});
   ASSERT_TRUE(alone.ok()) << alone.status();
-  EXPECT_EQ(alone->options.initial_cluster[0].peer_url.ToString(), "http://127.0.0.1:2");
+  EXPECT_EQ(alone->options.given_members[0].peer_url.ToString(), "http://127.0.0.1:2");
   ExpectBadFlags({"--name=n1", "--initial-cluster=n1=http://0.0.0.0:2,n2=http://0.0.0.0:2"},
                  "the same URL");
 }
@@ -128,8 +128,8 @@ TEST(Options, AMemberMayHaveSeveralUrls) {
   const auto parsed =
       ParseFlags({"--name=n1", "--initial-cluster=n1=http://a:1, n2=http://c:1, n1=http://b:1"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
-  ASSERT_EQ(parsed->options.initial_cluster.size(), 2u);
-  EXPECT_EQ(parsed->options.initial_cluster[0].peer_urls(), (std::vector<Url>{{"a", 1}, {"b", 1}}));
+  ASSERT_EQ(parsed->options.given_members.size(), 2u);
+  EXPECT_EQ(parsed->options.given_members[0].peer_urls(), (std::vector<Url>{{"a", 1}, {"b", 1}}));
 }
 
 TEST(Options, SizesAndTimesMayHaveUnits) {
@@ -171,7 +171,7 @@ TEST_F(ConfigFileTest, UrlListsWithCommasAreTaken) {
       Write("name = \"n1\"\ninitial-cluster = \"n1=http://a:1,n2=http://b:2\"\n");
   const auto parsed = ParseFlags({flag});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
-  EXPECT_EQ(parsed->options.initial_cluster.size(), 2u);
+  EXPECT_EQ(parsed->options.given_members.size(), 2u);
 }
 
 TEST_F(ConfigFileTest, AnUnknownKeyIsRefused) {

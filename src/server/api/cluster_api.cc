@@ -34,10 +34,11 @@ Done<etcdserverpb::MemberAddResponse> NamingTheNewMember(
 
 }  // namespace
 
-ClusterApi::ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
-                       store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers,
-                       WorkerPool* admin, Dialer dialer, Membership base)
+ClusterApi::ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
+                       const Gate* gate, store::KvStore* store, RaftLoop* raft_loop,
+                       WorkerPool* readers, WorkerPool* admin, Dialer dialer, Membership base)
     : options_(options),
+      identity_(std::move(identity)),
       path_(path),
       gate_(gate),
       store_(store),
@@ -72,7 +73,7 @@ std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& members
     if (info != membership.info.end()) {
       for (const std::string& url : info->second.peer_urls) member.add_peerurls(url);
     } else {
-      for (const MemberOptions& known : options_.initial_cluster) {
+      for (const MemberOptions& known : identity_.initial_cluster) {
         if (known.id != id) continue;
         for (const Url& url : known.peer_urls()) member.add_peerurls(url.ToString());
       }
@@ -161,7 +162,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
 void ClusterApi::MemberAdd(etcdserverpb::MemberAddRequest request, const RequestContext& context,
                            Done<etcdserverpb::MemberAddResponse> done) {
   const std::vector<std::string> urls{request.peerurls().begin(), request.peerurls().end()};
-  const NodeId id = NewMemberId(options_.cluster_id, urls,
+  const NodeId id = NewMemberId(identity_.cluster_id, urls,
                                 std::chrono::system_clock::now().time_since_epoch().count());
   Change(
       "/etcdserverpb.Cluster/MemberAdd", request, context,
@@ -271,12 +272,12 @@ void ClusterApi::UpdateFeatureLevel() {
 
 etcdserverpb::Member ClusterApi::OwnAttributes() const {
   etcdserverpb::Member self;
-  self.set_id(options_.id.value());
+  self.set_id(identity_.id.value());
   self.set_name(options_.name);
   self.set_feature_level(store::kFeatureLevel);
   for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
-  if (ClusterHistory history = options_.history->Get(); !history.id.none()) {
-    if (history.origin == HistoryOrigin::kRestored) history.id_holders = {options_.id};
+  if (ClusterHistory history = identity_.history->Get(); !history.id.none()) {
+    if (history.origin == HistoryOrigin::kRestored) history.id_holders = {identity_.id};
     self.set_history(EncodeClusterHistory(history));
   }
   return self;
@@ -303,7 +304,7 @@ void ClusterApi::PublishAttributes() {
       caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
     });
   };
-  if (!options_.history->Get().id.none()) return publish(Status::Ok());
+  if (!identity_.history->Get().id.none()) return publish(Status::Ok());
   // This member may have named the history before a restart, and must not overwrite that.
   raft_loop_->ReadBarrier(publish, {}, /*internal=*/true);
 }
@@ -326,7 +327,7 @@ void ClusterApi::PublishUnlessStored() {
                    [this, had_id = !self.history().empty()](const Status& status) {
                      if (!status.ok()) return PublishAgainUnlessStopped(status);
                      publishing_ = false;
-                     if (!had_id && !options_.history->Get().id.none()) PublishAttributes();
+                     if (!had_id && !identity_.history->Get().id.none()) PublishAttributes();
                    });
 }
 
@@ -338,13 +339,13 @@ void ClusterApi::PublishAgainUnlessStopped(const Status& status) {
 
 // The id is unique because only a leader that has seen none proposes one, and only in its own term.
 void ClusterApi::NameHistory(Term term) {
-  ClusterHistory history = options_.history->Get();
+  ClusterHistory history = identity_.history->Get();
   if (!history.id.none() || naming_ || publishing_ ||
       raft_loop_->feature_level() < store::kFeatureLevelOfHistories) {
     return;
   }
   const std::vector<etcdserverpb::Member> published = store_->Members();
-  if (datadir::PublishedHistory(options_.cluster_id, published)) return;
+  if (datadir::PublishedHistory(identity_.cluster_id, published)) return;
   // A voter that has yet to publish may have an id, if an older version founded the cluster with it.
   const bool have_all_published =
       std::ranges::all_of(AppliedConfiguration().voters, [&published](NodeId id) {
@@ -365,14 +366,14 @@ void ClusterApi::NameHistory(Term term) {
 }
 
 void ClusterApi::LearnHistory() {
-  if (ClusterHistory known = options_.history->Get(); !known.id.none()) {
+  if (ClusterHistory known = identity_.history->Get(); !known.id.none()) {
     if (known.origin != HistoryOrigin::kRestored) return;
     datadir::AddIdHolders(store_->Members(), &known);
-    return options_.history->Set(std::move(known));
+    return identity_.history->Set(std::move(known));
   }
-  const auto named = datadir::PublishedHistory(options_.cluster_id, store_->Members());
+  const auto named = datadir::PublishedHistory(identity_.cluster_id, store_->Members());
   if (!named) return;
-  options_.history->Set(*named);
+  identity_.history->Set(*named);
   LogInfo("this cluster has {}", DescribeHistory(*named));
   // The id must outlive the record of the member that gave it.
   PublishAttributes();

@@ -11,6 +11,7 @@
 #include "server/api/gate.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
 #include "start/facts.h"
@@ -24,9 +25,9 @@ class ClusterApi {
   // Keeps the pointers, which must outlive this object. `base` is the configuration before the
   // first configuration entry that was applied. Calls to the leader block, so they run on `admin`;
   // `dialer` connects to the leader.
-  ClusterApi(const ServerOptions& options, RequestPath* path, const Gate* gate,
-             store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers, WorkerPool* admin,
-             Dialer dialer, Membership base);
+  ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
+             const Gate* gate, store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers,
+             WorkerPool* admin, Dialer dialer, Membership base);
 
   // Lists the members. The read is linearizable unless the request says otherwise.
   void MemberList(etcdserverpb::MemberListRequest request, const RequestContext& context,
@@ -96,6 +97,7 @@ class ClusterApi {
   etcdserverpb::MemberListResponse Members() const;
 
   const ServerOptions options_;
+  const MemberIdentity identity_;
   RequestPath* const path_;
   const Gate* const gate_;
   store::KvStore* const store_;

@@ -15,15 +15,14 @@ namespace {
 
 constexpr size_t kAdminThreads = 8;
 
-WatchHubOptions WatchOptions(const ServerOptions& options) {
+WatchHubOptions WatchOptions(const ServerOptions& options, MemoryBudget* memory) {
   constexpr size_t kOverheadBytes = 512 * 1024;  // as in etcd, whose clients expect such parts
   WatchHubOptions watch;
   watch.progress_interval = std::chrono::milliseconds(options.watch_progress_interval_ms);
   watch.limits.fragment_bytes = options.max_request_bytes + kOverheadBytes;
   watch.watches_max = options.max_watches;
-  watch.memory = options.memory.get();
-  watch.limits.may_borrow = [usual = watch.limits.events_bytes_max,
-                             memory = options.memory](size_t half_bytes) {
+  watch.memory = memory;
+  watch.limits.may_borrow = [usual = watch.limits.events_bytes_max, memory](size_t half_bytes) {
     // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
     return memory->ForWatchEvents(usual) < usual && half_bytes <= usual / 2 &&
            2 * half_bytes <= memory->SpareBytes();
@@ -50,10 +49,9 @@ Methods WithMetrics(Methods methods, CallMetrics* metrics) {
   return methods;
 }
 
-Methods WithAdmission(Methods methods, const ServerOptions& options) {
+Methods WithAdmission(Methods methods, const ServerOptions& options, MemoryBudget* memory) {
   for (Method& method : methods) {
-    method.admission =
-        AdmissionOf(method, options.memory.get(), static_cast<int>(options.max_txn_ops));
+    method.admission = AdmissionOf(method, memory, static_cast<int>(options.max_txn_ops));
   }
   return methods;
 }
@@ -119,45 +117,46 @@ Method NodeApi::TwoWay(std::string_view path, GatewayPaths gateway_paths, bool s
           .gateway_paths = std::move(gateway_paths)};
 }
 
-NodeApi::NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work,
-                 Membership base)
+NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, const Parts& parts,
+                 MaintenanceWork work, Membership base)
     : readers_(parts.readers),
       lanes_(parts.lanes),
-      memory_(options.memory.get()),
+      memory_(parts.memory),
       sends_etcd_snapshots_(options.snapshot_format == "etcd"),
       recorder_(options.slow),
       admin_(kAdminThreads, "admin"),
       alarms_(parts.store),
-      path_({options.cluster_id, options.id, options.max_request_bytes}, &alarms_, parts.store,
+      path_({identity.cluster_id, identity.id, options.max_request_bytes}, &alarms_, parts.store,
             parts.raft_loop, parts.event_loop, parts.readers, parts.lanes),
       gate_({&path_, parts.store, parts.logins, parts.audit, parts.readers,
              static_cast<int>(options.max_txn_ops),
              // A new member must also have applied the entry that added it to the cluster,
              // and a restored one the entry that raises the revision.
-             [this, parts, self = options.id] {
+             [this, parts, self = identity.id] {
                const store::AppliedRecord applied = parts.store->applied();
                return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
       kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.lanes,
           static_cast<int>(options.max_txn_ops)),
-      cluster_(options, &path_, &gate_, parts.store, parts.raft_loop, parts.readers, &admin_,
-               parts.dialer, std::move(base)),
+      cluster_(options, identity, &path_, &gate_, parts.store, parts.raft_loop, parts.readers,
+               &admin_, parts.dialer, std::move(base)),
       maintenance_({&path_, &alarms_, parts.engine, parts.store, parts.raft_loop, parts.readers,
                     parts.background, &admin_, options.etcd_version},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
       watch_({&path_, &gate_, &alarms_, parts.store, parts.raft_loop, &history_, &recorder_},
-             WatchOptions(options), std::chrono::milliseconds(options.election_timeout_ms)),
-      leases_(options.id, std::chrono::milliseconds(options.election_timeout_ms),
+             WatchOptions(options, memory_),
+             std::chrono::milliseconds(options.election_timeout_ms)),
+      leases_(identity.id, std::chrono::milliseconds(options.election_timeout_ms),
               {&path_, &gate_, &alarms_, parts.store, parts.raft_loop, parts.lease_loop,
                parts.readers, &recorder_, memory_}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
-                parts.dialer, parts.metrics, parts.complete_report, options.id}),
+                parts.dialer, parts.metrics, parts.complete_report, identity.id}),
       activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
       revisions_(&path_, &alarms_, parts.store),
       queue_parts_{&path_, &gate_, &methods_, &local_events_, &lock_retries_},
-      methods_(WithMetrics(WithAdmission(MakeMethods(), options), &calls_)) {}
+      methods_(WithMetrics(WithAdmission(MakeMethods(), options, memory_), &calls_)) {}
 
 Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   const auto now = ReadLanes::Clock::now();

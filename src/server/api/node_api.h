@@ -3,6 +3,7 @@
 
 #include <chrono>
 
+#include "common/machine/memory_budget.h"
 #include "common/membership.h"
 #include "common/worker_pool.h"
 #include "server/api/alarms.h"
@@ -21,6 +22,7 @@
 #include "server/api/request_path.h"
 #include "server/api/revision_api.h"
 #include "server/api/watch_api.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/net/dialer.h"
 
@@ -46,9 +48,11 @@ class NodeApi {
     CompleteReport complete_report = nullptr;
     Index last_rights_change = {};  // see store::LogSummary
     EventJournal* journal = nullptr;
+    MemoryBudget* memory = NoMemoryLimit();
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
-  NodeApi(const ServerOptions& options, const Parts& parts, MaintenanceWork work, Membership base);
+  NodeApi(const ServerOptions& options, const MemberIdentity& identity, const Parts& parts,
+          MaintenanceWork work, Membership base);
   // These threads may still be ending a stream or a read, and so using the API classes.
   ~NodeApi() {
     activity_.Stop();

@@ -24,18 +24,20 @@ constexpr uint64_t kReadBackBytesPerSecond = 4 << 20;
 
 }  // namespace
 
-ContinuousBackup::ContinuousBackup(const ServerOptions& options, const Parts& parts)
+ContinuousBackup::ContinuousBackup(const ServerOptions& options, const MemberIdentity& identity,
+                                   const Parts& parts)
     : options_(options),
+      identity_(identity),
       parts_(parts),
       place_(parts.place),
       pace_(options.backup.lag_ms, options.backup.retention_ms, options.backup.check_every_ms,
             place_.is_bucket()),
       progress_({Clock::now(), parts.state->applied().position.index, parts.log_bytes},
                 options.backup.log_bytes_max),
-      seen_(options.data_dir, place_.name()),
-      shipper_({.cluster = options.cluster_id,
+      seen_(identity.data_dir, place_.name()),
+      shipper_({.cluster = identity.cluster_id,
                 .full_every_ms = options.backup.full_every_ms,
-                .file_bytes = options.memory->ForBuffer(backup::kChangesFileBytes),
+                .file_bytes = parts.memory->ForBuffer(backup::kChangesFileBytes),
                 .quiet_ms = pace_.quiet_ms,
                 .has_old_keys = place_.has_old_keys()},
                &place_, this),

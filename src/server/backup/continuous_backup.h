@@ -15,11 +15,13 @@
 #include "backup/caretaker.h"
 #include "backup/planner.h"
 #include "backup/shipper.h"
+#include "common/machine/memory_budget.h"
 #include "common/worker_pool.h"
 #include "server/backup/backup_progress.h"
 #include "server/backup/copy_requests.h"
 #include "server/backup/seen_series.h"
 #include "server/backup/watched_place.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/loop/raft_loop.h"
 #include "server/peer/transport.h"
@@ -44,9 +46,11 @@ class ContinuousBackup final : private backup::ShipperSource {
     RaftLoop* raft_loop = nullptr;
     Transport* transport = nullptr;
     const SpaceWatch* space = nullptr;
+    const MemoryBudget* memory = nullptr;
   };
-  // `options` and the parts must outlive this object.
-  ContinuousBackup(const ServerOptions& options, const Parts& parts);
+  // `options`, `identity` and the parts must outlive this object.
+  ContinuousBackup(const ServerOptions& options, const MemberIdentity& identity,
+                   const Parts& parts);
   ~ContinuousBackup() override { Stop(); }
 
   void Start();
@@ -83,7 +87,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   const raft::LogReader& log() const override { return *parts_.log; }
   Index log_first() const override { return parts_.raft_loop->status().first; }
   store::Calendar calendar() const override { return parts_.state->calendar(); }
-  ClusterHistory history() const override { return options_.history->Get(); }
+  ClusterHistory history() const override { return identity_.history->Get(); }
   Membership membership() const override { return *parts_.raft_loop->status().membership; }
   uint64_t Random() override;
   StatusOr<Index> CatchUp() override;
@@ -127,6 +131,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   void TakeVerdict(const Pass& pass, const StatusOr<backup::ReadBackResult>& result);
 
   const ServerOptions& options_;
+  const MemberIdentity& identity_;
   const Parts parts_;
   WatchedPlace place_;
   const backup::Pace pace_;

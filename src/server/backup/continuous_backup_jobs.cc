@@ -23,7 +23,7 @@ Status ContinuousBackup::MayCopy(Term term, bool is_needed) const {
   }
   // A copy keeps the files that it reads from being deleted.
   if (parts_.space->level() == DiskSpace::kFull) {
-    return {Code::kResourceExhausted, "the disk of " + options_.data_dir + " is nearly full"};
+    return {Code::kResourceExhausted, "the disk of " + identity_.data_dir + " is nearly full"};
   }
   return Status::Ok();
 }
@@ -32,9 +32,9 @@ Status ContinuousBackup::BeginCopy() {
   const Term term = term_;
   const bool is_needed = shipper_.copies().empty() || !planner_.is_trusted();
   RAFTKV_RETURN_IF_ERROR(MayCopy(term, is_needed));
-  RAFTKV_ASSIGN_OR_RETURN(
-      std::shared_ptr<Backup> state,
-      Backup::Take(parts_.engine, options_.data_dir, BackupScope::kApplied, BackupFormat::kRaftkv));
+  RAFTKV_ASSIGN_OR_RETURN(std::shared_ptr<Backup> state,
+                          Backup::Take(parts_.engine, identity_.data_dir, BackupScope::kApplied,
+                                       BackupFormat::kRaftkv));
   const std::string series = shipper_.series();
   RAFTKV_RETURN_IF_ERROR(shipper_.Ship(state->header().applied));
   NoteShipped();

@@ -86,7 +86,7 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
     }
     // A member with several URLs is named once for each.
     if (!names.insert(member.name).second) {
-      std::ranges::find(o->initial_cluster, member.name, &MemberOptions::name)
+      std::ranges::find(o->given_members, member.name, &MemberOptions::name)
           ->more_peer_urls.push_back(member.peer_url);
       continue;
     }
@@ -94,7 +94,7 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
       return {Code::kInvalidArgument, "--initial-cluster: the id of '" + member.name +
                                           "' collides with another's; choose another name"};
     }
-    o->initial_cluster.push_back(std::move(member));
+    o->given_members.push_back(std::move(member));
   }
   if (!names.contains(o->name)) {
     return {Code::kInvalidArgument, "--initial-cluster does not name this node ('" + o->name +
@@ -103,8 +103,8 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
   ReplaceUnspecifiedHosts(o, warnings);
   o->join_existing = raw.initial_cluster_state != "new";
   o->may_found_cluster = raw.initial_cluster_state == "auto";
-  o->id = DeriveNodeId(o->initial_cluster_token, o->name);
-  o->cluster_id = DeriveClusterId(o->initial_cluster_token, names);
+  o->derived_id = DeriveNodeId(o->initial_cluster_token, o->name);
+  o->derived_cluster_id = DeriveClusterId(o->initial_cluster_token, names);
   return Status::Ok();
 }
 
@@ -114,7 +114,7 @@ void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
   app->add_option("--name", o->name, "This member's name; must be in --initial-cluster")
       ->capture_default_str();
   app->add_option(
-      "--data-dir", o->data_dir,
+      "--data-dir", o->given_data_dir,
       "Directory of this node's data, or that of a stopped etcd (default: <name>.raftkv, or "
       "<name>.etcd if only that exists)");
   app->add_option("--wal-dir", o->etcd_wal_dir,
@@ -163,7 +163,7 @@ Status ResolveClusterFlags(const ClusterFlags& raw, ServerOptions* o,
   if (!IsUtf8(raw.initial_cluster)) {
     return {Code::kInvalidArgument, "--initial-cluster must be valid UTF-8"};
   }
-  if (o->data_dir.empty()) o->data_dir = DefaultDataDirectory(o->name, warnings);
+  if (o->given_data_dir.empty()) o->given_data_dir = DefaultDataDirectory(o->name, warnings);
   RAFTKV_RETURN_IF_ERROR(
       ParseUrls("listen-client-urls", raw.listen_client_urls, &o->listen_client_urls));
   RAFTKV_RETURN_IF_ERROR(ParseAdvertised("advertise-client-urls", raw.advertise_client_urls,

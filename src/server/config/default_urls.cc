@@ -33,8 +33,7 @@ Url WithLoopback(const std::string& flag, Url url, std::vector<std::string>* war
 }
 
 void ReplaceUnspecifiedHosts(ServerOptions* options, std::vector<std::string>* warnings) {
-  const auto self =
-      std::ranges::find(options->initial_cluster, options->name, &MemberOptions::name);
+  const auto self = std::ranges::find(options->given_members, options->name, &MemberOptions::name);
   const std::string& host = self->peer_url.host;
   for (Url& url : options->advertise_client_urls) {
     url = WithHost("--advertise-client-urls", url, host, warnings);
@@ -58,7 +57,7 @@ std::optional<Url> DefaultHttpUrl(const ServerOptions& options) {
   for (const auto* urls : {&options.listen_client_urls, &options.listen_peer_urls}) {
     if (std::ranges::count(*urls, kDefaultHttpPort, &Url::port) > 0) return std::nullopt;
   }
-  if (std::ranges::any_of(options.initial_cluster, MayNeedDefaultHttpPort)) return std::nullopt;
+  if (std::ranges::any_of(options.given_members, MayNeedDefaultHttpPort)) return std::nullopt;
   return Url{.host = "127.0.0.1", .port = kDefaultHttpPort};
 }
 

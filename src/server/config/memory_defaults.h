@@ -1,4 +1,4 @@
-// Shrinks the default sizes of caches and memtables to fit a memory limit, and budgets the rest.
+// Shrinks the default sizes of caches and memtables to fit a memory limit.
 #pragma once
 
 #include <cstdint>

@@ -432,8 +432,8 @@ KnownFlags AllFlags() {
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables,
-                                     std::optional<uint64_t> memory_limit_bytes,
-                                     size_t processors) {
+                                     std::optional<uint64_t> memory_limit_bytes, size_t processors,
+                                     bool follows_system_memory) {
   ParsedOptions parsed;
   RawOptions raw;
   CLI::App app{"raftkvd: one node of a raftkv cluster", "raftkvd"};
@@ -475,8 +475,9 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
         "--memory-limit-bytes is in bytes, and too small for a node; 256 MiB are 268435456");
   }
   FitDefaultsToMemory(memory_limit_bytes, app, &parsed);
+  options.follows_system_memory = follows_system_memory;
   options.threads = ThreadCounts::Within(options.processors != 0 ? options.processors : processors,
-                                         options.memory->limit_bytes());
+                                         options.FirstMemoryPlan().limit_bytes);
   options.auth.bcrypt_threads = options.threads.pool();
   if (app.count("--listen-http-urls") == 0) {
     parsed.options.default_http_url = DefaultHttpUrl(parsed.options);

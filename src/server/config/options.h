@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,8 +11,6 @@
 #include "backup/place/place_options.h"
 #include "common/formats/moment.h"
 #include "common/identity.h"
-#include "common/ids/shared_history.h"
-#include "common/machine/memory_budget.h"
 #include "common/machine/memory_plan.h"
 #include "common/machine/thread_counts.h"
 #include "common/status.h"
@@ -76,13 +73,11 @@ struct LogOutputs {
 inline constexpr uint64_t kRequestBytesMax = 50 << 20;
 
 // Holds the settings of a node. Flags that etcd also has keep etcd's names, meanings and defaults.
+// They stay constant after ParseOptions. What the start finds out is in MemberIdentity.
 struct ServerOptions {
   std::string name = "default";
   std::string config_file;
-  std::string data_dir;      // default: ./<name>.raftkv
   std::string etcd_wal_dir;  // where etcd's log is, if not in its data directory
-  // If the node began with etcd's directory: what it found there (etcd/origin.h), serialized.
-  std::string etcd_origin;
   std::vector<Url> listen_client_urls;
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_peer_urls;
@@ -104,8 +99,7 @@ struct ServerOptions {
   std::vector<std::string> cipher_suites;   // for TLS 1.2, by IANA's names; empty: the usual ones
   std::vector<std::string> host_whitelist;  // more host names that HTTP requests may use
   std::vector<std::string> cors;            // origins whose web pages may use this node; "*": any
-  std::vector<MemberOptions> initial_cluster;  // includes this node
-  // If not empty, DNS names the members instead (peer/srv_discovery.h).
+  // If not empty, DNS names the first members (peer/srv_discovery.h).
   std::string discovery_srv;
   std::string discovery_srv_name;
   std::string initial_cluster_token = "raftkv-cluster";
@@ -120,7 +114,6 @@ struct ServerOptions {
   uint32_t processors = 0;  // these two are the flags; 0: as the machine has it
   uint64_t memory_limit_bytes = 0;
   ThreadCounts threads;
-  std::shared_ptr<MemoryBudget> memory = std::make_shared<MemoryBudget>();
   MemoryFlags memory_flags;
   std::optional<uint64_t> system_memory_bytes;  // the container's or machine's limit at the start
   bool follows_system_memory = false;           // whether that is read again while the node runs
@@ -164,10 +157,14 @@ struct ServerOptions {
   LogOutputs log_outputs;
   SlowLimits slow;
 
-  ClusterId cluster_id;
-  NodeId id;
-  // That of the data directory, once it is open. Copies of the options share it.
-  std::shared_ptr<SharedHistory> history = std::make_shared<SharedHistory>(ClusterHistory());
+  // The start begins with these, and may find that the directory says otherwise. Everything after
+  // the start must use MemberIdentity instead.
+  std::string given_data_dir;                // default: ./<name>.raftkv
+  std::vector<MemberOptions> given_members;  // --initial-cluster; includes this node
+  ClusterId derived_cluster_id;
+  NodeId derived_id;
+
+  MemoryPlan FirstMemoryPlan() const { return PlanMemory(memory_flags, system_memory_bytes); }
 
   // Returns how long a request may wait for its result: 5 s plus two election timeouts, as in etcd.
   uint64_t RequestTimeoutMs() const { return 5000 + 2ull * election_timeout_ms; }
@@ -186,11 +183,12 @@ struct ParsedOptions {
 // Reads the flags from the command line, and from --config-file or, if there is none, from the
 // environment. The command line overrides both. For `variables`, see ReadEnvironment. Returns
 // kInvalidArgument if a flag, key or value is wrong, with a message that says what to do.
-// Some defaults follow `memory_limit_bytes` (memory_defaults.h).
+// Some defaults follow `memory_limit_bytes` (memory_defaults.h). `follows_system_memory` says that
+// this is the system's real limit, which the node is to read again while it runs.
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables = nullptr,
                                      std::optional<uint64_t> memory_limit_bytes = std::nullopt,
-                                     size_t processors = 2);
+                                     size_t processors = 2, bool follows_system_memory = false);
 
 // Returns all flags that ParseOptions takes.
 KnownFlags AllFlags();

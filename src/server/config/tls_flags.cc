@@ -138,7 +138,7 @@ void DemandSystemCas(const PortFlagNames& names, bool cert_auth, tls::TlsConfig*
 
 Status ResolveSelfSigned(const TlsFlags& flags, ServerOptions* options,
                          std::vector<std::string>* warnings) {
-  const std::string folder = options->data_dir + "/" + datadir::kSelfSignedFolder;
+  const std::string folder = options->given_data_dir + "/" + datadir::kSelfSignedFolder;
   const auto has_https = [](std::initializer_list<const std::vector<Url>*> lists) {
     return std::ranges::any_of(
         lists, [](const auto* urls) { return std::ranges::any_of(*urls, &Url::is_https); });

@@ -24,17 +24,17 @@ ClientApi::ClientApi(const Methods& methods)
 }
 
 StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
-    const ServerOptions& options, const tls::CertificateFiles* certificates, const Methods& methods,
-    const std::vector<rpc::EventLoop*>& loops, ConnectionLimit* connections,
+    const ServerOptions& options, MemoryBudget* memory, const tls::CertificateFiles* certificates,
+    const Methods& methods, const std::vector<rpc::EventLoop*>& loops, ConnectionLimit* connections,
     ConnectionAcceptor::Take take_http1, TakePlainRequest take_plain) {
   std::unique_ptr<ClientApi> api(new ClientApi(methods));
   RAFTKV_ASSIGN_OR_RETURN(api->acceptor_, ConnectionAcceptor::Listen(options.listen_client_urls,
                                                                      connections, {certificates}));
   // The methods of health and reflection follow the node's own.
   for (Method& added : std::span(api->methods_).subspan(methods.size()))
-    added.admission = AdmissionOf(added, options.memory.get());
+    added.admission = AdmissionOf(added, memory);
   api->group_.servers = loops.size();
-  api->group_.memory = options.memory.get();
+  api->group_.memory = memory;
   for (rpc::EventLoop* const loop : loops) {
     api->servers_.push_back(std::make_unique<MethodServer>(
         api->methods_, loop, options.max_request_bytes + kReceiveOverheadBytes, take_plain,

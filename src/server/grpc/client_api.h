@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
 #include "server/api/methods.h"
@@ -22,14 +23,12 @@ class ClientApi {
   // Binds the addresses and serves on `loops`. Returns kUnavailable if an address can't be bound,
   // and names it. `certificates` may be null if no URL is https. `take_http1` gets the clients that
   // speak HTTP/1, and `take_plain` the other requests that are not gRPC. `connections` limits the connections.
-  // `methods`, `loops`, `certificates` and `connections` must outlive the result.
-  static StatusOr<std::unique_ptr<ClientApi>> Start(const ServerOptions& options,
-                                                    const tls::CertificateFiles* certificates,
-                                                    const Methods& methods,
-                                                    const std::vector<rpc::EventLoop*>& loops,
-                                                    ConnectionLimit* connections,
-                                                    ConnectionAcceptor::Take take_http1,
-                                                    TakePlainRequest take_plain);
+  // `memory`, `methods`, `loops`, `certificates` and `connections` must outlive the result.
+  static StatusOr<std::unique_ptr<ClientApi>> Start(
+      const ServerOptions& options, MemoryBudget* memory, const tls::CertificateFiles* certificates,
+      const Methods& methods, const std::vector<rpc::EventLoop*>& loops,
+      ConnectionLimit* connections, ConnectionAcceptor::Take take_http1,
+      TakePlainRequest take_plain);
 
   // Sets what grpc.health.v1 answers. Thread-safe.
   void SetServing(bool serving) { health_.SetServing(serving); }

@@ -468,7 +468,7 @@ class ApiHandler : public HttpHandler {
   const SiteGuard guard_;
 };
 
-HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
+HttpLimits LimitsFor(const ServerOptions& options, MemoryBudget* memory, size_t connections) {
   // In JSON, base64 takes a third more than the bytes, and the fields' names take some.
   constexpr size_t kJsonOverheadBytes = 512 << 10;
   // Leaves descriptors for the requests that don't stay. With few, the node's own files count too.
@@ -478,7 +478,7 @@ HttpLimits LimitsFor(const ServerOptions& options, size_t connections) {
           .connections = connections,
           .requests = options.max_http_requests,
           .streams = std::min<size_t>(options.max_http_watches, streams_max),
-          .memory = options.memory.get()};
+          .memory = memory};
 }
 
 Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) {
@@ -491,6 +491,7 @@ Status InFlag(const std::string& flag, const StatusOr<std::vector<int>>& ports) 
 HttpApi::HttpApi() = default;
 
 StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
+                                                  MemoryBudget* memory,
                                                   const DescriptorShares& descriptors,
                                                   const tls::CertificateFiles* certificates,
                                                   NodeApi* api,
@@ -501,7 +502,7 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   const int connections = std::max(descriptors.clients_end / 8 * 7, kHttpConnectionsMin);
   http->api_handler_ = std::make_unique<ApiHandler>(Serves::kAll, options, api, metrics);
   http->api_ =
-      std::make_unique<HttpPorts>(LimitsFor(options, connections), http->api_handler_.get(),
+      std::make_unique<HttpPorts>(LimitsFor(options, memory, connections), http->api_handler_.get(),
                                   descriptors.http_end, certificates);
   RAFTKV_RETURN_IF_ERROR(
       InFlag("--listen-http-urls",
@@ -518,7 +519,7 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   if (options.listen_metrics_urls.empty()) return http;
   http->health_handler_ = std::make_unique<ApiHandler>(Serves::kHealthOnly, options, api, metrics);
   http->health_ = std::make_unique<HttpPorts>(
-      LimitsFor(options, std::max(connections / 8, kMonitorConnectionsMin)),
+      LimitsFor(options, memory, std::max(connections / 8, kMonitorConnectionsMin)),
       http->health_handler_.get(), descriptors.monitors_end, certificates);
   RAFTKV_RETURN_IF_ERROR(
       InFlag("--listen-metrics-urls",

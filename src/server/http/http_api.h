@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
@@ -15,10 +16,11 @@ namespace raftkv::server {
 
 class HttpApi {
  public:
-  // Binds the addresses and starts to serve. `certificates` must outlive the result; they may be
-  // null if no URL is https. `metrics` returns the text of /metrics. Returns kUnavailable if an
-  // address can't be bound.
+  // Binds the addresses and starts to serve. `memory` and `certificates` must outlive the result.
+  // The latter may be null if no URL is https. `metrics` returns the text of /metrics. Returns
+  // kUnavailable if an address can't be bound.
   static StatusOr<std::unique_ptr<HttpApi>> Start(const ServerOptions& options,
+                                                  MemoryBudget* memory,
                                                   const DescriptorShares& descriptors,
                                                   const tls::CertificateFiles* certificates,
                                                   NodeApi* api,

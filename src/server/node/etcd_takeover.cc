@@ -45,20 +45,20 @@ bool IsEtcdLearner(const Origin& origin, NodeId id) {
 }
 
 // As etcd does at a restart, this ignores what the flags say about the cluster.
-Status AdoptOrigin(const Origin& origin, ServerOptions* options) {
-  options->etcd_origin = origin.SerializeAsString();
-  options->cluster_id = ClusterId(origin.cluster());
-  options->id = NodeId(origin.member());
-  options->initial_cluster.clear();
+Status AdoptOrigin(const Origin& origin, MemberIdentity* identity) {
+  identity->etcd_origin = origin.SerializeAsString();
+  identity->cluster_id = ClusterId(origin.cluster());
+  identity->id = NodeId(origin.member());
+  identity->initial_cluster.clear();
   for (const etcd::pb::Member& member : origin.members()) {
     std::vector<Url> urls;
     for (const std::string& text : member.peer_urls()) {
       RAFTKV_ASSIGN_OR_RETURN(urls.emplace_back(), ParseListenUrl(text));
     }
-    options->initial_cluster.push_back({etcd::NameOfMember(origin, member.id()),
-                                        NodeId(member.id()),
-                                        urls.at(0),
-                                        {urls.begin() + 1, urls.end()}});
+    identity->initial_cluster.push_back({etcd::NameOfMember(origin, member.id()),
+                                         NodeId(member.id()),
+                                         urls.at(0),
+                                         {urls.begin() + 1, urls.end()}});
   }
   return Status::Ok();
 }
@@ -111,9 +111,11 @@ Status CheckEtcdFilesAreOld(const std::string& etcd_path, const std::string& own
 // Carries out the first start on etcd's directory. Each step can be repeated after a kill.
 class Takeover {
  public:
-  Takeover(ServerOptions* options, std::string own_path, const std::stop_token& stop)
+  Takeover(const ServerOptions& options, MemberIdentity* identity, std::string own_path,
+           const std::stop_token& stop)
       : options_(options),
-        etcd_path_(options->data_dir),
+        identity_(identity),
+        etcd_path_(identity->data_dir),
         own_path_(std::move(own_path)),
         converting_(own_path_ + "/" + kConvertingFolder),
         stop_(stop),
@@ -130,9 +132,8 @@ class Takeover {
 
   Status Run(const NodeCertificates& certificates) {
     LogInfo("converting etcd's data in {}; its files are only read", etcd_path_);
-    RAFTKV_ASSIGN_OR_RETURN(
-        const etcd::DataDirectory directory,
-        etcd::OpenDataDirectory(etcd_path_, options_->etcd_wal_dir, &progress_));
+    RAFTKV_ASSIGN_OR_RETURN(const etcd::DataDirectory directory,
+                            etcd::OpenDataDirectory(etcd_path_, options_.etcd_wal_dir, &progress_));
     RAFTKV_RETURN_IF_ERROR(Describe(directory));
     RAFTKV_RETURN_IF_ERROR(CheckNotConvertedBefore());
     RAFTKV_ASSIGN_OR_RETURN(const size_t v2_keys,
@@ -191,15 +192,15 @@ class Takeover {
     if (votes) {
       RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(converting_));
       RAFTKV_ASSIGN_OR_RETURN(const Origin converted,
-                              etcd::Convert(directory, options_->name, engine_, &progress_));
+                              etcd::Convert(directory, options_.name, engine_, &progress_));
       origin_.MergeFrom(converted);
       LogEvent(EventKind::kStorage, LogLevel::kInfo,
                "converted etcd's data revision={} replayed_entries={}", converted.revision(),
                directory.Tail().size());
     }
     RAFTKV_RETURN_IF_ERROR(StoreOrigin());
-    options_->data_dir = own_path_;
-    RAFTKV_RETURN_IF_ERROR(AdoptOrigin(origin_, options_));
+    identity_->data_dir = own_path_;
+    RAFTKV_RETURN_IF_ERROR(AdoptOrigin(origin_, identity_));
     if (!votes) return BeginEmpty();
     RAFTKV_ASSIGN_OR_RETURN(const Origin chosen, Agree(certificates));
     if (chosen.state_digest() != origin_.state_digest()) {
@@ -235,13 +236,13 @@ class Takeover {
   }
 
   StatusOr<Origin> Agree(const NodeCertificates& certificates) const {
-    FirstStartOptions first = MakeFirstStartOptions(*options_, certificates);
+    FirstStartOptions first = MakeFirstStartOptions(options_, *identity_, certificates);
     std::erase_if(first.members, [this](const MemberOptions& member) {
       return IsEtcdLearner(origin_, member.id);
     });
     Origin chosen = origin_;
-    if (first.members.size() == 1 || options_->forces_new_cluster) return chosen;
-    first.etcd_origin = options_->etcd_origin;
+    if (first.members.size() == 1 || options_.forces_new_cluster) return chosen;
+    first.etcd_origin = identity_->etcd_origin;
     first.take_origins = [&](const std::map<NodeId, std::string>& others) -> Status {
       std::vector<Origin> origins{origin_};
       for (const auto& [id, other] : others) {
@@ -281,11 +282,12 @@ class Takeover {
     store::EngineOptions engine;
     engine.path = datadir::DatabasePath(own_path_);
     const store::NodeIdentity identity{
-        .cluster = options_->cluster_id, .node = options_->id, .node_name = options_->name};
+        .cluster = identity_->cluster_id, .node = identity_->id, .node_name = options_.name};
     return store::Engine::Bootstrap(engine, identity, wal::LogStore::BootstrapRecords({}));
   }
 
-  ServerOptions* const options_;
+  const ServerOptions& options_;
+  MemberIdentity* const identity_;
   const std::string etcd_path_;
   const std::string own_path_;
   const std::string converting_;
@@ -302,13 +304,13 @@ std::string OwnFolder(const std::string& given) {
 
 }  // namespace
 
-Status ConvertEtcdData(ServerOptions* options, const NodeCertificates& certificates,
-                       const std::stop_token& stop) {
-  return Takeover(options, OwnFolder(options->data_dir), stop).Run(certificates);
+Status ConvertEtcdData(const ServerOptions& options, MemberIdentity* identity,
+                       const NodeCertificates& certificates, const std::stop_token& stop) {
+  return Takeover(options, identity, OwnFolder(identity->data_dir), stop).Run(certificates);
 }
 
-StatusOr<bool> LookForEtcdData(ServerOptions* options) {
-  const std::string given = options->data_dir;
+StatusOr<bool> LookForEtcdData(MemberIdentity* identity) {
+  const std::string given = identity->data_dir;
   if (Exists(datadir::DatabasePath(given)) && etcd::HasEtcdFiles(given)) {
     return Status{Code::kFailedPrecondition, "etcd's files (" + given +
                                                  "/member) were put beside raftkv's data. To go on "
@@ -333,8 +335,8 @@ StatusOr<bool> LookForEtcdData(ServerOptions* options) {
   }
   RAFTKV_RETURN_IF_ERROR(CheckEtcdFilesAreOld(given, own, *origin));
   RAFTKV_RETURN_IF_ERROR(store::RemoveTree(own + "/" + kConvertingFolder));  // after a kill
-  options->data_dir = own;
-  RAFTKV_RETURN_IF_ERROR(AdoptOrigin(*origin, options));
+  identity->data_dir = own;
+  RAFTKV_RETURN_IF_ERROR(AdoptOrigin(*origin, identity));
   return false;
 }
 

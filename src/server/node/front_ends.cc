@@ -28,6 +28,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
                      Member* member, NodeApi* api, RecoveryWatch* recovery, Tokens* tokens,
                      Metrics* metrics)
     : options_(options),
+      identity_(member->identity()),
       descriptors_(descriptors),
       member_(member),
       api_(api),
@@ -35,7 +36,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
       tokens_(tokens),
       metrics_(metrics),
       peer_connections_("peer", descriptors.peers_end),
-      client_connections_("client", descriptors.clients_end, options.memory.get()) {
+      client_connections_("client", descriptors.clients_end, member->memory()) {
   AddMetrics(metrics, "client", &client_connections_);
   AddMetrics(metrics, "peer", &peer_connections_);
   metrics->AddFamilies(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
@@ -45,7 +46,7 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
   metrics->SetGauge("etcd_cluster_version", "1, with the first two numbers of that version", 1,
                     {{"cluster_version", version.substr(0, version.rfind('.'))}});
   metrics->SetGauge("etcd_server_id", "1, with this member's id", 1,
-                    {{"server_id", fmt::format("{:x}", options.id.value())}});
+                    {{"server_id", fmt::format("{:x}", identity_.id.value())}});
 }
 
 Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
@@ -55,19 +56,20 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
   handlers.caller_rules.on_other_history = [this] {
     recovery_->supervisor().OnRefusal(/*is_left_out=*/false);
   };
-  peer_service_ = std::make_unique<PeerService>(PeerCluster(options_.cluster_id, options_.history),
-                                                options_.id, std::move(handlers));
+  peer_service_ = std::make_unique<PeerService>(
+      PeerCluster(identity_.cluster_id, identity_.history), identity_.id, std::move(handlers));
   RAFTKV_RETURN_IF_ERROR(peer_service_->Listen(options_.listen_peer_urls, event_loop,
                                                &peer_connections_, certificates.peer_tls));
   const tls::CertificateFiles* for_clients = certificates.client.own.get();
-  RAFTKV_ASSIGN_OR_RETURN(http_api_, HttpApi::Start(options_, descriptors_, for_clients, api_,
-                                                    [this] { return metrics_->Text(); }));
   RAFTKV_ASSIGN_OR_RETURN(
-      client_api_,
-      ClientApi::Start(
-          options_, for_clients, api_->methods(), client_loops, &client_connections_,
-          std::bind_front(&HttpServer::Take, http_api_->server(), /*at_client_port=*/true),
-          http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
+      http_api_, HttpApi::Start(options_, member_->memory(), descriptors_, for_clients, api_,
+                                [this] { return metrics_->Text(); }));
+  RAFTKV_ASSIGN_OR_RETURN(
+      client_api_, ClientApi::Start(options_, member_->memory(), for_clients, api_->methods(),
+                                    client_loops, &client_connections_,
+                                    std::bind_front(&HttpServer::Take, http_api_->server(),
+                                                    /*at_client_port=*/true),
+                                    http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
   metrics_->Add([clients = client_api_.get()](Metrics* out) {
     out->SetCounter("raftkv_grpc_received_bytes_total", "Bytes of gRPC messages from clients",
                     clients->Bytes(&rpc::Traffic::received));
@@ -102,11 +104,11 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
   };
   // Reads the record now, because the event loop, which answers, must not wait for the disk.
   StatusOr<std::unique_ptr<wal::FirstStart>> first =
-      wal::FirstStart::OfStarted(options_.data_dir + "/" + wal::kFirstStartFile);
+      wal::FirstStart::OfStarted(identity_.data_dir + "/" + wal::kFirstStartFile);
   if (first.ok()) {
     first_start_ = *std::move(first);
     handlers.first_start = [this](NodeId asker) { return first_start_->Answer(asker); };
-    handlers.etcd_origin = options_.etcd_origin;
+    handlers.etcd_origin = identity_.etcd_origin;
   } else {
     // Without this handler, a member that starts for the first time is told that it has run before.
     LogWarning("{}", first.status().message());
@@ -127,7 +129,7 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
 void FrontEnds::Heal(const peer::v1::HealRequest& request,
                      const std::function<void(Status)>& done) {
   const StatusOr<ClusterHistory> meant = DecodeClusterHistory(request.history());
-  if (meant.ok() && AreDifferent(*meant, NodeId(), options_.history->Get(), options_.id)) {
+  if (meant.ok() && AreDifferent(*meant, NodeId(), identity_.history->Get(), identity_.id)) {
     return done({Code::kUnavailable, "it holds another history than the caller means to join"});
   }
   HealRequest heal{{request.peer_urls().begin(), request.peer_urls().end()},
@@ -162,9 +164,9 @@ void FrontEnds::AnswerMembers(const PeerHandlers::MembersDone& done) {
 JoinedCluster FrontEnds::KnownCluster() const {
   const RaftStatus status = member_->raft_loop().status();
   JoinedCluster cluster;
-  cluster.cluster = options_.cluster_id;
-  cluster.history = options_.history->Get();
-  cluster.self = options_.id;
+  cluster.cluster = identity_.cluster_id;
+  cluster.history = identity_.history->Get();
+  cluster.self = identity_.id;
   cluster.leader = status.leader;
   if (status.membership == nullptr) return cluster;
   for (const etcdserverpb::Member& member : api_->cluster().Describe(*status.membership)) {

@@ -54,6 +54,7 @@ class FrontEnds {
   JoinedCluster KnownCluster() const;
 
   const ServerOptions& options_;
+  const MemberIdentity& identity_;
   const DescriptorShares descriptors_;
   Member* const member_;
   NodeApi* const api_;

@@ -47,32 +47,35 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
                            Tokens* tokens, const Dialer& peers, backup::Place* backup_place,
                            Metrics* metrics)
     : options_(options),
+      identity_(member->identity()),
       member_(member),
       api_(api),
       peers_(peers),
       metrics_(metrics),
-      backups_(member->engine(), options.data_dir, options.memory.get()),
+      backups_(member->engine(), identity_.data_dir, member->memory()),
       space_(options.free_space_reserve_bytes, HooksForSpace()),
-      timekeeper_(options.id, HooksForTimekeeper()),
+      timekeeper_(identity_.id, HooksForTimekeeper()),
       upkeep_(OptionsForUpkeep(options), HooksForUpkeep()),
       merges_({options.free_space_reserve_bytes, options.defrag_rate_bytes, options.memtable_bytes},
               member->engine(), member->state(), &member->apply_loop(), &space_, &upkeep_),
       migration_(options.free_space_reserve_bytes, HooksForMigration()),
-      replica_check_(options.id, std::chrono::seconds(options.corrupt_check_time_s),
+      replica_check_(identity_.id, std::chrono::seconds(options.corrupt_check_time_s),
                      HooksForReplicaCheck()),
       auto_compactor_(options.auto_compaction, HooksForAutoCompactor()),
       key_counter_(member->state(), &member->background(), metrics),
       token_use_sync_(OptionsForTokenUses(), tokens),
-      memory_(options, member->engine(), member->state(), tokens) {
+      memory_(options, member->memory(), member->engine(), member->state(), tokens) {
   if (options.max_sessions || options.session_ttl_ms) {
     session_limits_.emplace(options.max_sessions, options.session_ttl_ms, HooksForSessionLimits());
   }
   if (backup_place != nullptr) {
     const datadir::Recovered& recovered = member->recovered();
     continuous_backup_.emplace(
-        options, ContinuousBackup::Parts{backup_place, member->engine(), member->state(),
-                                         recovered.log_store.get(), recovered.log.bytes,
-                                         &member->raft_loop(), &member->transport(), &space_});
+        options, identity_,
+        ContinuousBackup::Parts{backup_place, member->engine(), member->state(),
+                                recovered.log_store.get(), recovered.log.bytes,
+                                &member->raft_loop(), &member->transport(), &space_,
+                                member->memory()});
     AddMetrics(metrics, &*continuous_backup_, options.backup);
     api->cluster().SetAskForCopy(
         [this](uint64_t id) { return continuous_backup_->AskForCopy(id); });
@@ -121,7 +124,7 @@ void Housekeeping::OnNotes(NodeId from, const peer::v1::Notes& notes) {
 }
 
 void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
-  report->set_history(EncodeClusterHistory(options_.history->Get()));
+  report->set_history(EncodeClusterHistory(identity_.history->Get()));
   if (const auto location = backup::S3LocationOf(options_.backup.to)) {
     raftkvpb::BackupBucket* const s3 = report->mutable_backup_s3();
     s3->set_bucket(location->bucket);
@@ -178,7 +181,7 @@ void Housekeeping::KeepTime() {
   view.wall_ms = static_cast<int64_t>(WallClockMs());
   if (raft.clock.known()) view.cluster_ms = raft.clock.Read(view.now);
   timekeeper_.Step(view);
-  if (view.leader == options_.id && view.term_start.term == view.term) {
+  if (view.leader == identity_.id && view.term_start.term == view.term) {
     api_->cluster().NameHistory(view.term);
   }
 }
@@ -247,9 +250,11 @@ SpaceWatchHooks Housekeeping::HooksForSpace() {
   hooks.free_bytes = [this] { return member_->engine()->FreeBytes(); };
   hooks.unflushed_bytes = [this] { return member_->engine()->MemtableBytes(); };
   hooks.bytes_applied = [this] { return member_->raft_loop().bytes_applied(); };
-  hooks.alarm_is_raised = [this] { return api_->alarms().Has(options_.id, etcdserverpb::NOSPACE); };
+  hooks.alarm_is_raised = [this] {
+    return api_->alarms().Has(identity_.id, etcdserverpb::NOSPACE);
+  };
   hooks.change_alarm = [this](bool raise) {
-    api_->maintenance().ProposeAlarm(options_.id, etcdserverpb::NOSPACE, raise);
+    api_->maintenance().ProposeAlarm(identity_.id, etcdserverpb::NOSPACE, raise);
   };
   return hooks;
 }
@@ -271,7 +276,7 @@ ReplicaCheckHooks Housekeeping::HooksForReplicaCheck() {
   hooks.leads = [this] { return member_->raft_loop().status().role == raft::Role::kLeader; };
   hooks.others = [this] {
     std::set<NodeId> members = member_->raft_loop().status().membership->All();
-    members.erase(options_.id);
+    members.erase(identity_.id);
     return members;
   };
   hooks.hash_own = [this]() -> StatusOr<HashKvAnswer> {
@@ -283,7 +288,7 @@ ReplicaCheckHooks Housekeeping::HooksForReplicaCheck() {
     const std::optional<Url> url = member_->transport().AddressOf(id);
     if (!url) return Status(Code::kUnavailable, "its address is not known");
     HashKvQuestion question{
-        {options_.cluster_id, options_.history}, options_.id, id, *url, revision};
+        {identity_.cluster_id, identity_.history}, identity_.id, id, *url, revision};
     question.dialer = peers_;
     return AskHashKv(question, [this] { return stopping_.load(); });
   };
@@ -361,17 +366,17 @@ UpkeepHooks Housekeeping::HooksForUpkeep() {
 }
 
 TokenUseSync::Options Housekeeping::OptionsForTokenUses() {
-  TokenUseSync::Options options{options_.data_dir,
+  TokenUseSync::Options options{identity_.data_dir,
                                 options_.auth.token_ttl,
-                                {options_.cluster_id, options_.history},
-                                options_.id,
+                                {identity_.cluster_id, identity_.history},
+                                identity_.id,
                                 peers_};
   options.auth_is_on = [this] { return member_->state()->auth()->enabled(); };
   options.other_members = [this] {
     std::map<NodeId, Url> others;
     for (const NodeId id : api_->cluster().AppliedConfiguration().All()) {
       const std::optional<Url> url = member_->transport().AddressOf(id);
-      if (id != options_.id && url) others.emplace(id, *url);
+      if (id != identity_.id && url) others.emplace(id, *url);
     }
     return others;
   };

@@ -75,6 +75,7 @@ class Housekeeping {
   void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
 
   const ServerOptions& options_;
+  const MemberIdentity& identity_;
   Member* const member_;
   NodeApi* const api_;
   const Dialer& peers_;

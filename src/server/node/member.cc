@@ -17,10 +17,10 @@
 namespace raftkv::server {
 namespace {
 
-std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
+std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options, NodeId self,
                                      const datadir::Recovered& recovered, Index commit) {
   raft::Options raft_options;
-  raft_options.id = options.id;
+  raft_options.id = self;
   raft_options.run = recovered.fence->run();
   raft_options.heartbeat_ticks = 1;
   raft_options.defer_commit = true;
@@ -31,14 +31,14 @@ std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options,
   return std::make_unique<raft::Core>(raft_options, state, *recovered.log_store, Rng(RandomId()));
 }
 
-RaftLoopOptions OptionsForRaft(const ServerOptions& options) {
+RaftLoopOptions OptionsForRaft(const ServerOptions& options, MemoryBudget* memory) {
   RaftLoopOptions loop;
   loop.tick = std::chrono::milliseconds(options.heartbeat_interval_ms);
   loop.request_timeout = std::chrono::milliseconds(options.RequestTimeoutMs());
   loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
   loop.inflight_max = options.max_inflight_requests;
   loop.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
-  loop.memory = options.memory.get();
+  loop.memory = memory;
   return loop;
 }
 
@@ -49,11 +49,12 @@ LeaseMemberOptions OptionsForLeases(const ServerOptions& options) {
   return leases;
 }
 
-SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options, const Dialer& dialer,
+SnapshotSenderOptions OptionsForSnapshots(const ServerOptions& options,
+                                          const MemberIdentity& identity, const Dialer& dialer,
                                           const Transport* transport) {
   SnapshotSenderOptions sender;
-  sender.cluster = {options.cluster_id, options.history};
-  sender.self = options.id;
+  sender.cluster = {identity.cluster_id, identity.history};
+  sender.self = identity.id;
   sender.advertise_url = options.initial_advertise_peer_urls[0].ToString();
   sender.dialer = dialer;
   sender.rate_bytes = options.snapshot_rate_bytes;
@@ -80,10 +81,13 @@ std::function<void(uint64_t)> ObserveSyncs(Metrics* metrics, MemberListener* lis
 
 }  // namespace
 
-Member::Member(const ServerOptions& options, const datadir::Directory& data,
-               wal::CommitNote commit_note, const PortCertificates& peer_certificates,
-               rpc::EventLoop* event_loop, Metrics* metrics, MemberListener* listener)
+Member::Member(const ServerOptions& options, const MemberIdentity& identity, MemoryBudget* memory,
+               const datadir::Directory& data, wal::CommitNote commit_note,
+               const PortCertificates& peer_certificates, rpc::EventLoop* event_loop,
+               Metrics* metrics, MemberListener* listener)
     : options_(options),
+      identity_(identity),
+      memory_(memory),
       data_(data),
       event_loop_(event_loop),
       metrics_(metrics),
@@ -95,15 +99,16 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       replay_to_(std::max(replay_from_, commit_note_.commit())),
       apply_loop_(state(), {.before_batch = std::bind_front(&Member::NoteCommit, this)},
                   std::bind_front(&Member::OnApplied, this)),
-      transport_({options.cluster_id, options.history}, options.id, options.initial_cluster,
+      transport_({identity.cluster_id, identity.history}, identity.id, identity.initial_cluster,
                  event_loop, options.initial_advertise_peer_urls[0].ToString(),
                  std::bind_front(&MemberListener::OnRefused, listener),
                  peer_certificates.to_show.get()),
       range_readers_(options.threads.pool(), "range-reader"),
-      lanes_(&range_readers_, {.turns = options.threads.scans()}, options.memory.get()),
+      lanes_(&range_readers_, {.turns = options.threads.scans()}, memory),
       readers_(options.threads.pool(), "reader"),
       background_(1, "background"),
-      raft_loop_(OptionsForRaft(options), MakeCore(options, recovered(), commit_note_.commit()),
+      raft_loop_(OptionsForRaft(options, memory),
+                 MakeCore(options, identity.id, recovered(), commit_note_.commit()),
                  recovered().summary, &transport_, &apply_loop_, HooksForRaft()),
       log_writer_(engine(), recovered().log_store.get(), recovered().fence.get(),
                   std::bind_front(&Member::OnSynced, this), ObserveSyncs(metrics, listener),
@@ -111,8 +116,8 @@ Member::Member(const ServerOptions& options, const datadir::Directory& data,
       lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
                   HooksForLeases()),
       snapshot_sender_(
-          OptionsForSnapshots(options, peer_certificates.dialer, &transport_),
-          StoreChunkSource(engine(), options.data_dir + "/" + kOutgoingSnapshotFolder, state()),
+          OptionsForSnapshots(options, identity, peer_certificates.dialer, &transport_),
+          StoreChunkSource(engine(), identity.data_dir + "/" + kOutgoingSnapshotFolder, state()),
           std::bind_front(&Transport::AddressOf, &transport_),
           std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
   raft_loop_.SetLogWriter(&log_writer_);
@@ -167,7 +172,7 @@ Status Member::Start() {
   lease_loop_.Start();
   RAFTKV_ASSIGN_OR_RETURN(
       snapshot_receiver_,
-      SnapshotReceiver::Start(options_.data_dir + "/" + kIncomingSnapshotFolder,
+      SnapshotReceiver::Start(identity_.data_dir + "/" + kIncomingSnapshotFolder,
                               StoreChunkSink(engine()),
                               std::bind_front(&Member::OnSnapshotReceived, this)));
   AddMetrics(metrics_, snapshot_receiver_.get());

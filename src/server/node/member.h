@@ -8,11 +8,13 @@
 #include <span>
 #include <string>
 
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "datadir/open.h"
 #include "rpc/event_loop.h"
 #include "server/api/read_lanes.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/loop/lease_loop.h"
 #include "server/loop/raft_loop.h"
@@ -57,7 +59,8 @@ class MemberListener {
 class Member {
  public:
   // Call RecordStart on `data` first. All arguments must outlive the member.
-  Member(const ServerOptions& options, const datadir::Directory& data, wal::CommitNote commit_note,
+  Member(const ServerOptions& options, const MemberIdentity& identity, MemoryBudget* memory,
+         const datadir::Directory& data, wal::CommitNote commit_note,
          const PortCertificates& peer_certificates, rpc::EventLoop* event_loop, Metrics* metrics,
          MemberListener* listener);
 
@@ -75,6 +78,8 @@ class Member {
   // Stops all threads. Idempotent.
   void Stop();
 
+  const MemberIdentity& identity() const { return identity_; }
+  MemoryBudget* memory() const { return memory_; }
   const datadir::Recovered& recovered() const { return data_.recovered; }
   store::Engine* engine() const { return data_.engine.get(); }
   store::KvStore* state() const { return data_.recovered.kv_store.get(); }
@@ -105,6 +110,8 @@ class Member {
   void OnSnapshotReceived(NodeId from, Term term, raft::SnapshotMeta snapshot);
 
   const ServerOptions& options_;
+  const MemberIdentity& identity_;
+  MemoryBudget* const memory_;
   const datadir::Directory& data_;
   rpc::EventLoop* const event_loop_;
   Metrics* const metrics_;
@@ -121,7 +128,7 @@ class Member {
 
   store::ApplyLoop apply_loop_;
   Transport transport_;
-  SpillSpace spill_{options_.data_dir, options_.free_space_reserve_bytes,
+  SpillSpace spill_{identity_.data_dir, options_.free_space_reserve_bytes,
                     [this] { return engine()->FreeBytes(); }};
   WorkerPool range_readers_;
   ReadLanes lanes_;

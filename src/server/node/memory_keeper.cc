@@ -9,14 +9,20 @@
 
 namespace raftkv::server {
 
-MemoryKeeper::MemoryKeeper(const ServerOptions& options, store::Engine* engine,
-                           store::KvStore* state, Tokens* tokens)
+MemoryBudget FirstMemoryBudget(const ServerOptions& options) {
+  (void)HeldMemoryBytes();  // opens its file
+  const MemoryPlan plan = options.FirstMemoryPlan();
+  return MemoryBudget(plan.limit_bytes, plan.cache_bytes(), HeldMemoryBytes);
+}
+
+MemoryKeeper::MemoryKeeper(const ServerOptions& options, MemoryBudget* budget,
+                           store::Engine* engine, store::KvStore* state, Tokens* tokens)
     : options_(options),
-      budget_(options.memory.get()),
+      budget_(budget),
       engine_(engine),
       state_(state),
       tokens_(tokens),
-      planner_(PlanMemory(options.memory_flags, options.system_memory_bytes)),
+      planner_(options.FirstMemoryPlan()),
       system_limit_bytes_(options.system_memory_bytes) {}
 
 void MemoryKeeper::Step(MemoryPlanner::Time now) {

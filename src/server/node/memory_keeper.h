@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "common/machine/memory_budget.h"
 #include "common/machine/memory_plan.h"
 #include "common/worker_pool.h"
 #include "server/auth/tokens.h"
@@ -16,11 +17,14 @@
 
 namespace raftkv::server {
 
+// Returns the budget that a node starts with.
+MemoryBudget FirstMemoryBudget(const ServerOptions& options);
+
 class MemoryKeeper {
  public:
   // All arguments must outlive this object.
-  MemoryKeeper(const ServerOptions& options, store::Engine* engine, store::KvStore* state,
-               Tokens* tokens);
+  MemoryKeeper(const ServerOptions& options, MemoryBudget* budget, store::Engine* engine,
+               store::KvStore* state, Tokens* tokens);
 
   // Call it several times a second, on one thread. It does not wait for the disk.
   void Step(MemoryPlanner::Time now);

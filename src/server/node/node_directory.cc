@@ -25,12 +25,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-store::EngineOptions MakeEngineOptions(const ServerOptions& options, int tables_max) {
+store::EngineOptions MakeEngineOptions(const ServerOptions& options, const MemoryBudget& memory,
+                                       int tables_max) {
   store::EngineOptions engine;
   engine.block_cache_bytes = options.block_cache_bytes;
   engine.kv_memtable_bytes = options.memtable_bytes;
   engine.log_memtable_bytes = options.log_memtable_bytes;
-  engine.scan_buffers_bytes = options.memory->ForBuffer(store::kScanBuffersBytes);
+  engine.scan_buffers_bytes = memory.ForBuffer(store::kScanBuffersBytes);
   engine.wal_bytes_max = options.wal_bytes_max;
   engine.open_tables_max = tables_max;
   engine.reserve_bytes = options.free_space_reserve_bytes;
@@ -67,10 +68,10 @@ start::Urls UrlTexts(const std::vector<Url>& urls) {
   return texts;
 }
 
-start::Flags StartFlags(const ServerOptions& options) {
-  start::Flags flags{options.name, options.data_dir, UrlTexts(options.initial_advertise_peer_urls),
-                     options.cluster_id, options.id};
-  for (const MemberOptions& member : options.initial_cluster) {
+start::Flags StartFlags(const ServerOptions& options, const MemberIdentity& identity) {
+  start::Flags flags{options.name, identity.data_dir, UrlTexts(options.initial_advertise_peer_urls),
+                     identity.cluster_id, identity.id};
+  for (const MemberOptions& member : identity.initial_cluster) {
     flags.members.push_back({member.id, member.name, UrlTexts(member.peer_urls())});
   }
   if (options.join_existing) flags.state = start::InitialState::kExisting;
@@ -84,57 +85,59 @@ start::Flags StartFlags(const ServerOptions& options) {
 
 class MachineHost final : public start::StartHost {
  public:
-  MachineHost(ServerOptions* options, const NodeCertificates& certificates,
-              backup::Place* backup_place, std::stop_token stop)
+  MachineHost(const ServerOptions& options, MemberIdentity* identity,
+              const NodeCertificates& certificates, backup::Place* backup_place,
+              std::stop_token stop)
       : options_(options),
+        identity_(identity),
         certificates_(certificates),
         backup_place_(backup_place),
         stop_(std::move(stop)) {}
 
   StatusOr<std::optional<start::Flags>> ClaimDirectory() override {
-    if (options_->etcd_origin.empty()) {
-      RAFTKV_ASSIGN_OR_RETURN(const bool is_of_etcd, LookForEtcdData(options_));
+    if (identity_->etcd_origin.empty()) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool is_of_etcd, LookForEtcdData(identity_));
       if (is_of_etcd) return std::optional<start::Flags>();
     }
     RAFTKV_RETURN_IF_ERROR(DiscoverMembers());
-    RAFTKV_RETURN_IF_ERROR(CheckNotForeign(*options_));
-    RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(options_->data_dir));
-    RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(options_->data_dir));
+    RAFTKV_RETURN_IF_ERROR(CheckNotForeign(identity_->data_dir, options_));
+    RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(identity_->data_dir));
+    RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(identity_->data_dir));
     // Without the database, a checkpoint may be all that is left of it.
-    if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(options_->data_dir));
-    if (options_->restores_if_empty && !HasDatabase())
-      report_.emplace(*options_, certificates_.client.own.get());
-    return std::optional(StartFlags(*options_));
+    if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(identity_->data_dir));
+    if (options_.restores_if_empty && !HasDatabase())
+      report_.emplace(options_, certificates_.client.own.get());
+    return std::optional(StartFlags(options_, *identity_));
   }
 
   Status ConvertEtcdData() override {
-    return server::ConvertEtcdData(options_, certificates_, stop_);
+    return server::ConvertEtcdData(options_, identity_, certificates_, stop_);
   }
 
   Status AnswerFounders(const wal::FirstStart* record) override {
     founders_.reset();
     if (record == nullptr) return Status::Ok();
-    const FirstStartOptions first = MakeFirstStartOptions(*options_, certificates_);
+    const FirstStartOptions first = MakeFirstStartOptions(options_, *identity_, certificates_);
     return founders_.emplace(first, record).Start(first);
   }
 
   start::Urls DiscoverPeers() override {
-    if (options_->discovery_srv.empty()) return {};
-    const StatusOr<std::vector<Url>> found = LookUpMembers(*options_);
+    if (options_.discovery_srv.empty()) return {};
+    const StatusOr<std::vector<Url>> found = LookUpMembers(options_);
     return found.ok() ? UrlTexts(*found) : start::Urls();
   }
 
   StatusOr<std::vector<std::string>> ListBackups() override {
     if (backup_place_ == nullptr) return std::vector<std::string>();
     start::Urls urls;
-    for (const MemberOptions& member : options_->initial_cluster) {
+    for (const MemberOptions& member : identity_->initial_cluster) {
       std::ranges::move(UrlTexts(member.peer_urls()), std::back_inserter(urls));
     }
-    return backup::FindBackupsOf(backup_place_, options_->cluster_id, urls);
+    return backup::FindBackupsOf(backup_place_, identity_->cluster_id, urls);
   }
 
   StatusOr<backup::Place*> ReachBackup() override {
-    RAFTKV_RETURN_IF_ERROR(CheckBackupDisk(options_->backup.to.place));
+    RAFTKV_RETURN_IF_ERROR(CheckBackupDisk(options_.backup.to.place));
     return backup_place_;
   }
 
@@ -150,22 +153,23 @@ class MachineHost final : public start::StartHost {
 
  private:
   bool HasDatabase() const {
-    return datadir::PathExists(datadir::DatabasePath(options_->data_dir));
+    return datadir::PathExists(datadir::DatabasePath(identity_->data_dir));
   }
 
   // Carries out --discovery-srv.
   Status DiscoverMembers() {
-    if (options_->discovery_srv.empty() || !options_->etcd_origin.empty()) return Status::Ok();
+    if (options_.discovery_srv.empty() || !identity_->etcd_origin.empty()) return Status::Ok();
     if (HasDatabase()) {
-      options_->initial_cluster.clear();  // the directory knows the members
+      identity_->initial_cluster.clear();  // the directory knows the members
       return Status::Ok();
     }
-    RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> urls, LookUpMembers(*options_));
-    LogInfo("found {} members in DNS domain={}", urls.size(), options_->discovery_srv);
-    return SetDiscoveredMembers(urls, options_);
+    RAFTKV_ASSIGN_OR_RETURN(const std::vector<Url> urls, LookUpMembers(options_));
+    LogInfo("found {} members in DNS domain={}", urls.size(), options_.discovery_srv);
+    return SetDiscoveredMembers(options_, urls, identity_);
   }
 
-  ServerOptions* const options_;
+  const ServerOptions& options_;
+  MemberIdentity* const identity_;
   const NodeCertificates& certificates_;
   backup::Place* const backup_place_;
   const std::stop_token stop_;
@@ -177,12 +181,13 @@ class MachineHost final : public start::StartHost {
 }  // namespace
 
 FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
+                                        const MemberIdentity& identity,
                                         const NodeCertificates& certificates) {
   FirstStartOptions first;
-  first.record_path = options.data_dir + "/" + wal::kFirstStartFile;
-  first.cluster = options.cluster_id;
-  first.self = options.id;
-  first.members = options.initial_cluster;
+  first.record_path = identity.data_dir + "/" + wal::kFirstStartFile;
+  first.cluster = identity.cluster_id;
+  first.self = identity.id;
+  first.members = identity.initial_cluster;
   first.listen_peer_urls = options.listen_peer_urls;
   first.tls = certificates.peer_tls;
   first.caller_rules = certificates.caller_rules;
@@ -190,34 +195,39 @@ FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
   return first;
 }
 
-StatusOr<NodeDirectory> OpenNodeDirectory(ServerOptions* options,
+StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options, const MemoryBudget& memory,
                                           const NodeCertificates& certificates, int tables_max,
                                           backup::Place* backup_place,
                                           const std::stop_token& stop) {
-  MachineHost host(options, certificates, backup_place, stop);
-  RecoveryCalls calls(*options, certificates.peer.dialer, certificates.client.dialer, stop);
-  start::Starter starter(&host, &calls, MakeEngineOptions(*options, tables_max), stop);
+  // The host corrects this guess from DNS or etcd's data, before the starter makes any call.
+  MemberIdentity identity{.cluster_id = options.derived_cluster_id,
+                          .id = options.derived_id,
+                          .data_dir = options.given_data_dir,
+                          .initial_cluster = options.given_members};
+  MachineHost host(options, &identity, certificates, backup_place, stop);
+  RecoveryCalls calls(identity, certificates.peer.dialer, certificates.client.dialer, stop);
+  start::Starter starter(&host, &calls, MakeEngineOptions(options, memory, tables_max), stop);
   const std::stop_callback cancel(stop, [backup_place] {
     if (backup_place != nullptr) backup_place->Cancel();
   });
   do {
     RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<start::Started> started, starter.Step());
     if (started == nullptr) continue;
-    options->id = started->standing.member;
-    options->cluster_id = started->standing.history.cluster;
-    options->history = std::make_shared<SharedHistory>(started->standing.history);
-    return NodeDirectory{host.TakeLock(), std::move(started)};
+    identity.id = started->standing.member;
+    identity.cluster_id = started->standing.history.cluster;
+    identity.history->Set(started->standing.history);
+    return NodeDirectory{host.TakeLock(), std::move(started), identity};
   } while (!WaitForStop(stop, std::chrono::milliseconds(start::Starter::kPauseMs)));
   return ErrStopRequested();
 }
 
-Status RecordStart(const ServerOptions& options, datadir::Directory* data) {
+Status RecordStart(const std::string& data_dir, datadir::Directory* data) {
   const auto begin = std::chrono::steady_clock::now();
   const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::system_clock::now().time_since_epoch());
   datadir::Recovered& recovered = data->recovered;
   RAFTKV_RETURN_IF_ERROR(
-      datadir::BeginRun(data->engine.get(), {options.data_dir}, now.count(), &recovered));
+      datadir::BeginRun(data->engine.get(), {data_dir}, now.count(), &recovered));
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   const wal::RecoveredLog& log = recovered.log;
   const Index applied = recovered.kv_store->applied().position.index;

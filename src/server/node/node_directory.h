@@ -6,8 +6,10 @@
 #include <string>
 
 #include "backup/place/place.h"
+#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "datadir/open.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/node/security.h"
 #include "server/peer/first_start_wait.h"
@@ -23,19 +25,21 @@ inline constexpr char kOutgoingSnapshotFolder[] = "snapshot.out";
 struct NodeDirectory {
   std::unique_ptr<store::DirectoryLock> lock;  // first, so that it is released last
   std::unique_ptr<start::Started> started;
+  MemberIdentity identity;
 };
 
 FirstStartOptions MakeFirstStartOptions(const ServerOptions& options,
+                                        const MemberIdentity& identity,
                                         const NodeCertificates& certificates);
 
 // Opens the directory and recovers the node's state. It may first found, join or recover a cluster,
-// and wait for other members. Afterwards `options` have the directory's ids and history. `tables_max`
-// limits the open tables. `backup_place` may be null. Returns kCancelled if `stop` interrupts it.
-StatusOr<NodeDirectory> OpenNodeDirectory(ServerOptions* options,
+// and wait for other members. `tables_max` limits the open tables. `backup_place` may be null.
+// Returns kCancelled if `stop` interrupts it.
+StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options, const MemoryBudget& memory,
                                           const NodeCertificates& certificates, int tables_max,
                                           backup::Place* backup_place, const std::stop_token& stop);
 
 // Records in the directory that the node runs from now on, and logs what was recovered.
-Status RecordStart(const ServerOptions& options, datadir::Directory* data);
+Status RecordStart(const std::string& data_dir, datadir::Directory* data);
 
 }  // namespace raftkv::server

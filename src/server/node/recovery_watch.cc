@@ -13,13 +13,13 @@
 
 namespace raftkv::server {
 
-RecoveryWatch::RecoveryWatch(const ServerOptions& options, const start::Started& started,
-                             Member* member, const NodeCertificates& certificates, Metrics* metrics,
+RecoveryWatch::RecoveryWatch(const start::Started& started, Member* member,
+                             const NodeCertificates& certificates, Metrics* metrics,
                              Restart restart)
-    : options_(options),
-      member_(member),
+    : member_(member),
       restart_(std::move(restart)),
-      calls_(options, certificates.peer.dialer, certificates.client.dialer, stop_.get_token()),
+      calls_(member->identity(), certificates.peer.dialer, certificates.client.dialer,
+             stop_.get_token()),
       supervisor_(started, this, &calls_, /*env=*/nullptr) {
   metrics->Add([this](Metrics* out) {
     const std::vector<start::Standing> foreign = supervisor_.ForeignNodes();
@@ -78,10 +78,11 @@ start::MemberView RecoveryWatch::View() const {
   const wal::RecoveredLog& log = member_->recovered().log;
   // Before the raft loop runs, its status is empty.
   if (raft.membership == nullptr) {
-    return {options_.history->Get(), log.membership, NodeId(), log.first, wal::EndOf(log)};
+    return {member_->identity().history->Get(), log.membership, NodeId(), log.first,
+            wal::EndOf(log)};
   }
-  return {options_.history->Get(),     *raft.membership, raft.leader,     raft.first,
-          {raft.last, raft.last_term}, raft.commit,      raft.held_by_all};
+  return {member_->identity().history->Get(), *raft.membership, raft.leader,     raft.first,
+          {raft.last, raft.last_term},        raft.commit,      raft.held_by_all};
 }
 
 bool RecoveryWatch::ConfirmMajority() {

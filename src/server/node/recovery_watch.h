@@ -7,7 +7,6 @@
 #include <thread>
 
 #include "monitor.pb.h"
-#include "server/config/options.h"
 #include "server/metrics/metrics.h"
 #include "server/node/member.h"
 #include "server/node/security.h"
@@ -23,8 +22,8 @@ class RecoveryWatch final : private start::RunningMember {
   using Restart = std::function<void(const std::string& reason)>;
 
   // All arguments must outlive this object.
-  RecoveryWatch(const ServerOptions& options, const start::Started& started, Member* member,
-                const NodeCertificates& certificates, Metrics* metrics, Restart restart);
+  RecoveryWatch(const start::Started& started, Member* member, const NodeCertificates& certificates,
+                Metrics* metrics, Restart restart);
   ~RecoveryWatch() override;
 
   void Start();
@@ -40,7 +39,6 @@ class RecoveryWatch final : private start::RunningMember {
   bool ConfirmMajority() override;
   void TransferLeadership(NodeId to) override;
 
-  const ServerOptions& options_;
   Member* const member_;
   const Restart restart_;
   std::stop_source stop_;

@@ -74,12 +74,12 @@ StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metric
   return certificates;
 }
 
-StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, Metrics* metrics) {
+StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
+                                            Metrics* metrics) {
   const AuthOptions& auth = options.auth;
   Authentication opened;
   if (!auth.audit_file.empty()) {
-    RAFTKV_ASSIGN_OR_RETURN(opened.audit,
-                            AuditLog::Open(auth.audit_file, auth.audit_level, options.id));
+    RAFTKV_ASSIGN_OR_RETURN(opened.audit, AuditLog::Open(auth.audit_file, auth.audit_level, self));
   }
   std::unique_ptr<Jwt> jwt;
   if (auth.jwt) {

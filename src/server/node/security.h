@@ -29,7 +29,8 @@ struct Authentication {
 // Reads the certificates, and warns of URLs that don't use them. Errors name the file.
 StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metrics* metrics);
 
-// Opens the audit log, and reads the keys for tokens. `options` must hold the node's real id.
-StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, Metrics* metrics);
+// Opens the audit log, and reads the keys for tokens.
+StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
+                                            Metrics* metrics);
 
 }  // namespace raftkv::server

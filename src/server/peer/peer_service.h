@@ -54,7 +54,7 @@ struct PeerHandlers {
   std::function<peer::v1::StandingResponse(const peer::v1::StandingRequest&)> standing;
   // Answers a member that starts for the first time.
   std::function<wal::FirstStartAnswer(NodeId asker)> first_start;
-  std::string etcd_origin;  // goes with each such answer; see ServerOptions
+  std::string etcd_origin;  // goes with each such answer; see MemberIdentity
   // Asks for the hash of this node's state. `done` is called once, on any thread. If the revision
   // is not available, it gets kOutOfRange and an answer without the hash.
   using HashKvDone = std::function<void(Status, const HashKvAnswer&)>;

@@ -125,7 +125,7 @@ start::Peer RecoveryCalls::AskAt(const std::string& text, const start::Questions
 Status RecoveryCalls::AskFounder(const Url& url, NodeId member, start::Peer* peer) const {
   RAFTKV_ASSIGN_OR_RETURN(
       const peer::v1::FirstStartResponse answer,
-      AskFirstStart(peers_, url, options_.cluster_id, options_.id, member, stop_));
+      AskFirstStart(peers_, url, identity_.cluster_id, identity_.id, member, stop_));
   peer->first_start = {answer.directory(), answer.started(), answer.asker_directory()};
   if (answer.restoring_directory() != 0) {
     peer->first_start = {answer.restoring_directory(), false, 0,

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "raft.pb.h"
-#include "server/config/options.h"
+#include "server/config/member_identity.h"
 #include "server/net/dialer.h"
 #include "start/surroundings.h"
 
@@ -21,9 +21,9 @@ start::Standing DecodeStanding(const peer::v1::StandingResponse& message);
 // The calls block, and end early if `stop` is requested. Thread-safe.
 class RecoveryCalls final : public start::Surroundings {
  public:
-  // `options` must outlive this object. The dialers are for peer URLs and for client URLs.
-  RecoveryCalls(const ServerOptions& options, Dialer peers, Dialer clients, std::stop_token stop)
-      : options_(options),
+  // `identity` must outlive this object. The dialers are for peer URLs and for client URLs.
+  RecoveryCalls(const MemberIdentity& identity, Dialer peers, Dialer clients, std::stop_token stop)
+      : identity_(identity),
         peers_(std::move(peers)),
         clients_(std::move(clients)),
         stop_(std::move(stop)) {}
@@ -42,7 +42,7 @@ class RecoveryCalls final : public start::Surroundings {
   void AskAtClientUrl(NodeId member, const std::string& url, const start::Standing& own,
                       start::Peer* peer) const;
 
-  const ServerOptions& options_;
+  const MemberIdentity& identity_;
   const Dialer peers_;
   const Dialer clients_;
   const std::stop_token stop_;

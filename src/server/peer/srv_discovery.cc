@@ -70,26 +70,27 @@ StatusOr<std::vector<Url>> LookUpMembers(const ServerOptions& options) {
                                         "; add one for each member, or use --initial-cluster");
 }
 
-Status SetDiscoveredMembers(const std::vector<Url>& urls, ServerOptions* options) {
+Status SetDiscoveredMembers(const ServerOptions& options, const std::vector<Url>& urls,
+                            MemberIdentity* identity) {
   std::map<std::string, Url> sorted;
   for (const Url& url : urls) sorted[url.ToString()] = url;
   std::set<std::string> texts;
   std::vector<std::string> own;
-  options->initial_cluster.clear();
+  identity->initial_cluster.clear();
   for (const auto& [text, url] : sorted) {
-    MemberOptions member{url.HostPort(), DeriveNodeId(options->initial_cluster_token, text), url};
-    for (const Url& advertised : options->initial_advertise_peer_urls) {
-      if (!IsSameAddress(url, advertised) || member.name == options->name) continue;
+    MemberOptions member{url.HostPort(), DeriveNodeId(options.initial_cluster_token, text), url};
+    for (const Url& advertised : options.initial_advertise_peer_urls) {
+      if (!IsSameAddress(url, advertised) || member.name == options.name) continue;
       if (url.is_https != advertised.is_https) {
         return InvalidArgument("--discovery-srv: DNS has " + text + ", but this node advertises " +
                                advertised.ToString() + "; use the same scheme in both");
       }
-      member.name = options->name;
-      options->id = member.id;
+      member.name = options.name;
+      identity->id = member.id;
       own.push_back(text);
     }
     texts.insert(text);
-    options->initial_cluster.push_back(member);
+    identity->initial_cluster.push_back(member);
   }
   if (own.size() != 1) {
     return InvalidArgument("--discovery-srv: exactly one of the members in DNS (" +
@@ -97,7 +98,7 @@ Status SetDiscoveredMembers(const std::vector<Url>& urls, ServerOptions* options
                            ") must have the address of --initial-advertise-peer-urls, but " +
                            std::to_string(own.size()) + " do");
   }
-  options->cluster_id = DeriveClusterId(options->initial_cluster_token, texts);
+  identity->cluster_id = DeriveClusterId(options.initial_cluster_token, texts);
   return Status::Ok();
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/status.h"
 #include "common/url.h"
+#include "server/config/member_identity.h"
 #include "server/config/options.h"
 
 namespace raftkv::server {
@@ -13,8 +14,9 @@ namespace raftkv::server {
 // Returns kUnavailable if there are none. Blocks for as long as name servers take.
 StatusOr<std::vector<Url>> LookUpMembers(const ServerOptions& options);
 
-// Makes each URL a member, and sets the members and the ids in `options`. A member knows no name but
+// Makes each URL a member, and sets the members and the ids in `identity`. A member knows no name but
 // its own, so the ids follow from the URLs. Fails unless one URL leads to an advertised one.
-Status SetDiscoveredMembers(const std::vector<Url>& urls, ServerOptions* options);
+Status SetDiscoveredMembers(const ServerOptions& options, const std::vector<Url>& urls,
+                            MemberIdentity* identity);
 
 }  // namespace raftkv::server

@@ -13,13 +13,13 @@ namespace {
 namespace fs = std::filesystem;
 
 // Returns the names in the data directory that are, or lead to, the config file or a log file.
-std::set<std::string> OwnEntries(const ServerOptions& options) {
+std::set<std::string> OwnEntries(const std::string& data_dir, const ServerOptions& options) {
   std::vector<std::string> files = options.log_outputs.files;
   if (!options.config_file.empty()) files.push_back(options.config_file);
   std::set<std::string> names;
   for (const std::string& file : files) {
     std::error_code ignored;
-    const fs::path within = fs::relative(file, options.data_dir, ignored);
+    const fs::path within = fs::relative(file, data_dir, ignored);
     if (!within.empty()) names.insert(*within.begin());
   }
   // RKE2 keeps the member's name beside the config file.
@@ -29,8 +29,7 @@ std::set<std::string> OwnEntries(const ServerOptions& options) {
 
 }  // namespace
 
-Status CheckNotForeign(const ServerOptions& options) {
-  const std::string& data_dir = options.data_dir;
+Status CheckNotForeign(const std::string& data_dir, const ServerOptions& options) {
   // A file or a pipe "db" is no node's; nor is a directory "member", which etcd has.
   std::error_code error;
   if (fs::is_directory(data_dir + "/db", error)) return Status::Ok();
@@ -40,7 +39,7 @@ Status CheckNotForeign(const ServerOptions& options) {
   }
   fs::directory_iterator it(data_dir, error);
   if (error) return Status::Ok();  // not there, or unreadable: whoever makes or locks it says so
-  const std::set<std::string> own = OwnEntries(options);
+  const std::set<std::string> own = OwnEntries(data_dir, options);
   for (; it != fs::directory_iterator(); it.increment(error)) {
     const std::string name = it->path().filename().string();
     if (datadir::HoldsNoData(name) || name == etcd::kConvertedMarker || own.contains(name))

@@ -2,6 +2,8 @@
 // program's data.
 #pragma once
 
+#include <string>
+
 #include "common/status.h"
 #include "server/config/options.h"
 
@@ -10,6 +12,6 @@ namespace raftkv::server {
 // Fails if the data directory holds more than a node, the leftovers of an interrupted first start,
 // and the files that `options` name, such as the log. Changes nothing. Does not check which node the
 // directory belongs to.
-Status CheckNotForeign(const ServerOptions& options);
+Status CheckNotForeign(const std::string& data_dir, const ServerOptions& options);
 
 }  // namespace raftkv::server

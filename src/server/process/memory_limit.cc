@@ -1,11 +1,15 @@
 #include "server/process/memory_limit.h"
 
+#include <fcntl.h>
 #include <sched.h>
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <fstream>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -89,6 +93,18 @@ size_t UsableProcessors() {
                                 ? static_cast<size_t>(CPU_COUNT(&allowed))
                                 : std::thread::hardware_concurrency();
   return std::min(processors, ProcessorQuota().value_or(SIZE_MAX));
+}
+
+uint64_t HeldMemoryBytes() {
+  // It stays open, because the answer is needed most when descriptors may have run out too.
+  static const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  std::array<char, 128> text{};
+  if (pread(file, text.data(), text.size() - 1, 0) <= 0) return UINT64_MAX;
+  uint64_t mapped = 0;
+  uint64_t resident = 0;
+  uint64_t of_files = 0;
+  if (!(std::istringstream(text.data()) >> mapped >> resident >> of_files)) return UINT64_MAX;
+  return (resident - of_files) * static_cast<uint64_t>(getpagesize());
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {

@@ -17,6 +17,9 @@ std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
 // Returns that, or the number that the process may run on if it is lower.
 size_t UsableProcessors();
 
+// Returns the memory of the process that the kernel can't take back, or UINT64_MAX if that is unknown.
+uint64_t HeldMemoryBytes();
+
 // Keeps the allocator from holding on to more free pages than a small limit allows; 0: no limit.
 void ReturnFreeMemorySoon(uint64_t limit_bytes);
 // The allocator returns an arena's free pages only while a thread uses that arena. This returns those

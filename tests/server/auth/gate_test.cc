@@ -80,7 +80,8 @@ class WholeApiTest : public RaftLoopTest {
       : node_(dir_, /*voters=*/1, options_),
         readers_(1, "reader"),
         logins_(std::in_place, CheapLogins()),
-        api_(std::in_place, Options(), PartsOf(), Work(), Membership()) {
+        api_(std::in_place, ServerOptions(), MemberIdentity{.id = NodeId(1)}, PartsOf(), Work(),
+             Membership()) {
     node_.loop().SetFeatureLevel(store::kFeatureLevel);
   }
   ~WholeApiTest() override {
@@ -94,11 +95,6 @@ class WholeApiTest : public RaftLoopTest {
   static AuthOptions CheapLogins() {
     AuthOptions options;
     options.bcrypt_cost = kBcryptCostMin;
-    return options;
-  }
-  static ServerOptions Options() {
-    ServerOptions options;
-    options.id = NodeId(1);
     return options;
   }
   NodeApi::Parts PartsOf() {

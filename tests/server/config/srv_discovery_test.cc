@@ -10,13 +10,14 @@
 namespace raftkv::server {
 namespace {
 
-StatusOr<ServerOptions> Discovered(const std::string& name, const std::string& advertised,
-                                   const std::vector<Url>& urls) {
-  ServerOptions options = ParseFlags({"--name=" + name, "--discovery-srv=kv.example",
-                                      "--initial-advertise-peer-urls=" + advertised})
-                              ->options;
-  RAFTKV_RETURN_IF_ERROR(SetDiscoveredMembers(urls, &options));
-  return options;
+StatusOr<MemberIdentity> Discovered(const std::string& name, const std::string& advertised,
+                                    const std::vector<Url>& urls) {
+  const ServerOptions options = ParseFlags({"--name=" + name, "--discovery-srv=kv.example",
+                                            "--initial-advertise-peer-urls=" + advertised})
+                                    ->options;
+  MemberIdentity identity{.initial_cluster = options.given_members};
+  RAFTKV_RETURN_IF_ERROR(SetDiscoveredMembers(options, urls, &identity));
+  return identity;
 }
 
 TEST(SrvDiscovery, MembersAgreeOnIdsWithoutKnowingEachOthersNames) {
