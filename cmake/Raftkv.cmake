@@ -35,6 +35,11 @@ set(RAFTKV_TOOL_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:${RAFTKV_COLD_CODE}>)
 # Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
 set(RAFTKV_TEST_CODE -O0)
 
+include(Hardening)
+if(RAFTKV_HARDENED)
+  list(APPEND RAFTKV_TEST_CODE -U_FORTIFY_SOURCE)  # glibc warns that it can't fortify unoptimized code
+endif()
+
 # scripts/test gives ctest three slots for each processor. A test that mostly waits takes one of them,
 # and a test that computes takes this many.
 set(RAFTKV_BUSY_TEST 2)

@@ -5,3 +5,9 @@ raftkv_pytest(scripts_libraries test_libraries.py 600)
 set_property(TEST scripts_lint scripts_make_test APPEND PROPERTY LABELS slow)
 raftkv_tier(ecosystem scripts_lint)
 raftkv_tier(e2e scripts_make_test)
+
+# This condition does not use RAFTKV_HARDENED, so that the test fails if cmake/Hardening.cmake wrongly skips a build.
+if(RAFTKV_HARDEN AND CMAKE_BUILD_TYPE STREQUAL Release AND NOT RAFTKV_SANITIZE)
+  raftkv_pytest(scripts_hardening test_hardening.py 120)
+  set_property(TEST scripts_hardening PROPERTY ENVIRONMENT RAFTKV_BUILD=${CMAKE_BINARY_DIR} READELF=${CMAKE_READELF})
+endif()

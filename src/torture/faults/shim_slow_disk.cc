@@ -83,6 +83,17 @@ ssize_t read(int fd, void* to, size_t size) { PASS_ON(kRead, read, fd, to, size)
 ssize_t pread(int fd, void* to, size_t size, off_t at) { PASS_ON(kRead, pread, fd, to, size, at); }
 ssize_t pread64(int fd, void* to, size_t size, off64_t at) { return pread(fd, to, size, at); }
 
+// Fortified code calls these where it knows the buffer's size. They bypass read and pread.
+ssize_t __read_chk(int fd, void* to, size_t size, size_t room) {
+  PASS_ON(kRead, __read_chk, fd, to, size, room);
+}
+ssize_t __pread_chk(int fd, void* to, size_t size, off_t at, size_t room) {
+  PASS_ON(kRead, __pread_chk, fd, to, size, at, room);
+}
+ssize_t __pread64_chk(int fd, void* to, size_t size, off64_t at, size_t room) {
+  return __pread_chk(fd, to, size, at, room);
+}
+
 DEFINE_OPEN(open)
 DEFINE_OPEN(open64)
 int rename(const char* from, const char* to) { PASS_ON(kName, rename, from, to); }
