@@ -18,6 +18,13 @@ function(raftkv_e2e_part test file suite tier selection)
     RAFTKV_PERF=$<STREQUAL:${tier},perf>
     PYTHONDONTWRITEBYTECODE=1
     PYTEST_DISABLE_PLUGIN_AUTOLOAD=1)  # none is needed, and loading them takes half a second
+  # 8 processors give clients four event loops, and 2 give a node one loop in all. make test-perf measures the
+  # machine as it is. This is a variable, because etcd and early releases would refuse the flag.
+  if(RAFTKV_SANITIZE OR tier STREQUAL e2e)
+    list(APPEND environment ETCD_PROCESSORS=8)
+  elseif(tier STREQUAL main)
+    list(APPEND environment ETCD_PROCESSORS=2)
+  endif()
   # Each test has a deadline of its own (conftest.py). This one only ends a pytest that hangs.
   raftkv_pytest(${test} ${file} 3600 -m "${selection}")
   raftkv_tier(${tier} ${test})

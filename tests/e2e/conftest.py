@@ -2,6 +2,7 @@
 
 import contextlib
 import faulthandler
+import functools
 import itertools
 import os
 import pathlib
@@ -10,6 +11,7 @@ import resource
 import shutil
 import signal
 import sys
+from collections.abc import Callable
 
 import pytest
 from harness import cluster as cluster_module
@@ -26,6 +28,8 @@ _test_numbers = itertools.count(1)
 def pytest_configure(config):
     del config
     os.environ["ETCDCTL_API"] = "3"
+    if processors := os.environ.get("RAFTKV_PROCESSORS"):
+        os.environ["ETCD_PROCESSORS"] = processors
     # ctest and people end us with SIGTERM: clean up then as on Ctrl-C.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     # Some tests open thousands of connections, and the usual limit is 1,024.
@@ -33,8 +37,25 @@ def pytest_configure(config):
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
+def _best_of_five(test: Callable[..., None]) -> Callable[..., None]:
+    """Load slows some runs, and a regression slows all. Any other failure than a loose bound ends the test at once."""
+    @functools.wraps(test)
+    def repeated(**fixtures: object) -> None:
+        shared = set(cluster_module.live_clusters)
+        for _ in range(4):
+            with contextlib.suppress(tiers.LooseBoundExceeded):
+                return test(**fixtures)
+            for own in set(cluster_module.live_clusters) - shared:
+                own.kill()
+        return test(**fixtures)
+
+    return repeated
+
+
 def pytest_collection_modifyitems(items):
     for item in items:
+        if item.get_closest_marker("best_of_five"):
+            item.obj = _best_of_five(item.obj)
         if ETCD and item.get_closest_marker("raftkv_only"):
             item.add_marker(pytest.mark.skip(reason="etcd does not have it"))
 

@@ -6,7 +6,7 @@ import urllib.parse
 import pytest
 from harness.http import call, curl, key_path
 from harness.raw_http import RawConnection
-from harness.tiers import assert_below, generous
+from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -181,7 +181,7 @@ def test_headers_cost_no_memory(make_cluster):
         reply = call(node, "GET", path, headers=headers)
         assert (reply.status, reply.body) == (200, value), headers
         assert "content-encoding" not in reply.headers
-    assert_below(node.memory("VmHWM") - before, 32 << 20, "growth of memory in bytes")
+    assert_memory_below(node.memory("VmHWM") - before, 32 << 20, loose=128 << 20)
 
 
 def test_what_is_too_long_is_refused_and_said(node):

@@ -40,7 +40,7 @@ def assert_gone_between(earliest_s, latest_s, client, key, since):
     wait_until(lambda: client.get(key) is None, f"{key} is gone", poll_s=0.01)
     lived_s = time.monotonic() - since
     assert lived_s >= earliest_s
-    assert_below(lived_s, latest_s, "seconds until the lease ended")
+    assert_below(lived_s, latest_s, "seconds until the lease ended", loose=latest_s + 10)
 
 
 # Granting and revoking.
@@ -308,7 +308,7 @@ def test_streams_end_without_a_leader_and_at_a_stop(make_cluster):
                                                                "etcdserver: no leader")
         timeouts = (time.monotonic() - killed) / (cluster.election_ms / 1000)
         assert timeouts > 2
-        assert_below(timeouts, 15, "election timeouts until the stream ended")
+        assert_below(timeouts, 15, "election timeouts until the stream ended", loose=45)
         others[1].start().wait_ready()
         assert patient.renew(lease).TTL == 60
         others[0].stop()

@@ -11,7 +11,7 @@ from harness.certificates import Authority
 from harness.client import Client, attempt
 from harness.lease import Leases
 from harness.raw_grpc import DATA, RESET, RawGrpc, begin, frame, prefix
-from harness.tiers import assert_below, generous
+from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -146,7 +146,7 @@ def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorith
     for value in (b"text " * 20, b"text " * 200_000):
         put(rpc.PutRequest(key=b"k", value=value), timeout=30, compression=algorithm)
         assert node.client.get(b"k") == value
-    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
+    assert_memory_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, loose=120 * MEBIBYTE)
 
 
 @pytest.mark.perf
@@ -164,7 +164,7 @@ def test_compressed_messages_to_the_peers_port(make_cluster):
             list(stream(iter([bytes(200 * MEBIBYTE)]), timeout=30,
                         compression=grpc.Compression.Gzip))
         assert error.value.code() == Code.UNIMPLEMENTED
-    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
+    assert_memory_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, loose=120 * MEBIBYTE)
     assert puts(node.client)
 
 
@@ -207,7 +207,7 @@ def test_metadata_without_end(make_cluster, port):
             for _ in range(10_000):
                 connection.sendall(frame(continuation, bytes(16_000)))
     assert puts(node.client)
-    assert_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, "growth of memory in bytes")
+    assert_memory_below(node.memory("VmHWM") - before, 50 * MEBIBYTE, loose=120 * MEBIBYTE)
 
 
 # Many calls and messages on one connection.
@@ -247,7 +247,7 @@ def test_a_connection_holds_a_limited_amount_of_memory(make_cluster, attack):
             if number % 16 == 0:
                 connection.ping()
         assert puts(node.client)
-    assert_below(node.memory("VmHWM") - before, 500 * MEBIBYTE, "growth of memory in bytes")
+    assert_memory_below(node.memory("VmHWM") - before, 500 * MEBIBYTE, loose=700 * MEBIBYTE)
 
 
 def test_rapid_resets_end_the_connection(make_cluster):

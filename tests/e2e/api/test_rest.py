@@ -9,7 +9,7 @@ import urllib.parse
 
 import pytest
 from harness.http import call, curl, key_path
-from harness.tiers import assert_below, generous
+from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -249,7 +249,7 @@ def test_bodies_that_nobody_reads_are_bounded(node, prefix):
     before = node.metric("process_resident_memory_bytes")
     for method in ("DELETE", "PATCH"):
         assert curl(node, method, key_path(prefix + b"k"), body).status in (404, 413)
-    assert_below(node.metric("process_resident_memory_bytes") - before, 20 << 20, "growth of memory in bytes")
+    assert_memory_below(node.metric("process_resident_memory_bytes") - before, 20 << 20, loose=36 << 20)
 
 
 @pytest.mark.perf

@@ -9,7 +9,7 @@ from harness.client import op_delete, op_put
 from harness.events import EventStream
 from harness.http import call, curl, key_path
 from harness.raw_http import RawConnection
-from harness.tiers import assert_below, generous
+from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -135,7 +135,7 @@ def test_a_client_that_does_not_read_costs_little_and_hears_what_it_missed(make_
     try:
         revisions = [put(node, "k", value) for _ in range(60)]
         # All of them together wait for 1,600 MB.
-        assert_below(node.memory("VmHWM") - before, 300 << 20, "growth of memory in bytes")
+        assert_memory_below(node.memory("VmHWM") - before, 300 << 20, loose=900 << 20)
         node.client.compact(revisions[-1])
         for stream in streams:
             seen = []

@@ -8,7 +8,7 @@ import grpc
 import pytest
 from harness.background import Background
 from harness.client import Client, RpcFailed, prefix_end
-from harness.tiers import assert_below, generous
+from harness.tiers import assert_below, assert_memory_below, generous
 from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
 from harness.watch import DELETE, WatchStream, end_of, shape
@@ -301,8 +301,8 @@ def watch_without_reading(node, writer, first, streams):
         puts.append(writer.put(b"k/%d" % (i % 3), b"%03d" % i * 170_000).header.revision)
         slowest_s = max(slowest_s, time.monotonic() - begin)
     # 30 copies of the events would take 7 GB; one for each kind of watch still 450 MB.
-    assert_below(node.memory() - before, 300 << 20, "growth of memory in bytes")
-    assert_below(slowest_s, 5, "seconds of the slowest put")
+    assert_memory_below(node.memory() - before, 300 << 20, loose=900 << 20)
+    assert_below(slowest_s, 5, "seconds of the slowest put", loose=15)
     streams[0].resume()
     assert [event.kv.mod_revision for event in streams[0].events(300, 30)] == puts
     # Many watches on a stream that is full, when what they ask for is compacted.

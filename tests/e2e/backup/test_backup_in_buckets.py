@@ -132,16 +132,18 @@ def test_a_stop_under_writes_leaves_all_of_them_in_the_backup(make_cluster, stor
 
 
 @pytest.mark.perf
-def test_a_stop_says_what_a_hanging_place_lacks(make_cluster, store):
-    cluster = make_cluster(1, **QUICK)
-    use_bucket(cluster, store)
-    node = cluster.start().nodes[0]
-    wait_backed_up(node)
-    store.hang = True
-    revision = node.client.put(b"k", b"v").header.revision
-    code, seconds = node.stop()
+@pytest.mark.best_of_five
+def test_a_stop_says_what_a_hanging_place_lacks(make_cluster):
+    with S3Mock() as store:
+        cluster = make_cluster(1, **QUICK)
+        use_bucket(cluster, store)
+        node = cluster.start().nodes[0]
+        wait_backed_up(node)
+        store.hang = True
+        revision = node.client.put(b"k", b"v").header.revision
+        code, seconds = node.stop()
     assert code == 0 and f"up to revision {revision} may be missing from the backup" in node.log_tail()
-    assert_below(seconds, 5, "seconds to stop")
+    assert_below(seconds, 5, "seconds to stop", loose=7)  # A stop that ignores the silence waits for 7 s.
 
 
 def test_small_files_are_fetched_side_by_side_and_then_merged(make_cluster, store):

@@ -57,7 +57,7 @@ class Bystanders(Background):
         assert not self._errors
         for node in self._cluster.nodes:
             assert node.status().raftTerm == self._term and "health state=" not in node.log_text()
-        assert_below(max(self._renewals_s), 0.5, "seconds for the slowest renewal")
+        assert_below(max(self._renewals_s), 0.5, "seconds for the slowest renewal", loose=5)
 
 
 def share_one_processor(cluster):

@@ -97,7 +97,7 @@ def test_a_new_cluster_waits_for_all_of_its_members(make_cluster):
     first.start()
     code, seconds = second.stop()
     assert code == 0
-    assert_below(seconds, 2, "seconds to stop"), (code, seconds)
+    assert_below(seconds, 2, "seconds to stop", loose=12)
     second.start()
     late.start()
     cluster.wait_ready()

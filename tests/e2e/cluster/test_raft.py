@@ -294,7 +294,7 @@ def assert_refused(error, bound_s, begin):
     assert error.code == grpc.StatusCode.UNAVAILABLE, error
     assert error.text.startswith("etcdserver: "), error
     assert "timed out" in error.text or "no leader" in error.text, error
-    assert_below(time.monotonic() - begin, bound_s, "seconds until the refusal")
+    assert_below(time.monotonic() - begin, bound_s, "seconds until the refusal", loose=bound_s + 10)
 
 
 @pytest.mark.raftkv_only

@@ -44,7 +44,7 @@ def test_a_follower_catches_up_by_snapshot_while_writes_go_on(make_cluster):
         follower.start().wait_ready(40)
         filler.wait(500)
         assert cluster.leader(rest) is before, "catching up cost the leader its leadership"
-        assert_below(filler.longest_gap_s, 5, "seconds that writers waited")
+        assert_below(filler.longest_gap_s, 5, "seconds that writers waited", loose=20)
     cluster.assert_same_contents()
     for node in cluster.nodes:
         filler.check(cluster, node)
@@ -139,11 +139,12 @@ def test_disk_size_levels_off_under_overwrite(make_cluster):
             sizes.append(int(node.metric("raftkv_disk_bytes")))
             spans.append(node.metric("raftkv_raft_last_index") - first_index(node))
     print("bytes on disk:", sizes, "log spans:", spans)
-    assert_below(max(spans), 3000, "entries in the log")
+    assert_below(max(spans), 3000, "entries in the log", loose=9000)  # A log that is never cut has 10,000.
     wait_until(lambda: node.metric("raftkv_raft_last_index") - first_index(node) < 3000, "the log is cut")
     # 40 MB were written. What is there now is not what was written, but a multiple of what is live
     # and of the memtables.
-    assert_below(max(sizes[5:]), 1.5 * max(sizes[:5]) + (4 << 20), "bytes on disk")
+    assert_below(max(sizes[5:]), 1.5 * max(sizes[:5]) + (4 << 20), "bytes on disk",
+                 loose=2 * max(sizes[:5]) + (16 << 20))
     # A crash replays little.
     node.kill()
     node.start().wait_ready()

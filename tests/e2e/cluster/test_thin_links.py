@@ -8,6 +8,7 @@ from harness.client import attempt
 from harness.cluster import STEADY
 from harness.filler import first_index
 from harness.lease import Leases
+from harness.tiers import assert_below
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -104,7 +105,7 @@ def test_writes_do_not_pile_up_behind_a_thin_link(make_cluster):
     assert not has(thin, b"expired")
 
 
-@pytest.mark.quiet
+@pytest.mark.perf
 def test_a_dead_link_is_noticed_in_the_middle_of_a_message(make_cluster):
     cluster = make_cluster(3, proxied=True, **STEADY).start()
     leader, thin = cluster.leader(), cluster.follower()
@@ -115,4 +116,4 @@ def test_a_dead_link_is_noticed_in_the_middle_of_a_message(make_cluster):
     before, begin = link.connections, time.monotonic()
     link.cut()
     wait_until(lambda: leader.client.put(b"k", b"") and link.connections >= before + 2, "both connections are replaced")
-    assert time.monotonic() - begin < 7
+    assert_below(time.monotonic() - begin, 7, "seconds until the connections are replaced", loose=30)

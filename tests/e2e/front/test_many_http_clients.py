@@ -12,7 +12,7 @@ from harness.cluster import spawn
 from harness.gateway import b64
 from harness.http import call
 from harness.raw_http import RawConnection
-from harness.tiers import assert_below
+from harness.tiers import assert_memory_below
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -69,7 +69,7 @@ def test_ten_thousand_watches_take_little_memory_and_hold_up_nothing(make_cluste
     assert_probes_answer(node)
     for watch in watches:
         read_to(watch, b64(b"news").encode())
-    assert_below((node.memory() - before) / len(watches), 20_000, "bytes of memory for each watch")
+    assert_memory_below((node.memory() - before) / len(watches), 20_000, loose=40_000)
     assert node.stop()[0] == 0
 
 

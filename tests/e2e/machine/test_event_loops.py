@@ -13,6 +13,7 @@ import pytest
 from harness import auth
 from harness.certificates import Authority
 from harness.client import Client
+from harness.sanitizers import SANITIZED
 from harness.tiers import generous
 from harness.wait import wait_until
 from harness.watch import WatchStream
@@ -57,6 +58,15 @@ def test_loops_follow_the_processors(make_cluster, processors, loops):
     assert node.client.get(b"k") == b"v"
     assert len(threads_of(node)["client-loop"]) == loops
     assert node.stop()[0] == 0
+
+
+@pytest.mark.parametrize("tier", [pytest.param("main", marks=pytest.mark.journey), "e2e"])
+def test_nodes_have_the_loops_that_the_tier_asks_for(make_cluster, tier: str) -> None:
+    if "ETCD_PROCESSORS" not in os.environ:
+        pytest.skip("ctest sets the number of processors")
+    processors = int(os.environ.get("RAFTKV_PROCESSORS") or (8 if tier == "e2e" or SANITIZED else 2))
+    node = make_cluster(1).start().nodes[0]
+    assert (len(threads_of(node)["client-loop"]) > 1) == (processors > 2)
 
 
 @pytest.mark.journey

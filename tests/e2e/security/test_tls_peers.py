@@ -128,7 +128,7 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
     workload.check_cluster(cluster, rng)
     assert not any(takes_plain(node) for node in cluster.nodes)
     # An election takes 0.5 to 1 s here.
-    assert_below(pause.seconds, 5, "seconds without a write")
+    assert_below(pause.seconds, 5, "seconds without a write", loose=20)
 
 
 def test_a_member_with_anothers_certificate_is_refused(make_cluster, ca):

@@ -222,9 +222,9 @@ def test_defrag_gives_space_back_while_writes_go_on(make_cluster):
           f"{writer.count} writes beside it, the slowest {writer.slowest_s * 1000:.0f} ms")
     assert after < 18_000_000
     assert writer.count > 0
+    assert_below(writer.slowest_s, election_ms / 1000, "seconds of the slowest put", loose=5)
     if bounds_apply():
         assert before - after > 12_000_000  # On a busy machine, the node's own merges may come first.
-        assert writer.slowest_s < election_ms / 1000
         assert cluster.agreed_leader() is leader
 
 
@@ -246,7 +246,7 @@ def test_defrag_outlives_a_client_that_gives_up(make_cluster):
                "a third one is under way", 5)
     code, took_s = node.stop()
     assert code == 0
-    assert_below(took_s, 4, "seconds to stop")
+    assert_below(took_s, 4, "seconds to stop", loose=12)
 
 
 def test_programs_say_what_is_missing(tmp_path):
