@@ -15,7 +15,7 @@ test: ## Build, and run the unit tests and one journey for each feature. Each ti
 test-e2e: ## The other tests with real processes
 test-sanitizers: ## The server's tests under AddressSanitizer, UndefinedBehaviorSanitizer and ThreadSanitizer
 test-ecosystem: ## The tests with a browser, Patroni, Prometheus, proxies, S3, other clients and the image
-test-perf: ## The bounds on time, memory and background work, one at a time; needs an idle machine
+test-perf: ## The tight bounds on time, memory and background work, one at a time; needs an idle machine
 test-all: ## All five tiers
 $(TIERS): tiers
 	@:
@@ -87,14 +87,30 @@ test-packaging: ## Try make install as an ordinary user from a clone and from an
 	@scripts/build release packaged
 	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q packaging
 
+.PHONY: release-check test-fast test-mutations
+release-check: ## Run what CI leaves out, or resume it (hours): make release-check [STEPS='perf fast'] [AGAIN=1] [STATUS=1]
+	@exec scripts/release-check $(if $(filter-out 0,$(AGAIN)),--again) $(if $(filter-out 0,$(STATUS)),--status) $(STEPS)
+
+# Earlier releases are compiled first, because their compilers would slow the tests beside e2e_upgrade.
+test-fast: export RAFTKV_LIBRARIES = system
+test-fast: ## Run the whole suite on the build that packages ship; needs an idle machine
+	@scripts/install-deps --e2e --ecosystem
+	@scripts/build fast
+	@awk '/^[^#].* upgrade$$/ {print $$1}' tests/testdata/releases/commits.txt | xargs -n 1 scripts/build-previous >/dev/null
+	@scripts/test fast
+
+test-mutations: ## Check that the simulator finds every planted bug
+	@scripts/install-deps
+	@scripts/sim-mutations
+
 .PHONY: test-upgrades
 test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
 	@scripts/install-deps --e2e
 	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots'
 
 .PHONY: test-loops
-test-loops: ## Run the end-to-end suites and raftkv-torture with four event loops for clients, as on 8 processors [ONLY=...]
-	@ETCD_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
+test-loops: ## make test and test-e2e, with four event loops for clients in the journeys too [ONLY=...]
+	@RAFTKV_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
 
 .PHONY: test-helm
 test-helm: ## As root: install the Helm chart into a real API server, and run its pods through scaling, losses and upgrades
