@@ -10,6 +10,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(Ccache)
 include(Dependencies)
+include(Hardening)
 include(Raftkv)
 
 # The layers, lowest first. A target may use only those above it in this list that it names:

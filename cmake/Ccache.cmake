@@ -7,5 +7,12 @@ if(RAFTKV_CCACHE)
       CCACHE_SLOPPINESS=pch_defines,time_macros  # lets it keep what uses a precompiled header
       ${RAFTKV_CCACHE})
   # Units include their files by absolute paths, which __FILE__ would otherwise put into each result.
-  add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=>)
+  add_compile_options(-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
+endif()
+
+# CMake would also pass a precompiled header's source, by an absolute path that ccache does not rewrite.
+# PrecompiledHeaders.cmake passes a relative one instead. Each folder reads these variables, so they are set early.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  set(CMAKE_CXX_COMPILE_OPTIONS_CREATE_PCH -Xclang -emit-pch -x c++-header)
+  set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
 endif()

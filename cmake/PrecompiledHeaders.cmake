@@ -1,6 +1,7 @@
 # Unoptimized, clang spends half of its time on the headers of libraries. So it reads them once for all
 # targets. The build with g++ goes without, and so still shows what a file forgot to include.
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR NOT CMAKE_CXX_FLAGS_DEBUG MATCHES "-O0")
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR NOT CMAKE_CXX_FLAGS_DEBUG MATCHES "-O0"
+    OR NOT CMAKE_GENERATOR STREQUAL "Ninja")  # only Ninja compiles everything from the top of the build directory
   return()
 endif()
 
@@ -20,6 +21,11 @@ foreach(kind product test)
   target_link_libraries(${holder} PRIVATE raftkv_options spdlog::spdlog)
   # A timestamp in the precompiled header would make ccache miss every file that uses it.
   target_compile_options(${holder} PRIVATE -pthread "SHELL:-Xclang -fno-pch-timestamp")
+  # Clang stores paths in it that begin with $PWD. With this one they are right in every checkout that gets the
+  # header from ccache.
+  set_property(TARGET ${holder} PROPERTY CXX_COMPILER_LAUNCHER env PWD=/proc/self/cwd ${CMAKE_CXX_COMPILER_LAUNCHER})
+  set(include_${kind}_headers "SHELL:-Xclang -include -Xclang CMakeFiles/${holder}.dir/cmake_pch.hxx")
+  target_compile_options(${holder} PRIVATE ${include_${kind}_headers})
   list(TRANSFORM ${kind}_headers REPLACE ".+" "<\\0>")
   target_precompile_headers(${holder} PRIVATE ${${kind}_headers})
 endforeach()
@@ -40,7 +46,7 @@ function(raftkv_use_precompiled_headers directory)
       set(kind test)
     endif()
     target_include_directories(${target} SYSTEM PRIVATE ${CMAKE_BINARY_DIR}/generated)
-    target_compile_options(${target} PRIVATE -pthread)
+    target_compile_options(${target} PRIVATE -pthread ${include_${kind}_headers})
     target_precompile_headers(${target} REUSE_FROM raftkv_${kind}_headers)
   endforeach()
   get_directory_property(children DIRECTORY ${directory} SUBDIRECTORIES)

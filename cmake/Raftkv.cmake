@@ -7,8 +7,9 @@ option(RAFTKV_WERROR "Treat warnings as errors" OFF)
 add_library(raftkv_options INTERFACE)
 target_compile_options(raftkv_options INTERFACE
   -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wimplicit-fallthrough
-  # g++ decides what is a warning. clang builds only for sanitizers, and objects to libstdc++ itself.
-  $<IF:$<CXX_COMPILER_ID:GNU>,$<$<BOOL:${RAFTKV_WERROR}>:-Werror>,-w>
+  # g++ decides what is a warning, because clang objects to libstdc++ itself. clang only checks the locks
+  # (src/common/machine/mutex.h).
+  "$<IF:$<CXX_COMPILER_ID:GNU>,$<$<BOOL:${RAFTKV_WERROR}>:-Werror>,-Wno-everything;-Werror=thread-safety>"
   # Members left out of a designated initializer have their defaults, which is the point of them.
   -Wno-missing-field-initializers
   # g++ 12 gives this for members of a std::variant that is moved, wrongly, as soon as it optimizes.
@@ -34,8 +35,6 @@ set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
 set(RAFTKV_TOOL_CODE $<$<NOT:$<BOOL:${RAFTKV_FAST}>>:${RAFTKV_COLD_CODE}>)
 # Most tests take far longer to optimize than to run. The libraries that they test stay optimized.
 set(RAFTKV_TEST_CODE -O0)
-
-include(Hardening)
 if(RAFTKV_HARDENED)
   list(APPEND RAFTKV_TEST_CODE -U_FORTIFY_SOURCE)  # glibc warns that it can't fortify unoptimized code
 endif()
@@ -61,8 +60,12 @@ if(RAFTKV_SANITIZE)
   elseif(RAFTKV_SANITIZE MATCHES address)
     add_compile_definitions(__SANITIZE_ADDRESS__=1 _GLIBCXX_ASSERTIONS)
     # Older versions of clang read the list in another syntax.
-    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
-      add_compile_options(-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/tests/ubsan.ignore)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18
+        AND CMAKE_GENERATOR STREQUAL "Ninja")
+      # ccache 4.7 hashes this option's text and not its file. So the path is relative, and names the content.
+      file(MD5 ${CMAKE_SOURCE_DIR}/tests/ubsan.ignore digest)
+      configure_file(${CMAKE_SOURCE_DIR}/tests/ubsan.ignore ubsan-${digest}.ignore COPYONLY)
+      add_compile_options(-fsanitize-ignorelist=ubsan-${digest}.ignore)
     endif()
     # For the few libraries in which random tests spend their time.
     set(RAFTKV_HOT_CODE -O1)
@@ -108,9 +111,8 @@ function(raftkv_test name)
   add_executable(${name} ${ARG_SOURCES})
   target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
   set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options GTest::gmock GTest::gtest_main)
+  target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options source_path GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  target_compile_definitions(${name} PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 
   # ONLY=FILE finds the program by these labels.
   file(RELATIVE_PATH folder ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})

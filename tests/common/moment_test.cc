@@ -6,6 +6,8 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "common/source_path.h"
+
 namespace raftkv {
 namespace {
 
@@ -37,7 +39,7 @@ TEST_F(MomentTest, ReadsWhatPeopleAndProgramsWrite) {
 TEST_F(MomentTest, ReadsWhatPeoplePaste) {
   setenv("TZ", "America/Los_Angeles", 1);
   const int64_t now_ms = kNoon - (8 * 60 + 51) * kMinute;
-  std::ifstream lines(RAFTKV_PASTED_TIMES);
+  std::ifstream lines(SourcePath("tests/testdata/pasted_times.txt"));
   ASSERT_TRUE(lines.is_open());
   for (std::string line, expected; std::getline(lines, line);) {
     if (line.starts_with("= ")) expected = line.substr(2);

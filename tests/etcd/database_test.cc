@@ -10,6 +10,7 @@
 #include <map>
 
 #include "common/rng.h"
+#include "common/source_path.h"
 #include "etcd/bolt_writer.h"
 #include "etcd/export.h"
 #include "etcd/import.h"
@@ -165,7 +166,7 @@ TEST_F(ExportTest, AStateThatLacksARecordIsNotExported) {
 // Without a digest, only the structure can tell. Whatever is hit, nothing may crash or hang.
 TEST(DamagedDatabase, RandomDamageIsRefusedOrLeavesAWholeHistory) {
   const store::TempDir dir;
-  std::ifstream in(RAFTKV_SOURCE_DIR "/tests/testdata/etcd/etcd-3.6.snapshot", std::ios::binary);
+  std::ifstream in(SourcePath("tests/testdata/etcd/etcd-3.6.snapshot"), std::ios::binary);
   const std::string whole{std::istreambuf_iterator<char>(in), {}};
   ASSERT_FALSE(whole.empty());
   const std::string path = dir.path() + "/file";

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "common/source_path.h"
 #include "raft/scenario.h"
 
 namespace raftkv::raft {
@@ -18,7 +19,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-fs::path Directory() { return fs::path(RAFTKV_SOURCE_DIR) / "tests/raft/scenarios"; }
+fs::path Directory() { return fs::path(SourcePath("tests/raft/scenarios")); }
 
 std::vector<std::string> Files() {
   std::vector<std::string> names;

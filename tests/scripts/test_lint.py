@@ -110,6 +110,16 @@ def test_a_finding_in_a_new_file_fails(repository, linter, name, text, finding):
     assert result.stdout.endswith(f"lint failed: {linter}\n")
 
 
+@pytest.mark.parametrize("lock, code", [("  raftkv::MutexLock lock(&mutex);\n", 0), ("", 1)])
+def test_a_guarded_variable_needs_its_lock(repository, lock, code):
+    shutil.copy(ROOT / "src/common/machine/mutex.h", repository.path / "src")
+    repository.write({"src/new.cc": '#include "mutex.h"\n\nraftkv::Mutex mutex;\nint count RAFTKV_GUARDED_BY(mutex);\n'
+                                    f"int Next() {{\n{lock}  ++count;\n  return count;\n}}\n"})
+    result = repository.lint()
+    assert result.returncode == code, result.stdout
+    assert ("requires holding mutex" in result.stdout) == bool(code)
+
+
 def test_old_files_stay_exempt_when_they_are_moved_and_changed(repository):
     repository.git("mv", "bench/old.py", "bench/moved.py")
     repository.git("mv", "web/old.js", "web/moved.js")

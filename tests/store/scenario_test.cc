@@ -27,6 +27,7 @@
 #include <sstream>
 
 #include "common/coding.h"
+#include "common/source_path.h"
 #include "store/records/mvcc.h"
 #include "store/records/session.h"
 #include "store/store_harness.h"
@@ -385,7 +386,7 @@ std::string ReadFile(const std::filesystem::path& path) {
 
 std::vector<std::string> Scenarios() {
   std::vector<std::string> names;
-  const auto dir = std::filesystem::path(RAFTKV_SOURCE_DIR) / "tests/store/scenarios";
+  const auto dir = std::filesystem::path(SourcePath("tests/store/scenarios"));
   for (const auto& file : std::filesystem::directory_iterator(dir)) {
     if (file.path().extension() == ".txt") names.push_back(file.path().stem().string());
   }
@@ -397,7 +398,7 @@ class Scenario : public testing::TestWithParam<std::string> {};
 
 TEST_P(Scenario, AnswersAsWritten) {
   const auto path =
-      std::filesystem::path(RAFTKV_SOURCE_DIR) / "tests/store/scenarios" / (GetParam() + ".txt");
+      std::filesystem::path(SourcePath("tests/store/scenarios")) / (GetParam() + ".txt");
   const std::string expected = ReadFile(path);
   const std::string actual = Runner().Run(expected);
   if (std::getenv("RAFTKV_REWRITE") != nullptr) {

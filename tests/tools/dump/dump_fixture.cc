@@ -14,6 +14,7 @@
 #include "common/check.h"
 #include "common/crc32c.h"
 #include "common/membership_codec.h"
+#include "common/source_path.h"
 #include "rpc.pb.h"
 #include "wal/entry_codec.h"
 #include "wal/fence.h"
@@ -313,7 +314,7 @@ ProgramResult DumpTest::Dump(std::vector<std::string> arguments) {
 
 void DumpTest::ExpectGolden(const std::string& name, std::string text) {
   text = std::regex_replace(text, std::regex(temp_.path()), "TEMP");
-  const std::string path = std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/" + name;
+  const std::string path = SourcePath("tests/testdata/dump/") + name;
   if (std::getenv("RAFTKV_REWRITE") != nullptr) std::ofstream(path, std::ios::binary) << text;
   EXPECT_EQ(text, ReadFile(path)) << "RAFTKV_REWRITE=1 writes " << path;
 }

@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/source_path.h"
 #include "store/engine/identity_codec.h"
 #include "tools/dump/dump_fixture.h"
 #include "tools/dump/golden_directory.h"
@@ -19,9 +20,9 @@ namespace {
 namespace fs = std::filesystem;
 using testing::HasSubstr;
 
-const char kGolden[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1";
-const char kGoldenLeases[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1-leases";
-const char kGoldenUsers[] = RAFTKV_SOURCE_DIR "/tests/testdata/golden-v1-users";
+const std::string kGolden = SourcePath("tests/testdata/golden-v1");
+const std::string kGoldenLeases = SourcePath("tests/testdata/golden-v1-leases");
+const std::string kGoldenUsers = SourcePath("tests/testdata/golden-v1-users");
 
 class DumpGoldenTest : public DumpTest {
  protected:
@@ -74,8 +75,7 @@ TEST_F(DumpGoldenTest, TheGeneratorMakesTheSame) {
   const char* keep = std::getenv("RAFTKV_WRITE_GOLDEN");
   const std::string made = keep != nullptr ? keep : temp_.path() + "/made";
   MakeGoldenDirectory(made, scratch);
-  EXPECT_EQ(Everything(made),
-            ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1.txt"));
+  EXPECT_EQ(Everything(made), ReadFile(SourcePath("tests/testdata/dump/golden-v1.txt")));
 }
 
 TEST_F(DumpGoldenTest, LeasesAreReadAsTheyAlwaysWere) {
@@ -93,7 +93,7 @@ TEST_F(DumpGoldenTest, TheGeneratorMakesTheSameLeases) {
   const std::string made = keep != nullptr ? keep : temp_.path() + "/made";
   MakeGoldenLeases(made);
   EXPECT_EQ(Everything(made) + DumpOf(made, {"leases", "--keys"}).out,
-            ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1-leases.txt"));
+            ReadFile(SourcePath("tests/testdata/dump/golden-v1-leases.txt")));
 }
 
 TEST_F(DumpGoldenTest, UsersAreReadAsTheyAlwaysWere) {
@@ -109,7 +109,7 @@ TEST_F(DumpGoldenTest, TheGeneratorMakesTheSameUsers) {
   const std::string made = keep != nullptr ? keep : temp_.path() + "/made";
   MakeGoldenUsers(made);
   EXPECT_EQ(EverythingAndUsers(made),
-            ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/tests/testdata/dump/golden-v1-users.txt"));
+            ReadFile(SourcePath("tests/testdata/dump/golden-v1-users.txt")));
 }
 
 TEST_F(DumpGoldenTest, ANodeOpensIt) {
@@ -178,8 +178,7 @@ TEST_F(DumpGoldenTest, TheExamplesInTheDocumentAreFromIt) {
       {"raft_meta", engine->raft_meta()},
       {"raft_log", engine->raft_log()},
       {"kv.1", engine->kv().get()}};
-  std::istringstream document(
-      ReadFile(std::string(RAFTKV_SOURCE_DIR) + "/docs/reference/on-disk-format.md"));
+  std::istringstream document(ReadFile(SourcePath("docs/reference/on-disk-format.md")));
   const std::regex head("    (raft_meta|raft_log|kv\\.1) ((?:[0-9a-f]{2} ?)+)(?:  .*)?");
   const std::regex bytes("      ((?:[0-9a-f]{2} ?)+)(?:  .*)?");
   std::string line;
