@@ -53,6 +53,13 @@ foreach(component server tools)
     DEPENDS notices.py ../LICENSE ../src/decode/NOTICE ${installed_packages} VERBATIM)
   target_sources(notices PRIVATE ${notices}/copyright)
   install(FILES ${notices}/copyright DESTINATION share/doc/raftkv-${component} COMPONENT ${component})
+  # This runs while CPack fills the package, because Ninja's record of the headers is complete only after the build.
+  if(NOT CMAKE_CROSSCOMPILING AND CMAKE_GENERATOR STREQUAL "Ninja")
+    install(CODE "if(CMAKE_INSTALL_PREFIX STREQUAL /usr)
+        execute_process(COMMAND [[${RAFTKV_PYTHON}]] -B [[${CMAKE_CURRENT_SOURCE_DIR}/sbom.py]]
+          [[${CMAKE_BINARY_DIR}]] \"\$ENV{DESTDIR}/usr\" raftkv-${component} COMMAND_ERROR_IS_FATAL ANY)
+      endif()" COMPONENT ${component} EXCLUDE_FROM_ALL)
+  endif()
 endforeach()
 
 # The unit names /usr and /etc, so only the package puts it and its config file to work.

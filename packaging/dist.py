@@ -6,6 +6,7 @@ usage: packaging/dist.py DIRECTORY     (make dist runs it)
 
 import hashlib
 import json
+import lzma
 import os
 import pathlib
 import re
@@ -15,6 +16,9 @@ import sys
 import tarfile
 import tempfile
 from typing import Any
+
+sys.dont_write_bytecode = True  # a build writes nothing into the sources
+import sbom  # noqa: E402
 
 REPO = pathlib.Path(__file__).resolve().parent.parent
 BUILD = REPO / "build/conda"
@@ -31,11 +35,6 @@ EXTRA_LICENCES = {"wslay": "*/COPYING", "dygraphs": "usr/share/doc/libjs-dygraph
 
 def tool(name: str, *arguments: object) -> str:
     return subprocess.check_output([str(ENV / "bin" / name), *map(str, arguments)], text=True)
-
-
-def is_elf(path: pathlib.Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(4) == b"\x7fELF"
 
 
 def libraries_of(programs: list[pathlib.Path]) -> set[pathlib.Path]:
@@ -69,7 +68,7 @@ def bundle(folder: pathlib.Path) -> set[pathlib.Path]:
     """Gives the programs in the folder their libraries. Returns the environment's files that were copied."""
     curl = ENV / "bin/curl"  # for raftkv-local
     copy_relocated(curl, folder / "curl")
-    programs = [path for path in folder.iterdir() if is_elf(path)]
+    programs = sbom.elf_files_in(folder)
     libraries = libraries_of(programs)
     (folder / "lib").mkdir()
     for library in libraries:
@@ -92,7 +91,7 @@ def info_of(package: dict[str, Any]) -> pathlib.Path:
 def packages_of(files: set[pathlib.Path]) -> list[dict[str, Any]]:
     names = {str(file.resolve().relative_to(ENV.resolve())) for file in files}
     installed = installed_packages().values()
-    return [package for package in installed if package["name"] in HEADER_PACKAGES or names & set(package["files"])]
+    return [package for package in installed if names & set(package["files"])]
 
 
 def copy_licences(packages: list[dict[str, Any]], folder: pathlib.Path) -> None:
@@ -116,6 +115,21 @@ def copy_licences(packages: list[dict[str, Any]], folder: pathlib.Path) -> None:
     (folder / "README").write_text("\n".join(lines) + "\n", encoding="utf-8")
 
 
+def components_of(uses: dict[str, set[pathlib.Path]]) -> list[sbom.Component]:
+    components = []
+    for use, files in uses.items():
+        for package in packages_of({file for file in files if file.resolve().is_relative_to(ENV.resolve())}):
+            qualifiers = f"build={package['build']}&channel=conda-forge&subdir={package['subdir']}"
+            components.append(sbom.Component("conda", package["name"], package["version"], qualifiers, use))
+    # scripts/conda-env has unpacked these two, and no package manager knows them.
+    wslay = next(EXTRAS.glob("wslay/wslay-release-*")).name.removeprefix("wslay-release-")
+    components.append(sbom.Component("generic", "wslay", wslay, "", "static"))
+    with lzma.open(EXTRAS / "dygraphs/control.tar.xz", "rt", encoding="utf-8") as control:
+        dygraphs = re.findall(r"^Version: (.*)", control.read(), re.M)[0]
+    components.append(sbom.Component("deb/debian", "dygraphs", dygraphs, "arch=source", "embedded"))
+    return components
+
+
 def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
     member.uid = member.gid = 0
     member.uname = member.gname = "root"
@@ -124,7 +138,7 @@ def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
 
 
 def main(directory: pathlib.Path) -> None:
-    version = re.findall(r"^CMAKE_PROJECT_VERSION:STATIC=(.*)", (BUILD / "CMakeCache.txt").read_text(), re.M)[0]
+    version = sbom.setting(BUILD, "CMAKE_PROJECT_VERSION")
     name = f"raftkv-{version}-linux-amd64"
     archive = directory / f"{name}.tar.gz"
     directory.mkdir(parents=True, exist_ok=True)
@@ -132,7 +146,12 @@ def main(directory: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         root = pathlib.Path(scratch, name).resolve()
         tool("cmake", "--install", BUILD, "--prefix", root, "--strip")
-        copy_licences(packages_of(bundle(root / "lib/raftkv")), root / "share/licenses")
+        compiled_in = sbom.compiled_into(BUILD, sbom.elf_files_in(root / "lib/raftkv"))
+        bundled = bundle(root / "lib/raftkv")
+        header_only = [package for package in installed_packages().values() if package["name"] in HEADER_PACKAGES]
+        copy_licences(packages_of(bundled) + header_only, root / "share/licenses")
+        uses = {**compiled_in, "shared": {file for file in bundled if ".so" in file.suffixes}, "file": bundled}
+        sbom.write(root, "raftkv", BUILD, components_of(uses))
         shutil.copy(REPO / "LICENSE", root)
         shutil.copy(REPO / "src/decode/NOTICE", root)
         with tarfile.open(f"{scratch}/archive", "w:gz", compresslevel=6) as tar:

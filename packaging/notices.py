@@ -7,6 +7,7 @@ DIRECTORY gets `copyright`, with the texts, and `built-using`, with the value of
 """
 
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,25 @@ from collections.abc import Iterable
 
 LICENCE = pathlib.Path(__file__).resolve().parent.parent / "LICENSE"
 KUBERNETES = LICENCE.parent / "src/decode/NOTICE"
+
+
+def libraries_of(programs: list[pathlib.Path]) -> set[str]:
+    # Without the caller's LD_LIBRARY_PATH, which the image won't have.
+    listing = subprocess.check_output(["ldd", *programs], env={"PATH": "/usr/bin:/bin"}, text=True)
+    if missing := re.findall(r"(\S+) => not found", listing):
+        sys.exit(f"raftkv: the programs need {missing[0]}, which this system lacks; run make clean, and try again")
+    return set(re.findall(r"(/\S+) \(0x", listing))
+
+
+def owners_of(libraries: set[str]) -> set[str]:
+    # dpkg knows a file either below /lib or below /usr/lib, which are the same folder.
+    files = {str(pathlib.Path(library).resolve()).removeprefix("/usr") for library in libraries}
+    listing = subprocess.run(["dpkg-query", "--search", *files, *("/usr" + file for file in files)],
+                             capture_output=True, text=True, check=False).stdout
+    owners = {path.removeprefix("/usr"): package for package, path in re.findall(r"^(\S+): (/.*)", listing, re.M)}
+    if unknown := files - set(owners):
+        sys.exit(f"raftkv: /usr{min(unknown)} is from no Debian package, so its licence is unknown; use Debian's")
+    return set(owners.values())
 
 
 def sources_of(packages: Iterable[str]) -> dict[str, list[str]]:

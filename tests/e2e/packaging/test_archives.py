@@ -22,6 +22,8 @@ def test_the_packages_name_what_they_contain(tmp_path):
         run("dpkg-deb", "--extract", package, tmp_path / name)
         licences = (tmp_path / name / "usr/share/doc" / name / "copyright").read_text()
         assert sources == re.findall(r"^(\S+ \(= \S+\)): ", licences, re.M)
+        sbom = json.loads((tmp_path / name / "usr/share/doc" / name / "sbom.cdx.json").read_text())
+        assert set(sources) < {f"{library['name']} (= {library['version']})" for library in sbom["components"]}
     for file in ("etc/raftkv/raftkv.toml", "usr/lib/systemd/system/raftkv.service", "usr/bin/raftkv-local"):
         assert (tmp_path / "raftkv-server" / file).is_file()
 

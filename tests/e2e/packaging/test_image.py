@@ -51,6 +51,9 @@ def test_what_the_image_holds(image):
     licences = "".join(file.read_text() for file in (image.root / "usr/share/doc/raftkv").iterdir())
     assert {"cli11", "curl", "dygraphs", "etcd", "glibc", "grpc", "openssl", "protobuf", "rocksdb", "tzdata"} <= set(
         re.findall(r"^(\S+) \(= ", licences, re.M))
+    sbom = json.loads((image.root / "usr/share/doc/raftkv/sbom.cdx.json").read_text())
+    assert set(re.findall(r"^(\S+) \(= (\S+)\): ", licences, re.M)) < {
+        (library["name"], library["version"]) for library in sbom["components"]}
 
 
 def test_the_compose_file_fits_the_image(image):

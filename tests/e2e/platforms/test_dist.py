@@ -1,5 +1,6 @@
 """The archive of make dist, in a root that has only glibc 2.28 and basic commands. make test-dist runs it."""
 
+import json
 import os
 import pathlib
 import re
@@ -64,6 +65,12 @@ def test_it_has_the_licences(unpacked):
     for name in ("rocksdb", "libgrpc", "openssl", "libstdcxx", "cli11", "cpp-httplib", "wslay", "dygraphs"):
         assert any(b"Copyright" in file.read_bytes() for file in (unpacked / "share/licenses" / name).rglob("*")
                    if file.is_file() and "recipe" not in file.parts), name
+
+
+def test_its_sbom_names_every_library_that_has_a_licence(unpacked):
+    libraries = json.loads((unpacked / "sbom.cdx.json").read_text())["components"]
+    licensed = {folder.name for folder in (unpacked / "share/licenses").iterdir() if folder.is_dir()}
+    assert licensed <= {library["name"] for library in libraries if library["version"]}
 
 
 def test_a_cluster_its_page_and_the_dump_tool(installed):
