@@ -25,13 +25,14 @@ bool IsClientWrite(store::CommandType type) {
 
 // Returns the time by the calendar. At a start, its newest notes may still be only in the log.
 int64_t TimeOfEntry(const datadir::Recovered& recovered, Index index, uint64_t stamp_ms) {
+  const store::Calendar calendar = recovered.kv_store->calendar();
   std::optional<int64_t> noted_ms;
   for (const etcdserverpb::Member& member : recovered.published) {
     const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note());
-    if (note && note->after_index < index)
+    // The first note also dates the entries before it, whose stamps may come from a wrong clock.
+    if (note && (note->after_index < index || (calendar.empty() && !noted_ms)))
       noted_ms = static_cast<int64_t>(stamp_ms) + note->offset_ms;
   }
-  const store::Calendar calendar = recovered.kv_store->calendar();
   // The cluster's clock began as a wall clock, and can only have fallen behind since.
   if (calendar.empty()) return noted_ms.value_or(static_cast<int64_t>(stamp_ms));
   return std::max(calendar.TimeOfEntry(index, stamp_ms), noted_ms.value_or(0));

@@ -15,6 +15,8 @@ namespace {
 // An older version does not record when it recovered. A cluster that has worked since shortly before
 // it first met the survivor is then taken to have outlived the recovery.
 constexpr int64_t kRecentlyMs = 1000;
+// The calendar that dates a write may be this far behind the clocks. In doubt, the write is kept.
+constexpr int64_t kCalendarErrorMs = 100;
 
 }  // namespace
 
@@ -86,8 +88,9 @@ bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Sta
     worked_ms = std::max(worked_ms, peer.standing->worked_ms - peer.clock_ahead_ms);
   }
   const int64_t met_ms = own.met_recovery_ms != 0 ? own.met_recovery_ms : now_ms;
-  const int64_t recovered_ms =
-      recovery.time_ms == 0 ? met_ms - kRecentlyMs : recovery.time_ms - recovered.clock_ahead_ms;
+  const int64_t recovered_ms = recovery.time_ms == 0
+                                   ? met_ms - kRecentlyMs
+                                   : recovery.time_ms - recovered.clock_ahead_ms - kCalendarErrorMs;
   return has_more && worked_ms >= recovered_ms;
 }
 

@@ -1,3 +1,3 @@
 raftkv_test(start_test
-  SOURCES decide_test.cc history_test.cc
-  DEPENDS raftkv_start)
+  SOURCES decide_test.cc history_test.cc member_note_test.cc
+  DEPENDS raftkv_start wal_testing)

@@ -357,5 +357,14 @@ TEST(Decide, TheSurvivorsClockDoesNotDecideWhoWasLost) {
   }
 }
 
+TEST(Decide, AWriteThatTheCalendarDatesJustBeforeARecoveryIsKept) {
+  Facts facts = Make("left-out", "heal", "silent");
+  facts.peers = {Other(2, "recovered")};
+  facts.directory.standing.worked_ms = kRecoveredMs - 100;
+  EXPECT_EQ(Decided(facts), "open");
+  facts.directory.standing.worked_ms = kRecoveredMs - 101;
+  EXPECT_EQ(Decided(facts), "heal");
+}
+
 }  // namespace
 }  // namespace raftkv::start
