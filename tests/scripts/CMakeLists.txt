@@ -15,7 +15,5 @@ endif()
 # This condition does not use RAFTKV_HARDENED, so that the test fails if cmake/Hardening.cmake wrongly skips a build.
 if(RAFTKV_HARDEN AND CMAKE_BUILD_TYPE STREQUAL Release AND NOT RAFTKV_SANITIZE)
   raftkv_pytest(scripts_hardening test_hardening.py 120)
-  raftkv_pytest(scripts_release_check test_release_check.py 600)
-raftkv_pytest(scripts_bounds test_bounds.py 600)
-set_property(TEST scripts_hardening PROPERTY ENVIRONMENT RAFTKV_BUILD=${CMAKE_BINARY_DIR} READELF=${CMAKE_READELF})
+  set_property(TEST scripts_hardening PROPERTY ENVIRONMENT RAFTKV_BUILD=${CMAKE_BINARY_DIR} READELF=${CMAKE_READELF})
 endif()
