@@ -6,8 +6,8 @@ raftkv_library(raftkv_common
           events/event_file.cc events/events.cc usage/prefix_tree.cc files/spill_files.cc streaming/message_reader.cc
           machine/memory_budget.cc machine/memory_plan.cc
   DEPENDS Threads::Threads OpenSSL::Crypto spdlog::spdlog absl::strings absl::time)
-# The simulator puts its own CheckFailed in place of this one, so it needs an object file of its own.
-set_source_files_properties(check.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# The simulator replaces CheckFailed and RandomId, so each needs an object file of its own.
+set_source_files_properties(check.cc random_id.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_options(raftkv_common PRIVATE ${RAFTKV_HOT_CODE})
 
 # What the programs' command lines share.

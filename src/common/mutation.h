@@ -69,6 +69,9 @@ enum class Mutation : uint8_t {
   kHealWithoutTurns,      // a damaged member is replaced while another one is still healing
   kServeBeforeReplay,     // a member serves clients before it has replayed its log
   kTornManifestRefused,   // a MANIFEST whose last append ends in zeros is taken for damaged
+  kRenewalWaitsForApply,  // a leader confirms its term for renewals only when all is applied
+  kSleepBlamesDisk,       // a thread that waits for a busy one counts as waiting for the disk
+  kCutIgnoresBackup,      // log entries are deleted before the backup has them
   kCount,
 };
 
@@ -128,7 +131,10 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "left-out-always-heals",
     "heal-without-turns",
     "serve-before-replay",
-    "torn-manifest-refused"};
+    "torn-manifest-refused",
+    "renewal-waits-for-apply",
+    "sleep-blames-disk",
+    "cut-ignores-backup"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

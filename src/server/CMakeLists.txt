@@ -19,7 +19,7 @@ raftkv_library(raftkv_server_decoders
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
-  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc space/space_watch.cc
+  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
           replica/replica_forwards.cc replica/succession.cc replica/backlog.cc lease/lease_backlog.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
@@ -29,12 +29,23 @@ raftkv_library(raftkv_replica
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc
   DEPENDS raftkv_datadir)
 
+# The work that a member does by itself, which the simulator also runs.
+raftkv_library(raftkv_jobs
+  SOURCES view/local_member.cc space/space_watch.cc jobs/member_jobs.cc upkeep/auto_compactor.cc
+          upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/member_record.cc upkeep/merges.cc
+          upkeep/replica_check.cc upkeep/session_limits_request.cc upkeep/timekeeper.cc upkeep/upkeep.cc
+          upkeep/upkeep_plan.cc snapshot/backup.cc snapshot/snapshot_store.cc snapshot/token_bucket.cc
+          backup/backup_progress.cc backup/backup_troubles.cc backup/continuous_backup.cc
+          backup/continuous_backup_jobs.cc backup/seen_series.cc
+  DEPENDS raftkv_replica raftkv_backup raftkv_etcd_export raftkv_proto)
+target_compile_options(raftkv_jobs PRIVATE ${RAFTKV_COLD_CODE})
+
 # Everything of a node but main, so that tests can use it.
 raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    node/etcd_takeover.cc node/self_signed.cc
+    node/etcd_takeover.cc node/self_signed.cc node/member_view.cc node/thread_executor.cc
     auth/audit_log.cc auth/hmac.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
@@ -54,16 +65,12 @@ raftkv_library(raftkv_server
     peer/address_names.cc peer/transport.cc
     process/exposure.cc process/foreign_directory.cc process/logging.cc process/systemd.cc process/stderr_relay.cc
     process/log_outputs.cc process/memory_limit.cc process/stop_signals.cc process/container.cc
-    snapshot/backup.cc snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc snapshot/snapshot_store.cc
-    snapshot/backup_transfers.cc snapshot/token_bucket.cc
-    upkeep/auto_compactor.cc upkeep/merges.cc upkeep/replica_check.cc upkeep/session_limits_request.cc
-    upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/token_use_sync.cc
-    upkeep/periodic_jobs.cc upkeep/upkeep.cc upkeep/upkeep_plan.cc
+    snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc
+    snapshot/backup_transfers.cc
+    upkeep/token_use_sync.cc
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
-    backup/backup_troubles.cc backup/continuous_backup_jobs.cc backup/seen_series.cc
-    backup/backup_progress.cc backup/continuous_backup.cc upkeep/timekeeper.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     node/backup_disk.cc node/restore_report.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
@@ -76,7 +83,7 @@ raftkv_library(raftkv_server
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
     http/rest_decode.cc
   DEPENDS
-    raftkv_replica raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
+    raftkv_jobs raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places ${HTTPLIB} prometheus-cpp::core CLI11::CLI11
     nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto crypt resolv absl::strings)
 target_compile_definitions(raftkv_server PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")

@@ -55,7 +55,7 @@ Status App::Start() {
   RAFTKV_RETURN_IF_ERROR(member_->Start());
   RAFTKV_RETURN_IF_ERROR(
       front_ends_->Start(certificates_, event_loop_.get(), for_clients,
-                         std::bind_front(&Housekeeping::OnNotes, housekeeping_.get())));
+                         std::bind_front(&MemberJobs::OnNotes, &housekeeping_->jobs())));
   member_->StartRaft();
   housekeeping_->Start();
   recovery_watch_->Start();
@@ -136,8 +136,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   member_->state()->SetClusterObserver([this] {
     state_events_.Look(*member_->state(), member_->raft_loop().has_replayed());
     if (member_->state()->auth_stamp() != 0) ForbidCoreFiles();
-    api_->cluster().UpdateFeatureLevel();
-    api_->cluster().LearnHistory();
+    housekeeping_->jobs().OnClusterChanged();
   });
 
   Tokens* const tokens = authentication_.logins->tokens();
@@ -151,14 +150,14 @@ void App::Assemble(wal::CommitNote commit_note) {
 MaintenanceWork App::MakeMaintenanceWork() {
   MaintenanceWork work;
   work.defragment = [this](const std::function<bool()>& give_up) {
-    return housekeeping_->merges().Defragment(give_up);
+    return housekeeping_->jobs().merges().Defragment(give_up);
   };
   work.backup = [this](const BackupRequest& request, const WriteBackupPiece& write) {
     if (stopping_) return ErrStopped();
     return housekeeping_->backups().Send(
         request, [&](std::string_view piece) { return stopping_ ? ErrStopped() : write(piece); });
   };
-  work.room_bytes = [this] { return housekeeping_->space().room_bytes(); };
+  work.room_bytes = [this] { return housekeeping_->jobs().space().room_bytes(); };
   return work;
 }
 
@@ -211,8 +210,7 @@ void App::OnRoleChange(const raft::RoleChange& change) {
   knows_leader_ = !change.leader.none();
   api_->recorder().OnLeaderChange(knows_leader_);
   UpdateGrpcHealth();
-  if (!change.leader.none()) api_->cluster().PublishAttributes();
-  if (change.role == raft::Role::kLeader) api_->revisions().RaiseIfRestored();
+  housekeeping_->jobs().OnRoleChange(change);
 }
 
 void App::OnHealthChange(Health health) {
@@ -239,7 +237,7 @@ void App::OnInstalling(const raft::SnapshotMeta& snapshot) {
 
 void App::OnLogSynced(std::chrono::microseconds took) { api_->recorder().OnLogSynced(took); }
 
-void App::OnApplied() { housekeeping_->OnApplied(); }
+void App::OnApplied() { housekeeping_->jobs().OnApplied(); }
 
 bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
 
@@ -288,7 +286,7 @@ Status App::Stop() {
   if (member_) {
     const auto deadline = std::chrono::system_clock::now() + kCallsBound;
     recovery_watch_->Stop();
-    housekeeping_->BeginStop();
+    housekeeping_->jobs().BeginStop();
     if (has_started_) {
       front_ends_->SetServing(false);
       // Transfer leadership first. The later steps may wait for the disk, and the other members

@@ -16,7 +16,7 @@
 #include "common/mutation.h"
 #include "common/standard_streams.h"
 #include "sim/runner.h"
-#include "sim/timed/timed_cluster.h"
+#include "sim/timed/timed_run.h"
 
 namespace raftkv::sim {
 namespace {
@@ -32,6 +32,7 @@ struct CommandLine {
   size_t jobs = 1;
   bool trace = false;
   bool shrink = false;
+  bool keeps_going = false;
   PlanLimits limits;
 };
 
@@ -90,7 +91,7 @@ std::string DescribeBadDays(const RunSummary& total) {
                      std::to_string(total.restarts) + ", writes acknowledged " +
                      std::to_string(total.acknowledged) + "\nevents:";
   for (size_t i = 0; i < total.bad_days.size(); ++i) {
-    text += " " + std::string(bad_days::kEventNames[i]) + " " + std::to_string(total.bad_days[i]);
+    text += " " + std::string(kEventNames[i]) + " " + std::to_string(total.bad_days[i]);
   }
   return text;
 }
@@ -132,11 +133,11 @@ int Run(const CommandLine& line) {
           ++passed;
           return true;
         }
-        if (outcome == Outcome::kOk) {
+        if (outcome == Outcome::kOk || line.keeps_going) {
           PrintFailure(result, line);
           outcome = result.outcome;
         }
-        return false;
+        return line.keeps_going;
       });
   const double elapsed = std::chrono::duration<double>(Clock::now() - start).count();
   std::printf("seeds from %llu: %llu passed, in %.1f s\n%s\n",
@@ -146,6 +147,23 @@ int Run(const CommandLine& line) {
     std::printf("trace hash %016llx\n", static_cast<unsigned long long>(total.hash));
   }
   return static_cast<int>(outcome);
+}
+
+// Returns false, and says why, if a name is unknown.
+bool ParseFaults(const std::vector<std::string>& names, std::set<Fault>* faults) {
+  for (const std::string& name : names) {
+    const std::optional<Fault> fault = ParseFault(name);
+    if (!fault) {
+      std::string known;
+      for (size_t i = 0; i < kFaultKinds; ++i)
+        known += " " + std::string(FaultName(static_cast<Fault>(i)));
+      std::fprintf(stderr, "raftkv-sim: there is no fault %s; there are:%s\n", name.c_str(),
+                   known.c_str());
+      return false;
+    }
+    faults->insert(*fault);
+  }
+  return true;
 }
 
 Status PrintSpeed() {
@@ -163,6 +181,7 @@ int Main(int argc, char** argv) {
   CommandLine line;
   line.program = argv[0];
   std::vector<std::string> without;
+  std::vector<std::string> with;
   double hours = 0;
   bool is_timed = false;
   app.add_option("--seed", line.seed, "The first seed; a random one if not given");
@@ -172,25 +191,26 @@ int Main(int argc, char** argv) {
   app.add_option("--steps", line.limits.steps, "Events of a run before the faults stop");
   app.add_option("--clients", line.limits.clients, "No more clients than this");
   app.add_option("--without", without, "Leave out a kind of fault (may be repeated)");
+  app.add_option("--with", with, "Add a kind of fault to every run (may be repeated)");
   app.add_option("--jobs", line.jobs, "Processes at a time; 0: one a processor");
 #ifdef RAFTKV_MUTATIONS
   app.add_option("--mutation", line.mutation, "Put a known bug back (src/common/mutation.h)");
 #endif
   app.add_flag("--trace", line.trace, "Print every event of one run");
+  app.add_flag("--keep-going", line.keeps_going, "Go on with the other seeds after a failure");
   app.add_flag("--shrink", line.shrink, "Make a failure smaller");
   app.add_flag(
       "--timed", is_timed,
       "Simulate the speed of the cluster that standard input describes; bench/regions uses it");
   app.add_flag("--bad-days", line.limits.is_bad_day,
                "Simulate an operator's mishaps with volumes, twin clusters and recoveries")
-      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed");
+      ->excludes("--timed");
   app.add_flag("--sick-members", line.limits.has_sick_members,
                "Simulate slow and hanging disks and bad links, and judge availability")
-      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed", "--bad-days");
+      ->excludes("--timed");
   app.add_flag("--filling-disks", line.limits.has_filling_disks,
                "Simulate merges on disks that fill up, one of them sooner than the others")
-      ->excludes("--steps", "--clients", "--without", "--shrink", "--timed", "--bad-days",
-                 "--sick-members");
+      ->excludes("--timed");
   if (const auto code = cli::Parse(&app, argc, argv)) return *code == 0 ? 0 : 2;
   if (is_timed) {
     const Status status = PrintSpeed();
@@ -207,19 +227,8 @@ int Main(int argc, char** argv) {
     active_mutation = static_cast<Mutation>(it - kMutationNames.begin());
   }
 #endif
-  for (const std::string& name : without) {
-    const std::optional<Fault> fault = ParseFault(name);
-    if (!fault) {
-      std::string names;
-      for (size_t i = 0; i < kFaultKinds; ++i) {
-        names += " " + std::string(FaultName(static_cast<Fault>(i)));
-      }
-      std::fprintf(stderr, "raftkv-sim: there is no fault %s; there are:%s\n", name.c_str(),
-                   names.c_str());
-      return 2;
-    }
-    line.limits.without.insert(*fault);
-  }
+  if (!ParseFaults(without, &line.limits.without) || !ParseFaults(with, &line.limits.with))
+    return 2;
   if (hours > 0) line.seconds = hours * 3600;
   if (line.jobs == 0) line.jobs = static_cast<size_t>(sysconf(_SC_NPROCESSORS_ONLN));
   return Run(line);

@@ -1,7 +1,8 @@
 // The network of a simulated cluster: late, lossy, repeating, partitioned.
 #include "sim/network.h"
 
-#include <memory>
+#include <algorithm>
+#include <cmath>
 #include <optional>
 #include <utility>
 
@@ -13,9 +14,7 @@ namespace {
 // If `packet` brings the committed first entries of a term, returns a copy without them. A leader may
 // send such an append, but seldom does while the follower still has other entries in their place.
 std::optional<Packet> WithoutEntriesOfNewTerm(const Packet& packet) {
-  const auto* message = std::get_if<raft::Message>(&packet.body);
-  const auto* append =
-      message != nullptr ? std::get_if<raft::AppendRequest>(&message->body) : nullptr;
+  const raft::AppendRequest* const append = packet.append();
   if (append == nullptr || append->entries.empty() || append->commit <= append->previous.index ||
       append->entries.front().term == append->previous.term) {
     return std::nullopt;
@@ -27,29 +26,31 @@ std::optional<Packet> WithoutEntriesOfNewTerm(const Packet& packet) {
 
 }  // namespace
 
-uint64_t Network::Latency() { return rng_->Between(100, 2000); }
+bool Network::Reaches(const Host* from, const Host* to) const {
+  using Part = sickness::Illness::Part;
+  return !from->is_cut_off && !to->is_cut_off && !cut_.contains({from, to}) &&
+         !from->Suffers(Part::kOutgoing) && !to->Suffers(Part::kIncoming);
+}
 
-void Network::Split(const std::set<NodeId>& side) {
+void Network::Split(const std::set<const Host*>& side) {
   cut_.clear();
-  for (const auto& a : hosts_) {
-    for (const auto& b : hosts_) {
-      if (side.contains(a->node.id()) != side.contains(b->node.id())) {
-        cut_.insert({a->node.id(), b->node.id()});
-      }
+  for (const auto& a : world_->hosts) {
+    for (const auto& b : world_->hosts) {
+      if (side.contains(a.get()) != side.contains(b.get())) Cut(a.get(), b.get());
     }
   }
 }
 
 void Network::ResetConnections(Host* host) {
   const NodeId id = host->node.id();
-  for (const auto& each : hosts_) {
+  for (const auto& each : world_->hosts) {
     Host* const other = each.get();
-    if (other == host) continue;
-    world_->On(other, 2 * kMillisecond + Latency(), [this, host, other, id] {
+    if (other == host || !other->runs() || other->cluster() != host->cluster()) continue;
+    other->Later(2 * kMillisecond + world_->Latency(), [this, host, other, id] {
       if (!other->node.OnStreamEnded(id)) return;
-      world_->On(other, rng_->Below(60 * kMillisecond), [this, host, other, id] {
-        if (host->node.up() && Reaches(other->node.id(), id)) return;
-        world_->Trace(other->node.name() + " finds the port of " + host->node.name() + " closed");
+      other->Later(world_->rng.Below(60 * kMillisecond), [this, host, other, id] {
+        if (host->runs() && Reaches(other, host)) return;
+        world_->Trace(other->name() + " finds the port of " + host->name() + " closed");
         other->node.OnPeerGone(id);
       });
     });
@@ -58,144 +59,103 @@ void Network::ResetConnections(Host* host) {
 
 // Keeps some forwarded writes and refusals until they can do the most harm. A random delay would
 // seldom hit that moment.
-bool Network::HoldBack(const Packet& packet) {
-  const bool is_refusal = std::holds_alternative<RefusedWrites>(packet.body);
-  if (!is_refusal && !std::holds_alternative<ForwardedWrites>(packet.body)) return false;
-  if (plan_.of(Fault::kSlowMessage) == 0 && plan_.of(Fault::kTransfer) == 0) return false;
-  if (!dice_->RngOf(Fault::kSlowMessage).Percent(is_refusal ? 50 : 3)) return false;
-  held_.push_back(packet);
+bool Network::HoldBack(const Letter& letter) {
+  const Plan& plan = world_->plan();
+  const bool is_refusal = std::holds_alternative<RefusedWrites>(letter.packet.body);
+  if (!is_refusal && !std::holds_alternative<ForwardedWrites>(letter.packet.body)) return false;
+  if (plan.of(Fault::kSlowMessage) == 0 && plan.of(Fault::kTransfer) == 0) return false;
+  if (!world_->RngOf(Fault::kSlowMessage).Percent(is_refusal ? 50 : 3)) return false;
+  held_.push_back(letter);
   return true;
 }
 
 // When writes are forwarded in a later term, their sender gets the old refusals, and the leader gets
 // the old writes.
-void Network::ReleaseHeld(const Packet& sent) {
-  const auto* writes = std::get_if<ForwardedWrites>(&sent.body);
+void Network::ReleaseHeld(const Letter& sent) {
+  const auto* writes = std::get_if<ForwardedWrites>(&sent.packet.body);
   if (writes == nullptr) return;
-  std::erase_if(held_, [&](const Packet& held) {
-    const auto* refusal = std::get_if<RefusedWrites>(&held.body);
-    const Term term =
-        refusal != nullptr ? refusal->bound_to : std::get<ForwardedWrites>(held.body).bound_to;
+  std::erase_if(held_, [&](const Letter& held) {
+    const auto* refusal = std::get_if<RefusedWrites>(&held.packet.body);
+    const Term term = refusal != nullptr ? refusal->bound_to
+                                         : std::get<ForwardedWrites>(held.packet.body).bound_to;
     if (term >= writes->bound_to || held.to != (refusal != nullptr ? sent.from : sent.to))
       return false;
-    world_->At(Latency(), [this, held] { Deliver(held); });
+    Deliver(world_->Latency(), held);
     return true;
   });
 }
 
-void Network::Send(Packet packet) {
-  ++messages_sent_;
-  const std::pair<NodeId, NodeId> link{packet.from, packet.to};
-  uint64_t delay = Latency();
-  if (!world_->is_calm()) {
-    if (!Reaches(link.first, link.second)) return;
-    ReleaseHeld(packet);
-    if (HoldBack(packet)) return;
-    // Leaders seldom change by chance while a write is on its way to them.
-    if (plan_.of(Fault::kTransfer) > 0 && std::holds_alternative<ForwardedWrites>(packet.body) &&
-        dice_->RngOf(Fault::kTransfer).Percent(10)) {
-      dice_->Happened(Fault::kTransfer);
-      Host* const leader = hosts_.Find(packet.to);
-      world_->On(leader, Latency(), [leader] { leader->node.TransferLeadership(NodeId()); });
-    }
-    if (dice_->RngOf(Fault::kMessageLoss).Percent(plan_.of(Fault::kMessageLoss))) {
-      dice_->Happened(Fault::kMessageLoss);
-      return;
-    }
-    if (world_->now() < flaky_until_ && dice_->RngOf(Fault::kFlaky).Percent(50)) return;
-    Rng& slow = dice_->RngOf(Fault::kSlowMessage);
-    if (slow.Percent(plan_.of(Fault::kSlowMessage))) {
-      dice_->Happened(Fault::kSlowMessage);
-      delay += slow.Below(slow.Percent(10) ? 10'000'000 : 500'000);
-    }
-    if (auto empty = WithoutEntriesOfNewTerm(packet); empty && plan_.of(Fault::kDuplicate) > 0) {
-      world_->At(delay / 2,
-                 [this, copy = *std::move(empty)]() mutable { Deliver(std::move(copy)); });
-    }
-    // Raft's messages only: a real stream repeats nothing, and a write that was forwarded twice
-    // would be applied twice.
-    if (std::holds_alternative<raft::Message>(packet.body) &&
-        dice_->RngOf(Fault::kDuplicate).Percent(plan_.of(Fault::kDuplicate))) {
-      dice_->Happened(Fault::kDuplicate);
-      world_->At(delay + dice_->RngOf(Fault::kDuplicate).Below(1'000'000),
-                 [this, copy = packet]() mutable { Deliver(std::move(copy)); });
-    }
+uint64_t Network::DelayOf(const Letter& letter) {
+  if (!round_trip_ms.empty()) {
+    return static_cast<uint64_t>(std::ceil(
+        round_trip_ms[letter.from->position()][letter.to->position()] * kMillisecond / 2));
   }
-  world_->At(delay, [this, packet = std::move(packet)]() mutable { Deliver(std::move(packet)); });
+  // As between real members, only entries wait behind entries.
+  const raft::AppendRequest* const append = letter.packet.append();
+  if (append == nullptr || !letter.to->Suffers(sickness::Illness::Part::kBandwidth))
+    return world_->Latency();
+  uint64_t leaves_at = std::max(world_->now(), narrow_link_free_at_);
+  for (const Entry& entry : append->entries)
+    leaves_at += EntryBytes(entry) * kSecond / world_->illness.bytes_per_second;
+  narrow_link_free_at_ = std::min(leaves_at, world_->illness.ends_at);
+  return narrow_link_free_at_ - world_->now() + kMillisecond;
 }
 
-void Network::Deliver(Packet packet) {
-  Host* const to = hosts_.Find(packet.to);
-  if (to == nullptr || !to->node.up() || !Reaches(packet.from, packet.to)) return;
-  if (to->paused_until > world_->now()) {
-    world_->On(to, to->paused_until - world_->now(),
-               [to, packet = std::move(packet)] { to->node.Receive(packet); });
-    return;
+void Network::Send(Host* from, Host* to, Packet packet) {
+  ++world_->summary.messages;
+  const Plan& plan = world_->plan();
+  const bool is_raft = std::holds_alternative<raft::Message>(packet.body);
+  const bool is_forward = std::holds_alternative<ForwardedWrites>(packet.body);
+  Letter letter{from, to, to->cluster(), std::move(packet)};
+  uint64_t delay = DelayOf(letter);
+  if (world_->is_calm) return Deliver(delay, std::move(letter));
+  ReleaseHeld(letter);
+  if (HoldBack(letter)) return;
+  // Leaders seldom change by chance while a write is on its way to them.
+  if (is_forward && world_->Strikes(Fault::kTransfer, 10)) {
+    to->Later(world_->Latency(), [to] { to->node.TransferLeadership(NodeId()); });
   }
-  world_->AddToHash(packet.from.value());
-  world_->AddToHash(packet.to.value());
-  world_->AddToHash(packet.body.index());
-  if (const auto* message = std::get_if<raft::Message>(&packet.body)) {
-    world_->AddToHash(message->term.value());
-    world_->AddToHash(message->body.index());
-    if (world_->is_traced()) world_->Trace(raft::ToString(*message));
-  } else if (const auto* note = std::get_if<server::HealthNote>(&packet.body)) {
-    world_->Trace(std::to_string(packet.from.value()) + "->" + std::to_string(packet.to.value()) +
-                  " says that it is " + std::string(NameOf(note->state)));
-  } else if (world_->is_traced()) {
-    const char* const what =
-        std::holds_alternative<RefusedWrites>(packet.body) ? " refuses forwarded writes"
-        : std::holds_alternative<LeaseFrame>(packet.body)  ? " asks or answers about leases"
-                                                           : " forwards writes";
-    world_->Trace(std::to_string(packet.from.value()) + "->" + std::to_string(packet.to.value()) +
-                  what);
+  if (world_->Strikes(Fault::kMessageLoss, plan.of(Fault::kMessageLoss))) return;
+  if (world_->now() < flaky_until_ && world_->RngOf(Fault::kFlaky).Percent(50)) return;
+  if (world_->Strikes(Fault::kSlowMessage, plan.of(Fault::kSlowMessage))) {
+    Rng& slow = world_->RngOf(Fault::kSlowMessage);
+    delay += slow.Below(slow.Percent(10) ? 10'000'000 : 500'000);
   }
-  world_->Do(to, [to, &packet] { to->node.Receive(std::move(packet)); });
+  if (auto empty = WithoutEntriesOfNewTerm(letter.packet);
+      empty && plan.of(Fault::kDuplicate) > 0) {
+    Deliver(delay / 2, {from, to, letter.cluster, *std::move(empty)});
+  }
+  // Raft's messages only: a real stream repeats nothing, and a write that was forwarded twice
+  // would be applied twice.
+  if (is_raft && world_->Strikes(Fault::kDuplicate, plan.of(Fault::kDuplicate))) {
+    Deliver(delay + world_->RngOf(Fault::kDuplicate).Below(1'000'000), letter);
+  }
+  Deliver(delay, std::move(letter));
 }
 
-// Made after a while, on its way for a while, and answered to the sender, all of which may fail.
-void Network::SendSnapshot(Host* from, NodeId to) {
-  const auto report = [this, from, to](Index last) {
-    world_->On(from, Latency(), [from, to, last] { from->node.OnSnapshotSent(to, last); });
-  };
-  world_->On(from, rng_->Between(1000, 100'000), [this, from, to, report] {
-    StatusOr<SnapshotData> data = from->node.MakeSnapshot(++last_snapshot_);
-    if (!data.ok()) {
-      if (data.status().code() != Code::kFailedPrecondition) {
-        throw DiskFailed(data.status().message());
-      }
-      report(Index());
+// A message may outlive the process that it was sent to, but reaches no other member.
+void Network::Deliver(uint64_t delay_us, Letter letter) {
+  world_->At(delay_us, [this, letter = std::move(letter)]() mutable {
+    Host* const to = letter.to;
+    if (to->cluster() != letter.cluster || to->node.id() != letter.packet.to ||
+        !Reaches(letter.from, to))
       return;
-    }
-    const bool lost = !Reaches(from->node.id(), to) ||
-                      (!world_->is_calm() &&
-                       dice_->RngOf(Fault::kMessageLoss).Percent(plan_.of(Fault::kMessageLoss)));
-    Host* const receiver = hosts_.Find(to);
-    if (lost || receiver == nullptr || !receiver->node.up()) {
-      report(Index());
-      return;
-    }
-    world_->Trace("snapshot to " + std::to_string(data->last.value()) + " for node " +
-                  std::to_string(to.value()));
-    const auto snapshot = std::make_shared<SnapshotData>(*std::move(data));
-    const uint64_t delay = rng_->Between(1000, 500'000);
-    // Should the receiver crash meanwhile, the sender must hear that it failed.
-    world_->At(delay, [this, from, receiver, epoch = receiver->epoch, report, snapshot] {
-      if (receiver->epoch != epoch || !receiver->node.up()) {
-        report(Index());
-        return;
-      }
-      world_->Do(receiver, [this, from, receiver, report, snapshot] {
-        const Status taken = receiver->node.TakeSnapshot(from->node.id(), *snapshot);
-        if (!taken.ok()) {
-          report(Index());
-          throw DiskFailed("taking a snapshot in: " + taken.message());
-        }
-        ++snapshots_delivered_;
-        report(snapshot->last);
-      });
-    });
+    if (to->is_paused()) return Deliver(to->paused_until - world_->now(), std::move(letter));
+    Record(letter);
+    to->Do([&] { to->scheduler().Receive(std::move(letter.packet)); });
   });
+}
+
+void Network::Record(const Letter& letter) const {
+  const Packet& packet = letter.packet;
+  world_->AddToHash(Mix(Mix(packet.from.value(), packet.to.value()), packet.body.index()));
+  const auto* message = std::get_if<raft::Message>(&packet.body);
+  if (message != nullptr) world_->AddToHash(Mix(message->term.value(), message->body.index()));
+  if (!world_->is_traced()) return;
+  constexpr std::array kKinds{"",       "forwarded writes", "a refusal of writes",
+                              "leases", "health",           "notes"};
+  world_->Trace(letter.from->name() + " -> " + letter.to->name() + ": " +
+                (message != nullptr ? raft::ToString(*message) : kKinds.at(packet.body.index())));
 }
 
 }  // namespace raftkv::sim

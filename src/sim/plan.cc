@@ -15,7 +15,8 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "pause",       "partition", "loss",       "duplicate",  "slow",       "sync-error",
     "write-error", "no-space",  "skew",       "clock-jump", "transfer",   "membership",
     "isolate",     "flaky",     "read-error", "slow-disk",  "short-read", "session-limits",
-    "wiped",       "rights",    "bad-table",  "backup",     "heal",       "lost-majority"};
+    "wiped",       "rights",    "bad-table",  "backup",     "heal",       "lost-majority",
+    "mishap",      "illness",   "filling"};
 
 // Tiny limits make watches fall behind and their responses come in parts.
 server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
@@ -64,63 +65,16 @@ store::KeyCountLimits ChooseCountLimits(Rng* rng) {
   return limits;
 }
 
-// Each generator has a number. The kinds of faults skip these two, because another numbering would
-// change the run of every seed.
-constexpr size_t kWatchNumbers = 25;
-constexpr size_t kLeaseNumbers = 26;
-constexpr size_t kListNumbers = 1000;  // beyond all kinds of faults
-
-uint64_t GeneratorSeed(const Plan& plan, size_t number) { return plan.seed * 1000003 + number; }
-
-}  // namespace
-
-std::string_view FaultName(Fault fault) { return kNames[static_cast<size_t>(fault)]; }
-
-std::optional<Fault> ParseFault(std::string_view name) {
-  const auto it = std::find(kNames.begin(), kNames.end(), name);
-  if (it == kNames.end()) return std::nullopt;
-  return static_cast<Fault>(it - kNames.begin());
-}
-
-Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
-  Rng rng(seed);
-  Plan plan;
-  plan.seed = seed;
-  plan.is_bad_day = limits.is_bad_day;
-  plan.has_sick_members = limits.has_sick_members;
-  plan.has_filling_disks = limits.has_filling_disks;
-  const uint64_t size = rng.Below(10);
-  plan.nodes = size == 0 ? 1 : size < 7 ? 3 : 5;
-  plan.readers = rng.Below(3);
-  plan.clients = rng.Between(1, 6) + plan.readers;
-  plan.keys = rng.Between(1, 5);
-  plan.value_bytes = rng.Percent(30) ? rng.Between(2000, 20000) : rng.Between(16, 200);
-
-  NodeOptions& node = plan.node;
-  node.page_bytes = rng.Percent(25) ? 512 : 4096;
-  node.lazy_output = rng.Percent(30);
-  node.engine.block_cache_bytes = 64 << 20;  // no evictions: they depend on ids that RocksDB draws
-  // Tiny limits make flushes, WAL switches and compactions frequent.
-  const bool tiny = rng.Percent(60);
-  node.engine.kv_memtable_bytes = tiny ? 64 << 10 : 1 << 20;
-  node.engine.log_memtable_bytes = tiny ? 64 << 10 : 1 << 20;
-  node.engine.wal_bytes_max = tiny ? 128 << 10 : 2 << 20;
-  node.raft.election_ticks = static_cast<uint32_t>(rng.Between(5, 12));
-  if (rng.Percent(40)) {
-    node.raft.append_entries_max = rng.Between(1, 5);
-    node.raft.inflight_messages_max = static_cast<uint32_t>(rng.Between(1, 4));
-    node.raft.cache_bytes_max = rng.Below(2000);
-    node.raft.apply_bytes_max = rng.Between(100, 5000);
-  }
-  node.log_tail_entries = rng.Percent(50) ? rng.Below(5) : 100;
-  plan.flush_every_us = rng.Percent(75) ? rng.Between(2, 100) * kSecond / 10 : 0;
-  plan.cuts_log = rng.Percent(75);
-
+void ChooseFaults(Rng* rng, const PlanLimits& limits, Plan* plan) {
+  std::set<Fault> wanted = limits.with;
+  if (limits.is_bad_day) wanted.insert(Fault::kMishap);
+  if (limits.is_bad_day && rng->Percent(75)) wanted.insert(Fault::kHeal);
+  if (limits.has_sick_members) wanted.insert(Fault::kIllness);
+  if (limits.has_filling_disks) wanted.insert(Fault::kFilling);
   const auto sometimes = [&](Fault fault, uint64_t percent, uint64_t low, uint64_t high) {
-    const bool on = rng.Percent(percent);
-    const uint64_t amount = rng.Between(low, high);
-    if (on && !limits.without.contains(fault)) plan.faults[static_cast<size_t>(fault)] = amount;
-    return on;
+    const bool on = (rng->Percent(percent) && !limits.has_preset()) || wanted.contains(fault);
+    const uint64_t amount = rng->Between(low, high);
+    if (on) plan->faults[static_cast<size_t>(fault)] = amount;
   };
   sometimes(Fault::kPowerLoss, 60, 2 * kSecond, 30 * kSecond);
   sometimes(Fault::kProcessKill, 40, 2 * kSecond, 30 * kSecond);
@@ -139,80 +93,175 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   sometimes(Fault::kSkew, 30, 1, 30);
   sometimes(Fault::kClockJump, 20, 5 * kSecond, 60 * kSecond);
   sometimes(Fault::kTransfer, 30, 5 * kSecond, 30 * kSecond);
-  const bool members_change = sometimes(Fault::kMembership, 40, 1 * kSecond, 15 * kSecond);
+  sometimes(Fault::kMembership, 40, 1 * kSecond, 15 * kSecond);
   sometimes(Fault::kIsolate, 50, 3 * kSecond, 20 * kSecond);
   sometimes(Fault::kFlaky, 40, 5 * kSecond, 30 * kSecond);
   sometimes(Fault::kReadError, 20, 5 * kSecond, 40 * kSecond);
   sometimes(Fault::kSlowDisk, 20, 5 * kSecond, 30 * kSecond);
   sometimes(Fault::kShortRead, 20, 5 * kSecond, 40 * kSecond);
-  // Also where it is left out: the other faults stay as they are.
-  if (members_change) {
-    plan.spares = 3;
-    // A node that a disk takes away could be half of what is left of the members.
-    for (const Fault fault : {Fault::kLostTail, Fault::kBitRot}) {
-      plan.faults[static_cast<size_t>(fault)] = 0;
-    }
-  }
-  node.replica.tick = std::chrono::milliseconds(plan.tick_us / 1000);
-  if (limits.steps) plan.steps = *limits.steps;
-  if (limits.clients) plan.clients = std::min(plan.clients, *limits.clients);
-  if (plan.readers >= plan.clients) plan.readers = plan.clients - 1;
-  // Last, so that plans stayed what they were. The product's megabyte is more than a run writes.
-  constexpr std::array<uint64_t, 4> kFills{0, 4096, 30'000, 200'000};
-  node.wal_fill_bytes = kFills[rng.Below(kFills.size())];
   sometimes(Fault::kSessionLimits, 30, 1 * kSecond, 15 * kSecond);
-  node.raft.defer_commit = rng.Percent(50);  // the product always does; the core can do both
   sometimes(Fault::kWiped, 30, 3 * kSecond, 30 * kSecond);
-  if (members_change) plan.faults[static_cast<size_t>(Fault::kWiped)] = 0;
-  node.binds_writes = plan.seed % 10 != 0;
-  plan.watchers = rng.Below(4);
-  node.watch = ChooseWatchOptions(&rng);
-  plan.lease_holders = rng.Below(4);
-  node.lease.election_timeout = node.raft.election_ticks * node.replica.tick;
-  node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
   sometimes(Fault::kRights, 25, 200 * kMillisecond, 2 * kSecond);
   sometimes(Fault::kBadTable, 20, 5 * kSecond, 30 * kSecond);
-  node.raft.store_idle_commit = node.raft.defer_commit;  // the product sets both
-  plan.has_lists = rng.Percent(40);
-  if (plan.has_lists) {
-    node.scans = ChooseScanLimits(&rng, plan.value_bytes);
-    node.counts = ChooseCountLimits(&rng);
-    // With equally tiny limits, the index of live keys splits, joins and forgets its leaves.
-    node.live = {node.counts->memory_bytes, node.counts->span_keys + 1};
-    // A batch of more than a few changes is written in slices.
-    node.slices = {.first_slice_bytes = 4 * (store::kVersionBytes + plan.value_bytes),
-                   .slice_bytes = 1,
-                   .block_bytes = 100,
-                   .table_bytes = 400};
+  sometimes(Fault::kBackup, 20, 1, 1);
+  sometimes(Fault::kHeal, 50, 1, 1);
+  sometimes(Fault::kLostMajority, 15, 1, 1);
+  sometimes(Fault::kMishap, 12, limits.is_bad_day ? 3 : 1, 3);
+  sometimes(Fault::kIllness, 20, 1, 1);
+  sometimes(Fault::kFilling, 6, 2, 2);
+}
+
+void ChooseClients(Rng* rng, Plan* plan) {
+  plan->readers = rng->Below(3);
+  plan->clients = rng->Between(1, 6) + plan->readers;
+  plan->keys = rng->Between(1, 5);
+  plan->value_bytes = rng->Percent(30) ? rng->Between(2000, 20000) : rng->Between(16, 200);
+  plan->watchers = rng->Below(4);
+  plan->lease_holders = rng->Below(4);
+  plan->has_lists = rng->Percent(40);
+}
+
+// Tiny limits make flushes, WAL switches, merges and snapshots frequent.
+void ChooseLimits(Rng* rng, Plan* plan) {
+  NodeOptions& node = plan->node;
+  node.page_bytes = rng->Percent(25) ? 512 : 4096;
+  node.lazy_output = rng->Percent(30);
+  if (rng->Percent(60)) plan->mebibyte = 1 << 10;
+  node.raft.election_ticks = static_cast<uint32_t>(rng->Between(5, 12));
+  if (rng->Percent(40)) {
+    node.raft.append_entries_max = rng->Between(1, 5);
+    node.raft.inflight_messages_max = static_cast<uint32_t>(rng->Between(1, 4));
+    node.raft.cache_bytes_max = rng->Below(2000);
+    node.raft.apply_bytes_max = rng->Between(100, 5000);
   }
-  sometimes(Fault::kBackup, 20, 200 * kMillisecond, 2 * kSecond);
-  sometimes(Fault::kHeal, 50, 200 * kMillisecond, 2 * kSecond);
-  sometimes(Fault::kLostMajority, 25, 1, 1);
+  // The product's megabyte is more than a run writes.
+  constexpr std::array<uint64_t, 4> kFills{0, 4096, 30'000, 200'000};
+  node.wal_fill_bytes = kFills[rng->Below(kFills.size())];
+  // The product sets both; the core can do without.
+  node.raft.defer_commit = node.raft.store_idle_commit = rng->Percent(50);
+  node.binds_writes = rng->Percent(90);
+  node.watch = ChooseWatchOptions(rng);
+  if (rng->Percent(20))
+    plan->apply_ns_per_byte = rng->Between(1, 20'000'000 / (plan->value_bytes + 500));
+  if (!plan->has_lists) return;
+  node.scans = ChooseScanLimits(rng, plan->value_bytes);
+  node.counts = ChooseCountLimits(rng);
+  // With equally tiny limits, the index of live keys splits, joins and forgets its leaves.
+  node.live = {node.counts->memory_bytes, node.counts->span_keys + 1};
+  // A batch of more than a few changes is written in slices.
+  node.slices = {.first_slice_bytes = 4 * (store::kVersionBytes + plan->value_bytes),
+                 .slice_bytes = 1,
+                 .block_bytes = 100,
+                 .table_bytes = 400};
+}
+
+// All times are short, so that each job runs several times.
+void ChooseJobs(Rng* rng, Plan* plan) {
+  server::ServerOptions& flags = plan->flags;
+  plan->job_slowness = rng->Between(3, 12);
+  if (rng->Percent(75)) flags.replay_entries_max = rng->Between(5, 150);
+  if (rng->Percent(85)) flags.snapshot_catchup_entries = rng->Percent(60) ? rng->Below(5) : 100;
+  if (rng->Percent(40)) flags.corrupt_check_time_s = rng->Between(1, 10);
+  if (rng->Percent(20)) flags.auto_compaction.period_ms = rng->Between(2000, 10'000);
+  flags.backup.lag_ms = rng->Between(1500, 4000);
+  flags.backup.full_every_ms = rng->Between(3000, 15'000);
+  flags.backup.retention_ms = rng->Between(4000, 12'000);
+  plan->start.restore.backup_lag_ms = static_cast<int64_t>(flags.backup.lag_ms);
+}
+
+void ShrinkSizes(Plan* plan) {
+  const uint64_t mebibyte = plan->mebibyte;
+  store::EngineOptions& engine = plan->node.engine;
+  engine.block_cache_bytes = 64 << 20;  // no evictions: they depend on ids that RocksDB draws
+  engine.kv_memtable_bytes = engine.log_memtable_bytes = plan->flags.memtable_bytes = 64 * mebibyte;
+  engine.wal_bytes_max = 128 * mebibyte;
+  engine.has_merge_planner = true;
+  plan->flags.free_space_reserve_bytes = 0;
+  if (plan->of(Fault::kFilling) == 0) return;
+  engine.reserve_bytes = plan->flags.free_space_reserve_bytes = 64 * mebibyte;
+  engine.manifest_bytes_max = 16 * mebibyte;
+  plan->flags.replay_bytes_max = 48 * mebibyte;
+  plan->flags.snapshot_catchup_bytes = 128 * mebibyte;
+}
+
+}  // namespace
+
+std::string_view FaultName(Fault fault) { return kNames[static_cast<size_t>(fault)]; }
+
+std::optional<Fault> ParseFault(std::string_view name) {
+  const auto it = std::find(kNames.begin(), kNames.end(), name);
+  if (it == kNames.end()) return std::nullopt;
+  return static_cast<Fault>(it - kNames.begin());
+}
+
+bool Plan::HasOnly(Fault fault) const {
+  auto others = faults;
+  others[static_cast<size_t>(fault)] = others[static_cast<size_t>(Fault::kHeal)] = 0;
+  return is_preset && of(fault) > 0 && std::ranges::max(others) == 0;
+}
+
+Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
+  Rng rng(seed);
+  Plan plan{.seed = seed, .is_preset = limits.has_preset()};
+  NodeOptions& node = plan.node;
+  ChooseFaults(&rng, limits, &plan);
+  const uint64_t size = rng.Below(10);
+  const bool needs_three = plan.of(Fault::kMembership) + plan.of(Fault::kIllness) > 0;
+  plan.nodes = size == 0 && !needs_three ? 1 : size < (plan.is_preset ? 8 : 7) ? 3 : 5;
+  plan.mebibyte = 16 << 10;
+  ChooseJobs(&rng, &plan);
+  if (plan.is_preset) {
+    plan.steps = plan.clients = 0;
+    node.raft.defer_commit = node.raft.store_idle_commit = true;
+    node.raft.cache_bytes_max = 2000;  // the checks after each input go through the cache
+  } else {
+    ChooseClients(&rng, &plan);
+    ChooseLimits(&rng, &plan);
+  }
+  if (limits.has_sick_members) node.request_timeout_us = 7 * kSecond;
+  if (plan.of(Fault::kMishap) > 0) {
+    plan.think_us = 300 * kMillisecond;  // such runs are long
+    node.request_timeout_us = 1500 * kMillisecond;
+    if (rng.Percent(40)) plan.start.state = start::InitialState::kAuto;
+    plan.start.restore.if_empty = rng.Percent(35);
+  }
+  if (plan.of(Fault::kFilling) > 0) plan.mebibyte = 16 << 10;
+  if (plan.HasOnly(Fault::kFilling)) {
+    plan.nodes = 3;
+    plan.flags = {};
+    plan.job_slowness = 1;
+    // With `counts`, a large delete is ingested as tables. Without, it is flushed.
+    if (rng.Percent(50)) node.counts.emplace();
+  }
+  if (plan.of(Fault::kFilling) + plan.of(Fault::kMishap) + plan.of(Fault::kIllness) > 0) {
+    // These write so much that tiny slices would make thousands of tables.
+    node.slices = {.first_slice_bytes = 16 * plan.mebibyte,
+                   .slice_bytes = 4 * plan.mebibyte,
+                   .table_bytes = 32 * plan.mebibyte};
+  }
+  ShrinkSizes(&plan);
+  node.replica.tick = std::chrono::milliseconds(plan.tick_us / 1000);
+  node.lease.election_timeout = node.raft.election_ticks * node.replica.tick;
+  node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
+
+  // These come last, so that the rest of the plan stays as it is.
+  for (const Fault fault : limits.without) plan.faults[static_cast<size_t>(fault)] = 0;
+  plan.start.heals = plan.of(Fault::kHeal) > 0;
+  plan.has_backup = plan.of(Fault::kBackup) + plan.of(Fault::kMishap) > 0;
+  if (limits.steps) plan.steps = *limits.steps;
+  if (limits.clients) plan.clients = std::min(plan.clients, *limits.clients);
+  if (plan.clients > 0) plan.readers = std::min(plan.readers, plan.clients - 1);
   return plan;
 }
 
-uint64_t FaultSeed(const Plan& plan, Fault fault) {
-  const auto kind = static_cast<size_t>(fault);
-  return GeneratorSeed(plan, kind < kWatchNumbers ? kind : kind + 2);
-}
-
-uint64_t WatchSeed(const Plan& plan) { return GeneratorSeed(plan, kWatchNumbers); }
-
-uint64_t LeaseSeed(const Plan& plan) { return GeneratorSeed(plan, kLeaseNumbers); }
-
-uint64_t ListSeed(const Plan& plan) { return GeneratorSeed(plan, kListNumbers); }
-
 std::string ToString(const Plan& plan) {
-  if (plan.is_bad_day) return "a bad day; --trace tells its story";
-  if (plan.has_filling_disks) return "filling disks; --trace shows how full they are";
-  if (plan.has_sick_members) return "sick members; --trace lists their illnesses";
   std::string text = fmt::format(
       "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "
       "fill={} "
       "tail={} steps={} faults:",
       plan.nodes, plan.clients, plan.readers, plan.watchers, plan.lease_holders, plan.has_lists,
       plan.keys, plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes,
-      plan.node.log_tail_entries, plan.steps);
+      plan.flags.snapshot_catchup_entries, plan.steps);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     if (plan.faults[i] > 0) text += " " + std::string(kNames[i]);
   }

@@ -8,7 +8,9 @@
 #include <string>
 #include <string_view>
 
+#include "server/config/options.h"
 #include "sim/node/node.h"
+#include "start/facts.h"
 
 namespace raftkv::sim {
 
@@ -18,9 +20,9 @@ enum class Fault : uint8_t {
   kPowerLoss,
   kProcessKill,
   kMidIo,      // a power loss in the middle of an operation of RocksDB
-  kHarshLoss,  // a power loss that keeps any unsynced pages; only on a fixed minority of nodes
-  kLostTail,   // synced data is lost; only on the minority of kHarshLoss
-  kBitRot,     // a bit flips, or a file is gone; only on the minority of kHarshLoss
+  kHarshLoss,  // a power loss that keeps any unsynced pages
+  kLostTail,   // synced data is lost; only on a fixed minority of nodes
+  kBitRot,     // a bit flips, or a file is gone; only on a fixed minority of nodes
   kPause,
   kPartition,
   kMessageLoss,
@@ -39,12 +41,15 @@ enum class Fault : uint8_t {
   kSlowDisk,  // a node's disk takes up to seconds for each operation, for a while
   kShortRead,
   kSessionLimits,  // a leader changes how many sessions are remembered, and for how long
-  kWiped,          // a node's whole directory is gone; only on the minority of kHarshLoss
+  kWiped,          // a node's whole directory is gone; only on a fixed minority of nodes
   kRights,         // users, roles and passwords change; authentication goes on and off
   kBadTable,       // one of several tables of a level can't be read, while the node reads its keys
-  kBackup,         // leaders ship their logs to a place that fails now and then; counts hand-overs
-  kHeal,           // a node that refuses its directory comes back as a new member
+  kBackup,         // the members keep a continuous backup, whose storage fails now and then
+  kHeal,           // the members have --heal
   kLostMajority,   // a survivor becomes a cluster of its own; any amount means once, at the end
+  kMishap,  // volumes are lost or mixed up, and operators recover by mistake; the amount is their number
+  kIllness,  // members are slow, overloaded or half-deaf for a while, but keep running
+  kFilling,  // a client fills small disks, and then deletes most keys; the amount is the number of rounds
   kCount,
 };
 inline constexpr size_t kFaultKinds = static_cast<size_t>(Fault::kCount);
@@ -54,12 +59,9 @@ std::optional<Fault> ParseFault(std::string_view name);
 
 struct Plan {
   uint64_t seed = 0;
-  bool is_bad_day = false;         // if so, sim/bad_days draws all the rest by itself
-  bool has_sick_members = false;   // the same for sim/sickness
-  bool has_filling_disks = false;  // and for sim/filling
-  uint64_t steps = 20000;
+  bool is_preset = false;  // if so, the nodes have raftkvd's default timeouts
+  uint64_t steps = 24000;
   size_t nodes = 3;
-  size_t spares = 0;  // nodes that are not members at first
   size_t clients = 3;
   size_t lease_holders = 0;
   size_t watchers = 0;     // clients that watch keys, each over one stream
@@ -69,14 +71,22 @@ struct Plan {
   uint64_t value_bytes = 20;
   NodeOptions node;
   uint64_t tick_us = 100'000;
-  uint64_t flush_every_us = 0;
-  bool cuts_log = false;  // whether old log entries are deleted after flushes
+  uint64_t think_us = 50'000;   // the longest usual pause between two operations of a client
+  start::Flags start;           // without names and addresses
+  server::ServerOptions flags;  // for the members' jobs
+  bool has_backup = false;
+  uint64_t mebibyte = 1 << 20;  // what stands for one in the jobs' fixed sizes
+  uint64_t job_slowness = 1;    // the pauses of periodic jobs are up to this many times as long
+  uint64_t apply_ns_per_byte = 10;
   // The amount of each fault; 0 means none. For faults that happen now and then, this is the
   // average time between two of them in microseconds. For faults of messages, it is a percentage of
   // the messages; for skew, a percentage of the tick.
   std::array<uint64_t, kFaultKinds> faults{};
 
   uint64_t of(Fault fault) const { return faults[static_cast<size_t>(fault)]; }
+  // Returns whether the run has no other fault. Only then can a judge say who must be served when, how
+  // much room a disk must have, or what needs no operator.
+  bool HasOnly(Fault fault) const;
   // Returns what every loss of power does to a disk in this run.
   CrashKind power_loss() const {
     return of(Fault::kHarshLoss) > 0 ? CrashKind::kHarsh : CrashKind::kPower;
@@ -88,19 +98,16 @@ struct PlanLimits {
   std::optional<uint64_t> steps;
   std::optional<size_t> clients;
   std::set<Fault> without;
+  std::set<Fault> with;
+  // With any of these presets, the seed adds no faults to those that are asked for.
   bool is_bad_day = false;
   bool has_sick_members = false;
   bool has_filling_disks = false;
+
+  bool has_preset() const { return is_bad_day || has_sick_members || has_filling_disks; }
 };
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);
-
-// These return the seeds of the generators that each kind of fault, the watches, the leases and
-// the lists have for themselves.
-uint64_t FaultSeed(const Plan& plan, Fault fault);
-uint64_t WatchSeed(const Plan& plan);
-uint64_t LeaseSeed(const Plan& plan);
-uint64_t ListSeed(const Plan& plan);
 
 // Returns the plan as one line of text.
 std::string ToString(const Plan& plan);

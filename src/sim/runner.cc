@@ -1,5 +1,6 @@
 #include "sim/runner.h"
 
+#include <malloc.h>
 #include <poll.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -16,9 +17,7 @@
 #include <spdlog/spdlog.h>
 
 #include "common/files/new_file.h"
-#include "sim/bad_days/story.h"
-#include "sim/filling/filling_cluster.h"
-#include "sim/sickness/sick_cluster.h"
+#include "sim/simulation.h"
 
 namespace raftkv::sim {
 namespace {
@@ -34,16 +33,15 @@ struct Child {
   int pipe = -1;
 };
 
-template <typename Simulation>
 RunResult RunHere(const Plan& plan, bool trace) {
-  spdlog::set_level(spdlog::level::off);
+  spdlog::set_level(trace ? spdlog::level::info : spdlog::level::off);
+  spdlog::set_pattern("             log: %v");
   RunResult result;
   result.seed = plan.seed;
-  // Kept when a run fails: its nodes are not to be closed tidily.
+  // Never destroyed: the process ends with the run, and after a failure no node can be closed tidily.
   auto cluster = std::make_unique<Simulation>(plan, trace);
   try {
-    result.summary = cluster->Run();
-    return result;
+    cluster->Run();
   } catch (const Violation& violation) {
     result.outcome = Outcome::kSafety;
     result.message = violation.what();
@@ -60,13 +58,15 @@ RunResult RunHere(const Plan& plan, bool trace) {
 
 // The child's end: the summary, then the message.
 [[noreturn]] void RunAndReport(const Plan& plan, bool trace, int fd) {
+  // Only one thread runs at a time, and memory that is freed is soon needed again.
+  mallopt(M_ARENA_MAX, 1);
+  mallopt(M_TRIM_THRESHOLD, 256 << 20);
+  mallopt(M_MMAP_THRESHOLD, 16 << 20);
   itimerval limit{};
   limit.it_value.tv_sec = kSecondsMax;
   setitimer(ITIMER_PROF, &limit, nullptr);
-  const RunResult result = plan.is_bad_day          ? RunHere<bad_days::Story>(plan, trace)
-                           : plan.has_sick_members  ? RunHere<sickness::SickCluster>(plan, trace)
-                           : plan.has_filling_disks ? RunHere<filling::FillingCluster>(plan, trace)
-                                                    : RunHere<Cluster>(plan, trace);
+  if (!trace) alarm(3 * kSecondsMax);  // A deadlock takes no processor time.
+  const RunResult result = RunHere(plan, trace);
   std::fflush(stdout);
   WriteAll(fd, {reinterpret_cast<const char*>(&result.summary), sizeof(result.summary)});
   WriteAll(fd, result.message);
@@ -216,6 +216,7 @@ std::string ReplayArguments(uint64_t seed, const PlanLimits& limits) {
   for (const Fault fault : limits.without) {
     command += " --without " + std::string(FaultName(fault));
   }
+  for (const Fault fault : limits.with) command += " --with " + std::string(FaultName(fault));
   return command;
 }
 

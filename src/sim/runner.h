@@ -6,8 +6,8 @@
 #include <functional>
 #include <string>
 
-#include "sim/cluster.h"
 #include "sim/plan.h"
+#include "sim/summary.h"
 
 namespace raftkv::sim {
 

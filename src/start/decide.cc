@@ -4,6 +4,7 @@
 #include <array>
 
 #include "common/errors/reason.h"
+#include "common/mutation.h"
 #include "common/text.h"
 #include "start/decide_rejoin.h"
 #include "start/decide_restore.h"
@@ -45,7 +46,8 @@ FounderAnswers ReadFounderAnswers(const Facts& facts, std::span<const Peer> peer
       if (!peer.first_start) continue;
       has_answered = true;
       if (!peer.first_start->started) continue;
-      if (peer.first_start->asker_directory == facts.directory.id) {
+      if (peer.first_start->asker_directory == facts.directory.id ||
+          Mutated(Mutation::kWipedStarts)) {
         answers.has_begun = true;
       } else {
         answers.too_late = ErrLostDirectory(member.name, facts.flags.id);

@@ -7,12 +7,14 @@
 
 #include "common/errors/reason.h"
 #include "common/log.h"
+#include "common/mutation.h"
 #include "common/stop.h"
 #include "datadir/history_record.h"
 #include "datadir/markers.h"
 #include "start/member_note.h"
 #include "start/rules.h"
 #include "store/engine/iterator.h"
+#include "store/files/engine_files.h"
 
 namespace raftkv::start {
 namespace {
@@ -38,6 +40,11 @@ class Inspector {
       : flags_(flags), engine_(engine), env_(engine.env), stop_(std::move(stop)) {}
 
   Inspection Run() && {
+    if (Mutated(Mutation::kBootstrapAgain) && Marker(datadir::kMemberMarker) &&
+        !Marker("db/CURRENT")) {
+      (void)store::RemoveTree(datadir::DatabasePath(flags_.data_dir), env_);
+      return {};
+    }
     ReadSmallFiles();
     if (!datadir::PathExists(datadir::DatabasePath(flags_.data_dir), env_)) {
       LookWithoutDatabase();

@@ -22,7 +22,7 @@ struct MemberNote {
   LogPosition run_began_at;
   bool may_be_given_up = false;  // as in DirectoryFacts
   int64_t met_recovery_ms = 0;   // as in Standing
-  // How far this machine's clock is ahead of most members' clocks, by which the calendar goes.
+  // How far this machine's clock is ahead of the calendar, which usually goes by most members' clocks.
   std::optional<int64_t> clock_ahead_ms;
 };
 

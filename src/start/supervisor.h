@@ -27,6 +27,7 @@ struct MemberView {
   LogPosition last;
   Index commit;
   Index held_by_all;
+  std::optional<uint64_t> cluster_ms;  // by the clock that stamps entries
 };
 
 class RunningMember {
@@ -78,6 +79,7 @@ class Supervisor {
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
   void CompareClocks(const MemberView& view);
+  void NoteClock(const MemberView& view);
   void NoteWork(const MemberView& view);
   void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
@@ -103,6 +105,7 @@ class Supervisor {
   bool has_logged_heal_wait_ = false;
   std::optional<int64_t> first_leader_ms_;
   std::optional<Index> lagging_at_;
+  std::optional<int64_t> ahead_of_majority_ms_ = note_.clock_ahead_ms;
   std::set<NodeId> compared_with_;
   int64_t next_comparison_ms_ = 0;
   int64_t next_work_note_ms_ = 0;

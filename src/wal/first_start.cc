@@ -114,7 +114,8 @@ Status FirstStart::Take(NodeId from, const FirstStartAnswer& answer) {
   std::lock_guard lock(mutex_);
   const auto other = record_.others.find(from);
   if (record_.started || other == record_.others.end()) return Status::Ok();
-  if (answer.started && answer.asker_directory != record_.directory) {
+  if (answer.started && answer.asker_directory != record_.directory &&
+      !Mutated(Mutation::kWipedStarts)) {
     return {Code::kFailedPrecondition,
             "this member has run before, and the data directory that it had is gone"};
   }
@@ -124,8 +125,7 @@ Status FirstStart::Take(NodeId from, const FirstStartAnswer& answer) {
 }
 
 bool FirstStart::HasAllAnswers() const {
-  return Mutated(Mutation::kWipedStarts) ||
-         std::ranges::all_of(record_.others, [](const auto& other) { return other.second != 0; });
+  return std::ranges::all_of(record_.others, [](const auto& other) { return other.second != 0; });
 }
 
 // What the others will hear from now on must be on disk before they can hear it.

@@ -71,9 +71,10 @@ ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/slices", "store/tables",
          "store/mvcc", "store/snapshot", "store"]
 MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
-          "server/space", "server/replica", "server/watch", "server/lease", "server/scan"]
-SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/snapshot", "server/peer",
-          "server/loop", "server/upkeep", "server/backup", "server/metrics", "server/activity", "server/api",
+          "server/replica", "server/watch", "server/lease", "server/scan"]
+SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/view", "server/space",
+          "server/snapshot", "server/peer", "server/loop", "server/upkeep", "server/backup", "server/jobs",
+          "server/metrics", "server/activity", "server/api",
           "server/api/admission", "server/grpc", "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|sys/syscall\.h|unistd\.h"
@@ -108,7 +109,6 @@ LAYERS = {
     "server/replica": Layer(MEMBER[:-3], r"(?!)"),
     "server/health": Layer(["common", "raft", "server/health"], r"(?!)", std=STD - IMPURE_STD | {"chrono"},
                            not_own=IMPURE_COMMON),
-    "server/space": Layer(["common", "server/space"], r"(?!)"),
     "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
     "server/lease": Layer([*STORE, "server/replica", "server/lease"], r"(?!)", MESSAGES),
     "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
@@ -122,7 +122,8 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*", "decode"],
                      ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
-    "sim": Layer(["sim/*", "backup/*", *MEMBER], ANYTHING, ANYTHING),
+    "sim": Layer(["sim/*", "backup/*", *MEMBER, "server/config", "server/view", "server/snapshot", "server/jobs"],
+                 ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),

@@ -7,6 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "server/upkeep/fake_member.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -16,14 +18,15 @@ using std::chrono::minutes;
 class AutoCompactorTest : public testing::Test {
  protected:
   void Keep(const AutoCompaction& keep) {
-    AutoCompactorHooks hooks;
-    hooks.leads = [this] { return leads_; };
-    hooks.revision = [this] { return revision_; };
-    hooks.compact = [this](uint64_t revision, const std::function<void(Status)>& done) {
-      compacted_.push_back(revision);
+    local_.on_propose = [this](store::CommandType type, const std::string& body,
+                               const LocalMember::Done& done) {
+      ASSERT_EQ(type, store::CommandType::kCompact);
+      etcdserverpb::CompactionRequest request;
+      ASSERT_TRUE(request.ParseFromString(body));
+      compacted_.push_back(static_cast<uint64_t>(request.revision()));
       done(answer_);
     };
-    compactor_ = std::make_unique<AutoCompactor>(keep, std::move(hooks));
+    compactor_ = std::make_unique<AutoCompactor>(keep, &local_);
   }
 
   // One revision a minute.
@@ -31,12 +34,11 @@ class AutoCompactorTest : public testing::Test {
     for (; time > minutes(0); time -= minutes(1)) {
       compactor_->Step(now_);
       now_ += minutes(1);
-      ++revision_;
+      ++local_.applied_revision;
     }
   }
 
-  bool leads_ = true;
-  uint64_t revision_ = 2;
+  FakeMember local_;
   Status answer_;
   std::vector<uint64_t> compacted_;
   AutoCompactor::Clock::time_point now_{hours(1000)};
@@ -71,11 +73,11 @@ TEST_F(AutoCompactorTest, KeepsANumberOfRevisions) {
 }
 
 TEST_F(AutoCompactorTest, OnlyTheLeaderCompactsAndANewOneAtOnce) {
-  leads_ = false;
+  local_.leading_term = Term();
   Keep({.period_ms = 10 * 60'000});
   Run(minutes(35));
   EXPECT_TRUE(compacted_.empty());
-  leads_ = true;
+  local_.leading_term = Term(6);
   Run(minutes(1));
   EXPECT_EQ(compacted_, std::vector<uint64_t>{27}) << "it has seen how old the revisions are";
 }
@@ -95,12 +97,22 @@ TEST_F(AutoCompactorTest, CompactsNothingWhereNothingWasWritten) {
   Keep({.period_ms = 10 * 60'000});
   Run(minutes(11));
   compacted_.clear();
-  const uint64_t last = revision_;
+  const uint64_t last = local_.applied_revision;
   for (int i = 0; i < 100; ++i) {
-    revision_ = last;
+    local_.applied_revision = last;
     Run(minutes(1));
   }
   EXPECT_EQ(compacted_, (std::vector<uint64_t>{last - 1, last}));
+}
+
+TEST_F(AutoCompactorTest, ProposesNothingWhileTheClusterIsReadOnly) {
+  Keep({.period_ms = 10 * 60'000});
+  local_.is_corrupt = true;
+  Run(minutes(35));
+  EXPECT_TRUE(compacted_.empty());
+  local_.is_corrupt = false;
+  Run(minutes(1));
+  EXPECT_EQ(compacted_, std::vector<uint64_t>{27}) << "it does not wait for the next interval";
 }
 
 }  // namespace

@@ -4,31 +4,27 @@
 #include <gtest/gtest.h>
 
 #include "server/space/space_watch.h"
+#include "server/upkeep/fake_member.h"
 #include "store/engine/engine_options.h"
 #include "store/merges/merge_planner.h"
 
 namespace raftkv::server {
 namespace {
 
-struct FakeDisk {
-  uint64_t free = 5000;
-  uint64_t unflushed = 0;
-  uint64_t applied = 0;
-  bool is_raised = false;
+struct FakeDisk : FakeMember {
   std::vector<bool> changes;
 
-  SpaceWatchHooks Hooks() {
-    return {.free_bytes = [this]() -> StatusOr<uint64_t> { return free; },
-            .unflushed_bytes = [this] { return unflushed; },
-            .bytes_applied = [this] { return applied; },
-            .alarm_is_raised = [this] { return is_raised; },
-            .change_alarm = [this](bool raise) { changes.push_back(raise); }};
+  FakeDisk() {
+    ExpectAlarms(etcdserverpb::NOSPACE, [this](NodeId member, bool is_raised) {
+      EXPECT_EQ(member, id());
+      changes.push_back(is_raised);
+    });
   }
 };
 
 TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
   FakeDisk disk;
-  SpaceWatch watch(1000, disk.Hooks());
+  SpaceWatch watch(1000, &disk);
   auto now = SpaceWatch::Clock::time_point{} + std::chrono::seconds(1000);
   const auto step = [&](uint64_t free_now, int milliseconds) {
     disk.free = free_now;
@@ -44,12 +40,12 @@ TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
   step(999, 100);
   EXPECT_EQ(disk.changes, std::vector<bool>{true});
   step(999, 1000);
-  disk.is_raised = true;
+  disk.is_space_alarm_raised = true;
   EXPECT_EQ(step(1100, 1000), DiskSpace::kFull);
   EXPECT_EQ(disk.changes, (std::vector<bool>{true, true}));
   step(1300, 100);
   EXPECT_EQ(disk.changes, (std::vector<bool>{true, true, false}));
-  disk.is_raised = false;
+  disk.is_space_alarm_raised = false;
   step(999, 100);
   step(999, 100);
   EXPECT_EQ(disk.changes, (std::vector<bool>{true, true, false, true}))
@@ -59,7 +55,7 @@ TEST(SpaceWatchTest, RaisesItsAlarmAtOnceAndRepeatsThatOnceASecond) {
 TEST(SpaceWatchTest, FlushesThatNeedMoreThanHalfOfTheReserveCountAsUsedSpace) {
   FakeDisk disk;
   disk.free = 2000;
-  SpaceWatch watch(1000, disk.Hooks());
+  SpaceWatch watch(1000, &disk);
   SpaceWatch::Clock::time_point now;
   const auto step = [&](uint64_t unflushed) {
     disk.unflushed = unflushed;
@@ -72,7 +68,7 @@ TEST(SpaceWatchTest, FlushesThatNeedMoreThanHalfOfTheReserveCountAsUsedSpace) {
   EXPECT_TRUE(watch.needs_small_flushes()) << "long before the alarm";
   EXPECT_EQ(step(1500), DiskSpace::kPlenty);
   EXPECT_EQ(step(1501), DiskSpace::kFull);
-  disk.is_raised = true;
+  disk.is_space_alarm_raised = true;
   step(9000);
   EXPECT_EQ(disk.changes, std::vector<bool>{true});
   EXPECT_EQ(watch.free_bytes(), 2000u) << "metrics show what is free now";
@@ -83,19 +79,19 @@ TEST(SpaceWatchTest, FlushesThatNeedMoreThanHalfOfTheReserveCountAsUsedSpace) {
 TEST(SpaceWatchTest, AStepIsUrgentBeforeWritesCanHaveUsedTheRoom) {
   FakeDisk disk;
   disk.free = 144 << 20;
-  SpaceWatch watch(64 << 20, disk.Hooks());
-  SpaceWatch without_reserve(0, disk.Hooks());
+  SpaceWatch watch(64 << 20, &disk);
+  SpaceWatch without_reserve(0, &disk);
   EXPECT_FALSE(watch.IsStepUrgent()) << "the node has not started";
   watch.Step({});
   without_reserve.Step({});
-  disk.applied = 9 << 20;
+  disk.bytes = 9 << 20;
   EXPECT_FALSE(watch.IsStepUrgent());
-  disk.applied = 10 << 20;
+  disk.bytes = 10 << 20;
   EXPECT_TRUE(watch.IsStepUrgent());
   disk.free = 0;
   watch.Step({});
   EXPECT_FALSE(watch.IsStepUrgent()) << "a full disk is not looked at after each small write";
-  disk.applied = 1 << 30;
+  disk.bytes = 1 << 30;
   EXPECT_FALSE(without_reserve.IsStepUrgent());
 }
 
@@ -103,14 +99,14 @@ TEST(SpaceWatchTest, MembersShareTheSpaceForWritesInProgress) {
   FakeDisk disk;
   disk.free = 150 << 20;
   disk.unflushed = 30 << 20;
-  SpaceWatch watch(64 << 20, disk.Hooks());
+  SpaceWatch watch(64 << 20, &disk);
   watch.Step({});
   EXPECT_EQ(watch.WriteBytesLimit(1), 30u << 20);
   EXPECT_EQ(watch.WriteBytesLimit(3), 10u << 20);
   disk.free = 63 << 20;
   watch.Step({});
   EXPECT_EQ(watch.WriteBytesLimit(3), 1u << 20) << "the alarm is on its way, but deletes go on";
-  EXPECT_EQ(SpaceWatch(0, disk.Hooks()).WriteBytesLimit(3), UINT64_MAX);
+  EXPECT_EQ(SpaceWatch(0, &disk).WriteBytesLimit(3), UINT64_MAX);
 }
 
 TEST(ReclaimPlanTest, WaitsTheLongerTheLessThereIsToGain) {

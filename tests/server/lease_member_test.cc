@@ -117,7 +117,10 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
   void SendAnswers(NodeId, const std::vector<LeaseAnswer>& answers) override {
     answers_sent_ += answers.size();
   }
-  void AskQuorum(std::function<void(const Status&)> done) override { quorum_ = std::move(done); }
+  void AskQuorum(ReadNeeds, std::chrono::milliseconds,
+                 std::function<void(const Status&)> done) override {
+    quorum_ = std::move(done);
+  }
   void Propose(Term, store::CommandType type, const std::string&,
                std::function<void(const Status&)> done) override {
     proposed_.push_back(type);

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "server/upkeep/fake_member.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -91,17 +93,18 @@ class ReplicaCheckTest : public testing::Test {
     int asked = 0;
   };
 
-  ReplicaCheckTest() : check_(kSelf, seconds(60), Hooks()) {}
-
-  ReplicaCheckHooks Hooks() {
-    ReplicaCheckHooks hooks;
-    hooks.leads = [this] { return leads_; };
-    hooks.others = [this] { return Ids{kB, kC}; };
-    hooks.hash_own = [this]() { return Answer(&own_, own_.revision); };
-    hooks.ask = [this](NodeId id, uint64_t revision) { return Answer(&members_[id], revision); };
-    hooks.raise_alarm = [this](NodeId id) { raised_.push_back(id); };
-    hooks.post = [this](std::function<void()> work) { posted_.push_back(std::move(work)); };
-    return hooks;
+  ReplicaCheckTest() : check_(seconds(60), &local_, &executor_) {
+    Membership three;
+    three.voters = {kSelf, kB, kC};
+    local_.replica.membership = std::make_shared<const Membership>(three);
+    local_.on_hash_state = [this] { return Answer(&own_, own_.revision); };
+    local_.on_ask_hash = [this](NodeId id, uint64_t revision) {
+      return Answer(&members_.at(id), revision);
+    };
+    local_.ExpectAlarms(etcdserverpb::CORRUPT, [this](NodeId id, bool is_raised) {
+      EXPECT_TRUE(is_raised);
+      raised_.push_back(id);
+    });
   }
 
   static StatusOr<HashKvAnswer> Answer(Member* member, uint64_t revision) {
@@ -125,7 +128,7 @@ class ReplicaCheckTest : public testing::Test {
     return Work();
   }
   bool Work() {
-    const auto work = std::exchange(posted_, {});
+    const auto work = std::exchange(executor_.background, {});
     for (const auto& item : work) item();
     return !work.empty();
   }
@@ -142,20 +145,20 @@ class ReplicaCheckTest : public testing::Test {
     members_[id].applied = 49;
   }
 
-  bool leads_ = true;
+  FakeMember local_;
   Member own_;
   std::map<NodeId, Member> members_{{kB, {}}, {kC, {}}};
   std::vector<NodeId> raised_;
-  std::vector<std::function<void()>> posted_;
+  FakeExecutor executor_;
   ReplicaCheck check_;
   ReplicaCheck::Clock::time_point now_ = ReplicaCheck::Clock::time_point{} + seconds(1000);
 };
 
 TEST_F(ReplicaCheckTest, OnlyALeaderComparesAndNotAtOnce) {
-  leads_ = false;
+  local_.leading_term = Term();
   EXPECT_FALSE(Step(seconds(0)));
   EXPECT_FALSE(Step(seconds(120)));
-  leads_ = true;
+  local_.leading_term = Term(6);
   EXPECT_FALSE(Step(seconds(59)));
   EXPECT_TRUE(Step(seconds(1)));
   EXPECT_FALSE(Step(seconds(59)));
@@ -242,7 +245,7 @@ TEST_F(ReplicaCheckTest, WhileOneIsUnderWayNothingElseIsPosted) {
   check_.Step(now_);
   now_ += seconds(600);
   check_.Step(now_);
-  EXPECT_EQ(posted_.size(), 1u);
+  EXPECT_EQ(executor_.background.size(), 1u);
   EXPECT_TRUE(Work());
   EXPECT_TRUE(Step(seconds(0))) << "the next one is overdue";
 }
@@ -250,21 +253,19 @@ TEST_F(ReplicaCheckTest, WhileOneIsUnderWayNothingElseIsPosted) {
 TEST_F(ReplicaCheckTest, ANodeThatLeadsNoMoreForgetsWhatItWaitedFor) {
   Late(kC);
   Begin();
-  leads_ = false;
+  local_.leading_term = Term();
   EXPECT_FALSE(Step(ReplicaCheck::kAskAgainEvery));
-  leads_ = true;
+  local_.leading_term = Term(6);
   EXPECT_FALSE(Step(ReplicaCheck::kAskAgainEvery));
   EXPECT_EQ(members_[kC].asked, 1);
 }
 
 TEST(ReplicaCheckOffTest, AnIntervalOfNoneIsNever) {
-  int posted = 0;
-  ReplicaCheckHooks hooks;
-  hooks.leads = [] { return true; };
-  hooks.post = [&](const std::function<void()>&) { ++posted; };
-  ReplicaCheck check(kSelf, seconds(0), hooks);
+  FakeMember leader;
+  FakeExecutor executor;
+  ReplicaCheck check(seconds(0), &leader, &executor);
   for (int i = 1; i < 5; ++i) check.Step(ReplicaCheck::Clock::time_point{} + seconds(i * 1000));
-  EXPECT_EQ(posted, 0);
+  EXPECT_TRUE(executor.background.empty());
 }
 
 }  // namespace

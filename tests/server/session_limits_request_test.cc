@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/etcd_errors.h"
+#include "server/upkeep/fake_member.h"
 
 namespace raftkv::server {
 namespace {
@@ -17,15 +18,13 @@ using store::SessionLimits;
 
 class SessionLimitsRequestTest : public testing::Test {
  protected:
-  SessionLimitsHooks Hooks() {
-    SessionLimitsHooks hooks;
-    hooks.leads = [this] { return leads_; };
-    hooks.propose = [this](const SessionLimits& limits, std::function<void(Status)> done) {
-      proposed_.push_back(limits);
+  SessionLimitsRequestTest() {
+    local_.on_propose = [this](store::CommandType type, const std::string& body,
+                               LocalMember::Done done) {
+      EXPECT_EQ(type, store::CommandType::kSessionLimits);
+      proposed_.push_back(store::DecodeSessionLimits(body).value());
       done_ = std::move(done);
     };
-    hooks.warn = [this](const std::string& warning) { warnings_.push_back(warning); };
-    return hooks;
   }
 
   store::AppliedRecord Applied(Term term) const {
@@ -37,16 +36,16 @@ class SessionLimitsRequestTest : public testing::Test {
   void Apply(Term term) { request_.OnApplied(Applied(term)); }
   void StepAfter(seconds pause) {
     now_ += pause;
-    request_.Step(Applied(Term(5)), now_);
+    if (const auto warning = request_.Step(Applied(Term(5)), now_)) warnings_.push_back(*warning);
   }
 
   SessionLimits state_;
-  Term leads_{5};
+  FakeMember local_;  // leads in term 5
   std::vector<SessionLimits> proposed_;
   std::function<void(Status)> done_;
   std::vector<std::string> warnings_;
   SessionLimitsRequest::Clock::time_point now_{seconds(1000)};
-  SessionLimitsRequest request_{/*sessions_max=*/7, /*ttl_ms=*/std::nullopt, Hooks()};
+  SessionLimitsRequest request_{/*sessions_max=*/7, /*ttl_ms=*/std::nullopt, &local_};
 };
 
 TEST_F(SessionLimitsRequestTest, ALeaderProposesOnceAndLeavesWhatWasNotAskedForAsItIs) {
@@ -68,16 +67,16 @@ TEST_F(SessionLimitsRequestTest, ALeaderProposesOnceAndLeavesWhatWasNotAskedForA
 TEST_F(SessionLimitsRequestTest, OneThatFailedIsTriedAgainByWhoeverLeads) {
   Apply(Term(5));
   done_(ErrTimeout());
-  leads_ = Term();
+  local_.leading_term = Term();
   Apply(Term(5));
   EXPECT_EQ(proposed_.size(), 1u);
-  leads_ = Term(6);
+  local_.leading_term = Term(6);
   Apply(Term(6));
   EXPECT_EQ(proposed_.size(), 2u);
 }
 
 TEST_F(SessionLimitsRequestTest, AFollowerOnlyWarnsAndNotAtOnce) {
-  leads_ = Term();
+  local_.leading_term = Term();
   Apply(Term(5));
   StepAfter(seconds(0));
   StepAfter(seconds(9));

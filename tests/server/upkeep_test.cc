@@ -6,6 +6,8 @@
 
 #include <vector>
 
+#include "server/upkeep/fake_member.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -83,47 +85,42 @@ TEST(UpkeepPlanTest, TheSpaceAlarmDoesNotFlap) {
 }
 
 // A node made of numbers.
-struct Fake {
-  Index applied;
+struct Fake : FakeMember {
   Index durable;
-  uint64_t bytes = 0;
-  uint64_t apply_us = 0;
-  Index first = Index(1);
-  Index first_needed;
-  bool hold = false;
   bool deletes = true;
   int flushes = 0;
   int log_flushes = 0;
   size_t cuts_at_log_flush = 0;
   std::vector<Index> cuts;
   DiskSpace space = DiskSpace::kPlenty;
-  std::vector<UpkeepTask> took;
 
-  UpkeepHooks Hooks() {
-    UpkeepHooks hooks;
-    hooks.applied = [this] { return applied; };
-    hooks.durable_applied = [this]() -> StatusOr<Index> { return durable; };
-    hooks.bytes_applied = [this] { return bytes; };
-    hooks.apply_us = [this] { return apply_us; };
-    hooks.log_first = [this] { return first; };
-    hooks.first_needed = [this] { return first_needed; };
-    hooks.flush = [this] {
-      ++flushes;
-      durable = applied;
-      return Status::Ok();
-    };
-    hooks.flush_log = [this] {
-      ++log_flushes;
-      cuts_at_log_flush = cuts.size();
-      return Status::Ok();
-    };
-    hooks.cut = [this](Index index) { cuts.push_back(index); };
-    hooks.deleted_to = [this] { return deletes && !cuts.empty() ? cuts.back() + 1 : Index(1); };
-    hooks.hold_cut = [this] { return hold; };
-    hooks.space = [this] { return space; };
-    hooks.needs_small_flushes = [this] { return space != DiskSpace::kPlenty; };
-    hooks.took = [this](UpkeepTask task, double) { took.push_back(task); };
-    return hooks;
+  Fake() {
+    replica.role = raft::Role::kLeader;
+    replica.first = Index(1);
+  }
+
+  StatusOr<Index> DurableApplied() const override { return durable; }
+  Status FlushState() override {
+    ++flushes;
+    durable = applied_index;
+    return Status::Ok();
+  }
+  Status FlushLog() override {
+    ++log_flushes;
+    cuts_at_log_flush = cuts.size();
+    return Status::Ok();
+  }
+  void CutLog(Index index) override { cuts.push_back(index); }
+  MemberProgress progress() const override {
+    MemberProgress result = threads;
+    result.log_deleted_to = deletes && !cuts.empty() ? cuts.back() + 1 : Index(1);
+    return result;
+  }
+
+  FakeExecutor executor;
+  void Step(Upkeep* upkeep, Upkeep::Clock::time_point now) {
+    executor.now = now;
+    upkeep->Step(space, /*needs_small_flushes=*/space != DiskSpace::kPlenty);
   }
 };
 
@@ -136,20 +133,20 @@ UpkeepOptions Options() {
 
 TEST(UpkeepTest, FlushesByBytesAndCutsBehindTheFlush) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
+  Upkeep maintenance(Options(), &node, &node.executor);
   auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  maintenance.Step(now);
-  node.applied = Index(90);
+  node.Step(&maintenance, now);
+  node.applied_index = Index(90);
   node.bytes = 900;
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 0);
   EXPECT_TRUE(node.cuts.empty()) << "nothing is durable yet";
-  node.applied = Index(95);
+  node.applied_index = Index(95);
   node.bytes = 1001;
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(55)});
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(node.cuts.size(), 1u) << "one that is on its way is not asked for again";
   EXPECT_EQ(maintenance.stats().flushes, 1u);
@@ -157,20 +154,20 @@ TEST(UpkeepTest, FlushesByBytesAndCutsBehindTheFlush) {
 
 TEST(UpkeepTest, FlushesWhatTookLongToApply) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
+  Upkeep maintenance(Options(), &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  maintenance.Step(now);
-  node.applied = Index(10);
-  node.apply_us = 500;
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
+  node.applied_index = Index(10);
+  node.threads.apply_us = 500;
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 0);
-  node.applied = Index(11);
-  node.apply_us = 501;
-  maintenance.Step(now);
+  node.applied_index = Index(11);
+  node.threads.apply_us = 501;
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 1);
-  node.applied = Index(20);
-  node.apply_us = 1000;
-  maintenance.Step(now);
+  node.applied_index = Index(20);
+  node.threads.apply_us = 1000;
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 1) << "only what came after the flush counts";
 }
 
@@ -178,12 +175,12 @@ TEST(UpkeepTest, KeepsFewerEntriesWhereTheyAreLarge) {
   Fake node;
   UpkeepOptions options = Options();
   options.log_tail_bytes = 5000;
-  Upkeep maintenance(options, node.Hooks());
+  Upkeep maintenance(options, &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
   for (uint64_t i = 1; i <= 100; ++i) {  // 500 bytes each: ten of them, not forty, are kept
-    node.applied = Index(i);
+    node.applied_index = Index(i);
     node.bytes = 500 * i;
-    maintenance.Step(now);
+    node.Step(&maintenance, now);
     if (!node.cuts.empty()) {
       EXPECT_EQ(node.cuts.back(), Index(i - 10));
     }
@@ -197,25 +194,26 @@ TEST(UpkeepTest, KeepsWhatAFollowerNeeds) {
   UpkeepOptions options = Options();
   options.log_tail_bytes = 15'000;
   options.log_tail_bytes_idle = 5000;
-  Upkeep maintenance(options, node.Hooks());
+  Upkeep maintenance(options, &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
   const auto write_up_to = [&](uint64_t last) {
-    for (uint64_t i = node.applied.value() + 1; i <= last; ++i) {
-      node.applied = Index(i);
+    for (uint64_t i = node.applied_index.value() + 1; i <= last; ++i) {
+      node.applied_index = Index(i);
       node.bytes = 500 * i;
-      maintenance.Step(now);
-      if (!node.cuts.empty()) node.first = node.cuts.back() + 1;
+      node.Step(&maintenance, now);
+      if (!node.cuts.empty()) node.replica.first = node.cuts.back() + 1;
     }
     return node.cuts.back();
   };
   EXPECT_EQ(write_up_to(100), Index(90));
-  node.first_needed = Index(95);
+  node.replica.role = raft::Role::kFollower;
+  node.replica.held_by_all = Index(94);
   EXPECT_EQ(write_up_to(120), Index(94));
   // 30 entries are 15,000 bytes. A cut comes once it is worth it.
   const Index later = write_up_to(140);
   EXPECT_LE(later, Index(110));
   EXPECT_GT(later, Index(100));
-  node.first_needed = Index();
+  node.replica.held_by_all = Index(150);
   EXPECT_GT(write_up_to(150), Index(135));
 }
 
@@ -244,20 +242,20 @@ TEST(UpkeepTest, FlushesTheLogOnceWhatWasCutOffIsDeleted) {
   UpkeepOptions options = Options();
   options.log_flush_entries = 150;
   options.log_flush_bytes = 1'000'000;
-  Upkeep maintenance(options, node.Hooks());
+  Upkeep maintenance(options, &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = Index(101);
-  for (int i = 0; i < 30; ++i) maintenance.Step(now);
+  node.applied_index = Index(101);
+  for (int i = 0; i < 30; ++i) node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 0) << "too little for that";
-  node.applied = Index(202);
-  for (int i = 0; i < 5; ++i) maintenance.Step(now);
+  node.applied_index = Index(202);
+  for (int i = 0; i < 5; ++i) node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 0);
   node.deletes = true;
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 1);
   node.deletes = false;
-  node.applied = Index(404);
-  for (int i = 0; i < 30; ++i) maintenance.Step(now);
+  node.applied_index = Index(404);
+  for (int i = 0; i < 30; ++i) node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 2) << "not kept for ever";
 }
 
@@ -266,67 +264,82 @@ TEST(UpkeepTest, TheLogIsNotFlushedHalfwayBetweenTwoFlushesOfTheState) {
   UpkeepOptions options = Options();
   options.log_flush_entries = 150;
   options.log_flush_bytes = 1'000'000;
-  Upkeep maintenance(options, node.Hooks());
+  Upkeep maintenance(options, &node, &node.executor);
   for (const uint64_t applied : {101, 190, 202}) {
     EXPECT_EQ(node.log_flushes, 0) << "before " << applied;
-    node.applied = Index(applied);
-    for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(1000));
+    node.applied_index = Index(applied);
+    for (int i = 0; i < 5; ++i)
+      node.Step(&maintenance, Upkeep::Clock::time_point{} + seconds(1000));
   }
   EXPECT_EQ(node.log_flushes, 1);
 }
 
 TEST(UpkeepTest, FlushesTheLogOnceAfterTheCutWasCarriedOut) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
+  std::vector<UpkeepTask> took;
+  UpkeepOptions options = Options();
+  options.on_timed = [&took](UpkeepTask task, double) { took.push_back(task); };
+  Upkeep maintenance(options, &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = Index(101);
-  maintenance.Step(now);
+  node.applied_index = Index(101);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(node.cuts.size(), 1u);
   EXPECT_EQ(node.log_flushes, 0) << "what the cut takes off would be written out";
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 1);
   EXPECT_EQ(node.cuts_at_log_flush, 1u);
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 1) << "no WAL was freed since";
   // RocksDB flushes kv by itself too, when its memtable is full.
-  node.applied = Index(151);
+  node.applied_index = Index(151);
   node.durable = Index(150);
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 1);
-  maintenance.Step(now);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 2);
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(maintenance.stats().log_flushes, 2u);
-  EXPECT_EQ(node.took,
-            (std::vector{UpkeepTask::kFlush, UpkeepTask::kFlushLog, UpkeepTask::kFlushLog}));
+  EXPECT_EQ(took, (std::vector{UpkeepTask::kFlush, UpkeepTask::kFlushLog, UpkeepTask::kFlushLog}));
 }
 
 TEST(UpkeepTest, CutsNothingThatASnapshotUnderWayNeeds) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
+  Upkeep maintenance(Options(), &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = node.durable = Index(500);
-  node.hold = true;
-  maintenance.Step(now);
+  node.applied_index = node.durable = Index(500);
+  node.threads.is_sending_snapshot = true;
+  node.Step(&maintenance, now);
   EXPECT_TRUE(node.cuts.empty());
-  node.hold = false;
-  maintenance.Step(now);
+  node.threads.is_sending_snapshot = false;
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(460)});
+}
+
+TEST(UpkeepTest, KeepsTheLogAfterASnapshotUnlessTheDiskIsLow) {
+  for (const DiskSpace space : {DiskSpace::kPlenty, DiskSpace::kLow}) {
+    Fake node;
+    Upkeep maintenance(Options(), &node, &node.executor);
+    node.applied_index = node.durable = Index(500);
+    node.threads.snapshots_delivered = 1;
+    node.space = space;
+    node.Step(&maintenance, {});
+    EXPECT_EQ(node.cuts.empty(), space == DiskSpace::kPlenty);
+  }
 }
 
 TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
   Fake node;
   UpkeepOptions options = Options();
   options.log_flush_entries = options.log_flush_bytes = 1'000'000;
-  Upkeep maintenance(options, node.Hooks());
+  Upkeep maintenance(options, &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = Index(30);
-  node.first_needed = Index(28);
-  maintenance.Step(now);
+  node.applied_index = Index(30);
+  node.replica.peers.emplace_back().match = Index(27);
+  node.Step(&maintenance, now);
   EXPECT_EQ(node.flushes, 0);
   node.space = DiskSpace::kFull;
-  for (int i = 0; i < 5; ++i) maintenance.Step(now + seconds(i));
+  for (int i = 0; i < 5; ++i) node.Step(&maintenance, now + seconds(i));
   EXPECT_EQ(node.flushes, 1);
   EXPECT_EQ(node.cuts, std::vector<Index>{Index(27)});
   EXPECT_EQ(node.log_flushes, 1) << "nothing was applied since the first";
@@ -335,14 +348,14 @@ TEST(UpkeepTest, OnAFullDiskTheLogKeepsOnlyWhatAFollowerNeeds) {
 
 TEST(UpkeepTest, TidyingStartsOverWhenTheDiskFillsUp) {
   Fake node;
-  Upkeep maintenance(Options(), node.Hooks());
+  Upkeep maintenance(Options(), &node, &node.executor);
   const auto now = Upkeep::Clock::time_point{} + seconds(1000);
-  node.applied = Index(60);
+  node.applied_index = Index(60);
   maintenance.Tidy();
-  maintenance.Step(now);
-  node.applied = Index(90);
+  node.Step(&maintenance, now);
+  node.applied_index = Index(90);
   node.space = DiskSpace::kFull;
-  for (int i = 0; i < 5; ++i) maintenance.Step(now);
+  for (int i = 0; i < 5; ++i) node.Step(&maintenance, now);
   EXPECT_EQ(node.log_flushes, 1);
   EXPECT_EQ(maintenance.stats().tidied_to, Index(91)) << "no entry is written again";
 }
@@ -351,10 +364,10 @@ TEST(UpkeepTest, TidyingFreesTheLogButKeepsItsTail) {
   Fake node;
   UpkeepOptions options = Options();
   options.log_flush_entries = options.log_flush_bytes = 1'000'000;
-  Upkeep maintenance(options, node.Hooks());
-  node.applied = Index(90);
+  Upkeep maintenance(options, &node, &node.executor);
+  node.applied_index = Index(90);
   maintenance.Tidy();
-  for (int i = 0; i < 5; ++i) maintenance.Step(Upkeep::Clock::time_point{} + seconds(i));
+  for (int i = 0; i < 5; ++i) node.Step(&maintenance, Upkeep::Clock::time_point{} + seconds(i));
   EXPECT_EQ(node.log_flushes, 1);
   EXPECT_EQ(maintenance.stats().tidied_to, Index(51));
 }

@@ -19,7 +19,7 @@ TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
   RunSummary all;
   for (uint64_t seed = 1; seed <= 30; ++seed) all.Add(ExpectBadDayToPass(seed));
   for (size_t i = 0; i < all.bad_days.size(); ++i) {
-    EXPECT_GT(all.bad_days[i], 0u) << bad_days::kEventNames[i];
+    EXPECT_GT(all.bad_days[i], 0u) << kEventNames[i];
   }
   EXPECT_GT(all.snapshots, 0u);
 }

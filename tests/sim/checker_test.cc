@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/bare_node.h"
 #include "sim/machine/seams.h"
 #include "sim/node/node.h"
 #include "store/records/command.h"
@@ -36,8 +37,8 @@ class SimCheckerTest : public testing::Test {
     for (uint64_t i = 1; i <= count; ++i) members_.voters.insert(NodeId(i));
     checker_.emplace(members_);
     for (uint64_t i = 1; i <= count; ++i) {
-      nodes_.push_back(std::make_unique<SimNode>(NodeId(i), NodeOptions(), i, &*checker_));
-      ASSERT_TRUE(nodes_.back()->Start(members_).ok());
+      nodes_.push_back(std::make_unique<SimNode>(NodeId(i), NodeOptions(), i));
+      ASSERT_TRUE(StartBare(nodes_.back().get(), members_, &*checker_).ok());
       Work(nodes_.back().get());
     }
   }
@@ -130,7 +131,7 @@ TEST_F(SimCheckerTest, ADamagedNodeMayFindItsStateAheadOfItsLog) {
   for (const std::string& path : disk.Files()) {
     if (path.ends_with(".log")) disk.LoseTail(path, 0);
   }
-  const Status status = node(1).Start(members_);
+  const Status status = StartBare(&node(1), members_, &*checker_);
   EXPECT_EQ(status.code(), Code::kCorruption) << status.message();
   EXPECT_NE(status.message().find("log ends at"), std::string::npos) << status.message();
 }

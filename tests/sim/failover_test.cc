@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "sim/bare_node.h"
 #include "sim/node/node.h"
 #include "store/records/command.h"
 
@@ -23,9 +24,9 @@ class SteppedCluster {
     options.request_timeout_us = 7'000'000;
     for (int id = 1; id <= size; ++id) all_.voters.insert(NodeId(id));
     for (int id = 1; id <= size; ++id) {
-      nodes_[id] = std::make_unique<SimNode>(NodeId(id), options, id, &nobody_);
+      nodes_[id] = std::make_unique<SimNode>(NodeId(id), options, id);
       Run(17);  // so that they don't tick together
-      EXPECT_TRUE(node(id).Start(all_).ok());
+      EXPECT_TRUE(StartBare(&node(id), all_, &nobody_).ok());
     }
     Until([this] { return Leader() != 0; });
     Lead(1);
@@ -46,7 +47,7 @@ class SteppedCluster {
   }
   void Restart(int id) {
     node(id).Crash(CrashKind::kProcess);
-    EXPECT_TRUE(node(id).Start(all_).ok());
+    EXPECT_TRUE(StartBare(&node(id), all_, &nobody_).ok());
   }
   void FindFirstGone(int finder) {
     if (node(finder).OnStreamEnded(NodeId(1))) node(finder).OnPeerGone(NodeId(1));

@@ -4,7 +4,7 @@
 
 #include <sstream>
 
-#include "sim/timed/timed_cluster.h"
+#include "sim/timed/timed_run.h"
 
 namespace raftkv::sim {
 namespace {

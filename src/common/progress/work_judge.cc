@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/mutation.h"
+
 namespace raftkv {
 
 bool WorkJudge::NeedsStates(const ThreadSamples& threads) const {
@@ -44,8 +46,9 @@ std::chrono::milliseconds WorkJudge::Advance(const Operation& operation,
                                              Times* times) const {
   const ThreadSample& thread = threads.at(operation.thread);
   const bool is_running = thread.state == ThreadSample::State::kRunning;
+  const bool is_in_io = thread.is_in_io() || Mutated(Mutation::kSleepBlamesDisk);
   // A thread in a MeteredWait runs only to poll.
-  if (thread.waits_for == Worker::kForeground && (is_running || thread.is_in_io())) {
+  if (thread.waits_for == Worker::kForeground && (is_running || is_in_io)) {
     times->stalled = {};
     if (!is_running) times->in_io += interval;
     return times->in_io;

@@ -4,13 +4,6 @@
 
 namespace raftkv::server {
 
-bool Alarms::Has(NodeId member, etcdserverpb::AlarmType type) const {
-  for (const etcdserverpb::AlarmMember& alarm : store_->Alarms()) {
-    if (alarm.alarm() == type && alarm.memberid() == member.value()) return true;
-  }
-  return false;
-}
-
 Status Alarms::CheckPut() const {
   return store_->raised_alarms().no_space ? ErrNoSpace() : Status::Ok();
 }

@@ -14,9 +14,6 @@ class Alarms {
   // Reads the alarms from `store`, which must outlive this object.
   explicit Alarms(const store::KvStore* store) : store_(store) {}
 
-  // Returns whether `member` has raised an alarm of this type, as of the applied state.
-  bool Has(NodeId member, etcdserverpb::AlarmType type) const;
-
   // Return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
   // member stops all writes. Unlike in etcd, that member serves no reads either.
   Status CheckPut() const;    // for what needs space on disk

@@ -4,19 +4,15 @@
 #include <chrono>
 #include <map>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "common/errors/reason.h"
 #include "common/identity.h"
-#include "common/log.h"
 #include "common/random_id.h"
 #include "common/utf8.h"
-#include "datadir/history_record.h"
 #include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
 #include "start/rules.h"
-#include "store/records/shared_calendar.h"
 
 namespace raftkv::server {
 namespace {
@@ -36,14 +32,13 @@ Done<etcdserverpb::MemberAddResponse> NamingTheNewMember(
 
 ClusterApi::ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
                        const Gate* gate, store::KvStore* store, RaftLoop* raft_loop,
-                       WorkerPool* readers, WorkerPool* admin, Dialer dialer, Membership base)
+                       WorkerPool* admin, Dialer dialer, Membership base)
     : options_(options),
       identity_(std::move(identity)),
       path_(path),
       gate_(gate),
       store_(store),
       raft_loop_(raft_loop),
-      readers_(readers),
       admin_(admin),
       dialer_(std::move(dialer)),
       base_(std::move(base)) {}
@@ -246,137 +241,6 @@ void ClusterApi::MemberPromote(etcdserverpb::MemberPromoteRequest request,
       "/etcdserverpb.Cluster/MemberPromote", request, context,
       [id = NodeId(request.id())](const ClusterView& view) { return PromoteMember(view, id); },
       std::move(done));
-}
-
-uint32_t ClusterApi::FeatureLevel() const {
-  const std::shared_ptr<const Membership> membership = raft_loop_->status().membership;
-  if (membership == nullptr) return 1;
-  const std::set<NodeId> members = membership->All();
-  uint32_t level = store::kFeatureLevel;
-  for (const etcdserverpb::Member& member : store_->Members()) {
-    if (!members.contains(NodeId(member.id()))) continue;
-    level = std::min(level, std::max<uint32_t>(member.feature_level(), 1));
-  }
-  // Once there were leases, they must be able to end. Once there were users, every write may name
-  // its user. A member that can't apply such commands has stopped, and must not hold up the others.
-  const store::AppliedRecord applied = store_->applied();
-  if (applied.leases_granted > 0) level = std::max(level, store::kFeatureLevelOfLeases);
-  if (applied.auth_revision > 1) level = std::max(level, store::kFeatureLevelOfAuth);
-  return level;
-}
-
-void ClusterApi::UpdateFeatureLevel() {
-  const std::lock_guard lock(level_mutex_);
-  raft_loop_->SetFeatureLevel(FeatureLevel());
-}
-
-etcdserverpb::Member ClusterApi::OwnAttributes() const {
-  etcdserverpb::Member self;
-  self.set_id(identity_.id.value());
-  self.set_name(options_.name);
-  self.set_feature_level(store::kFeatureLevel);
-  for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
-  if (ClusterHistory history = identity_.history->Get(); !history.id.none()) {
-    if (history.origin == HistoryOrigin::kRestored) history.id_holders = {identity_.id};
-    self.set_history(EncodeClusterHistory(history));
-  }
-  return self;
-}
-
-void ClusterApi::PublishClock(const store::ClockNote& note, Term term,
-                              std::function<void(Status)> done) {
-  etcdserverpb::Member self = OwnAttributes();
-  // Otherwise this would overwrite the id before the others have seen it.
-  if (term == naming_term_ && self.history().empty()) self.set_history(proposed_history_);
-  self.set_clock_note(store::EncodeClockNote(note));
-  if (raft_loop_->feature_level() >= store::kFeatureLevelOfSharedCalendar) {
-    store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
-  }
-  path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(), std::move(done),
-                   term);
-}
-
-void ClusterApi::PublishAttributes() {
-  if (publishing_.exchange(true)) return;
-  // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
-  const auto publish = [this](const Status& caught_up) {
-    readers_->Post([this, caught_up] {
-      caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
-    });
-  };
-  if (!identity_.history->Get().id.none()) return publish(Status::Ok());
-  // This member may have named the history before a restart, and must not overwrite that.
-  raft_loop_->ReadBarrier(publish, {}, /*internal=*/true);
-}
-
-bool ClusterApi::IsStored(const etcdserverpb::Member& attributes) const {
-  return std::ranges::any_of(store_->Members(), [&attributes](etcdserverpb::Member member) {
-    member.clear_clock_note();
-    return member.SerializeAsString() == attributes.SerializeAsString();
-  });
-}
-
-void ClusterApi::PublishUnlessStored() {
-  LearnHistory();
-  const etcdserverpb::Member self = OwnAttributes();
-  if (IsStored(self)) {
-    publishing_ = false;
-    return;
-  }
-  path_->SubmitOwn(store::CommandType::kMemberAttributes, self.SerializeAsString(),
-                   [this, had_id = !self.history().empty()](const Status& status) {
-                     if (!status.ok()) return PublishAgainUnlessStopped(status);
-                     publishing_ = false;
-                     if (!had_id && !identity_.history->Get().id.none()) PublishAttributes();
-                   });
-}
-
-// Publishing is idempotent, so any failure is worth another try.
-void ClusterApi::PublishAgainUnlessStopped(const Status& status) {
-  publishing_ = false;
-  if (status.reason() != Reason::kStopped) PublishAttributes();
-}
-
-// The id is unique because only a leader that has seen none proposes one, and only in its own term.
-void ClusterApi::NameHistory(Term term) {
-  ClusterHistory history = identity_.history->Get();
-  if (!history.id.none() || naming_ || publishing_ ||
-      raft_loop_->feature_level() < store::kFeatureLevelOfHistories) {
-    return;
-  }
-  const std::vector<etcdserverpb::Member> published = store_->Members();
-  if (datadir::PublishedHistory(identity_.cluster_id, published)) return;
-  // A voter that has yet to publish may have an id, if an older version founded the cluster with it.
-  const bool have_all_published =
-      std::ranges::all_of(AppliedConfiguration().voters, [&published](NodeId id) {
-        return std::ranges::count(published, id.value(), &etcdserverpb::Member::id) > 0;
-      });
-  if (history.origin == HistoryOrigin::kAdopted && !have_all_published) return;
-  etcdserverpb::Member self = OwnAttributes();
-  if (!IsStored(self)) return;
-  if (std::exchange(naming_term_, term) != term) {
-    history.id = HistoryId(RandomId());
-    proposed_history_ = EncodeClusterHistory(history);
-  }
-  self.set_history(proposed_history_);
-  naming_ = true;
-  path_->SubmitOwn(
-      store::CommandType::kMemberAttributes, self.SerializeAsString(),
-      [this](const Status& /*status*/) { naming_ = false; }, term);
-}
-
-void ClusterApi::LearnHistory() {
-  if (ClusterHistory known = identity_.history->Get(); !known.id.none()) {
-    if (known.origin != HistoryOrigin::kRestored) return;
-    datadir::AddIdHolders(store_->Members(), &known);
-    return identity_.history->Set(std::move(known));
-  }
-  const auto named = datadir::PublishedHistory(identity_.cluster_id, store_->Members());
-  if (!named) return;
-  identity_.history->Set(*named);
-  LogInfo("this cluster has {}", DescribeHistory(*named));
-  // The id must outlive the record of the member that gave it.
-  PublishAttributes();
 }
 
 }  // namespace raftkv::server

@@ -1,7 +1,6 @@
 // Serves etcd's Cluster service, which lists and changes the members and their addresses.
 #pragma once
 
-#include <atomic>
 #include <mutex>
 #include <vector>
 
@@ -26,8 +25,8 @@ class ClusterApi {
   // first configuration entry that was applied. Calls to the leader block, so they run on `admin`;
   // `dialer` connects to the leader.
   ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
-             const Gate* gate, store::KvStore* store, RaftLoop* raft_loop, WorkerPool* readers,
-             WorkerPool* admin, Dialer dialer, Membership base);
+             const Gate* gate, store::KvStore* store, RaftLoop* raft_loop, WorkerPool* admin,
+             Dialer dialer, Membership base);
 
   // Lists the members. The read is linearizable unless the request says otherwise.
   void MemberList(etcdserverpb::MemberListRequest request, const RequestContext& context,
@@ -55,24 +54,6 @@ class ClusterApi {
   // Returns the members of a configuration, with what each has published about itself.
   std::vector<etcdserverpb::Member> Describe(const Membership& membership) const;
 
-  // Returns the lowest feature level (store/records/command.h) that a member of the current
-  // configuration has published. Members that have never run in this cluster don't count, because
-  // otherwise no lease could be granted until a newly added member starts. The result is never
-  // below the level of the features that were already used. Reads the store.
-  uint32_t FeatureLevel() const;
-  // Gives FeatureLevel() to the raft loop, which refuses the commands of higher levels.
-  void UpdateFeatureLevel();
-
-  // Publishes this member's name, client URLs and feature level through the log, unless that was
-  // done before. Call it after each leader change; it tries until it succeeds or the node stops.
-  void PublishAttributes();
-  // Publishes them again with `note`, if this member still leads in `term`.
-  void PublishClock(const store::ClockNote& note, Term term, std::function<void(Status)> done);
-
-  // Gives an id to a history that has none, once all members know of histories. Call it regularly
-  // while this member leads in `term` and has applied the entries of all earlier terms, on the
-  // thread that calls PublishClock.
-  void NameHistory(Term term);
   // Gives the request to the leader's continuous backup.
   void BackUp(raftkvpb::BackUpRequest request, const RequestContext& context,
               Done<raftkvpb::BackUpResponse> done);
@@ -81,19 +62,12 @@ class ClusterApi {
     ask_for_copy_ = std::move(ask);
   }
 
-  // Adopts the id that a leader has given to the history. Call it after members have published.
-  void LearnHistory();
-
  private:
-  void PublishUnlessStored();
-  void PublishAgainUnlessStopped(const Status& status);
-  bool IsStored(const etcdserverpb::Member& attributes) const;
   // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
   template <typename Request, typename Response>
   void Change(const char* method, const Request& request, const RequestContext& context,
               ConfigChange change, Done<Response> done);
   std::string LeaderClientUrl() const;
-  etcdserverpb::Member OwnAttributes() const;
   etcdserverpb::MemberListResponse Members() const;
 
   const ServerOptions options_;
@@ -102,18 +76,11 @@ class ClusterApi {
   const Gate* const gate_;
   store::KvStore* const store_;
   RaftLoop* const raft_loop_;
-  WorkerPool* const readers_;
   WorkerPool* const admin_;
   const Dialer dialer_;
   ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
   mutable std::mutex base_mutex_;  // guards base_
   Membership base_;
-  std::mutex level_mutex_;  // so that an older level never overwrites a newer one
-  std::atomic<bool> publishing_{false};
-  // The history with the id that this member has proposed in `naming_term_`.
-  std::string proposed_history_;
-  Term naming_term_;
-  std::atomic<bool> naming_{false};
   std::function<StatusOr<int64_t>(uint64_t)> ask_for_copy_;
 };
 

@@ -271,20 +271,4 @@ raftkv::Status MaintenanceApi::ReadOwnState() const {
   return parts_.store->Range(range).status();
 }
 
-void MaintenanceApi::ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise) {
-  etcdserverpb::AlarmRequest request;
-  request.set_action(raise ? etcdserverpb::AlarmRequest::ACTIVATE
-                           : etcdserverpb::AlarmRequest::DEACTIVATE);
-  request.set_memberid(member.value());
-  request.set_alarm(type);
-  parts_.path->SubmitOwn(store::CommandType::kAlarm, request.SerializeAsString(),
-                         [](const raftkv::Status&) {});
-}
-
-void MaintenanceApi::ProposeSessionLimits(const store::SessionLimits& limits,
-                                          std::function<void(raftkv::Status)> done) {
-  parts_.path->SubmitOwn(store::CommandType::kSessionLimits, store::EncodeSessionLimits(limits),
-                         std::move(done));
-}
-
 }  // namespace raftkv::server

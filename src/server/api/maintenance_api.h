@@ -101,13 +101,6 @@ class MaintenanceApi {
   // Returns whether this member votes, which a learner does not.
   bool Votes() const { return parts_.raft_loop->votes(); }
 
-  // Proposes to raise or lower an alarm on the node's own behalf. Tries once; Alarms::Has shows the
-  // outcome.
-  void ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise);
-  // Proposes the session limits from this node's flags for the whole cluster.
-  void ProposeSessionLimits(const store::SessionLimits& limits,
-                            std::function<void(raftkv::Status)> done);
-
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
   etcdserverpb::StatusResponse NodeStatus(int client_minor = 0) const;
   bool has_leader() const { return parts_.raft_loop->has_leader(); }

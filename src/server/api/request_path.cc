@@ -1,9 +1,8 @@
 #include "server/api/request_path.h"
 
 #include "common/random_id.h"
-#include "revisions.pb.h"
 #include "server/replica/member_rules.h"
-#include "store/mvcc/revision_clock.h"
+#include "server/upkeep/restored_revision.h"
 #include "store/validate.h"
 
 namespace raftkv::server {
@@ -26,14 +25,6 @@ void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
   header->set_raft_term(raft_loop_->term().value());
 }
 
-void RequestPath::SubmitOwn(store::CommandType type, const std::string& body,
-                            std::function<void(Status)> done, Term only_in) {
-  raft_loop_->Write(
-      store::EncodeCommand(type, NextRequestId(), {}, body, ToLog(OwnContext().caller)),
-      [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
-      /*internal=*/true, only_in);
-}
-
 void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
                           std::chrono::milliseconds timeout) {
   // Asks after the barrier, so that a member that starts late finds the raise in the log.
@@ -43,10 +34,11 @@ void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
       done(std::move(confirmed));
       return;
     }
-    raftkvpb::RaiseCommand raise;
-    raise.set_revision(store::RevisionToGoOnAt(applied.revision, std::chrono::system_clock::now()));
-    raise.set_restored_at(applied.bumped_to);
-    SubmitOwn(store::CommandType::kRaiseRevision, raise.SerializeAsString(), done);
+    const std::string body = RaiseAfterRestore(applied, static_cast<int64_t>(WallClockMs()));
+    raft_loop_->Write(
+        store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {}, body,
+                             ToLog(OwnContext().caller)),
+        [done](store::ApplyResult&& result) { done(std::move(result.status)); }, /*internal=*/true);
   };
   raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, /*internal=*/false, needs);
 }

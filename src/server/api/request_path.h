@@ -49,11 +49,6 @@ class RequestPath {
   void Submit(store::CommandType type, const Request& request, const RequestContext& context,
               Done<Response> done);
 
-  // Proposes a command on the node's own behalf, regardless of alarms and load. `only_in` is as in
-  // ReplicaWrite.
-  void SubmitOwn(store::CommandType type, const std::string& body, std::function<void(Status)> done,
-                 Term only_in = {});
-
   // Says how to carry out a read.
   template <typename Response>
   struct Reading {

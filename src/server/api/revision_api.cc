@@ -79,9 +79,4 @@ void RevisionApi::Times(raftkvpb::TimesRequest request, const RequestContext& /*
                                        {.read = read, .done = std::move(done)});
 }
 
-void RevisionApi::RaiseIfRestored() {
-  if (store_->applied().awaits_raise)
-    path_->Barrier(ReadNeeds::kEverything, [](const Status& /*status*/) {});
-}
-
 }  // namespace raftkv::server

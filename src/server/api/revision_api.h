@@ -26,10 +26,6 @@ class RevisionApi {
   void Times(raftkvpb::TimesRequest request, const RequestContext& context,
              Done<raftkvpb::TimesResponse> done);
 
-  // Raises the revision of a restored cluster before any client asks for it. If this fails, the
-  // first call of a client tries again.
-  void RaiseIfRestored();
-
  private:
   RequestPath* const path_;
   const Alarms* const alarms_;

@@ -1,16 +1,13 @@
 #include "server/backup/continuous_backup.h"
 
-#include <pthread.h>
-
 #include <algorithm>
-#include <future>
 #include <utility>
 
 #include "common/events/events.h"
 #include "common/formats/moment.h"
 #include "common/random_id.h"
-#include "common/stop.h"
 #include "server/process/stop_signals.h"
+#include "server/view/reply.h"
 
 namespace raftkv::server {
 namespace {
@@ -24,20 +21,23 @@ constexpr uint64_t kReadBackBytesPerSecond = 4 << 20;
 
 }  // namespace
 
-ContinuousBackup::ContinuousBackup(const ServerOptions& options, const MemberIdentity& identity,
-                                   const Parts& parts)
+ContinuousBackup::ContinuousBackup(const ServerOptions& options, uint64_t file_bytes,
+                                   LocalMember* member, Executor* executor, backup::Place* place,
+                                   const SpaceWatch* space)
     : options_(options),
-      identity_(identity),
-      parts_(parts),
-      place_(parts.place),
+      member_(member),
+      executor_(executor),
+      space_(space),
+      place_(place),
       pace_(options.backup.lag_ms, options.backup.retention_ms, options.backup.check_every_ms,
             place_.is_bucket()),
-      progress_({Clock::now(), parts.state->applied().position.index, parts.log_bytes},
-                options.backup.log_bytes_max),
-      seen_(identity.data_dir, place_.name()),
-      shipper_({.cluster = identity.cluster_id,
+      progress_(
+          {executor_->Now(), member->applied().position.index, member->data().recovered.log.bytes},
+          options.backup.log_bytes_max),
+      seen_(member->identity().data_dir, place_.name(), member->engine()->env()),
+      shipper_({.cluster = member->identity().cluster_id,
                 .full_every_ms = options.backup.full_every_ms,
-                .file_bytes = parts.memory->ForBuffer(backup::kChangesFileBytes),
+                .file_bytes = file_bytes,
                 .quiet_ms = pace_.quiet_ms,
                 .has_old_keys = place_.has_old_keys()},
                &place_, this),
@@ -50,11 +50,12 @@ ContinuousBackup::ContinuousBackup(const ServerOptions& options, const MemberIde
 uint64_t ContinuousBackup::Random() { return RandomId(); }
 
 void ContinuousBackup::Start() {
-  thread_ = std::thread([this] { Run(); });
+  is_running_ = true;
+  thread_->Post([this] { Run(); });
 }
 
 bool ContinuousBackup::LeadsAlone() const {
-  const RaftStatus raft = parts_.raft_loop->status();
+  const ReplicaStatus raft = member_->status();
   return raft.role == raft::Role::kLeader && raft.membership->voters.size() == 1;
 }
 
@@ -63,31 +64,26 @@ void ContinuousBackup::BeginStop() {
   if (term_.load().none() || LeadsAlone()) return;
   // All members may be stopping, and only a leader can say that nothing has happened since the last
   // write.
-  const auto done = std::make_shared<std::promise<void>>();
-  const std::future<void> marked = done->get_future();
-  Post([this, done] {
-    if (is_under_way_) (void)Round(Marking::kNow);
-    done->set_value();
-  });
-  marked.wait_for(std::chrono::milliseconds(300));
+  const Reply<Status> marked(executor_);
+  Post([this, marked] { marked(is_under_way_ ? Round(Marking::kNow) : Status::Ok()); });
+  (void)marked.Wait(std::chrono::milliseconds(300));
 }
 
 void ContinuousBackup::Finish() {
   constexpr auto kSilenceMax = std::chrono::seconds(3);
-  if (!thread_.joinable()) return;
-  const auto done = std::make_shared<std::promise<Status>>();
-  std::future<Status> shipped = done->get_future();
-  Post([this, done] { done->set_value(ShipLastWrites()); });
-  const Clock::time_point deadline = Clock::now() + kBackupStopBound;
-  Clock::time_point heard = Clock::now();
+  if (!is_running_) return;
+  const Reply<Status> shipped(executor_);
+  Post([this, shipped] { shipped(ShipLastWrites()); });
+  const Clock::time_point deadline = executor_->Now() + kBackupStopBound;
+  Clock::time_point heard = executor_->Now();
   Status status(Code::kDeadlineExceeded, place_.name() + " has not answered in time");
-  for (uint64_t successes = 0; Clock::now() < std::min(deadline, heard + kSilenceMax);) {
-    if (shipped.wait_for(kBackupStepEvery) == std::future_status::ready) {
-      status = shipped.get();
+  for (uint64_t successes = 0; executor_->Now() < std::min(deadline, heard + kSilenceMax);) {
+    if (const std::optional<Status> result = shipped.Wait(kBackupStepEvery)) {
+      status = *result;
       break;
     }
     if (const uint64_t now = place_.successes(); std::exchange(successes, now) != now) {
-      heard = Clock::now();
+      heard = executor_->Now();
     }
   }
   if (!status.ok()) {
@@ -97,18 +93,19 @@ void ContinuousBackup::Finish() {
         "the writes {}up to revision {} may be missing from the backup until a member leads and "
         "ships them: {}",
         restorable_ms == 0 ? "" : "after " + FormatMoment(restorable_ms) + " ",
-        parts_.state->revision(), status.message());
+        member_->state()->revision(), status.message());
   }
   Stop();
 }
 
 void ContinuousBackup::Stop() {
   stopping_ = true;
-  stop_.request_stop();
+  is_running_ = false;
+  executor_->Notify();
   place_.Cancel();
-  if (thread_.joinable()) thread_.join();
-  copy_thread_.Stop();
-  pass_thread_.Stop();
+  thread_->Stop();
+  copy_thread_->Stop();
+  pass_thread_->Stop();
 }
 
 // A member has applied every write that it has acknowledged. So if each ships what it has applied,
@@ -117,23 +114,23 @@ Status ContinuousBackup::ShipLastWrites() {
   has_finished_ = true;
   FollowRole();
   if (!LeadsAlone()) {
-    const peer::v1::BackupNote known = progress_.ToNote(Clock::now());
+    const peer::v1::BackupNote known = progress_.ToNote(executor_->Now());
     // A leader of version 0.3.0 does not name its series.
     if (calendar().empty() || (known.series().empty() && known.index() > 0)) return Status::Ok();
     if (!known.has_full_copy()) return {Code::kUnavailable, "no full copy is known to be there"};
-    return shipper_.ShipRest(known.series(), Index(known.index()), parts_.state->applied());
+    return shipper_.ShipRest(known.series(), Index(known.index()), member_->applied());
   }
   RAFTKV_RETURN_IF_ERROR(Round(Marking::kLast));
-  while (planner_.is_copying() && !stop_.stop_requested()) WaitAndRunTasks();
+  while (planner_.is_copying() && is_running_) WaitAndRunTasks();
   if (shipper_.copies().empty()) RAFTKV_RETURN_IF_ERROR(Round(Marking::kLast));
   if (shipper_.copies().empty()) return {Code::kUnavailable, "it has no full copy"};
   return Status::Ok();
 }
 
 void ContinuousBackup::Post(std::function<void()> task) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(&mutex_);
   tasks_.push_back(std::move(task));
-  posted_.notify_all();
+  executor_->Notify();
 }
 
 void ContinuousBackup::Post(Term term, std::function<void()> task) {
@@ -142,29 +139,37 @@ void ContinuousBackup::Post(Term term, std::function<void()> task) {
   });
 }
 
+void ContinuousBackup::Sleep(Clock::duration duration) {
+  executor_->WaitUntil([this] { return !is_running_; }, duration);
+}
+
+std::function<void()> ContinuousBackup::TakeTask() {
+  const MutexLock lock(&mutex_);
+  if (tasks_.empty()) return nullptr;
+  std::function<void()> task = std::move(tasks_.front());
+  tasks_.erase(tasks_.begin());
+  return task;
+}
+
 // Takes one task at a time, because a task may call this too.
 void ContinuousBackup::WaitAndRunTasks() {
-  std::unique_lock lock(mutex_);
-  posted_.wait_for(lock, stop_.get_token(), kBackupStepEvery, [this] { return !tasks_.empty(); });
-  while (!tasks_.empty()) {
-    const std::function<void()> task = std::move(tasks_.front());
-    tasks_.erase(tasks_.begin());
-    lock.unlock();
-    task();
-    lock.lock();
-  }
+  const auto has_news = [this] {
+    const MutexLock lock(&mutex_);
+    return !tasks_.empty() || !is_running_;
+  };
+  executor_->WaitUntil(has_news, kBackupStepEvery);
+  while (const std::function<void()> task = TakeTask()) task();
 }
 
 void ContinuousBackup::Run() {
-  pthread_setname_np(pthread_self(), "backup");
-  while (!stop_.stop_requested() && !has_finished_) {
+  while (is_running_ && !has_finished_) {
     Step();
     WaitAndRunTasks();
   }
 }
 
 void ContinuousBackup::FollowRole() {
-  const RaftStatus raft = parts_.raft_loop->status();
+  const ReplicaStatus raft = member_->status();
   const Term term = raft.role == raft::Role::kLeader ? raft.term : Term();
   if (term_.exchange(term) == term) return;
   // A leader that stops ships its last writes from where it was, which saves time.
@@ -177,7 +182,7 @@ void ContinuousBackup::FollowRole() {
 }
 
 void ContinuousBackup::Step() {
-  const Clock::time_point now = Clock::now();
+  const Clock::time_point now = executor_->Now();
   // Every member does this at its start, so that none makes the directory again after it has gone.
   if (!is_prepared_ && now >= next_round_) {
     const Status prepared = place_.Prepare();
@@ -196,7 +201,7 @@ void ContinuousBackup::Step() {
     planner_.AskForCopy(taken_ticket_ = ticket);
     is_mark_wanted_ = true;
   }
-  const uint64_t bytes_applied = parts_.raft_loop->bytes_applied();
+  const uint64_t bytes_applied = member_->bytes_applied();
   Status status;
   if (is_mark_wanted_ || now >= next_round_) {
     const bool is_wanted = std::exchange(is_mark_wanted_, false);
@@ -213,7 +218,7 @@ void ContinuousBackup::Step() {
     next_round_ = now + std::chrono::milliseconds(pause_ms);
   } else if (is_under_way_ && now >= next_early_ &&
              bytes_applied - bytes_applied_at_shipping_ >= kEarlyShippingBytes) {
-    status = shipper_.Ship(parts_.state->applied());
+    status = shipper_.Ship(member_->applied());
     if (status.ok()) NoteShipped();
   } else {
     return;
@@ -250,25 +255,24 @@ void ContinuousBackup::TryWritingIfDue(Clock::time_point now) {
 }
 
 StatusOr<Index> ContinuousBackup::CatchUp() {
-  const auto passed = std::make_shared<std::promise<bool>>();
-  std::future<bool> result = passed->get_future();
-  parts_.raft_loop->ReadBarrier([passed](const Status& status) { passed->set_value(status.ok()); },
-                                {}, /*internal=*/true);
-  while (result.wait_for(kBackupStepEvery) != std::future_status::ready) {
+  const Reply<Status> reply(executor_);
+  member_->ReadBarrier(reply);
+  std::optional<Status> passed;
+  while (!(passed = reply.Wait(kBackupStepEvery))) {
     // The others may have stopped, and the last writes must not wait for them.
-    if (stop_.stop_requested() || (stopping_ && !LeadsAlone())) return ErrNotNow();
+    if (!is_running_ || (stopping_ && !LeadsAlone())) return ErrNotNow();
   }
-  if (!result.get()) return ErrNotNow();
-  return parts_.state->applied().position.index;
+  if (!passed->ok()) return ErrNotNow();
+  return member_->applied().position.index;
 }
 
 Status ContinuousBackup::Round(Marking marking) {
-  if (!parts_.raft_loop->status().clock.known() || calendar().empty()) return ErrNotNow();
-  const Clock::time_point at = Clock::now();
+  if (!member_->status().clock.known() || calendar().empty()) return ErrNotNow();
+  const Clock::time_point at = executor_->Now();
   RAFTKV_RETURN_IF_ERROR(CatchUp().status());
   // The cluster's clock may have jumped while the entries of earlier terms were applied.
-  const uint64_t clock_ms = parts_.raft_loop->status().clock.Read(at);
-  const store::AppliedRecord applied = parts_.state->applied();
+  const uint64_t clock_ms = member_->status().clock.Read(at);
+  const store::AppliedRecord applied = member_->applied();
   if (applied.awaits_raise) return ErrNotNow();
   RAFTKV_ASSIGN_OR_RETURN(const backup::Latest latest,
                           shipper_.ShipAndMark(applied, clock_ms, marking));
@@ -313,7 +317,7 @@ void ContinuousBackup::NoteRestorable(const backup::Latest& latest, Clock::time_
 }
 
 void ContinuousBackup::TellMembers(Clock::time_point now) {
-  const RaftStatus raft = parts_.raft_loop->status();
+  const ReplicaStatus raft = member_->status();
   if (raft.role != raft::Role::kLeader) return;
   peer::v1::Notes notes;
   *notes.mutable_backup() = progress_.ToNote(now);
@@ -322,13 +326,12 @@ void ContinuousBackup::TellMembers(Clock::time_point now) {
   if (now < next_tell_ && news.SerializeAsString() == told_) return;
   told_ = news.SerializeAsString();
   next_tell_ = now + std::chrono::seconds(1);
-  for (const raft::PeerStatus& peer : raft.peers) parts_.transport->SendNotes(peer.id, notes);
+  for (const raft::PeerStatus& peer : raft.peers) member_->SendNotes(peer.id, notes);
 }
 
 Index ContinuousBackup::FirstNeeded() {
-  return progress_.FirstNeeded(log_first(), parts_.state->applied().position.index,
-                               parts_.raft_loop->bytes_applied(),
-                               parts_.space->level() != DiskSpace::kPlenty);
+  return progress_.FirstNeeded(log_first(), member_->applied().position.index,
+                               member_->bytes_applied(), space_->level() != DiskSpace::kPlenty);
 }
 
 }  // namespace raftkv::server

@@ -5,29 +5,24 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <memory>
-#include <mutex>
-#include <thread>
 #include <vector>
 
 #include "backup/caretaker.h"
 #include "backup/planner.h"
 #include "backup/shipper.h"
-#include "common/machine/memory_budget.h"
-#include "common/worker_pool.h"
+#include "common/machine/mutex.h"
 #include "server/backup/backup_progress.h"
 #include "server/backup/copy_requests.h"
 #include "server/backup/seen_series.h"
 #include "server/backup/watched_place.h"
-#include "server/config/member_identity.h"
 #include "server/config/options.h"
-#include "server/loop/raft_loop.h"
-#include "server/peer/transport.h"
 #include "server/snapshot/backup.h"
 #include "server/snapshot/token_bucket.h"
 #include "server/space/space_watch.h"
+#include "server/view/executor.h"
+#include "server/view/local_member.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -37,20 +32,9 @@ class ContinuousBackup final : private backup::ShipperSource {
  public:
   using Clock = std::chrono::steady_clock;
 
-  struct Parts {
-    backup::Place* place = nullptr;
-    store::Engine* engine = nullptr;
-    const store::KvStore* state = nullptr;
-    const raft::LogReader* log = nullptr;
-    uint64_t log_bytes = 0;  // at the start
-    RaftLoop* raft_loop = nullptr;
-    Transport* transport = nullptr;
-    const SpaceWatch* space = nullptr;
-    const MemoryBudget* memory = nullptr;
-  };
-  // `options`, `identity` and the parts must outlive this object.
-  ContinuousBackup(const ServerOptions& options, const MemberIdentity& identity,
-                   const Parts& parts);
+  // All arguments must outlive this object. `file_bytes` is as in backup::ShipperOptions.
+  ContinuousBackup(const ServerOptions& options, uint64_t file_bytes, LocalMember* member,
+                   Executor* executor, backup::Place* place, const SpaceWatch* space);
   ~ContinuousBackup() override { Stop(); }
 
   void Start();
@@ -62,13 +46,13 @@ class ContinuousBackup final : private backup::ShipperSource {
 
   // Tells the other members of the progress. Call it several times a second, on one thread.
   void TellMembers(Clock::time_point now);
-  void OnNote(const peer::v1::BackupNote& note) { progress_.TakeNote(note, Clock::now()); }
+  void OnNote(const peer::v1::BackupNote& note) { progress_.TakeNote(note, executor_->Now()); }
   // Returns the first entry that the log must keep for the backup, or none. Call it regularly.
   Index FirstNeeded();
   // On the leader: asks for a full copy, as CopyRequests::Ask does.
   StatusOr<int64_t> AskForCopy(uint64_t id) { return requests_.Ask(id); }
 
-  BackupStats stats() const { return progress_.stats(Clock::now()); }
+  BackupStats stats() const { return progress_.stats(executor_->Now()); }
 
  private:
   using Marking = backup::Shipper::Marking;
@@ -84,17 +68,17 @@ class ContinuousBackup final : private backup::ShipperSource {
     bool may_merge = false;
   };
 
-  const raft::LogReader& log() const override { return *parts_.log; }
-  Index log_first() const override { return parts_.raft_loop->status().first; }
-  store::Calendar calendar() const override { return parts_.state->calendar(); }
-  ClusterHistory history() const override { return identity_.history->Get(); }
-  Membership membership() const override { return *parts_.raft_loop->status().membership; }
+  const raft::LogReader& log() const override { return *member_->data().recovered.log_store; }
+  Index log_first() const override { return member_->status().first; }
+  store::Calendar calendar() const override { return member_->state()->calendar(); }
+  ClusterHistory history() const override { return member_->history(); }
+  Membership membership() const override { return *member_->status().membership; }
   uint64_t Random() override;
   StatusOr<Index> CatchUp() override;
   std::set<std::string> seen_series() const override { return seen_.Of(history().id); }
 
-  static uint64_t SteadyMs() {
-    return Clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+  uint64_t SteadyMs() const {
+    return executor_->Now().time_since_epoch() / std::chrono::milliseconds(1);
   }
   // Reports a temporary state of the cluster, which does not count as a failure of the backup.
   static Status ErrNotNow() {
@@ -106,10 +90,14 @@ class ContinuousBackup final : private backup::ShipperSource {
   void Post(std::function<void()> task);
   void Post(Term term, std::function<void()> task);
   bool LeadsAlone() const;
+  // Returns early if the backup stops.
+  void Sleep(Clock::duration duration);
 
   // These run on the backup's thread.
   void Run();
   void WaitAndRunTasks();
+  // Returns null if there is none.
+  std::function<void()> TakeTask();
   void FollowRole();
   void Step();
   void TryWritingIfDue(Clock::time_point now);
@@ -131,8 +119,9 @@ class ContinuousBackup final : private backup::ShipperSource {
   void TakeVerdict(const Pass& pass, const StatusOr<backup::ReadBackResult>& result);
 
   const ServerOptions& options_;
-  const MemberIdentity& identity_;
-  const Parts parts_;
+  LocalMember* const member_;
+  Executor* const executor_;
+  const SpaceWatch* const space_;
   WatchedPlace place_;
   const backup::Pace pace_;
   BackupProgress progress_;
@@ -141,7 +130,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   std::atomic<bool> stopping_{false};
   enum class PassSpeed { kSlow, kQuick, kGiveUp };
   std::atomic<PassSpeed> pass_speed_{PassSpeed::kSlow};
-  std::stop_source stop_;
+  std::atomic<bool> is_running_{false};  // between Start and Stop
 
   // Used by the backup's thread alone.
   SeenSeries seen_;
@@ -170,12 +159,11 @@ class ContinuousBackup final : private backup::ShipperSource {
   std::string told_;
   Clock::time_point next_tell_;
 
-  std::mutex mutex_;
-  std::condition_variable_any posted_;
-  std::vector<std::function<void()>> tasks_;
-  WorkerPool copy_thread_{1, "backup-copy"};
-  WorkerPool pass_thread_{1, "backup-check"};
-  std::thread thread_;
+  Mutex mutex_;
+  std::vector<std::function<void()>> tasks_ RAFTKV_GUARDED_BY(mutex_);
+  const std::unique_ptr<Lane> copy_thread_ = executor_->NewLane("backup-copy");
+  const std::unique_ptr<Lane> pass_thread_ = executor_->NewLane("backup-check");
+  const std::unique_ptr<Lane> thread_ = executor_->NewLane("backup");
 };
 
 }  // namespace raftkv::server

@@ -4,7 +4,6 @@
 #include "backup/full_copy.h"
 #include "common/events/events.h"
 #include "common/log.h"
-#include "common/stop.h"
 #include "server/backup/continuous_backup.h"
 
 namespace raftkv::server {
@@ -16,14 +15,14 @@ void ContinuousBackup::CopyIfDue(uint64_t clock_ms) {
 }
 
 Status ContinuousBackup::MayCopy(Term term, bool is_needed) const {
-  if (term != term_.load() || stop_.stop_requested() || (stopping_ && !is_needed))
-    return ErrNotNow();
-  if (parts_.state->raised_alarms().corrupt) {
+  if (term != term_.load() || !is_running_ || (stopping_ && !is_needed)) return ErrNotNow();
+  if (member_->is_read_only()) {
     return {Code::kCorruption, "the alarm CORRUPT is raised, so this member's data may be wrong"};
   }
   // A copy keeps the files that it reads from being deleted.
-  if (parts_.space->level() == DiskSpace::kFull) {
-    return {Code::kResourceExhausted, "the disk of " + identity_.data_dir + " is nearly full"};
+  if (space_->level() == DiskSpace::kFull) {
+    return {Code::kResourceExhausted,
+            "the disk of " + member_->identity().data_dir + " is nearly full"};
   }
   return Status::Ok();
 }
@@ -33,14 +32,14 @@ Status ContinuousBackup::BeginCopy() {
   const bool is_needed = shipper_.copies().empty() || !planner_.is_trusted();
   RAFTKV_RETURN_IF_ERROR(MayCopy(term, is_needed));
   RAFTKV_ASSIGN_OR_RETURN(std::shared_ptr<Backup> state,
-                          Backup::Take(parts_.engine, identity_.data_dir, BackupScope::kApplied,
-                                       BackupFormat::kRaftkv));
+                          Backup::Take(member_->engine(), member_->identity().data_dir,
+                                       BackupScope::kApplied, BackupFormat::kRaftkv));
   const std::string series = shipper_.series();
   RAFTKV_RETURN_IF_ERROR(shipper_.Ship(state->header().applied));
   NoteShipped();
   if (shipper_.series() != series) return ErrNotNow();
-  copy_thread_.Post([this, term, series, is_needed, is_compressed = shipper_.MayCompress(),
-                     state = std::move(state)]() mutable {
+  copy_thread_->Post([this, term, series, is_needed, is_compressed = shipper_.MayCompress(),
+                      state = std::move(state)]() mutable {
     const Status status =
         RunCopy(series, state.get(), is_compressed, [&] { return MayCopy(term, is_needed); });
     state.reset();
@@ -51,7 +50,7 @@ Status ContinuousBackup::BeginCopy() {
 
 Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool is_compressed,
                                  const std::function<Status()>& may_go_on) {
-  const Clock::time_point begin = Clock::now();
+  const Clock::time_point begin = executor_->Now();
   // A member that was killed may have left most of a copy. Without the right to look for that, the
   // backup still works.
   if (const Status removed = place_.RemoveUnfinished(backup::CopiesFolder(series)); !removed.ok()) {
@@ -60,7 +59,7 @@ Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool 
   TokenBucket bucket(options_.snapshot_rate_bytes);
   const auto produce = [&](const store::WritePiece& write) {
     return state->WriteFrom(0, [&](std::string_view piece) {
-      WaitForStop(stop_.get_token(), bucket.Take(piece.size(), Clock::now()));
+      Sleep(bucket.Take(piece.size(), executor_->Now()));
       RAFTKV_RETURN_IF_ERROR(may_go_on());
       return write(piece);
     });
@@ -72,7 +71,7 @@ Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool 
   LogEvent(EventKind::kBackup, LogLevel::kInfo,
            "wrote a full copy for the backup revision={} bytes={} seconds={:.1f}",
            state->header().applied.revision, bytes,
-           std::chrono::duration<double>(Clock::now() - begin).count());
+           std::chrono::duration<double>(executor_->Now() - begin).count());
   return Status::Ok();
 }
 
@@ -93,7 +92,7 @@ void ContinuousBackup::EndCopy(const std::string& series, const Status& status) 
   // A copy of the same state will do, since it is now read back.
   const bool is_written = status.ok() || is_same_state;
   planner_.OnCopyEnd(is_written ? CopyEnd::kWritten : CopyEnd::kFailed, SteadyMs());
-  progress_.Note(BackupWork::kCopies, is_written ? Status::Ok() : status, Clock::now());
+  progress_.Note(BackupWork::kCopies, is_written ? Status::Ok() : status, executor_->Now());
   if (is_written) {
     shipper_.OnCopyWritten();
     is_mark_wanted_ = true;
@@ -107,7 +106,7 @@ void ContinuousBackup::PassIfDue() {
   pass_speed_ = planner_.is_urgent() ? PassSpeed::kQuick : PassSpeed::kSlow;
   if (planner_.is_pass_outdated()) pass_speed_ = PassSpeed::kGiveUp;
   if (!is_begun) return;
-  const uint64_t clock_ms = parts_.raft_loop->status().clock.Read(Clock::now());
+  const uint64_t clock_ms = member_->status().clock.Read(executor_->Now());
   const Pass pass{
       .term = term_,
       .series = shipper_.series(),
@@ -116,7 +115,7 @@ void ContinuousBackup::PassIfDue() {
       .copied_revision = shipper_.copies().empty() ? 0 : shipper_.copies().back().revision,
       .has_new_copy = planner_.has_unread_copy(),
       .may_merge = shipper_.MayCompress()};
-  pass_thread_.Post([this, pass] {
+  pass_thread_->Post([this, pass] {
     RunPass(pass);
     Post(pass.term, [this] {
       planner_.OnPassEnd();
@@ -127,7 +126,7 @@ void ContinuousBackup::PassIfDue() {
 
 Status ContinuousBackup::PaceReading(uint64_t bytes) {
   TokenBucket& bucket = pass_speed_ == PassSpeed::kSlow ? slow_reading_ : quick_reading_;
-  WaitForStop(stop_.get_token(), bucket.Take(bytes, Clock::now()));
+  Sleep(bucket.Take(bytes, executor_->Now()));
   const bool is_over = stopping_ || pass_term_ != term_.load() || pass_speed_ == PassSpeed::kGiveUp;
   return is_over ? ErrNotNow() : Status::Ok();
 }
@@ -135,7 +134,7 @@ Status ContinuousBackup::PaceReading(uint64_t bytes) {
 void ContinuousBackup::RunPass(const Pass& pass) {
   pass_term_ = pass.term;
   const auto note = [&](BackupWork work, const Status& status) {
-    Post(pass.term, [this, work, status] { progress_.Note(work, status, Clock::now()); });
+    Post(pass.term, [this, work, status] { progress_.Note(work, status, executor_->Now()); });
   };
   const auto result = caretaker_.Check(pass.series, pass.has_new_copy, pass.now_ms);
   Post(pass.term, [this, pass, result] { TakeVerdict(pass, result); });
@@ -160,7 +159,7 @@ void ContinuousBackup::RunPass(const Pass& pass) {
 void ContinuousBackup::TakeVerdict(const Pass& pass,
                                    const StatusOr<backup::ReadBackResult>& result) {
   using Verdict = backup::Planner::Verdict;
-  const Clock::time_point now = Clock::now();
+  const Clock::time_point now = executor_->Now();
   if (pass.series != shipper_.series() || result.status().code() == Code::kCancelled) {
     return planner_.OnVerdict(Verdict::kUnknown, SteadyMs());
   }

@@ -4,15 +4,15 @@
 #include <utility>
 
 #include "common/log.h"
-#include "datadir/marker_files.h"
 #include "datadir/markers.h"
 
 namespace raftkv::server {
 
-SeenSeries::SeenSeries(std::string data_dir, std::string place)
+SeenSeries::SeenSeries(std::string data_dir, std::string place, rocksdb::Env* env)
     : data_dir_(std::move(data_dir)),
       place_(std::move(place)),
-      text_(datadir::ReadMarker(data_dir_, datadir::kBackedUpMarker).value_or("")) {}
+      env_(env),
+      text_(datadir::ReadMarker(data_dir_, datadir::kBackedUpMarker, env).value_or("")) {}
 
 std::string SeenSeries::Heading(HistoryId history) const {
   return HistoryIdText(history) + " " + place_ + "\n";
@@ -35,7 +35,7 @@ void SeenSeries::Add(HistoryId history, const std::string& series) {
   names.insert(series);
   text_ = Heading(history);
   for (const std::string& name : names) text_ += name + "\n";
-  const Status written = datadir::WriteMarker(data_dir_, datadir::kBackedUpMarker, text_);
+  const Status written = datadir::WriteMarker(data_dir_, datadir::kBackedUpMarker, text_, env_);
   if (!written.ok()) LogWarning("can't note where the backup is: {}", written.message());
 }
 

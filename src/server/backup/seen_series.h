@@ -6,13 +6,14 @@
 #include <string>
 
 #include "common/ids/cluster_history.h"
+#include "datadir/marker_files.h"
 
 namespace raftkv::server {
 
 // Its memory holds for one history and one place. Not thread-safe.
 class SeenSeries {
  public:
-  SeenSeries(std::string data_dir, std::string place);
+  SeenSeries(std::string data_dir, std::string place, rocksdb::Env* env);
 
   std::set<std::string> Of(HistoryId history) const;
   // May wait for the disk.
@@ -23,6 +24,7 @@ class SeenSeries {
 
   const std::string data_dir_;
   const std::string place_;
+  rocksdb::Env* const env_;
   std::string text_;  // of the file: the heading, and a line for each series
 };
 

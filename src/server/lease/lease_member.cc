@@ -5,6 +5,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
+#include "common/mutation.h"
 
 namespace raftkv::server {
 namespace {
@@ -272,9 +273,13 @@ void LeaseMember::AskQuorum() {
   if (asking_quorum_) return;
   asking_quorum_ = true;
   wants_quorum_ = false;
-  io_->AskQuorum([this, term = leads_in_, asked = now_](const Status& status) {
-    OnQuorum(term, asked, status);
-  });
+  // A confirmation that waited for a backlog to be applied would have expired when it arrives.
+  const ReadNeeds needs =
+      Mutated(Mutation::kRenewalWaitsForApply) ? ReadNeeds::kEverything : ReadNeeds::kNothing;
+  io_->AskQuorum(needs, 2 * options_.election_timeout,
+                 [this, term = leads_in_, asked = now_](const Status& status) {
+                   OnQuorum(term, asked, status);
+                 });
 }
 
 // That this node was still the leader of the term when the answer came follows from the order of

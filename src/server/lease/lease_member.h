@@ -21,6 +21,7 @@
 #include "server/lease/lease_backlog.h"
 #include "server/lease/lease_keeper.h"
 #include "server/lease/lease_relay.h"
+#include "server/replica/replica.h"
 #include "store/kv_store.h"
 #include "store/records/command.h"
 
@@ -45,8 +46,9 @@ class LeaseIo {
   virtual ~LeaseIo() = default;
   virtual void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) = 0;
   virtual void SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) = 0;
-  // Asks a quorum whether this node still leads. Does not wait for anything to be applied.
-  virtual void AskQuorum(std::function<void(const Status&)> done) = 0;
+  // Asks a quorum whether this node still leads. The first two arguments are as for a read barrier.
+  virtual void AskQuorum(ReadNeeds needs, std::chrono::milliseconds timeout,
+                         std::function<void(const Status&)> done) = 0;
   // Writes a command to the log, if this node still leads in `term`.
   virtual void Propose(Term term, store::CommandType type, const std::string& body,
                        std::function<void(const Status&)> done) = 0;

@@ -121,10 +121,11 @@ void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) 
   transport_->SendFrame(to, frame);
 }
 
-void LeaseLoop::AskQuorum(std::function<void(const Status&)> done) {
+void LeaseLoop::AskQuorum(ReadNeeds needs, std::chrono::milliseconds timeout,
+                          std::function<void(const Status&)> done) {
   raft_loop_->ReadBarrier([this, done = std::move(done)](
                               const Status& status) { Post([done, status] { done(status); }); },
-                          2 * options_.election_timeout, /*internal=*/true, ReadNeeds::kNothing);
+                          timeout, /*internal=*/true, needs);
 }
 
 void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& body,

@@ -76,7 +76,8 @@ class LeaseLoop final : private LeaseIo {
   // LeaseIo
   void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) override;
   void SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) override;
-  void AskQuorum(std::function<void(const Status&)> done) override;
+  void AskQuorum(ReadNeeds needs, std::chrono::milliseconds timeout,
+                 std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
   std::chrono::microseconds LastExpiryCost() override;

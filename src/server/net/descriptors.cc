@@ -15,13 +15,10 @@ namespace {
 constexpr int kOtherFiles = 192;
 // Two backups and a snapshot for another member open tables of their own (snapshot_store.cc).
 constexpr int kCheckpoints = 3;
-constexpr int kUsualTablesMax = 1024;
 // From other members: two streams, a snapshot and a question each, and some that are new or going.
 constexpr int kPeerConnections = 64;
 
 }  // namespace
-
-int CheckpointTablesMax(int tables_max) { return tables_max > kUsualTablesMax ? tables_max : 64; }
 
 DescriptorShares ShareDescriptors(rlim_t limit) {
   const int all = static_cast<int>(std::min<rlim_t>(limit, INT_MAX));

@@ -35,9 +35,12 @@ struct DescriptorShares {
   int tables_max = 0;    // tables that the database keeps open
 };
 
+inline constexpr int kUsualTablesMax = 1024;
 // Returns how many tables a backup or an outgoing snapshot may keep open, if the database keeps
 // `tables_max`.
-int CheckpointTablesMax(int tables_max);
+inline int CheckpointTablesMax(int tables_max) {
+  return tables_max > kUsualTablesMax ? tables_max : 64;
+}
 
 // Divides up `limit` descriptors, which must be at least kDescriptorsMin.
 DescriptorShares ShareDescriptors(rlim_t limit);

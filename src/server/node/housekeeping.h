@@ -1,31 +1,15 @@
-// Sets up the work that a node does by itself (server/upkeep), and connects it to the member and to
-// the API.
+// Runs the member's jobs (server/jobs) on threads, and adds those that only a serving node has: for
+// its memory, its clients and its metrics.
 #pragma once
 
-#include <atomic>
-#include <functional>
-#include <optional>
-
-#include "common/status.h"
 #include "server/api/node_api.h"
-#include "server/backup/continuous_backup.h"
-#include "server/config/options.h"
+#include "server/jobs/member_jobs.h"
 #include "server/metrics/metrics.h"
-#include "server/net/dialer.h"
-#include "server/node/key_counter.h"
-#include "server/node/member.h"
+#include "server/node/member_view.h"
 #include "server/node/memory_keeper.h"
+#include "server/node/thread_executor.h"
 #include "server/snapshot/backup_transfers.h"
-#include "server/space/space_watch.h"
-#include "server/upkeep/auto_compactor.h"
-#include "server/upkeep/layout_migration.h"
-#include "server/upkeep/merges.h"
-#include "server/upkeep/periodic_jobs.h"
-#include "server/upkeep/replica_check.h"
-#include "server/upkeep/session_limits_request.h"
-#include "server/upkeep/timekeeper.h"
 #include "server/upkeep/token_use_sync.h"
-#include "server/upkeep/upkeep.h"
 
 namespace raftkv::server {
 
@@ -38,8 +22,6 @@ class Housekeeping {
                const Dialer& peers, backup::Place* backup_place, Metrics* metrics);
 
   void Start();
-  // Starts no more long work, and interrupts comparisons. Waits briefly for the continuous backup.
-  void BeginStop();
   // Stops all work, except the backup and recording when login tokens were last used. May wait for a
   // flush. Idempotent.
   void Stop();
@@ -48,55 +30,28 @@ class Housekeeping {
   // Likewise ships the last writes to the continuous backup, which may take seconds.
   void FinishBackup();
 
-  // Runs on the apply thread after each batch.
-  void OnApplied();
-  // Takes what another member has told this one. Thread-safe; does not block.
-  void OnNotes(NodeId from, const peer::v1::Notes& notes);
   // Adds what metrics can't say. Thread-safe.
   void AddToReport(raftkvpb::ReportResponse* report) const;
 
   BackupTransfers& backups() { return backups_; }
-  Merges& merges() { return merges_; }
-  const SpaceWatch& space() const { return space_; }
+  MemberJobs& jobs() { return jobs_; }
 
  private:
-  SpaceWatchHooks HooksForSpace();
-  LayoutMigrationHooks HooksForMigration();
-  ReplicaCheckHooks HooksForReplicaCheck();
-  AutoCompactorHooks HooksForAutoCompactor();
-  SessionLimitsHooks HooksForSessionLimits();
-  UpkeepHooks HooksForUpkeep();
-  TimekeeperHooks HooksForTimekeeper();
-  void KeepTime();
-  void WarmUp();
-  TokenUseSync::Options OptionsForTokenUses();
-  void AddPeriodicJobs();
-  void WatchSpace(PeriodicJobs::Clock::time_point now);
-  void RemoveBrokenBackups(PeriodicJobs::Clock::time_point now);
+  MemberJobs::Setup SetupForJobs(backup::Place* backup_place, Metrics* metrics);
+  TokenUseSync::Options OptionsForTokenUses(const Dialer& peers);
+  void RemoveBrokenBackups(Executor::Time now);
 
   const ServerOptions& options_;
   const MemberIdentity& identity_;
   Member* const member_;
   NodeApi* const api_;
-  const Dialer& peers_;
-  Metrics* const metrics_;
-  std::atomic<bool> stopping_{false};
-  std::atomic<bool> is_warming_up_{false};
 
   BackupTransfers backups_;
-  SpaceWatch space_;
-  std::optional<ContinuousBackup> continuous_backup_;
-  Timekeeper timekeeper_;
-  Upkeep upkeep_;
-  Merges merges_;
-  LayoutMigration migration_;
-  ReplicaCheck replica_check_;
-  AutoCompactor auto_compactor_;
-  KeyCounter key_counter_;
-  std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing
   TokenUseSync token_use_sync_;
   MemoryKeeper memory_;
-  PeriodicJobs periodic_;  // last, because its jobs use the others
+  ThreadedMemberView view_;
+  ThreadExecutor executor_;
+  MemberJobs jobs_;  // last, because its threads use the others
 };
 
 }  // namespace raftkv::server

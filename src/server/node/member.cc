@@ -11,7 +11,6 @@
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
-#include "server/node/node_directory.h"
 #include "server/snapshot/snapshot_store.h"
 
 namespace raftkv::server {

@@ -80,6 +80,7 @@ class Member {
 
   const MemberIdentity& identity() const { return identity_; }
   MemoryBudget* memory() const { return memory_; }
+  const datadir::Directory& data() const { return data_; }
   const datadir::Recovered& recovered() const { return data_.recovered; }
   store::Engine* engine() const { return data_.engine.get(); }
   store::KvStore* state() const { return data_.recovered.kv_store.get(); }

@@ -1,8 +1,6 @@
 #include "server/node/node_directory.h"
 
 #include <chrono>
-#include <filesystem>
-#include <string_view>
 #include <vector>
 
 #include "backup/histories.h"
@@ -17,13 +15,10 @@
 #include "server/peer/srv_discovery.h"
 #include "server/process/foreign_directory.h"
 #include "server/snapshot/backup.h"
-#include "store/files/engine_files.h"
 #include "wal/first_start.h"
 
 namespace raftkv::server {
 namespace {
-
-namespace fs = std::filesystem;
 
 store::EngineOptions MakeEngineOptions(const ServerOptions& options, const MemoryBudget& memory,
                                        int tables_max) {
@@ -38,28 +33,6 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, const Memor
   engine.has_merge_planner = true;
   engine.has_log_writer = true;
   return engine;
-}
-
-// Returns whether this program gives that name to checkpoints; RocksDB adds .tmp while it makes one.
-bool IsCheckpoint(std::string_view name) {
-  if (name.ends_with(".tmp")) name.remove_suffix(4);
-  if (name == kOutgoingSnapshotFolder) return true;
-  if (!name.starts_with(kBackupDirectoryPrefix)) return false;
-  name.remove_prefix(kBackupDirectoryPrefix.size());
-  // The number is a random id. A shorter one may be the date of a copy that an operator has made.
-  return name.size() >= kBackupIdDigitsMin &&
-         name.find_first_not_of("0123456789") == std::string_view::npos;
-}
-
-// Removes the checkpoints of an earlier process, but no other folder and no file of an operator.
-Status RemoveCheckpoints(const std::string& data_dir) {
-  std::error_code ignored;
-  for (const auto& entry : fs::directory_iterator(data_dir, ignored)) {
-    if (entry.is_directory(ignored) && IsCheckpoint(entry.path().filename().native())) {
-      RAFTKV_RETURN_IF_ERROR(store::RemoveTree(entry.path()));
-    }
-  }
-  return Status::Ok();
 }
 
 start::Urls UrlTexts(const std::vector<Url>& urls) {

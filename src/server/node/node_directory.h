@@ -18,10 +18,6 @@
 
 namespace raftkv::server {
 
-// The folders in a data directory for snapshots that are being received and sent.
-inline constexpr char kIncomingSnapshotFolder[] = "snapshot.in";
-inline constexpr char kOutgoingSnapshotFolder[] = "snapshot.out";
-
 struct NodeDirectory {
   std::unique_ptr<store::DirectoryLock> lock;  // first, so that it is released last
   std::unique_ptr<start::Started> started;

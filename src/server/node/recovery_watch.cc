@@ -75,14 +75,16 @@ void RecoveryWatch::AddToReport(raftkvpb::ReportResponse* report) const {
 
 start::MemberView RecoveryWatch::View() const {
   const RaftStatus raft = member_->raft_loop().status();
+  std::optional<uint64_t> cluster_ms;
+  if (raft.clock.known()) cluster_ms = raft.clock.Read(std::chrono::steady_clock::now());
   const wal::RecoveredLog& log = member_->recovered().log;
   // Before the raft loop runs, its status is empty.
   if (raft.membership == nullptr) {
     return {member_->identity().history->Get(), log.membership, NodeId(), log.first,
             wal::EndOf(log)};
   }
-  return {member_->identity().history->Get(), *raft.membership, raft.leader,     raft.first,
-          {raft.last, raft.last_term},        raft.commit,      raft.held_by_all};
+  return {member_->identity().history->Get(), *raft.membership, raft.leader,      raft.first,
+          {raft.last, raft.last_term},        raft.commit,      raft.held_by_all, cluster_ms};
 }
 
 bool RecoveryWatch::ConfirmMajority() {

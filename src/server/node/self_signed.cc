@@ -31,7 +31,7 @@ bool CanBeKept(const tls::TlsConfig& config) {
 
 Status MakeForPort(const ServerOptions& options, const tls::TlsConfig& config, UrlLists lists) {
   if (CanBeKept(config)) return Status::Ok();
-  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options));
+  RAFTKV_RETURN_IF_ERROR(CheckNotForeign(options.given_data_dir, options));
   std::set<std::string> hosts = {"localhost", "127.0.0.1"};
   for (const std::vector<Url>* urls : lists) {
     for (const Url& url : *urls) {

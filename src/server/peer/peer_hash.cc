@@ -11,18 +11,6 @@ constexpr auto kHashTimeout = std::chrono::minutes(5);  // hashing a large state
 
 }  // namespace
 
-HashKvAnswer AnswerOf(const store::KvStore::Hash& hash, const store::AppliedRecord& applied) {
-  HashKvAnswer answer;
-  answer.applied = applied.position.index;
-  answer.current_revision = static_cast<uint64_t>(applied.revision);
-  answer.compact_revision = static_cast<uint64_t>(applied.compact_revision);
-  answer.hash = hash.hash;
-  answer.revision = static_cast<uint64_t>(hash.revision);
-  answer.leases_hash = hash.leases_hash;
-  answer.leases_index = hash.leases_index;
-  return answer;
-}
-
 StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
                                  const std::function<bool()>& stop) {
   const auto stub = peer::v1::Peer::NewStub(question.dialer.ConnectToPeer(question.url));

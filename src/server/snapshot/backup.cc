@@ -1,9 +1,11 @@
 #include "server/snapshot/backup.h"
 
 #include <memory>
+#include <vector>
 
 #include "common/log.h"
 #include "common/random_id.h"
+#include "datadir/marker_files.h"
 #include "etcd/export.h"
 #include "replay/replay.h"
 #include "replay/scratch_state.h"
@@ -90,14 +92,40 @@ StatusOr<store::EngineOptions> WithWholeLog(store::Engine* engine,
   return copy;
 }
 
+// Returns whether this program gives that name to checkpoints; RocksDB adds .tmp while it makes one.
+bool IsCheckpoint(std::string_view name) {
+  if (name.ends_with(".tmp")) name.remove_suffix(4);
+  if (name == kOutgoingSnapshotFolder) return true;
+  if (!name.starts_with(kBackupDirectoryPrefix)) return false;
+  name.remove_prefix(kBackupDirectoryPrefix.size());
+  // The number is a random id. A shorter one may be the date of a copy that an operator has made.
+  return name.size() >= kBackupIdDigitsMin &&
+         name.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
 }  // namespace
+
+Status RemoveCheckpoints(const std::string& data_dir, rocksdb::Env* env) {
+  rocksdb::Env* const files = datadir::EnvOrDefault(env);
+  std::vector<std::string> names;
+  files->GetChildren(data_dir, &names).PermitUncheckedError();
+  for (const std::string& name : names) {
+    const std::string path = data_dir + "/" + name;
+    bool is_folder = false;
+    if (IsCheckpoint(name) && files->IsDirectory(path, &is_folder).ok() && is_folder) {
+      RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path, env));
+    }
+  }
+  return Status::Ok();
+}
 
 StatusOr<std::unique_ptr<Backup>> Backup::Take(store::Engine* engine, const std::string& data_dir,
                                                BackupScope scope, BackupFormat format,
                                                const MemoryBudget& memory) {
   const uint64_t id = RandomId() | uint64_t{1} << 62;  // has more than kBackupIdDigitsMin digits
   std::unique_ptr<Backup> backup(
-      new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id)));
+      new Backup(id, data_dir + "/" + std::string(kBackupDirectoryPrefix) + std::to_string(id),
+                 engine->env()));
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(backup->path_));
   store::EngineOptions database = CheckpointOptions(*engine, backup->path_);
   if (scope == BackupScope::kWholeLog) {
@@ -134,7 +162,7 @@ Backup::~Backup() {
   exported_.reset();
   writer_.reset();
   source_.reset();
-  const Status removed = store::RemoveTree(path_);
+  const Status removed = store::RemoveTree(path_, env_);
   if (!removed.ok()) LogError("{}", removed.message());
 }
 

@@ -21,6 +21,9 @@ namespace raftkv::server {
 inline constexpr std::string_view kBackupDirectoryPrefix = "backup.";
 inline constexpr size_t kBackupIdDigitsMin = 15;
 
+// Removes the checkpoints of an earlier process, but no other folder and no file of an operator.
+Status RemoveCheckpoints(const std::string& data_dir, rocksdb::Env* env = nullptr);
+
 enum class BackupScope {
   // What the member has applied. Use it when a majority has confirmed that this is all there is.
   kApplied,
@@ -57,10 +60,12 @@ class Backup {
                    const std::function<void(uint64_t)>& on_size = nullptr);
 
  private:
-  Backup(uint64_t id, std::string path) : id_(id), path_(std::move(path)) {}
+  Backup(uint64_t id, std::string path, rocksdb::Env* env)
+      : id_(id), path_(std::move(path)), env_(env) {}
 
   const uint64_t id_;
   const std::string path_;
+  rocksdb::Env* const env_;
   etcd::SortRoom sort_room_;
   std::unique_ptr<store::Engine> exported_;  // for etcd's format, in place of the next two
   std::unique_ptr<store::SnapshotSource> source_;

@@ -18,11 +18,11 @@ namespace {
 class Source : public ChunkSource {
  public:
   Source(std::string path, std::unique_ptr<store::SnapshotSource> source,
-         const store::KvStore* state)
-      : path_(std::move(path)), source_(std::move(source)), state_(state) {}
+         const store::KvStore* state, rocksdb::Env* env)
+      : path_(std::move(path)), source_(std::move(source)), state_(state), env_(env) {}
   ~Source() override {
     source_.reset();
-    (void)store::RemoveTree(path_);  // the next checkpoint tries again
+    (void)store::RemoveTree(path_, env_);  // the next checkpoint tries again
   }
 
   uint64_t id() const override { return source_->header().id; }
@@ -42,12 +42,13 @@ class Source : public ChunkSource {
   const std::string path_;
   std::unique_ptr<store::SnapshotSource> source_;
   const store::KvStore* const state_;
+  rocksdb::Env* const env_;
 };
 
 class Sink : public ChunkSink {
  public:
   Sink(store::Engine* engine, const std::string& directory, uint64_t id)
-      : engine_(engine), sink_(directory, id) {
+      : engine_(engine), sink_(directory, id, nullptr, engine->env()) {
     // A snapshot may be what repairs this member, so damage does not stop it.
     const StatusOr<bool> may = store::MayKeepValuesApart(engine->db(), engine->kv());
     if (may.ok() && !*may) sink_.KeepValuesInline();
@@ -77,11 +78,12 @@ class Sink : public ChunkSink {
 
 StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const std::string& path,
                                                   const store::KvStore* state) {
-  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path));
+  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(path, engine->env()));
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(path));
   RAFTKV_ASSIGN_OR_RETURN(auto source,
                           OpenCheckpointSource(CheckpointOptions(*engine, path), RandomId()));
-  return std::unique_ptr<ChunkSource>(std::make_unique<Source>(path, std::move(source), state));
+  return std::unique_ptr<ChunkSource>(
+      std::make_unique<Source>(path, std::move(source), state, engine->env()));
 }
 
 }  // namespace
@@ -89,6 +91,7 @@ StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const s
 store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::string& path) {
   store::EngineOptions options;
   options.path = path;
+  options.env = engine.env();
   options.scan_buffers_bytes = engine.scan_buffers_bytes();
   // The cache can be small, because the checkpoint is read once, in order.
   options.block_cache_bytes = std::min<uint64_t>(8 << 20, options.scan_buffers_bytes);
@@ -117,7 +120,7 @@ OpenChunkSource StoreChunkSource(store::Engine* engine, std::string directory,
                                  const store::KvStore* state) {
   return [engine, state, path = std::move(directory)]() -> StatusOr<std::unique_ptr<ChunkSource>> {
     auto source = MakeSource(engine, path, state);
-    if (!source.ok()) (void)store::RemoveTree(path);
+    if (!source.ok()) (void)store::RemoveTree(path, engine->env());
     return source;
   };
 }

@@ -11,6 +11,10 @@
 
 namespace raftkv::server {
 
+// The folders in a data directory for snapshots that are being received and sent.
+inline constexpr char kIncomingSnapshotFolder[] = "snapshot.in";
+inline constexpr char kOutgoingSnapshotFolder[] = "snapshot.out";
+
 // Returns the options for opening a checkpoint of `engine` in `path`, or a copy of one.
 store::EngineOptions CheckpointOptions(const store::Engine& engine, const std::string& path);
 

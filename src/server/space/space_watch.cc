@@ -20,9 +20,9 @@ std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t 
   return std::nullopt;
 }
 
-SpaceWatch::SpaceWatch(uint64_t reserve_bytes, SpaceWatchHooks hooks)
-    : reserve_bytes_(reserve_bytes), hooks_(std::move(hooks)) {
-  if (const StatusOr<uint64_t> free = hooks_.free_bytes(); free.ok()) free_bytes_ = *free;
+SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member)
+    : reserve_bytes_(reserve_bytes), member_(member) {
+  if (const StatusOr<uint64_t> free = member_->FreeBytes(); free.ok()) free_bytes_ = *free;
 }
 
 uint64_t SpaceWatch::room_bytes() const { return Excess(free_bytes_, reserve_bytes_); }
@@ -51,9 +51,9 @@ void SpaceWatch::Step(Clock::time_point now) {
   constexpr uint64_t kUrgentBytesMin = 256 << 10;
   const std::lock_guard lock(mutex_);
   // In this order, a write or a flush that ends meanwhile is counted twice instead of not at all.
-  const uint64_t applied = hooks_.bytes_applied();
-  const uint64_t unflushed = hooks_.unflushed_bytes();
-  const StatusOr<uint64_t> free = hooks_.free_bytes();
+  const uint64_t applied = member_->bytes_applied();
+  const uint64_t unflushed = member_->UnflushedBytes();
+  const StatusOr<uint64_t> free = member_->FreeBytes();
   if (!free.ok()) {
     urgent_at_bytes_ = UINT64_MAX;
     if (now < quiet_until_) return;
@@ -67,7 +67,7 @@ void SpaceWatch::Step(Clock::time_point now) {
   const uint64_t usable = Excess(*free, Excess(unflushed, reserve_bytes_ / 2));
   // An eighth of the room still fits when it is written three times.
   urgent_at_bytes_ = applied + std::max(Excess(usable, reserve_bytes_) / 8, kUrgentBytesMin);
-  const bool is_raised = hooks_.alarm_is_raised();
+  const bool is_raised = member_->has_space_alarm();
   if (is_raised || usable < reserve_bytes_) {
     level_ = DiskSpace::kFull;
   } else {
@@ -82,7 +82,7 @@ void SpaceWatch::Step(Clock::time_point now) {
   LogEvent(EventKind::kAlarm, LogLevel::kWarning,
            "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}",
            *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed);
-  hooks_.change_alarm(*change);
+  member_->ProposeAlarm(member_->id(), etcdserverpb::NOSPACE, *change);
 }
 
 }  // namespace raftkv::server

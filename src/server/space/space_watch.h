@@ -8,11 +8,11 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <mutex>
 #include <optional>
 
 #include "common/status.h"
+#include "server/view/local_member.h"
 
 namespace raftkv::server {
 
@@ -22,27 +22,18 @@ enum class DiskSpace {
   kFull,  // less than the reserve is free, or the alarm is still raised
 };
 
-// Holds the functions that SpaceWatch uses. All must be set.
-struct SpaceWatchHooks {
-  std::function<StatusOr<uint64_t>()> free_bytes;
-  std::function<uint64_t()> unflushed_bytes;
-  std::function<uint64_t()> bytes_applied;       // since the start
-  std::function<bool()> alarm_is_raised;         // by this member
-  std::function<void(bool raise)> change_alarm;  // is repeated until it has taken effect
-};
-
 // All functions are thread-safe. The accessors say what the last step saw.
 class SpaceWatch {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // With a `reserve_bytes` of 0 the alarm is never raised. Calls `hooks.free_bytes` once.
-  SpaceWatch(uint64_t reserve_bytes, SpaceWatchHooks hooks);
+  // With a `reserve_bytes` of 0 the alarm is never raised.
+  SpaceWatch(uint64_t reserve_bytes, LocalMember* member);
 
   void Step(Clock::time_point now);
   // Returns whether so much was applied since the last step that the next one must not wait for its
   // time. Fast writes can use up a small reserve between two regular steps.
-  bool IsStepUrgent() const { return hooks_.bytes_applied() >= urgent_at_bytes_; }
+  bool IsStepUrgent() const { return member_->bytes_applied() >= urgent_at_bytes_; }
 
   DiskSpace level() const { return level_; }
   uint64_t free_bytes() const { return free_bytes_; }
@@ -57,7 +48,7 @@ class SpaceWatch {
 
  private:
   const uint64_t reserve_bytes_;
-  const SpaceWatchHooks hooks_;
+  LocalMember* const member_;
   std::mutex mutex_;               // held during a step
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
   bool has_lowered_ = false;       // the last proposal was to lower the alarm

@@ -1,8 +1,8 @@
 #include "server/upkeep/auto_compactor.h"
 
 #include <algorithm>
-#include <utility>
 
+#include "common/etcd_errors.h"
 #include "common/events/events.h"
 
 namespace raftkv::server {
@@ -17,9 +17,9 @@ milliseconds CompactionInterval(const AutoCompaction& keep) {
 
 }  // namespace
 
-AutoCompactor::AutoCompactor(const AutoCompaction& keep, AutoCompactorHooks hooks)
+AutoCompactor::AutoCompactor(const AutoCompaction& keep, LocalMember* member)
     : keep_(keep),
-      hooks_(std::move(hooks)),
+      member_(member),
       every_(CompactionInterval(keep)),
       // This limits the number of recorded moments to about a thousand, however long the period
       // is.
@@ -36,14 +36,14 @@ void AutoCompactor::Step(Clock::time_point now) {
     next_compaction_ = now;
     compacted_ = kFirstRevision;
   }
-  if (now < next_compaction_ || !hooks_.leads() || busy_) return;
+  if (now < next_compaction_ || member_->leads_in().none() || busy_) return;
   next_compaction_ = now + every_;
   if (target > compacted_) Compact(target);
 }
 
 // Returns the newest revision that need not be kept, or 0 if it is not known.
 uint64_t AutoCompactor::Target(Clock::time_point now) {
-  const uint64_t revision = hooks_.revision();
+  const auto revision = static_cast<uint64_t>(member_->applied().revision);
   if (keep_.period_ms == 0) return revision > keep_.revisions ? revision - keep_.revisions : 0;
   moments_.push_back({now, revision});
   const Clock::time_point kept_from = now - milliseconds(keep_.period_ms);
@@ -54,7 +54,7 @@ uint64_t AutoCompactor::Target(Clock::time_point now) {
 void AutoCompactor::Compact(uint64_t revision) {
   busy_ = true;
   compacted_ = revision;
-  hooks_.compact(revision, [this, revision](const Status& status) {
+  const auto done = [this, revision](const Status& status) {
     if (status.ok()) {
       LogEvent(EventKind::kStorage, LogLevel::kInfo, "compacted the history revision={}", revision);
     } else if (status.code() != Code::kOutOfRange) {  // otherwise a client has compacted more
@@ -64,7 +64,11 @@ void AutoCompactor::Compact(uint64_t revision) {
       has_failed_ = true;
     }
     busy_ = false;
-  });
+  };
+  if (member_->is_read_only()) return done(ErrCorrupt());
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(static_cast<int64_t>(revision));
+  member_->Propose(store::CommandType::kCompact, request.SerializeAsString(), Term(), done);
 }
 
 }  // namespace raftkv::server

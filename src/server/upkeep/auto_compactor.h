@@ -6,19 +6,12 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
-#include <functional>
 
 #include "common/status.h"
 #include "server/config/options.h"
+#include "server/view/local_member.h"
 
 namespace raftkv::server {
-
-struct AutoCompactorHooks {
-  std::function<bool()> leads;         // whether this node is the leader
-  std::function<uint64_t()> revision;  // the store's newest revision
-  // Compacts the history up to `revision`. Calls `done` once, on any thread. Must not block.
-  std::function<void(uint64_t revision, std::function<void(Status)> done)> compact;
-};
 
 // Decides when to compact, and up to which revision. Followers record the time of revisions too, so
 // that a new leader can go on compacting at once. These records are lost in a restart. So with a
@@ -34,7 +27,7 @@ class AutoCompactor {
 
   // Creates a compactor, which does nothing if `keep` has neither limit. Destroy it only when no
   // compaction is running.
-  AutoCompactor(const AutoCompaction& keep, AutoCompactorHooks hooks);
+  AutoCompactor(const AutoCompaction& keep, LocalMember* member);
 
   // Starts a compaction if one is due at `now`. Call it often, and always on the same thread.
   void Step(Clock::time_point now);
@@ -52,7 +45,7 @@ class AutoCompactor {
   void Compact(uint64_t revision);
 
   const AutoCompaction keep_;
-  const AutoCompactorHooks hooks_;
+  LocalMember* const member_;
   const std::chrono::milliseconds every_;         // between two compactions
   const std::chrono::milliseconds notice_every_;  // between two records, and before a retry
 

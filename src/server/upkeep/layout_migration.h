@@ -4,18 +4,14 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <utility>
 
 namespace raftkv::server {
 
-// All must be set.
-struct LayoutMigrationHooks {
-  std::function<bool()> has_values_to_move;
-  std::function<bool()> is_complete;
-  std::function<uint64_t()> moved_bytes;  // since the start
-  std::function<uint64_t()> free_bytes;
-  std::function<void(size_t bytes)> move;  // does not wait
+struct MigrationFacts {
+  bool has_values_to_move = false;
+  bool is_complete = false;
+  uint64_t moved_bytes = 0;  // since the start
+  uint64_t free_bytes = 0;
 };
 
 // Not thread-safe.
@@ -25,14 +21,13 @@ class LayoutMigration {
   static constexpr size_t kStepBytes = 3 << 20;
 
   // `reserve_bytes` is as --free-space-reserve-bytes.
-  LayoutMigration(uint64_t reserve_bytes, LayoutMigrationHooks hooks)
-      : reserve_bytes_(reserve_bytes), hooks_(std::move(hooks)) {}
+  explicit LayoutMigration(uint64_t reserve_bytes) : reserve_bytes_(reserve_bytes) {}
 
-  void Step();
+  // Returns whether to move another kStepBytes.
+  bool Step(const MigrationFacts& facts);
 
  private:
   const uint64_t reserve_bytes_;
-  const LayoutMigrationHooks hooks_;
   uint64_t moved_bytes_ = 0;  // at the last step
   bool is_moving_ = false;
   bool lacks_space_ = false;

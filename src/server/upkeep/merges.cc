@@ -1,7 +1,5 @@
 #include "server/upkeep/merges.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -17,45 +15,53 @@ constexpr auto kPlanEvery = std::chrono::milliseconds(100);
 
 }  // namespace
 
+Merges::Merges(const store::MergeOptions& options, LocalMember* member, Executor* executor,
+               const SpaceWatch* space, Upkeep* upkeep)
+    : member_(member),
+      threads_(executor),
+      state_(member->state()),
+      space_(space),
+      upkeep_(upkeep),
+      planner_(options),
+      executor_(member->engine()),
+      planning_(executor->NewLane("merge-planner")) {
+  for (JobLane& lane : lanes_) lane.thread = executor->NewLane("merge");
+  LimitCompaction(0);  // until the first step knows how full the disk is
+}
+
 void Merges::Start() {
-  thread_ = std::jthread([this] {
-    pthread_setname_np(pthread_self(), "merge-planner");
-    for (std::unique_lock lock(mutex_);; lock.lock()) {
-      changed_.wait_for(lock, kPlanEvery,
-                        [this] { return std::exchange(has_news_, false) || is_stopped_; });
-      if (is_stopped_) return;
-      const Results results = std::exchange(results_, {});
-      const bool is_requested = request_.has_value();
-      lock.unlock();
-      Step(results, is_requested);
-    }
-  });
+  planning_->Repeat(kPlanEvery, [this] { Step(); }, [this] { return has_news_.load(); });
 }
 
 void Merges::Stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(&mutex_);
     is_stopped_ = true;
   }
-  changed_.notify_one();
-  thread_ = {};
-  for (Lane& lane : lanes_) lane.canceled = true;
-  for (Lane& lane : lanes_) lane.thread = {};
+  planning_->Stop();
+  for (JobLane& lane : lanes_) lane.canceled = true;
+  for (const JobLane& lane : lanes_) lane.thread->Stop();
   Answer(ErrStopped());
 }
 
-void Merges::Step(const Results& results, bool is_requested) {
+void Merges::Step() {
+  Results results;
+  {
+    const MutexLock lock(&mutex_);
+    has_news_ = false;
+    results.swap(results_);
+    facts_.is_requested = request_.has_value();
+  }
   const store::AppliedRecord applied = state_->applied();
-  facts_.now = std::chrono::steady_clock::now();
+  facts_.now = threads_->Now();
   facts_.is_disk_full = space_->level() == DiskSpace::kFull;
   facts_.is_damaged = state_->damaged_reads() > 0;
-  facts_.is_requested = is_requested;
   facts_.revision = applied.revision;
   facts_.compact_revision = applied.compact_revision;
   facts_.compacted_to = applied.compacted_to;
   // No merge can free history that is held for watches. But an operator must not wait for those
   // while the disk has room.
-  if (!is_requested || facts_.is_disk_full)
+  if (!facts_.is_requested || facts_.is_disk_full)
     facts_.compacted_to = std::min(facts_.compacted_to, state_->held_history()->oldest());
   facts_.moved_bytes = state_->moved_value_bytes();
   const UpkeepStats log = upkeep_->stats();
@@ -83,45 +89,46 @@ void Merges::Step(const Results& results, bool is_requested) {
 void Merges::LimitCompaction(std::optional<uint64_t> bytes) {
   const bool was_limited = std::exchange(limits_compaction_, bytes.has_value());
   if (bytes) {
-    apply_loop_->LimitCompaction([engine = engine_, limit = *bytes] {
+    member_->LimitCompaction([engine = member_->engine(), limit = *bytes] {
       return store::UnflushedBytes(engine, engine->kv().get()) < limit;
     });
   } else if (was_limited) {
-    apply_loop_->LimitCompaction(nullptr);
+    member_->LimitCompaction(nullptr);
   }
 }
 
 void Merges::Begin(store::MergeJob job) {
-  Lane* const lane = &lanes_[job.lane];
+  JobLane* const lane = &lanes_[job.lane];
   lane->canceled = false;
-  lane->thread = std::jthread([this, lane, job = std::move(job)] {
-    pthread_setname_np(pthread_self(), "merge");
+  lane->thread->Post([this, lane, job = std::move(job)] {
     store::MergeResult result = executor_.Run(job, &lane->canceled);
     if (job.lane != store::MergeJob::kLog) (void)state_->NoteDamage(result.status());
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(&mutex_);
     results_[job.lane] = std::move(result);
     has_news_ = true;
-    changed_.notify_one();
+    threads_->Notify();
   });
 }
 
 Status Merges::Defragment(const std::function<bool()>& give_up) {
-  std::unique_lock lock(mutex_);
-  if (is_stopped_) return ErrStopped();
-  if (!request_) answer_ = request_.emplace().get_future();
-  const std::shared_future<Status> answer = answer_;
-  has_news_ = true;
-  lock.unlock();
-  changed_.notify_one();
-  while (answer.wait_for(kPlanEvery) != std::future_status::ready) {
-    if (give_up()) return {Code::kCancelled, "defragmentation goes on without the caller"};
+  Reply<Status> reply(threads_);
+  {
+    const MutexLock lock(&mutex_);
+    if (is_stopped_) return ErrStopped();
+    request_ = reply = request_.value_or(reply);
+    has_news_ = true;
   }
-  return answer.get();
+  threads_->Notify();
+  do {
+    if (const std::optional<Status> result = reply.Wait(kPlanEvery)) return *result;
+  } while (!give_up());
+  return {Code::kCancelled, "defragmentation goes on without the caller"};
 }
 
 void Merges::Answer(const Status& status) {
-  const std::lock_guard lock(mutex_);
-  if (request_) std::exchange(request_, std::nullopt)->set_value(status);
+  const MutexLock lock(&mutex_);
+  if (request_) (*request_)(status);
+  request_.reset();
 }
 
 }  // namespace raftkv::server

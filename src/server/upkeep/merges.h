@@ -3,17 +3,15 @@
 
 #include <array>
 #include <atomic>
-#include <condition_variable>
 #include <functional>
-#include <future>
-#include <mutex>
+#include <memory>
 #include <optional>
-#include <thread>
 
 #include "common/status.h"
 #include "server/space/space_watch.h"
 #include "server/upkeep/upkeep.h"
-#include "store/apply_loop.h"
+#include "server/view/local_member.h"
+#include "server/view/reply.h"
 #include "store/kv_store.h"
 #include "store/merges/merge_executor.h"
 #include "store/merges/merge_planner.h"
@@ -24,17 +22,8 @@ namespace raftkv::server {
 class Merges {
  public:
   // All pointers must outlive this object.
-  Merges(const store::MergeOptions& options, store::Engine* engine, const store::KvStore* state,
-         store::ApplyLoop* apply_loop, const SpaceWatch* space, Upkeep* upkeep)
-      : engine_(engine),
-        state_(state),
-        apply_loop_(apply_loop),
-        space_(space),
-        upkeep_(upkeep),
-        planner_(options),
-        executor_(engine) {
-    LimitCompaction(0);  // until the first step knows how full the disk is
-  }
+  Merges(const store::MergeOptions& options, LocalMember* member, Executor* executor,
+         const SpaceWatch* space, Upkeep* upkeep);
   ~Merges() { Stop(); }
 
   void Start();
@@ -48,19 +37,19 @@ class Merges {
 
  private:
   using Results = std::array<std::optional<store::MergeResult>, store::MergeJob::kLanes>;
-  struct Lane {
+  struct JobLane {
     std::atomic<bool> canceled{false};
-    std::jthread thread;
+    std::unique_ptr<Lane> thread;
   };
 
-  void Step(const Results& results, bool is_requested);
+  void Step();
   void LimitCompaction(std::optional<uint64_t> bytes);
   void Begin(store::MergeJob job);
   void Answer(const Status& status);
 
-  store::Engine* const engine_;
+  LocalMember* const member_;
+  Executor* const threads_;
   const store::KvStore* const state_;
-  store::ApplyLoop* const apply_loop_;
   const SpaceWatch* const space_;
   Upkeep* const upkeep_;
   store::MergePlanner planner_;
@@ -68,16 +57,14 @@ class Merges {
   store::MergeFacts facts_;
   bool limits_compaction_ = false;
 
-  std::mutex mutex_;  // guards the next six
-  std::condition_variable changed_;
-  bool has_news_ = true;
-  bool is_stopped_ = false;
-  Results results_;
-  std::optional<std::promise<Status>> request_;
-  std::shared_future<Status> answer_;
+  std::atomic<bool> has_news_{false};
+  Mutex mutex_;
+  bool is_stopped_ RAFTKV_GUARDED_BY(mutex_) = false;
+  Results results_ RAFTKV_GUARDED_BY(mutex_);
+  std::optional<Reply<Status>> request_ RAFTKV_GUARDED_BY(mutex_);
 
-  std::array<Lane, store::MergeJob::kLanes> lanes_;
-  std::jthread thread_;
+  std::array<JobLane, store::MergeJob::kLanes> lanes_;
+  const std::unique_ptr<Lane> planning_;
 };
 
 }  // namespace raftkv::server

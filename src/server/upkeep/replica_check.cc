@@ -37,13 +37,13 @@ std::set<NodeId> CorruptMembers(const std::map<NodeId, HashKvAnswer>& answers, N
   return outvoted.size() < answers.size() ? outvoted : against_leader;
 }
 
-ReplicaCheck::ReplicaCheck(NodeId self, std::chrono::seconds every, ReplicaCheckHooks hooks)
-    : self_(self), every_(every), hooks_(std::move(hooks)) {}
+ReplicaCheck::ReplicaCheck(std::chrono::seconds every, LocalMember* member, Executor* executor)
+    : self_(member->id()), every_(every), member_(member), executor_(executor) {}
 
 void ReplicaCheck::Step(Clock::time_point now) {
   if (every_.count() == 0 || busy_.load(std::memory_order_acquire)) return;
   // The first check comes a whole interval after the start, or after this node became the leader.
-  if (!hooks_.leads() || next_check_ == Clock::time_point{}) {
+  if (member_->leads_in().none() || next_check_ == Clock::time_point{}) {
     waiting_.clear();
     next_check_ = now + every_;
     return;
@@ -56,7 +56,7 @@ void ReplicaCheck::Step(Clock::time_point now) {
     started_.fetch_add(1, std::memory_order_relaxed);
   }
   busy_.store(true, std::memory_order_release);
-  hooks_.post([this, begins] {
+  executor_->RunInBackground([this, begins] {
     if (begins) Begin();
     if (!waiting_.empty()) Ask();
     busy_.store(false, std::memory_order_release);
@@ -64,7 +64,7 @@ void ReplicaCheck::Step(Clock::time_point now) {
 }
 
 void ReplicaCheck::Begin() {
-  const StatusOr<HashKvAnswer> own = hooks_.hash_own();
+  const StatusOr<HashKvAnswer> own = member_->HashState([this] { return is_stopped_.load(); });
   if (!own.ok()) {
     LogWarning("the members were not compared: {}", own.status().message());
     if (own.status().code() == Code::kCorruption) Raise(self_, own.status().message());
@@ -72,13 +72,16 @@ void ReplicaCheck::Begin() {
   }
   revision_ = own->revision;
   answers_ = {{self_, *own}};
-  waiting_ = hooks_.others();
+  waiting_ = member_->status().membership->All();
+  waiting_.erase(self_);
   asks_ = 0;
 }
 
 void ReplicaCheck::Ask() {
   ++asks_;
-  std::erase_if(waiting_, [this](NodeId id) { return TakeAnswer(id, hooks_.ask(id, revision_)); });
+  std::erase_if(waiting_, [this](NodeId id) {
+    return TakeAnswer(id, member_->AskHash(id, revision_, [this] { return is_stopped_.load(); }));
+  });
   if (waiting_.empty()) Conclude();
 }
 
@@ -121,7 +124,7 @@ void ReplicaCheck::Conclude() {
 void ReplicaCheck::Raise(NodeId id, const std::string& why) {
   LogEvent(EventKind::kAlarm, LogLevel::kError, "raising the CORRUPT alarm member={:x}: {}",
            id.value(), why);
-  hooks_.raise_alarm(id);
+  member_->ProposeAlarm(id, etcdserverpb::CORRUPT, /*raise=*/true);
 }
 
 }  // namespace raftkv::server

@@ -5,13 +5,13 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <set>
 
 #include "common/status.h"
 #include "common/types.h"
-#include "server/peer/peer_hash.h"
+#include "server/view/executor.h"
+#include "server/view/local_member.h"
 
 namespace raftkv::server {
 
@@ -28,18 +28,6 @@ bool Contradict(const HashKvAnswer& a, const HashKvAnswer& b);
 // result is empty.
 std::set<NodeId> CorruptMembers(const std::map<NodeId, HashKvAnswer>& answers, NodeId leader);
 
-struct ReplicaCheckHooks {
-  std::function<bool()> leads;
-  std::function<std::set<NodeId>()> others;  // the members besides this node
-  // Hashes this node's state at its current revision. This function and the next may take long.
-  std::function<StatusOr<HashKvAnswer>()> hash_own;
-  // Asks a member for its hash at `revision`, as AskHashKv does.
-  std::function<StatusOr<HashKvAnswer>(NodeId, uint64_t revision)> ask;
-  std::function<void(NodeId)> raise_alarm;
-  // Runs long work on another thread, one piece after the other.
-  std::function<void(std::function<void()>)> post;
-};
-
 // Runs the comparison on the leader: hashes the leader's own state, asks the other members for
 // their hash at that revision, and raises the alarm for those that differ. A follower that has not
 // applied that revision yet is asked again for a while, so that all members can be compared even
@@ -53,11 +41,13 @@ class ReplicaCheck {
   static constexpr int kAsksMax = 20;
 
   // Creates a check that runs at the interval `every`; 0 turns it off.
-  ReplicaCheck(NodeId self, std::chrono::seconds every, ReplicaCheckHooks hooks);
+  ReplicaCheck(std::chrono::seconds every, LocalMember* member, Executor* executor);
 
   // Posts the work that is due at `now`. Always call it on the same thread, which never waits for
   // the posted work.
   void Step(Clock::time_point now);
+  // Interrupts that work. Thread-safe.
+  void Stop() { is_stopped_ = true; }
 
   uint64_t started() const { return started_.load(std::memory_order_relaxed); }
 
@@ -70,7 +60,9 @@ class ReplicaCheck {
 
   const NodeId self_;
   const std::chrono::seconds every_;
-  const ReplicaCheckHooks hooks_;
+  LocalMember* const member_;
+  Executor* const executor_;
+  std::atomic<bool> is_stopped_{false};
   std::atomic<uint64_t> started_{0};
 
   // Used by Step only.

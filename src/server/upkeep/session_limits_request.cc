@@ -24,9 +24,9 @@ void SessionLimitsRequest::OnApplied(const store::AppliedRecord& applied) {
   const store::SessionLimits wanted = Wanted(applied.session_limits);
   if (wanted == applied.session_limits) return;
   // With the first entry of its own term a leader has applied all that earlier ones committed.
-  if (applied.position.term != hooks_.leads() || proposing_.exchange(true)) return;
+  if (applied.position.term != member_->leads_in() || proposing_.exchange(true)) return;
   LogInfo("session limits are {}: proposing {}", Words(applied.session_limits), Words(wanted));
-  hooks_.propose(wanted, [this, wanted](const Status& status) {
+  const auto done = [this, wanted](const Status& status) {
     // Where it failed, whatever is applied next has it tried again, if this node still leads.
     proposing_ = false;
     if (status.ok()) {
@@ -34,24 +34,27 @@ void SessionLimitsRequest::OnApplied(const store::AppliedRecord& applied) {
     } else {
       LogWarning("session limits were not changed: {}", status.ToString());
     }
-  });
+  };
+  member_->Propose(store::CommandType::kSessionLimits, store::EncodeSessionLimits(wanted), Term(),
+                   done);
 }
 
-void SessionLimitsRequest::Step(const store::AppliedRecord& applied, Clock::time_point now) {
+std::optional<std::string> SessionLimitsRequest::Step(const store::AppliedRecord& applied,
+                                                      Clock::time_point now) {
   const store::SessionLimits& limits = applied.session_limits;
   const store::SessionLimits wanted = Wanted(limits);
   if (wanted == limits) {
     differs_since_.reset();
     warned_of_.reset();
-    return;
+    return std::nullopt;
   }
   if (!differs_since_) differs_since_ = now;
-  if (now - *differs_since_ < kPatience || warned_of_ == limits) return;
+  if (now - *differs_since_ < kPatience || warned_of_ == limits) return std::nullopt;
   warned_of_ = limits;
-  hooks_.warn("the cluster's session limits are " + Words(limits) +
-              ", not what this node's flags ask for (" + Words(wanted) +
-              "): the leader's flags decide; set --max-sessions and --session-ttl alike on all "
-              "members");
+  return "the cluster's session limits are " + Words(limits) +
+         ", not what this node's flags ask for (" + Words(wanted) +
+         "): the leader's flags decide; set --max-sessions and --session-ttl alike on all "
+         "members";
 }
 
 }  // namespace raftkv::server

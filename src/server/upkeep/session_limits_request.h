@@ -4,29 +4,19 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "common/status.h"
 #include "common/types.h"
+#include "server/view/local_member.h"
 #include "store/records/applied_record.h"
 #include "store/records/session_limits.h"
 
 namespace raftkv::server {
 
-// Holds the functions that SessionLimitsRequest uses. All must be set.
-struct SessionLimitsHooks {
-  // Returns the term in which this node leads, or none if it does not lead.
-  std::function<Term()> leads;
-  // Sets the cluster's limits. The callback gets the result, once and on any thread.
-  std::function<void(const store::SessionLimits&, std::function<void(Status)>)> propose;
-  std::function<void(const std::string&)> warn;
-};
-
 // Proposes the limits from the flags if this node leads and they differ from the limits in force,
-// so the leader's flags decide. If the difference lasts, as it does on other nodes, logs a warning
+// so the leader's flags decide. If the difference lasts, as it does on other nodes, gives a warning
 // that this node's flags have no effect.
 class SessionLimitsRequest {
  public:
@@ -37,22 +27,22 @@ class SessionLimitsRequest {
 
   // Takes the limits from the flags. A limit without a flag stays as it is.
   SessionLimitsRequest(std::optional<uint64_t> sessions_max, std::optional<uint64_t> ttl_ms,
-                       SessionLimitsHooks hooks)
-      : sessions_max_(sessions_max), ttl_ms_(ttl_ms), hooks_(std::move(hooks)) {}
+                       LocalMember* member)
+      : sessions_max_(sessions_max), ttl_ms_(ttl_ms), member_(member) {}
 
   // Reports that entries were applied, with the new state `applied`. Called by the apply thread.
   void OnApplied(const store::AppliedRecord& applied);
 
-  // Logs a warning if the flags have differed from the limits in force for kPatience. Call it
+  // Returns a warning if the flags have differed from the limits in force for kPatience. Call it
   // regularly, always on the same thread.
-  void Step(const store::AppliedRecord& applied, Clock::time_point now);
+  std::optional<std::string> Step(const store::AppliedRecord& applied, Clock::time_point now);
 
  private:
   store::SessionLimits Wanted(store::SessionLimits limits) const;
 
   const std::optional<uint64_t> sessions_max_;
   const std::optional<uint64_t> ttl_ms_;
-  const SessionLimitsHooks hooks_;
+  LocalMember* const member_;
   std::atomic<bool> proposing_{false};
 
   // Used by Step only.

@@ -32,7 +32,9 @@ void Timekeeper::Step(const TimekeeperView& view) {
     // The cluster's clock may still jump until the entries of earlier terms are applied.
     if (view.cluster_ms && view.term_start.term == view.term) Lead(view, *view.cluster_ms);
   } else if (!view.leader.none() && (view.leader != told_leader_ || view.now >= next_tell_)) {
-    hooks_.tell(view.leader, view.wall_ms);
+    peer::v1::Notes notes;
+    notes.set_wall_ms(view.wall_ms);
+    member_->SendNotes(view.leader, notes);
     next_tell_ = view.now + kTellEvery;
   }
   told_leader_ = view.leader;
@@ -66,7 +68,7 @@ void Timekeeper::Lead(const TimekeeperView& view, uint64_t cluster_ms) {
     began_ = view.now;
     since_ = {0, view.term_start.after_revision, view.term_start.after_index};
     was_right_.reset();
-    must_share_ = view.can_share && !hooks_.was_shared();
+    must_share_ = view.can_share && !view.was_shared;
   }
   if (!view.can_share) must_share_ = true;
   if (is_proposing_) return;
@@ -86,11 +88,11 @@ void Timekeeper::Lead(const TimekeeperView& view, uint64_t cluster_ms) {
 
 void Timekeeper::Propose(const TimekeeperView& view, int64_t offset_ms) {
   is_proposing_ = true;
-  hooks_.propose({offset_ms, since_.after_revision, since_.after_index}, view.term,
-                 [this, shares = view.can_share](const Status& status) {
-                   if (status.ok() && shares) must_share_ = false;
-                   is_proposing_ = false;
-                 });
+  publish_({offset_ms, since_.after_revision, since_.after_index}, view.term,
+           [this, shares = view.can_share](const Status& status) {
+             if (status.ok() && shares) must_share_ = false;
+             is_proposing_ = false;
+           });
 }
 
 }  // namespace raftkv::server

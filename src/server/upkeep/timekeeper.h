@@ -15,6 +15,7 @@
 
 #include "common/status.h"
 #include "common/types.h"
+#include "server/view/local_member.h"
 #include "store/records/calendar.h"
 #include "store/tables/cluster_state.h"
 
@@ -30,29 +31,27 @@ struct TimekeeperView {
   std::set<NodeId> voters;
   bool can_share = false;  // all members would take a calendar (store/records/shared_calendar.h)
   // These are of the applied state.
+  bool was_shared = false;  // a leader has shared its calendar; ignored in Timekeeper::led_term
   std::optional<int64_t> offset_ms;  // none: the calendar is empty
   store::TermStart term_start;
   Index applied;
   int64_t revision = 0;
 };
 
-// None of these may block.
-struct TimekeeperHooks {
-  std::function<void(NodeId leader, int64_t wall_ms)> tell;
-  // Proposes a note if this member still leads in `term`, and calls `done` once, on any thread.
-  std::function<void(const store::ClockNote&, Term term, std::function<void(Status)> done)> propose;
-  // Returns whether the applied state shows that a leader has shared its calendar. Called once a term.
-  std::function<bool()> was_shared = nullptr;
-};
-
 class Timekeeper {
  public:
   using Clock = std::chrono::steady_clock;
 
-  Timekeeper(NodeId self, TimekeeperHooks hooks) : self_(self), hooks_(std::move(hooks)) {}
+  // As MemberRecord::PublishClock.
+  using Publish = std::function<void(const store::ClockNote&, Term term, LocalMember::Done done)>;
+
+  Timekeeper(LocalMember* member, Publish publish)
+      : self_(member->id()), member_(member), publish_(std::move(publish)) {}
 
   // Call it several times a second, on one thread.
   void Step(const TimekeeperView& view);
+  // Returns the last term in which Step has found this member leading.
+  Term led_term() const { return term_; }
   // Takes what another member's clock shows. Thread-safe.
   void OnClock(NodeId from, int64_t wall_ms, Clock::time_point now);
 
@@ -72,7 +71,8 @@ class Timekeeper {
   Agreement Agree(const TimekeeperView& view, uint64_t cluster_ms) const;
 
   const NodeId self_;
-  const TimekeeperHooks hooks_;
+  LocalMember* const member_;
+  const Publish publish_;
 
   NodeId told_leader_;
   Clock::time_point next_tell_;

@@ -1,46 +1,22 @@
 #include "server/upkeep/upkeep.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "common/events/events.h"
 #include "common/log.h"
-#include "common/stop.h"
+#include "common/mutation.h"
 
 namespace raftkv::server {
 namespace {
 
-constexpr auto kStepEvery = std::chrono::milliseconds(100);
 constexpr uint64_t kCutStepMax = 200'000;
-
-double Seconds(Upkeep::Clock::time_point since) {
-  return std::chrono::duration<double>(Upkeep::Clock::now() - since).count();
-}
 
 }  // namespace
 
-Upkeep::Upkeep(const UpkeepOptions& options, UpkeepHooks hooks)
-    : options_(options), hooks_(std::move(hooks)) {}
-
-void Upkeep::Start() {
-  thread_ = std::jthread([this](const std::stop_token& stop) {
-    pthread_setname_np(pthread_self(), "upkeep");
-    while (!stop.stop_requested()) {
-      Step(Clock::now());
-      WaitForStop(stop, kStepEvery);
-    }
-  });
-}
-
-void Upkeep::Stop() {
-  thread_.request_stop();
-  if (thread_.joinable()) thread_.join();
-}
-
-void Upkeep::Step(Clock::time_point now) {
-  const DiskSpace space_before = std::exchange(space_, hooks_.space());
+void Upkeep::Step(DiskSpace space, bool needs_small_flushes) {
+  const Clock::time_point now = executor_->Now();
+  const DiskSpace space_before = std::exchange(space_, space);
   if (space_before != DiskSpace::kFull && space_ == DiskSpace::kFull) {
     // Restart the tidying: flush the applied state and cut the log. Otherwise the latest entries
     // would go to a table of the log first, and stay there until the next tidying.
@@ -49,24 +25,24 @@ void Upkeep::Step(Clock::time_point now) {
     next_tidy_ = now;
   }
   durable_before_ = durable_;
-  const StatusOr<Index> durable = hooks_.durable_applied();
+  const StatusOr<Index> durable = member_->DurableApplied();
   if (durable.ok()) durable_ = *durable;
-  const Index applied = hooks_.applied();
-  const uint64_t bytes = hooks_.bytes_applied();
+  const Index applied = member_->applied().position.index;
+  const uint64_t bytes = member_->bytes_applied();
   bytes_.Sample(applied, bytes);
-  apply_us_.Sample(applied, hooks_.apply_us());
+  apply_us_.Sample(applied, member_->progress().apply_us);
   tail_bytes_.Sample(applied, bytes);
   idle_tail_bytes_.Sample(applied, bytes);
   wal_bytes_.Sample(applied, bytes);
-  const bool begins_tidying = !is_tidying_ && TidyIsDue(applied, now);
+  const bool begins_tidying = !is_tidying_ && TidyIsDue(applied, now, needs_small_flushes);
   is_tidying_ = is_tidying_ || begins_tidying;
   FlushIfDue(applied, /*is_forced=*/begins_tidying && applied > durable_);
-  CutIfDue();
+  CutIfDue(executor_->Now());  // The flush may have taken long.
   FlushLogIfDue();
 }
 
 // The log and the WAL may take several times the reserve, so they are kept small before the alarm.
-bool Upkeep::TidyIsDue(Index applied, Clock::time_point now) {
+bool Upkeep::TidyIsDue(Index applied, Clock::time_point now, bool needs_small_flushes) {
   constexpr auto kPauseWhenFull = std::chrono::seconds(2);
   if (space_ == DiskSpace::kFull && applied > tidied_when_full_ && now >= next_tidy_) {
     tidied_when_full_ = applied;
@@ -74,25 +50,25 @@ bool Upkeep::TidyIsDue(Index applied, Clock::time_point now) {
     return true;
   }
   return tidy_asked_.exchange(false) ||
-         (hooks_.needs_small_flushes() &&
+         (needs_small_flushes &&
           wal_bytes_.After(log_flushed_up_to_) >= options_.small_flush_bytes);
 }
 
 void Upkeep::FlushIfDue(Index applied, bool is_forced) {
   const ReplayCost cost{bytes_.After(durable_), apply_us_.After(durable_)};
   if (!is_forced && !FlushIsDue(options_.flush, applied, durable_, cost)) return;
-  const auto begin = Clock::now();
-  const Status flushed = hooks_.flush();
-  const double seconds = Seconds(begin);
+  const auto begin = executor_->Now();
+  const Status flushed = member_->FlushState();
+  const double seconds = SecondsSince(begin);
   if (!flushed.ok()) {
     LogEvent(EventKind::kStorage, LogLevel::kError, "can't flush the applied state: {}",
              flushed.message());
     return;
   }
   LogDebug("flushed the applied state index={} seconds={:.3f}", applied.value(), seconds);
-  const StatusOr<Index> durable = hooks_.durable_applied();
+  const StatusOr<Index> durable = member_->DurableApplied();
   if (durable.ok()) durable_ = *durable;
-  hooks_.took(UpkeepTask::kFlush, seconds);
+  options_.on_timed(UpkeepTask::kFlush, seconds);
   std::lock_guard lock(mutex_);
   ++stats_.flushes;
   stats_.flush_seconds += seconds;
@@ -100,10 +76,13 @@ void Upkeep::FlushIfDue(Index applied, bool is_forced) {
 
 // How many entries to keep behind the durable state: fewer where they are large, unless a follower
 // still needs them.
-uint64_t Upkeep::TailEntries() {
+uint64_t Upkeep::TailEntries(const ReplicaStatus& raft) {
   const uint64_t most = EntriesOf(options_.log_tail_bytes, &tail_bytes_);
   const uint64_t idle = EntriesOf(options_.log_tail_bytes_idle, &idle_tail_bytes_);
-  const Index needed = hooks_.first_needed();
+  // A follower may become the leader of a member that is behind.
+  const Index needed = raft.role == raft::Role::kLeader
+                           ? FirstNeeded(raft.peers, raft.first)
+                           : std::max(raft.first, raft.held_by_all + 1);
   const uint64_t behind = needed.none() || needed > durable_ ? 0 : durable_ - needed + 1;
   return std::min(most, space_ == DiskSpace::kFull ? behind : std::max(idle, behind));
 }
@@ -115,21 +94,26 @@ uint64_t Upkeep::EntriesOf(uint64_t bytes, ReplayMeter* meter) const {
   return std::min(options_.log_tail_entries, durable_ > far ? durable_ - far : 0);
 }
 
-void Upkeep::CutIfDue() {
+void Upkeep::CutIfDue(Clock::time_point now) {
+  // A member that is getting a snapshot will need the entries that follow it.
+  const MemberProgress progress = member_->progress();
+  const ReplicaStatus raft = member_->status();
+  const bool catches_up = hold_.Step(progress.snapshots_delivered, raft.peers, raft.commit, now);
+  const bool is_held = progress.is_sending_snapshot || (catches_up && space_ == DiskSpace::kPlenty);
   CutState state;
-  state.first = hooks_.log_first();
+  state.first = raft.first;
   state.durable_applied = durable_;
-  state.tail = TailEntries();
+  state.tail = TailEntries(raft);
   state.step_min = std::max<uint64_t>(1, state.tail / 4);
   state.step_max = std::max(kCutStepMax, state.step_min);
-  const Index for_backup = hooks_.first_for_backup ? hooks_.first_for_backup() : Index();
-  if (!for_backup.none() && for_backup <= durable_) {
+  const Index for_backup = options_.first_for_backup();
+  if (!for_backup.none() && for_backup <= durable_ && !Mutated(Mutation::kCutIgnoresBackup)) {
     state.tail = std::max(state.tail, durable_ - for_backup + 1);
   }
   const Index target = CutTarget(state);
   // One that was asked for and does not show yet is on its way.
-  if (hooks_.hold_cut() || target.none() || target <= cut_asked_) return;
-  hooks_.cut(target);
+  if (is_held || target.none() || target <= cut_asked_) return;
+  member_->CutLog(target);
   cut_asked_ = target;
 }
 
@@ -138,21 +122,22 @@ void Upkeep::CutIfDue() {
 // entries that went are not written out to a table only to be deleted from it.
 void Upkeep::FlushLogIfDue() {
   if (!LogFlushIsDue()) return;
-  const Index applied = hooks_.applied();
-  const auto begin = Clock::now();
-  const Status flushed = hooks_.flush_log();
+  const Index applied = member_->applied().position.index;
+  const auto begin = executor_->Now();
+  const Status flushed = member_->FlushLog();
   if (!flushed.ok()) {
     LogEvent(EventKind::kStorage, LogLevel::kError, "can't flush the log: {}", flushed.message());
     return;
   }
   log_flushed_at_ = durable_;
   log_flushed_up_to_ = applied;
-  hooks_.took(UpkeepTask::kFlushLog, Seconds(begin));
+  options_.on_timed(UpkeepTask::kFlushLog, SecondsSince(begin));
+  const Index deleted_to = member_->progress().log_deleted_to;
   std::lock_guard lock(mutex_);
   ++stats_.log_flushes;
   if (!std::exchange(is_tidying_, false)) return;
   ++stats_.tidyings;
-  stats_.tidied_to = hooks_.deleted_to();
+  stats_.tidied_to = deleted_to;
 }
 
 bool Upkeep::LogFlushIsDue() {
@@ -164,10 +149,14 @@ bool Upkeep::LogFlushIsDue() {
   if (!is_tidying_ && (durable_ == log_flushed_at_ || !has_grown)) return false;
   // A cut that does not come must not keep the WAL for ever.
   constexpr int kStepsMax = 20;
-  const bool is_deleted = cut_asked_ < hooks_.deleted_to();
+  const bool is_deleted = cut_asked_ < member_->progress().log_deleted_to;
   if (!is_deleted && ++waited_for_cut_ < kStepsMax) return false;
   waited_for_cut_ = 0;
   return true;
+}
+
+double Upkeep::SecondsSince(Clock::time_point begin) const {
+  return std::chrono::duration<double>(executor_->Now() - begin).count();
 }
 
 UpkeepStats Upkeep::stats() const {

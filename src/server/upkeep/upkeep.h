@@ -1,6 +1,6 @@
 // Does a node's background work: flushes the applied state so that a restart has little to replay,
 // then has old log entries deleted and the WAL freed. It does so sooner while the disk is nearly
-// full. All of this may wait for the disk; what must not is in PeriodicJobs.
+// full. All of this may wait for the disk, so it has a thread of its own.
 #pragma once
 
 #include <atomic>
@@ -8,14 +8,20 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
-#include <thread>
 
 #include "common/status.h"
 #include "common/types.h"
 #include "server/space/space_watch.h"
+#include "server/upkeep/catch_up_hold.h"
 #include "server/upkeep/upkeep_plan.h"
+#include "server/view/executor.h"
+#include "server/view/local_member.h"
 
 namespace raftkv::server {
+
+// Names the tasks whose duration is measured. kCut is the part that the log writer does.
+enum class UpkeepTask { kFlush, kFlushLog, kCut, kSpace };
+using OnUpkeepTimed = std::function<void(UpkeepTask, double seconds)>;
 
 struct UpkeepOptions {
   FlushLimits flush;
@@ -31,32 +37,10 @@ struct UpkeepOptions {
   uint64_t log_flush_bytes = 0;
   // While small flushes are needed, everything is flushed once this much has been applied.
   uint64_t small_flush_bytes = 16 << 20;
-};
-
-// Names the tasks whose duration is measured. kCut is the part that the log writer does.
-enum class UpkeepTask { kFlush, kFlushLog, kCut, kSpace };
-
-// Holds the functions that Upkeep uses. None is called before Start (or Step).
-struct UpkeepHooks {
-  std::function<Index()> applied;
-  std::function<StatusOr<Index>()> durable_applied;
-  std::function<uint64_t()> bytes_applied;  // since the start
-  std::function<uint64_t()> apply_us;       // CPU time spent on applying since the start
-  std::function<Index()> log_first;
-  // Returns the first log entry that a follower may still ask for, or none if there is no such
-  // entry.
-  std::function<Index()> first_needed;
-  // The same for the continuous backup, which bounds by itself what it asks for. May be empty.
-  std::function<Index()> first_for_backup;
-  std::function<Status()> flush;      // may take long
-  std::function<Status()> flush_log;  // may take long
-  std::function<void(Index)> cut;
-  std::function<Index()> deleted_to;  // entries below it are deleted, after a cut
-  // Returns true while the log's oldest entries are still needed. Called in every step.
-  std::function<bool()> hold_cut;
-  std::function<DiskSpace()> space;
-  std::function<bool()> needs_small_flushes;  // as SpaceWatch says
-  std::function<void(UpkeepTask, double seconds)> took;
+  // Returns the first log entry that the continuous backup needs, or none. The backup bounds by itself
+  // what it asks for.
+  std::function<Index()> first_for_backup = [] { return Index(); };
+  OnUpkeepTimed on_timed = [](UpkeepTask, double) {};
 };
 
 struct UpkeepStats {
@@ -67,19 +51,16 @@ struct UpkeepStats {
   double flush_seconds = 0;  // time in flushes, during which no other upkeep runs
 };
 
-// Runs on its own thread after Start. Only that thread, or a test, calls Step.
+// One thread calls Step.
 class Upkeep {
  public:
   using Clock = std::chrono::steady_clock;
 
-  Upkeep(const UpkeepOptions& options, UpkeepHooks hooks);
+  Upkeep(const UpkeepOptions& options, LocalMember* member, const Executor* executor)
+      : options_(options), member_(member), executor_(executor) {}
 
-  void Start();
-  // Stops, after waiting for a running flush. Idempotent.
-  void Stop();
-
-  // Does everything that is due at `now`.
-  void Step(Clock::time_point now);
+  // Does everything that is due. The arguments are as SpaceWatch says.
+  void Step(DiskSpace space, bool needs_small_flushes);
 
   // Frees the space of the log and the WAL at the next steps, without waiting until that is due.
   // Thread-safe.
@@ -88,16 +69,18 @@ class Upkeep {
   UpkeepStats stats() const;
 
  private:
-  bool TidyIsDue(Index applied, Clock::time_point now);
+  bool TidyIsDue(Index applied, Clock::time_point now, bool needs_small_flushes);
   void FlushIfDue(Index applied, bool is_forced);
-  void CutIfDue();
-  uint64_t TailEntries();
+  void CutIfDue(Clock::time_point now);
+  uint64_t TailEntries(const ReplicaStatus& raft);
   uint64_t EntriesOf(uint64_t bytes, ReplayMeter* meter) const;
   void FlushLogIfDue();
   bool LogFlushIsDue();
+  double SecondsSince(Clock::time_point begin) const;
 
   const UpkeepOptions options_;
-  const UpkeepHooks hooks_;
+  LocalMember* const member_;
+  const Executor* const executor_;
 
   // Used by the thread only.
   ReplayMeter bytes_;
@@ -105,6 +88,7 @@ class Upkeep {
   ReplayMeter tail_bytes_;
   ReplayMeter idle_tail_bytes_;
   ReplayMeter wal_bytes_;
+  CatchUpHold hold_;
   Index durable_;
   Index cut_asked_;
   // The durable applied index when the previous step began.
@@ -121,7 +105,6 @@ class Upkeep {
 
   mutable std::mutex mutex_;
   UpkeepStats stats_;
-  std::jthread thread_;  // last: it uses all of the above
 };
 
 }  // namespace raftkv::server

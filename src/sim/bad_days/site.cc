@@ -5,149 +5,192 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/replica/member_rules.h"
+
 namespace raftkv::sim::bad_days {
 namespace {
 
-constexpr int kRepairStepsMax = 20;
 // This is longer than the pause after a refused call.
 constexpr uint64_t kRepairPatienceUs = 8 * kSecond;
+constexpr uint64_t kRepairMaxUs = 30 * kRepairPatienceUs;
 
-bool Follows(const Machine& machine, const Machine& leader) {
-  return machine.runs() && machine.history().id == leader.history().id &&
-         machine.node().core().leader() == leader.node().id() &&
-         leader.node().core().membership().Contains(machine.node().id());
+bool Follows(const Host& host, const Host& leader) {
+  return host.cluster() == leader.cluster() && host.node.core().leader() == leader.node.id() &&
+         leader.node.core().membership().Contains(host.node.id());
+}
+
+bool NeedsHealing(const Host& host) {
+  return host.truth()->is_rotten || (host.runs() && host.node.store().raised_alarms().self_corrupt);
 }
 
 }  // namespace
 
-Site::Site(Day* day, int number, const Setup& setup)
-    : day_(day), number_(number), state_(setup.state), restores_(setup.restores) {
-  std::vector<start::ClusterMember> members;
-  for (size_t i = 1; i <= setup.members; ++i) {
-    members.push_back(
-        {NodeId(i), fmt::format("n{}", i), {fmt::format("http://n{}.site{}:2380", i, number)}});
-  }
-  for (const start::ClusterMember& member : members) {
-    start::Flags flags{member.name,       SimNode::kDirectory, member.peer_urls,
-                       SimNode::kCluster, member.id,           members,
-                       setup.state,       setup.heals};
-    flags.restore = {.if_empty = setup.restores, .backup_lag_ms = 2000};
-    machines_.push_back(std::make_unique<Machine>(day, number, flags, setup.node));
-  }
-  SwitchOn();
-  KeepWriting();
+void Site::SetWriting(bool is_writing) {
+  if (!std::exchange(is_writing_, is_writing)) KeepWriting();
 }
 
 void Site::KeepWriting() {
-  Draw(1).front()->Put();
-  day_->At(day_->rng.Below(600 * kMillisecond), [this] { KeepWriting(); });
+  if (!is_writing_) return;
+  Put(Any(&world_->rng));
+  world_->At(world_->rng.Below(600 * kMillisecond), [this] { KeepWriting(); });
 }
 
-std::vector<Machine*> Site::Draw(size_t count) const {
-  std::vector<Machine*> drawn;
-  for (const auto& machine : machines_) {
-    drawn.push_back(machine.get());
-    std::swap(drawn.back(), drawn[day_->rng.Below(drawn.size())]);
+void Site::Put(Host* host) {
+  if (!host->runs() || host->node.core().leader().none()) return;
+  Cluster* const cluster = host->cluster();
+  etcdserverpb::PutRequest put;
+  put.set_key(fmt::format("d{:08}", world_->NewId()));
+  // Such values give a table several blocks, so that damage spares most of it.
+  put.set_value(cluster->requests.NewNoise(800));
+  cluster->requests.Write(host, store::CommandType::kPut, put, [=, this](const Answer& answer) {
+    if (!answer.status.ok()) return;
+    world_->Trace(fmt::format("{} acknowledges write {}", host->name(), answer.request));
+    cluster->checker.OnFinished(
+        {.key = put.key(), .value = put.value(), .revision = answer.revision});
+    acknowledged_at_ = world_->now();
+  });
+}
+
+std::vector<Host*> Site::Draw(size_t count) const {
+  std::vector<Host*> drawn;
+  for (Host* host : *this) {
+    drawn.push_back(host);
+    std::swap(drawn.back(), drawn[world_->rng.Below(drawn.size())]);
   }
   drawn.resize(count);
   return drawn;
 }
 
 void Site::SwitchOn() const {
-  for (const auto& machine : machines_) machine->SwitchOn();
+  for (Host* host : *this) host->SwitchOn();
+}
+
+bool Site::HasCaughtUp(const Host& host, const Host& leader) {
+  return Follows(host, leader) && host.node.core().applied() == leader.node.core().last_index() &&
+         host.node.core().applied() >= leader.cluster()->checker.committed() &&
+         !host.node.core().acknowledged().lost();
 }
 
 bool Site::AwaitWhole(uint64_t patience_us) const {
-  const WriteNumber before = day_->judge.BeginWrite();
-  const auto is_whole = [&] {
-    std::set<NodeId> ids;
-    for (const auto& machine : machines_) {
-      if (!machine->runs() || machine->truth()->is_damaged) return false;
-      ids.insert(machine->node().id());
-    }
-    const WriteNumber last = machines_.front()->LastApplied();
-    return last > before && std::ranges::all_of(machines_, [&](const auto& machine) {
-             const Membership& members = machine->node().core().membership();
-             return members.voters == ids && !members.IsJoint() && machine->LastApplied() == last;
+  const auto is_whole = [this, before = world_->NewId()] {
+    const Host* const leader = Leader();
+    if (leader == nullptr ||
+        leader->cluster()->checker.LastWrite(leader->node.core().applied()) < before)
+      return false;
+    const Membership& members = leader->node.core().membership();
+    return !members.IsJoint() && members.voters.size() == size() &&
+           std::ranges::all_of(*this, [leader](const Host* host) {
+             return HasCaughtUp(*host, *leader) && !NeedsHealing(*host);
            });
   };
-  if (!day_->RunUntil(is_whole, patience_us)) return false;
-  for (const auto& machine : machines_) machine->CheckKeys();
+  if (!world_->RunUntil(is_whole, patience_us)) return false;
+  for (Host* host : *this) host->Do([host] { host->cluster()->checker.CheckState(host->node); });
   return true;
 }
 
-bool Site::CanSurvive(const Machine& machine) const {
-  const Truth* const data = machine.truth();
-  return data != nullptr && data->site == number_ && !data->is_damaged && !data->held.empty() &&
-         data->newest != 0 && !machine.IsRemoved();
+std::string Site::ToString() const {
+  std::string text;
+  for (const Host* host : *this) {
+    text += " " + host->name() + (host->runs() ? "" : " down;");
+    if (!host->runs()) continue;
+    const raft::Core& core = host->node.core();
+    text +=
+        fmt::format(" {} term {} last {} commit {} applied {}{};", raft::RoleName(core.role()),
+                    core.term().value(), core.last_index().value(), core.commit().value(),
+                    core.applied().value(), core.acknowledged().lost() ? " lacking entries" : "");
+  }
+  return text;
+}
+
+// --- The operator ---------------------------------------------------------------------------------
+
+bool Site::CanSurvive(const Host& host) const {
+  const Truth* const data = host.truth();
+  if (data == nullptr || data->cluster == nullptr || data->site != number_ || data->is_rotten)
+    return false;
+  if (host.runs()) return !host.node.core().last_index().none() && !NeedsHealing(host);
+  return !data->has_lost_tail && !data->log.last().none() && !host.IsRemoved();
 }
 
 // Returns the leader of the history `kept`, if one of its members is intact.
-Machine* Site::ChooseLeader(HistoryId kept) const {
-  for (const auto& leader : machines_) {
-    if (!leader->leads() || leader->history().id != kept) continue;
-    for (const auto& machine : machines_) {
-      if (CanSurvive(*machine) && Follows(*machine, *leader)) return leader.get();
-    }
-  }
-  return nullptr;
+Host* Site::ChooseLeader(const Cluster* kept) const {
+  Host* const leader = kept != nullptr ? kept->hosts.Leader() : nullptr;
+  const auto is_intact = [&](const Host* host) {
+    return CanSurvive(*host) && Follows(*host, *leader);
+  };
+  return leader != nullptr && std::ranges::any_of(*this, is_intact) ? leader : nullptr;
 }
 
-void Site::HealOne(Machine* leader) const {
-  const std::vector<Machine*> all = Draw(machines_.size());
-  for (Machine* machine : all) {
-    if (leader->truth()->is_damaged && CanSurvive(*machine) && Follows(*machine, *leader)) {
-      return leader->TransferLeadership(machine->node().id());
+void Site::HealOne(Host* leader) {
+  std::vector<Host*> all = Draw(size());
+  for (Host* host : all) {
+    if (!Follows(*host, *leader) || !CanSurvive(*host)) continue;
+    const NodeId id = host->node.id();
+    const Membership& members = leader->node.core().membership();
+    if (members.IsLearner(id) && !members.info.at(id).promote) {
+      const auto promote = [id](const server::ClusterView& view) {
+        return server::PromoteMember(view, id);
+      };
+      return leader->Do([&] { leader->node.ChangeMembers(promote, [](const auto&) {}); });
     }
+    if (NeedsHealing(*leader) && members.IsVoter(id)) return leader->TransferLeadership(id);
   }
-  for (Machine* machine : all) {
-    if (!Follows(*machine, *leader)) return leader->MemberHeal(machine);
-  }
-  for (Machine* machine : all) {
-    if (machine->truth()->is_damaged) return leader->MemberHeal(machine);
-  }
+  // Damaged members may be needed for the quorum until the missing ones are back.
+  auto chosen =
+      std::ranges::find_if(all, [leader](const Host* host) { return !Follows(*host, *leader); });
+  if (chosen == all.end())
+    chosen = std::ranges::find_if(all, [](const Host* host) { return NeedsHealing(*host); });
+  if (chosen == all.end() || world_->now() < left_alone_until_[*chosen]) return;
+  left_alone_until_[*chosen] = world_->now() + kRepairPatienceUs;
+  leader->MemberHeal(*chosen);
 }
 
 // A real operator would choose a backup, which is not simulated.
 void Site::FoundAgain() const {
-  day_->Trace("no intact data is left, so the operator begins empty");
-  for (const auto& machine : machines_) {
-    machine->Mount({});
-    machine->flags.state = start::InitialState::kNew;
-    machine->flags.restore.if_empty = false;
+  world_->Trace("no intact data is left, so the operator begins empty");
+  for (Host* host : *this) {
+    host->Mount({});
+    host->flags.state = start::InitialState::kNew;
+    host->flags.restore.if_empty = false;
   }
   SwitchOn();
 }
 
-void Site::Repair() {
-  HistoryId kept;
-  for (int step = 0; !AwaitWhole(kRepairPatienceUs); ++step) {
-    if (step == kRepairStepsMax)
-      throw Stuck("the operator's commands don't make the cluster whole");
-    if (ChooseLeader(kept) == nullptr) {
-      std::vector<Machine*> survivors = Draw(machines_.size());
-      std::erase_if(survivors, [this](const Machine* machine) { return !CanSurvive(*machine); });
-      if (survivors.empty()) {
-        FoundAgain();
-        continue;
-      }
-      Machine* const chosen = survivors.front();
-      if (!chosen->runs() || ChooseLeader(chosen->history().id) == nullptr) {
-        // A recovered cluster that still answers would make `recover` refuse.
-        for (const auto& machine : machines_) {
-          if (machine->leads() && machine->truth()->is_damaged) machine->SwitchOff();
-        }
-        chosen->RequestRecovery({.ignores_better_survivors = true});
-        day_->RunFor(kRepairPatienceUs);
-        SwitchOn();
-      }
-      if (chosen->runs()) kept = chosen->history().id;
-    }
-    if (Machine* const leader = ChooseLeader(kept)) HealOne(leader);
+const Cluster* Site::ChooseHistory() {
+  std::vector<Host*> survivors = Draw(size());
+  std::erase_if(survivors, [this](const Host* host) { return !CanSurvive(*host); });
+  if (survivors.empty()) {
+    FoundAgain();
+    return nullptr;
   }
-  for (const auto& machine : machines_) {
-    machine->flags.state = state_;
-    machine->flags.restore.if_empty = restores_;
+  Host* const chosen = survivors.front();
+  if (ChooseLeader(chosen->cluster()) == nullptr) {
+    // A recovered cluster that still answers would make `recover` refuse.
+    for (Host* host : *this) {
+      if (host->node.leads() && NeedsHealing(*host)) host->SwitchOff();
+    }
+    chosen->RequestRecovery({.ignores_better_survivors = true});
+    world_->RunFor(kRepairPatienceUs);
+    SwitchOn();
+  }
+  return chosen->cluster();
+}
+
+void Site::Repair() {
+  const uint64_t deadline = world_->now() + kRepairMaxUs;
+  const Cluster* kept =
+      world_->plan().of(Fault::kMishap) == 0 && Leader() != nullptr ? Leader()->cluster() : nullptr;
+  while (true) {
+    const bool had_leader = ChooseLeader(kept) != nullptr;
+    if (AwaitWhole(had_leader ? 2 * kSecond : kRepairPatienceUs)) break;
+    if (world_->now() > deadline)
+      throw Stuck("the operator's commands don't make the cluster whole:" + ToString());
+    if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory();
+    if (Host* const leader = ChooseLeader(kept)) HealOne(leader);
+  }
+  for (Host* host : *this) {
+    host->flags.state = world_->plan().start.state;
+    host->flags.restore = world_->plan().start.restore;
   }
 }
 

@@ -1,53 +1,52 @@
 // Holds the machines that are meant to be one cluster, and repairs them as an operator would.
 #pragma once
 
-#include <memory>
+#include <map>
 #include <vector>
 
-#include "sim/bad_days/machine.h"
+#include "sim/cluster.h"
 
 namespace raftkv::sim::bad_days {
 
-// Holds what a cluster and its twin have in common.
-struct Setup {
-  size_t members = 3;
-  start::InitialState state = start::InitialState::kNew;
-  bool heals = false;
-  bool restores = false;
-  NodeOptions node;
-};
-
-class Site {
+class Site : public Hosts {
  public:
-  // Switches the machines on, and lets a client write to them.
-  Site(Day* day, int number, const Setup& setup);
+  // Switches the machines on.
+  Site(World* world, int number) : Hosts(world->AddSite(number)), world_(world), number_(number) {}
 
-  Machine* operator[](size_t position) const { return machines_[position].get(); }
-  auto begin() const { return machines_.begin(); }
-  auto end() const { return machines_.end(); }
   // Returns `count` different machines.
-  std::vector<Machine*> Draw(size_t count) const;
+  std::vector<Host*> Draw(size_t count) const;
   void SwitchOn() const;
+  // Starts or stops a client that puts a new key now and then, to whichever history it finds.
+  void SetWriting(bool is_writing);
+  void Put(Host* host);
+  // Returns when such a put last succeeded.
+  uint64_t acknowledged_at() const { return acknowledged_at_; }
 
+  // Returns whether the member has applied all that the leader has, and lacks nothing that it promised.
+  static bool HasCaughtUp(const Host& host, const Host& leader);
   // Returns whether all become intact voters of one cluster, which takes a new write.
   bool AwaitWhole(uint64_t patience_us) const;
   // Chooses a history and does what `raftkvctl doctor` advises, until the cluster is whole. Throws
   // Stuck if that does not help.
   void Repair();
   // Returns whether the machine has intact data of this site, from which a cluster could go on.
-  bool CanSurvive(const Machine& machine) const;
+  bool CanSurvive(const Host& host) const;
+  // Describes all members, for a message.
+  std::string ToString() const;
 
  private:
   void KeepWriting();
-  Machine* ChooseLeader(HistoryId kept) const;
-  void HealOne(Machine* leader) const;
+  Host* ChooseLeader(const Cluster* kept) const;
+  // Returns a history with a leader, by a recovery if need be, or null.
+  const Cluster* ChooseHistory();
+  void HealOne(Host* leader);
   void FoundAgain() const;
 
-  Day* const day_;
+  World* const world_;
   const int number_;
-  const start::InitialState state_;
-  const bool restores_;
-  std::vector<std::unique_ptr<Machine>> machines_;
+  bool is_writing_ = false;
+  uint64_t acknowledged_at_ = 0;
+  std::map<const Host*, uint64_t> left_alone_until_;
 };
 
 }  // namespace raftkv::sim::bad_days

@@ -7,22 +7,25 @@
 #include <vector>
 
 #include "sim/bad_days/site.h"
+#include "sim/faults.h"
 
 namespace raftkv::sim::bad_days {
 
 class Story {
  public:
-  // Of the plan, only the seed counts. If `trace` is true, the events are printed to stdout.
-  Story(const Plan& plan, bool trace);
+  // The arguments must outlive the story.
+  Story(World* world, Site* site, Faults* faults)
+      : world_(world), rng_(world->RngOf(Fault::kMishap)), site_(*site), faults_(faults) {}
 
-  // Throws Violation, Stuck or Crashed.
-  RunSummary Run();
-  RunSummary summary() const;
+  // These two leave a whole cluster. The first plays the plan's mishaps, amid its other faults.
+  void Play();
+  void RecoverFromLostMajority();
 
  private:
   // Says whether a cluster that was whole before a mishap must get over it without the operator.
   enum class Cure : uint8_t { kUnaided, kOperator };
 
+  void Found();
   Cure PlayMishap(bool is_whole);
   Cure LoseVolumes(bool of_all);
   Cure LoseEverything();
@@ -35,13 +38,16 @@ class Story {
   // Lets up to so many seconds pass, in which a machine may crash.
   void Pass(uint64_t seconds_max);
   void StopCrashes();
-  bool Recover(Machine* survivor);
+  bool Recover(Host* survivor);
   void Settle(Cure cure);
 
-  Day day_;
+  World* const world_;
   Rng& rng_;
-  const Setup setup_;
-  Site site_;
+  Site& site_;
+  Faults* const faults_;
+  const start::Flags& flags_ = world_->plan().start;
+  // With other faults, an operator may be needed after any mishap.
+  const bool is_alone_ = world_->plan().HasOnly(Fault::kMishap);
   std::optional<Site> twin_;
   std::vector<Volume> old_copies_;  // one for each machine
   bool is_backup_clear_ = false;    // it holds one line of histories, so a restore needs no choice

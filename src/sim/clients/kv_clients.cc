@@ -23,6 +23,7 @@ void KvClients::Start() {
     clients_.push_back(std::make_unique<Client>());
     Client* const client = clients_.back().get();
     client->number = i;
+    client->session = world_->NewId();
     client->only_reads = i + plan_.readers >= plan_.clients;
     client->with_session = rng_->Percent(60);
     world_->At(rng_->Below(100 * kMillisecond), [this, client] { NextOperation(client); });
@@ -64,11 +65,10 @@ void KvClients::Compact() {
   etcdserverpb::CompactionRequest compact;
   compact.set_revision(
       1 + static_cast<int64_t>(rng_->Below(static_cast<uint64_t>(answered_revision_))));
-  const uint64_t request = requests_->NewId();
-  world_->On(leader, network_->Latency(),
-             [this, leader, request, body = compact.SerializeAsString()] {
-               requests_->WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
-             });
+  const uint64_t request = world_->NewId();
+  hosts_.On(leader, world_->Latency(), [this, leader, request, body = compact.SerializeAsString()] {
+    requests_->WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
+  });
 }
 
 // One try.
@@ -78,26 +78,26 @@ void KvClients::SendOperation(Client* client) {
     return;
   }
   Host* const leader = hosts_.Leader();
-  if (client->target.none() || (!client->only_reads && rng_->Percent(20))) {
-    client->target = NodeId(1 + rng_->Below(hosts_.size()));
+  if (client->target == nullptr || (!client->only_reads && rng_->Percent(20))) {
+    client->target = hosts_.Any(rng_);
     if (leader != nullptr && client->only_reads && rng_->Percent(50)) {
-      client->target = leader->node.id();
+      client->target = leader;
     }
   }
   if (leader != nullptr && client->kind != Client::Kind::kGet && rng_->Percent(80)) {
-    client->target = leader->node.id();
+    client->target = leader;
   }
   const uint64_t request =
       requests_->Expect([this, client](const Answer& answer) { TakeAnswer(client, answer); });
   client->request = request;
-  Host* const host = hosts_.Find(client->target);
-  world_->On(host, network_->Latency(), [this, host, client, request] {
+  Host* const host = client->target;
+  hosts_.On(host, world_->Latency(), [this, host, client, request] {
     if (client->request == request) TakeOperation(host, client, request);
   });
-  world_->At(kTimeoutUs, [this, client, request] {
+  world_->At(hosts_.Runs(*host) ? kTimeoutUs : kTimeoutUs / 10, [this, client, request] {
     if (!client->busy || client->request != request) return;
     requests_->Forget(request);
-    client->target = NodeId();
+    client->target = nullptr;
     // Else whoever asks must live with not knowing.
     if (MayRetry(*client)) {
       SendOperation(client);
@@ -156,7 +156,7 @@ void KvClients::TakeOperation(Host* host, Client* client, uint64_t request) {
     ++client->proposals;
     const bool leads = host->node.core().role() == raft::Role::kLeader;
     requests_->WriteAs(host, UserName(client->number), request, type, session, body);
-    if (leads) faults_->AfterLeaderTookWrite(host);
+    if (leads && world_->on_leader_write) std::exchange(world_->on_leader_write, nullptr)(host);
   }
 }
 
@@ -174,15 +174,15 @@ void KvClients::TakeAnswer(Client* client, const Answer& answer) {
       client->value += "+";  // another try is another value
     }
     if (client->with_session && answer.status.reason() == Reason::kSessionUnknown) {
-      ++client->session;
+      client->session = world_->NewId();
       client->sequence = 0;
     }
     if (!is_read && !(client->with_session && is_unknown && MayRetry(*client))) {
       EndOperation(client);
       return;
     }
-    client->target = NodeId();
-    world_->At(network_->Latency() + 50 * kMillisecond, [this, client, request = client->request] {
+    client->target = nullptr;
+    world_->At(world_->Latency() + 50 * kMillisecond, [this, client, request = client->request] {
       if (client->busy && client->request == request) SendOperation(client);
     });
     return;
@@ -192,7 +192,7 @@ void KvClients::TakeAnswer(Client* client, const Answer& answer) {
   operation.key = client->key;
   operation.floor = client->floor;
   operation.revision = answer.revision;
-  operation.node = client->target.value();
+  operation.node = client->target->position() + 1;
   if (operation.is_read) {
     operation.value = answer.value;
   } else if (!client->Deletes()) {
@@ -221,7 +221,7 @@ void KvClients::EndOperation(Client* client) {
   requests_->Forget(client->request);
   client->busy = false;
   const uint64_t think =
-      rng_->Percent(10) ? rng_->Below(2000 * kMillisecond) : rng_->Below(50 * kMillisecond);
+      rng_->Below(rng_->Percent(10) || world_->is_calm ? 2 * kSecond : plan_.think_us);
   world_->At(think, [this, client] { NextOperation(client); });
 }
 

@@ -9,25 +9,20 @@
 
 #include "common/rng.h"
 #include "sim/clients/requests.h"
-#include "sim/faults.h"
+#include "sim/host/hosts.h"
 #include "sim/judges/checker.h"
-#include "sim/network.h"
-#include "sim/world.h"
 
 namespace raftkv::sim {
 
 class KvClients {
  public:
   // The arguments must outlive the clients.
-  KvClients(World* world, Rng* rng, Network* network, Requests* requests, Faults* faults,
-            Checker* checker)
+  KvClients(World* world, const Hosts& hosts, Requests* requests, Checker* checker)
       : world_(world),
         plan_(world->plan()),
-        hosts_(world->hosts()),
-        rng_(rng),
-        network_(network),
+        hosts_(hosts),
+        rng_(&world->rng),
         requests_(requests),
-        faults_(faults),
         checker_(checker) {}
 
   void Start();
@@ -48,7 +43,7 @@ class KvClients {
     bool with_session = false;
     uint64_t session = 0;  // replaced by a new one when the old one is lost
     uint64_t sequence = 0;
-    NodeId target;
+    Host* target = nullptr;
 
     // The current operation.
     bool busy = false;
@@ -76,9 +71,7 @@ class KvClients {
   const Plan& plan_;
   const Hosts& hosts_;
   Rng* const rng_;
-  Network* const network_;
   Requests* const requests_;
-  Faults* const faults_;
   Checker* const checker_;
   std::vector<std::unique_ptr<Client>> clients_;
   bool stopped_ = false;

@@ -60,7 +60,7 @@ void LeaseClients::ActOnLease(LeaseHolder* holder) {
 
 void LeaseClients::Grant(LeaseHolder* holder) {
   etcdserverpb::LeaseGrantRequest grant;
-  grant.set_id(rng_.Percent(20) ? -++last_lease_ : ++last_lease_);
+  grant.set_id(static_cast<int64_t>(world_->NewId()) * (rng_.Percent(20) ? -1 : 1));
   grant.set_ttl(static_cast<int64_t>(rng_.Between(2, 6)));
   WriteForLease(holder, store::CommandType::kLeaseGrant, grant,
                 [this, holder, grant, asked = world_->now()](const Answer& answer) {
@@ -74,7 +74,7 @@ void LeaseClients::WriteForLease(LeaseHolder* holder, store::CommandType type,
                                  const google::protobuf::MessageLite& body, Requests::Done done) {
   Host* const host = hosts_.Any(&rng_);
   const uint64_t request = Expect(holder, std::move(done));
-  world_->On(host, network_->Latency(), [=, this, bytes = body.SerializeAsString()] {
+  hosts_.On(host, world_->Latency(), [=, this, bytes = body.SerializeAsString()] {
     requests_->WriteAs(host, holder->user, request, type, {}, bytes);
   });
 }
@@ -82,11 +82,10 @@ void LeaseClients::WriteForLease(LeaseHolder* holder, store::CommandType type,
 void LeaseClients::Renew(LeaseHolder* holder) {
   // The promises of a leader that does not know of its successor are the hardest to keep.
   const auto deposed = std::ranges::find_if(hosts_, [this](const auto& each) {
-    return each->node.up() && each->node.core().role() == raft::Role::kLeader &&
-           each.get() != hosts_.Leader();
+    return hosts_.Runs(*each) && each->node.leads() && each != hosts_.Leader();
   });
   const bool is_deposed = deposed != hosts_.end();
-  Host* const host = is_deposed ? deposed->get() : hosts_.Any(&rng_);
+  Host* const host = is_deposed ? *deposed : hosts_.Any(&rng_);
   const int64_t id = holder->id;
   const uint64_t asked = world_->now();
   const uint64_t request = Expect(holder, [this, holder, is_deposed, id,
@@ -103,8 +102,7 @@ void LeaseClients::Renew(LeaseHolder* holder) {
       throw Violation("the lease " + std::to_string(id) + " was said to be over before its time");
     }
   });
-  world_->On(host, network_->Latency(),
-             [host, request, id] { host->node.RenewLease(request, id); });
+  hosts_.On(host, world_->Latency(), [host, request, id] { host->node.RenewLease(request, id); });
 }
 
 void LeaseClients::RenewRevoked(LeaseHolder* holder, int64_t id) {
@@ -114,8 +112,7 @@ void LeaseClients::RenewRevoked(LeaseHolder* holder, int64_t id) {
       throw Violation("the lease " + std::to_string(id) + " was renewed after its revocation");
     }
   });
-  world_->On(host, network_->Latency(),
-             [host, request, id] { host->node.RenewLease(request, id); });
+  hosts_.On(host, world_->Latency(), [host, request, id] { host->node.RenewLease(request, id); });
 }
 
 // Returns the number of a request whose answer `done` gets, if there is one in time.
@@ -146,7 +143,7 @@ void LeaseClients::Promise(int64_t id, uint64_t asked, int64_t ttl_s) {
 
 void LeaseClients::CheckEnded(const std::vector<int64_t>& ids) {
   for (const int64_t id : ids) {
-    ++leases_ended_;
+    ++world_->summary.leases_ended;
     const auto promise = promises_.find(id);
     if (promise == promises_.end()) continue;
     if (world_->now() < promise->second) {

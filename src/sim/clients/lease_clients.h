@@ -11,8 +11,7 @@
 
 #include "common/rng.h"
 #include "sim/clients/requests.h"
-#include "sim/network.h"
-#include "sim/world.h"
+#include "sim/host/hosts.h"
 #include "store/records/command.h"
 
 namespace raftkv::sim {
@@ -20,13 +19,12 @@ namespace raftkv::sim {
 class LeaseClients {
  public:
   // The arguments must outlive the clients.
-  LeaseClients(World* world, Network* network, Requests* requests)
+  LeaseClients(World* world, const Hosts& hosts, Requests* requests)
       : world_(world),
         plan_(world->plan()),
-        hosts_(world->hosts()),
-        network_(network),
+        hosts_(hosts),
         requests_(requests),
-        rng_(LeaseSeed(plan_)) {}
+        rng_(world->rng.Next()) {}
 
   void Start();
   // From then on, the clients let their leases expire, and ask for no new ones.
@@ -34,8 +32,6 @@ class LeaseClients {
   // Takes the leases whose end has just been applied for the first time, on any node. Throws
   // Violation if one of them was promised to live longer.
   void CheckEnded(const std::vector<int64_t>& ids);
-
-  uint64_t leases_ended() const { return leases_ended_; }
 
  private:
   // Simulates a client that holds one lease at a time.
@@ -57,14 +53,11 @@ class LeaseClients {
   World* const world_;
   const Plan& plan_;
   const Hosts& hosts_;
-  Network* const network_;
   Requests* const requests_;
   Rng rng_;
   std::vector<std::unique_ptr<LeaseHolder>> holders_;
   std::map<int64_t, uint64_t> promises_;  // until when each lease must live at least
   bool stopped_ = false;
-  int64_t last_lease_ = 0;
-  uint64_t leases_ended_ = 0;
 };
 
 }  // namespace raftkv::sim

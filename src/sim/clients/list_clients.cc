@@ -52,21 +52,13 @@ std::string CheckRange(const KeyHistory& history, const etcdserverpb::RangeReque
 
 }  // namespace
 
-void ListCounts::Add(const ListCounts& other) {
-  checked += other.checked;
-  overtaken += other.overtaken;
-  begun_again += other.begun_again;
-  refused += other.refused;
-  cancelled += other.cancelled;
-}
-
 void ListClients::Start() {
   if (world_->plan().has_lists) world_->At(rng_.Below(kSecond), [this] { Act(); });
 }
 
 bool ListClients::AreBusy() const {
   return std::ranges::any_of(
-      asked_, [](const auto& each) { return each.second.host->epoch == each.second.epoch; });
+      asked_, [](const auto& each) { return each.second.host->epoch() == each.second.epoch; });
 }
 
 void ListClients::Act() {
@@ -76,16 +68,16 @@ void ListClients::Act() {
     world_->At(rng_.Below(300 * kMillisecond), [this] { ChangeKeys(); });
   }
   // Most lists go to the same node, so that they find the spans of earlier ones.
-  if (target_ == nullptr || !target_->node.up() || rng_.Percent(10)) {
-    target_ = world_->hosts().Any(&rng_);
+  if (target_ == nullptr || !hosts_.Runs(*target_) || rng_.Percent(10)) {
+    target_ = hosts_.Any(&rng_);
   }
-  if (!target_->node.up()) return;
+  if (!hosts_.Runs(*target_)) return;
   for (uint64_t lists = rng_.Between(1, 4); lists > 0; --lists) List(target_);
 }
 
 // Creates or deletes a few neighbouring keys. Nobody waits for the answer.
 void ListClients::ChangeKeys() {
-  Host* const leader = world_->hosts().Leader();
+  Host* const leader = hosts_.Leader();
   if (leader == nullptr || is_stopped_) return;
   const uint64_t first = rng_.Below(kListedKeys);
   const uint64_t end = std::min(kListedKeys, first + rng_.Between(1, 5));
@@ -106,8 +98,8 @@ void ListClients::ChangeKeys() {
     body = remove.SerializeAsString();
     type = store::CommandType::kDeleteRange;
   }
-  world_->On(leader, 0, [this, leader, type, body = std::move(body)] {
-    requests_->WriteAs(leader, "root", requests_->NewId(), type, {}, body);
+  hosts_.On(leader, 0, [this, leader, type, body = std::move(body)] {
+    requests_->WriteAs(leader, "root", world_->NewId(), type, {}, body);
   });
 }
 
@@ -131,13 +123,13 @@ void ListClients::List(Host* host) {
     asked_.erase(answer.request);
     TakeAnswer(*host, range, *answer.scan);
   });
-  asked_[request] = {host, host->epoch};
-  world_->On(host, 0, [host, request, range, connection = rng_.Below(3)] {
+  asked_[request] = {host, host->epoch()};
+  hosts_.On(host, 0, [host, request, range, connection = rng_.Below(3)] {
     host->node.scans().Add(request, connection, range);
   });
   if (rng_.Percent(10)) {
-    world_->On(host, rng_.Below(100 * kMillisecond),
-               [host, request] { host->node.scans().Cancel(request); });
+    hosts_.On(host, rng_.Below(100 * kMillisecond),
+              [host, request] { host->node.scans().Cancel(request); });
   }
 }
 

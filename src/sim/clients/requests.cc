@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/coding.h"
 #include "common/etcd_errors.h"
 #include "store/rights/authorize.h"
 
@@ -21,6 +22,9 @@ Status AuthorizeBody(const store::Rights& rights, const std::string& body) {
 // Works like Gate, except that the node does not catch up with the cluster first.
 Status Admit(const Host& host, const std::string& user, store::CommandType type,
              const std::string& body, std::optional<store::Caller>* caller) {
+  const bool adds_data = type == store::CommandType::kPut || type == store::CommandType::kTxn;
+  if (adds_data && host.node.store().raised_alarms().no_space) return ErrNoSpace();
+  if (host.node.store().applied().awaits_raise) return ErrNoLeader();
   const std::shared_ptr<const store::AuthState> state = host.node.store().auth();
   if (!state->enabled()) return Status::Ok();
   const store::User* const known = state->FindUser(user);
@@ -41,7 +45,7 @@ Status Admit(const Host& host, const std::string& user, store::CommandType type,
 }  // namespace
 
 uint64_t Requests::Expect(Done done) {
-  const uint64_t request = NewId();
+  const uint64_t request = world_->NewId();
   waiting_[request] = std::move(done);
   return request;
 }
@@ -57,8 +61,21 @@ void Requests::WriteAs(Host* host, const std::string& user, uint64_t request,
   host->node.Write(request, store::EncodeCommand(type, request, session, body, caller));
 }
 
+void Requests::Write(Host* host, store::CommandType type, const google::protobuf::MessageLite& body,
+                     Done done) {
+  host->Later(0, [=, this, request = Expect(std::move(done)), bytes = body.SerializeAsString()] {
+    WriteAs(host, "root", request, type, {}, bytes);
+  });
+}
+
+std::string Requests::NewNoise(size_t bytes) {
+  std::string value = NewValue();
+  while (value.size() < bytes) AppendVarint(&value, world_->rng.Next());
+  return value;
+}
+
 void Requests::GiveAnswer(Answer answer) {
-  world_->At(network_->Latency(), [this, answer = std::move(answer)] {
+  world_->At(world_->Latency(), [this, answer = std::move(answer)] {
     const auto it = waiting_.find(answer.request);
     if (it == waiting_.end()) return;
     const Done done = std::move(it->second);

@@ -91,19 +91,11 @@ Change RandomChange(Rng* rng) {
 std::string UserName(size_t number) { return "u" + std::to_string(number % kUsers); }
 
 // Sends changes to the leader, one after the other. Some may be lost if it fails.
-bool RightsClient::ChangeRights(Rng* rng) {
-  const Change random = RandomChange(rng);
-  Host* const leader = world_->hosts().RunningLeader(world_->now());
-  if (leader == nullptr) return false;
+void ChangeRights(Host* leader, Requests* requests, Rng* rng) {
   const bool is_first = leader->node.store().auth()->users().empty();
-  world_->Do(leader, [&] {
-    for (const Change& change : is_first ? FirstUsers() : std::vector<Change>{random}) {
-      const uint64_t request = requests_->NewId();  // nobody waits for it
-      requests_->WriteAs(leader, "root", request, store::CommandType::kAuth, {},
-                         change.SerializeAsString());
-    }
-  });
-  return true;
+  for (const Change& change : is_first ? FirstUsers() : std::vector<Change>{RandomChange(rng)}) {
+    requests->Write(leader, store::CommandType::kAuth, change, [](const Answer&) {});
+  }
 }
 
 }  // namespace raftkv::sim

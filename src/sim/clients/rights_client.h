@@ -6,7 +6,7 @@
 
 #include "common/rng.h"
 #include "sim/clients/requests.h"
-#include "sim/world.h"
+#include "sim/host/hosts.h"
 
 namespace raftkv::sim {
 
@@ -15,18 +15,7 @@ namespace raftkv::sim {
 inline constexpr size_t kUsers = 3;
 std::string UserName(size_t number);
 
-class RightsClient {
- public:
-  // The arguments must outlive the client.
-  RightsClient(World* world, Requests* requests) : world_(world), requests_(requests) {}
-
-  // Creates the users if there are none, and otherwise makes one random change. Returns false, and
-  // sends nothing, if no leader is running.
-  bool ChangeRights(Rng* rng);
-
- private:
-  World* const world_;
-  Requests* const requests_;
-};
+// Creates the users if there are none, and otherwise makes one random change.
+void ChangeRights(Host* leader, Requests* requests, Rng* rng);
 
 }  // namespace raftkv::sim

@@ -10,13 +10,16 @@
 namespace raftkv::sim {
 namespace {
 
-int64_t RevisionOf(const Host& host) { return host.node.up() ? host.node.store().revision() : 0; }
+int64_t RevisionOf(const Hosts& hosts, const Host& host) {
+  return hosts.Runs(host) ? host.node.store().revision() : 0;
+}
 
 }  // namespace
 
 void WatchClients::Start() {
   for (size_t i = 0; i < plan_.watchers; ++i) {
-    clients_.push_back(std::make_unique<WatchClient>(rng_.Next(), history_, &counts_));
+    clients_.push_back(
+        std::make_unique<WatchClient>(rng_.Next(), history_, &world_->summary.watches));
     WatchClient* const client = clients_.back().get();
     world_->At(rng_.Below(kSecond), [this, client] { Connect(client); });
     world_->At(rng_.Below(kSecond), [this, client] { ActOnWatches(client); });
@@ -30,11 +33,11 @@ void WatchClients::Connect(WatchClient* client) {
   client->requests.clear();
   client->responses.clear();
   client->host = hosts_.Any(&rng_);
-  if (!client->host->node.up() || (world_->is_calm() && !hosts_.IsMember(*client->host))) {
+  if (!hosts_.Runs(*client->host) || (world_->is_calm && !hosts_.IsMember(*client->host))) {
     EndStream(client, client->stream);
     return;
   }
-  SendRequests(client, client->watcher.OnConnected(RevisionOf(*client->host)));
+  SendRequests(client, client->watcher.OnConnected(RevisionOf(hosts_, *client->host)));
 }
 
 void WatchClients::EndStream(WatchClient* client, uint64_t stream) {
@@ -53,7 +56,7 @@ void WatchClients::SendRequests(WatchClient* client,
                                 std::vector<etcdserverpb::WatchRequest> requests) {
   for (etcdserverpb::WatchRequest& request : requests) {
     client->requests.push_back(std::move(request));
-    world_->On(client->host, network_->Latency(), [client, stream = client->stream] {
+    hosts_.On(client->host, world_->Latency(), [client, stream = client->stream] {
       if (client->stream != stream) return;
       WatchService& watches = client->host->node.watches();
       if (!std::exchange(client->is_open, true)) watches.Open(stream);
@@ -78,7 +81,7 @@ void WatchClients::TakeOutput(Host* host, WatchOutput output) {
   // Some clients are slow at times, so that their watches fall behind.
   if (rng_.Percent(2)) client->slow_until = world_->now() + rng_.Below(5 * kSecond);
   const uint64_t delay =
-      network_->Latency() + (world_->now() < client->slow_until ? rng_.Below(kSecond) : 0);
+      world_->Latency() + (world_->now() < client->slow_until ? rng_.Below(kSecond) : 0);
   client->responses.push_back(std::get<etcdserverpb::WatchResponse>(std::move(output.body)));
   world_->At(delay, [this, client, stream] {
     if (client->stream != stream) return;
@@ -87,9 +90,9 @@ void WatchClients::TakeOutput(Host* host, WatchOutput output) {
     if (world_->is_traced()) {
       world_->Trace("stream " + std::to_string(stream) + " says " + MessageText(response));
     }
-    SendRequests(client, client->watcher.Take(response, RevisionOf(*client->host)));
+    SendRequests(client, client->watcher.Take(response, RevisionOf(hosts_, *client->host)));
   });
-  world_->On(host, delay, [host, stream] { host->node.watches().OnWritten(stream); });
+  hosts_.On(host, delay, [host, stream] { host->node.watches().OnWritten(stream); });
 }
 
 void WatchClients::ActOnWatches(WatchClient* client) {
@@ -108,12 +111,12 @@ void WatchClients::ActOnWatches(WatchClient* client) {
     return;
   }
   if (rng_.Percent(5)) {
-    world_->On(host, network_->Latency(),
-               [host, stream = client->stream] { host->node.watches().Close(stream); });
+    hosts_.On(host, world_->Latency(),
+              [host, stream = client->stream] { host->node.watches().Close(stream); });
     Connect(client);
     return;
   }
-  SendRequests(client, {client->watcher.Act(RevisionOf(*host))});
+  SendRequests(client, {client->watcher.Act(RevisionOf(hosts_, *host))});
 }
 
 bool WatchClients::AreServed() const {

@@ -8,23 +8,21 @@
 #include <vector>
 
 #include "common/rng.h"
+#include "sim/host/hosts.h"
 #include "sim/judges/key_history.h"
 #include "sim/judges/watcher.h"
-#include "sim/network.h"
-#include "sim/world.h"
 
 namespace raftkv::sim {
 
 class WatchClients {
  public:
   // The arguments must outlive the clients.
-  WatchClients(World* world, Network* network, const KeyHistory* history)
+  WatchClients(World* world, const Hosts& hosts, const KeyHistory* history)
       : world_(world),
         plan_(world->plan()),
-        hosts_(world->hosts()),
-        network_(network),
+        hosts_(hosts),
         history_(history),
-        rng_(WatchSeed(plan_)) {}
+        rng_(world->rng.Next()) {}
 
   void Start();
   // From then on, the clients only ask for progress, to learn that they have missed nothing.
@@ -38,7 +36,6 @@ class WatchClients {
   bool AreServed() const;
   // Describes the watches for a message, with a space before those of each client.
   std::string ToString() const;
-  const WatchCounts& counts() const { return counts_; }
 
  private:
   // Simulates a client that watches keys, and its stream to a node. Requests and responses that are
@@ -65,10 +62,8 @@ class WatchClients {
   World* const world_;
   const Plan& plan_;
   const Hosts& hosts_;
-  Network* const network_;
   const KeyHistory* const history_;
   Rng rng_;
-  WatchCounts counts_;
   std::vector<std::unique_ptr<WatchClient>> clients_;
   bool stopped_ = false;
   uint64_t last_stream_ = 0;

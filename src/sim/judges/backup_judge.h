@@ -1,40 +1,58 @@
-// Checks the files of a continuous backup against the committed log.
+// Holds the backup storage that all machines share, and checks its files against the committed logs.
+// With Fault::kBackup, the storage fails now and then.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
-#include "common/types.h"
-#include "sim/judges/checker.h"
+#include "sim/cluster.h"
+#include "sim/recovery/memory_place.h"
 
 namespace raftkv::sim {
 
-// All functions throw Violation.
+// The functions, and those of the storage, throw Violation. Writes are known by their request ids.
 class BackupJudge {
  public:
-  // Describes what a member had when it began to ship.
-  struct Shipping {
-    Index log_first;
-    Index applied;
-  };
+  explicit BackupJudge(World* world);
 
-  explicit BackupJudge(const Checker* checker) : checker_(checker) {}
+  backup::Place* place() { return &place_; }
 
-  // Checks that a file which is being written holds only committed entries.
-  void OnWriting(const std::string& path, const std::string& bytes) const;
-  // Checks that a file which has appeared leaves no gap in its series.
-  void OnStored(const std::string& path);
-
-  // Returns whether a series ends within this member's log. The member must then begin no new one.
-  // That is not so after a snapshot, or for a deposed leader that others have overtaken.
-  bool CanContinue(const Shipping& member) const;
-  bool HasSeries(const std::string& series) const { return ends_.contains(series); }
-  // Checks that the series has every command that the member had applied.
-  void OnShipped(const std::string& series, const Shipping& member) const;
+  // Checks that a member may delete its log up to `index`.
+  void OnCut(const Host& host, Index index) const;
+  // Checks that a backup has once ended with the last write of a restored state.
+  void OnRestored(const Host& host, uint64_t last_write) const;
+  // Returns the last write that has become restorable at a site, or 0.
+  uint64_t LastShipped(int site) { return last_shipped_[site]; }
+  bool HasEverySeriesHadCopy() const;
+  // Returns whether the backup still lacks a write of the cluster.
+  bool IsBehind(const Cluster& cluster) const;
 
  private:
-  const Checker* const checker_;
-  std::map<std::string, Index> ends_;  // the last entry of each series that has a file of changes
+  struct Series {
+    const Cluster* cluster = nullptr;
+    Index end;                                               // of its files of changes
+    std::map<std::string, std::pair<Index, Index>> changes;  // the first and last entry, by path
+    std::map<std::string, Index> copies;
+    uint64_t last_write = 0;  // that could ever be restored from it
+    bool had_copy = false;
+
+    // Returns the last entry that can be restored, or none.
+    Index Reach() const;
+  };
+
+  bool Fails(uint64_t percent) const;
+  Status FinishUpload(const std::string& path, const std::string& bytes);
+  void CheckUpload(const Host& host, const std::string& path, const std::string& bytes);
+  void Store(const std::string& path, const std::string& bytes);
+  void OnRemoved(const std::string& path);
+  bool CanRestore(uint64_t write) const;
+
+  World* const world_;
+  MemoryPlace place_;
+  std::map<std::string, Series> series_;
+  std::map<int, uint64_t> last_shipped_;  // by site
+  std::set<uint64_t> ever_last_;
 };
 
 }  // namespace raftkv::sim

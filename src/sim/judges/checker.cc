@@ -49,9 +49,22 @@ std::vector<std::string> AllKeys() {
 
 }  // namespace
 
-Checker::Checker(const Membership& first) : rights_(AllKeys()) { configs_[Index()] = first; }
+Checker::Checker(const Membership& first) : rights_(AllKeys()), first_rights_(rights_) {
+  configs_[Index()] = first;
+}
 
 // --- The shadow of a disk ---------------------------------------------------------------------
+
+Shadow Shadow::Of(const wal::RecoveredLog& log) {
+  Shadow found;
+  found.hard = log.hard_state;
+  found.before_first = log.before_first;
+  for (size_t i = 0; i < log.terms.size(); ++i) {
+    const Index end = i + 1 < log.terms.size() ? log.terms[i + 1].first : log.last + 1;
+    found.terms.insert(found.terms.end(), end - log.terms[i].first, log.terms[i].term);
+  }
+  return found;
+}
 
 bool Shadow::Holds(LogPosition position) const {
   if (position.index <= before_first.index) return true;  // committed, applied, and cut
@@ -92,13 +105,8 @@ void Checker::Fail(const SimNode& node, const std::string& what) const {
 
 void Checker::OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
                           const store::AppliedRecord& applied) {
-  Shadow found;
-  found.hard = log.hard_state;
-  found.before_first = log.before_first;
-  for (size_t i = 0; i < log.terms.size(); ++i) {
-    const Index end = i + 1 < log.terms.size() ? log.terms[i + 1].first : log.last + 1;
-    found.terms.insert(found.terms.end(), end - log.terms[i].first, log.terms[i].term);
-  }
+  SettleInterrupted(node, node.id(), applied.position);
+  Shadow found = Shadow::Of(log);
   commit_seen_.erase(node.id());
   served_[node.id()].started_us = node.clock().steady;
   const auto known = shadows_.find(node.id());
@@ -296,7 +304,7 @@ void Checker::Learn(const SimNode& node, const Entry& entry) {
     ghost_.push_back({entry.term, entry.kind, std::string(entry.bytes()), std::nullopt});
     if (entry.kind == EntryKind::kConfig) {
       const StatusOr<Membership> membership = DecodeMembership(entry.bytes());
-      CheckOverlap(node, membership.value());
+      if (entry.index > forced_to_) CheckOverlap(node, membership.value());
       configs_[entry.index] = *membership;
     }
     if (entry.kind == EntryKind::kCommand) CheckTime(node, entry);
@@ -317,10 +325,6 @@ bool Checker::IsCommitted(const Entry& entry) const {
 Index Checker::LastCommand(Index index) const {
   while (!index.none() && ghost_[index.value() - 1].kind != EntryKind::kCommand) index = index - 1;
   return index;
-}
-
-int64_t Checker::RevisionAt(Index index) const {
-  return std::prev(revisions_.upper_bound(index))->second;
 }
 
 // Stamps say how much time has passed, whatever the nodes' wall clocks do. Else a clock that jumps
@@ -407,21 +411,26 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
     }
   }
   GhostEntry& ghost = ghost_[entry.index.value() - 1];
-  const std::string text = Describe(result);
   if (ghost.result) {
-    if (*ghost.result != text) {
+    if (Describe(*ghost.result) != Describe(result)) {
       Fail(node, "applying " + Text(entry.position()) + " came to something else than elsewhere");
     }
     return;
   }
-  ghost.result = text;
+  ghost.result = result;
+  if (entry.index == forced_to_ + 1 && history_.revision() <= revision_seen_) {
+    Fail(node, "goes on at a revision that clients may have seen before the recovery");
+  }
   if (entry.kind == EntryKind::kCommand && !result.from_session) CheckRights(node, entry, result);
   if (entry.kind != EntryKind::kCommand || !result.status.ok() || result.from_session) return;
   const StatusOr<store::Command> command = store::DecodeCommand(entry.bytes());
   const int64_t before = history_.revision();
   if (const auto wrong = history_.Apply(entry.position(), *command, result)) Fail(node, *wrong);
   if (history_.revision() == before) return;
-  revisions_[entry.index] = history_.revision();
+  if (command->type != store::CommandType::kLeaseExpire &&
+      command->type != store::CommandType::kRaiseRevision) {
+    writes_[store::CommandRequestId(entry.bytes())] = entry.position();
+  }
   for (const KeyChange& change : history_.At(before + 1)) {
     if (!change.value) continue;
     if (!applied_values_.try_emplace(*change.value, entry.index).second) {
@@ -430,6 +439,20 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
     if (never_applied_.contains(*change.value)) {
       Fail(node, "the value " + *change.value + " was applied after it was called dropped");
     }
+  }
+}
+
+void Checker::OnInterrupted(const SimNode& node, const std::vector<Entry>& entries,
+                            const std::vector<store::ApplyResult>& results) {
+  interrupted_[node.id()] = {entries, results};
+}
+
+void Checker::SettleInterrupted(const SimNode& node, NodeId member, LogPosition applied) {
+  const auto [entries, results] = std::exchange(interrupted_[member], {});
+  const auto last = std::ranges::find(entries, applied, &Entry::position);
+  for (auto entry = entries.begin(); last != entries.end() && entry <= last; ++entry) {
+    if (ghost_[entry->index.value() - 1].result) continue;
+    OnApplied(node, *entry, results[static_cast<size_t>(entry - entries.begin())]);
   }
 }
 

@@ -21,6 +21,17 @@ class Violation : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+// Signals that the cluster did not work when it had to.
+class Stuck : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+// Signals that a node ended or refused to start, although its disk was intact.
+class Crashed : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
 // Keeps a copy of a node's durable log and hard state outside the simulated disk. Every successful
 // sync is repeated here. A starting node must find exactly this state, possibly with the one batch
 // that was being written.
@@ -30,6 +41,8 @@ struct Shadow {
   std::vector<Term> terms;  // the terms of the entries after before_first
 
   Index last() const { return before_first.index + terms.size(); }
+  LogPosition end() const { return {last(), terms.empty() ? before_first.term : terms.back()}; }
+  static Shadow Of(const wal::RecoveredLog& log);
   bool Holds(LogPosition position) const;
   void CarryOut(const raft::AppendTask& task);
   std::string ToString() const;
@@ -46,11 +59,16 @@ struct Finished {
   uint64_t node = 0;
 };
 
-// Counts majorities with its own code, so that it can find mistakes in the core's.
+// Judges one cluster history. Counts majorities with its own code, so that it can find mistakes in the core's.
 class Checker : public NodeObserver {
  public:
   // Creates a checker. `first` is the configuration with which the nodes are bootstrapped.
   explicit Checker(const Membership& first);
+  // These two continue `parent`, before the first node of the new history starts (checker_branches.cc).
+  // After a recovery, the revision must exceed the parent's if it `is_raised`.
+  void ContinueRecovered(const Checker& parent, NodeId survivor, const datadir::Recovered& found,
+                         bool is_raised);
+  void ContinueRestored(const Checker& parent, Index index, const store::AppliedRecord& applied);
 
   void OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
                    const store::AppliedRecord& applied) override;
@@ -60,9 +78,13 @@ class Checker : public NodeObserver {
   void OnSend(const SimNode& node, const raft::Message& message) override;
   void OnApplied(const SimNode& node, const Entry& entry,
                  const store::ApplyResult& result) override;
+  void OnInterrupted(const SimNode& node, const std::vector<Entry>& entries,
+                     const std::vector<store::ApplyResult>& results) override;
   void OnInstalled(const SimNode& node, const store::AppliedRecord& applied) override;
   void AfterInput(const SimNode& node) override;
 
+  // Takes the results of an interrupted batch, if a start shows that the member had applied it.
+  void SettleInterrupted(const SimNode& node, NodeId member, LogPosition applied);
   // Reports that the node's disk no longer holds what was synced. The node must keep its promises
   // nevertheless.
   void OnDamaged(NodeId node);
@@ -88,8 +110,11 @@ class Checker : public NodeObserver {
   bool IsCommitted(const Entry& entry) const;
   // Returns the last committed command up to `index`, or none.
   Index LastCommand(Index index) const;
-  // Returns the revision that the committed log up to `index` leads to.
-  int64_t RevisionAt(Index index) const;
+  // Returns the clients' committed writes by their request ids, with those of earlier histories.
+  const std::map<uint64_t, LogPosition>& writes() const { return writes_; }
+  // Returns the highest of those ids up to `index`, or 0.
+  uint64_t LastWrite(Index index) const;
+  const Shadow& SyncedLog(NodeId node) { return shadows_[node]; }
   uint64_t acknowledged() const { return acknowledged_; }
   uint64_t hashes_compared() const { return hashes_compared_; }
   uint64_t leaders() const { return leaders_.size(); }
@@ -99,7 +124,7 @@ class Checker : public NodeObserver {
     Term term;
     EntryKind kind = EntryKind::kNoop;
     std::string bytes;
-    std::optional<std::string> result;  // the result of applying it
+    std::optional<store::ApplyResult> result;
   };
 
   // Holds what a node's clients could last see.
@@ -109,6 +134,7 @@ class Checker : public NodeObserver {
     uint64_t started_us = 0;
   };
 
+  void TakeStateAt(const Checker& parent, Index index);
   void CheckServed(const SimNode& node);
   [[noreturn]] void Fail(const SimNode& node, const std::string& what) const;
   void CheckHardState(const SimNode& node, const HardState& before, const HardState& after) const;
@@ -136,8 +162,14 @@ class Checker : public NodeObserver {
   // content.
   std::map<std::pair<Index, Term>, std::pair<Term, size_t>> stored_entries_;
   KeyHistory history_;
-  std::map<Index, int64_t> revisions_{{Index(), 1}};  // by the entry that made each
   RightsModel rights_;
+  // What the two above were before the first entry. A restore makes them other than empty.
+  KeyHistory first_history_;
+  RightsModel first_rights_;
+  std::map<uint64_t, LogPosition> writes_;
+  std::map<NodeId, std::pair<std::vector<Entry>, std::vector<store::ApplyResult>>> interrupted_;
+  Index forced_to_;            // a recovery has committed the log up to here
+  int64_t revision_seen_ = 0;  // by clients before that recovery
   std::map<std::string, Index> applied_values_;
   std::set<std::string> never_applied_;
   struct StateHash {

@@ -113,6 +113,10 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
     }
     if (deleted == 0) return std::nullopt;
     revision = removed->header().revision();
+  } else if (command.type == store::CommandType::kRaiseRevision) {
+    revision = std::get<etcdserverpb::CompactionResponse>(result.response).header().revision();
+    if (revision > revision_) revision_ = compacted_ = revision;
+    return std::nullopt;
   } else if (std::holds_alternative<etcdserverpb::CompactionResponse>(result.response)) {
     etcdserverpb::CompactionRequest request;
     (void)request.ParseFromString(body);
@@ -147,6 +151,12 @@ std::optional<std::string> KeyHistory::Apply(LogPosition position, const store::
   }
   Commit(&writer);
   return std::nullopt;
+}
+
+void KeyHistory::Restore(const store::AppliedRecord& applied) {
+  revision_ = applied.revision;
+  compacted_ = applied.compact_revision;
+  for (auto& [id, granted] : leases_) granted = applied.position.index;
 }
 
 const std::vector<KeyChange>& KeyHistory::At(int64_t revision) const {

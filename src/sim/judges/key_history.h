@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/types.h"
+#include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
 
@@ -38,12 +39,20 @@ class KeyHistory {
   std::optional<std::string> Apply(LogPosition position, const store::Command& command,
                                    const store::ApplyResult& result);
 
+  // Goes on as a cluster does that was restored to this state.
+  void Restore(const store::AppliedRecord& applied);
+
   // Returns the newest revision.
   int64_t revision() const { return revision_; }
   // Returns the highest revision up to which old versions were given up.
   int64_t compacted() const { return compacted_; }
   // Returns the changes of a revision, in the order in which they were made.
   const std::vector<KeyChange>& At(int64_t revision) const;
+  // Returns the first revision from this one on that has changes, or INT64_MAX.
+  int64_t NextChanged(int64_t revision) const {
+    const auto next = changes_.lower_bound(revision);
+    return next == changes_.end() ? INT64_MAX : next->first;
+  }
   // Returns the last change of a key up to a revision, or null.
   const KeyChange* Find(const std::string& key, int64_t revision) const;
   std::optional<std::string> ValueAt(const std::string& key, int64_t revision) const;

@@ -67,7 +67,7 @@ class RightsModel {
   bool Has(const std::string& user, const Pieces& pieces, authpb::Permission::Type type) const;
   Status Carry(const rights::Change& change);
 
-  const std::vector<std::string> known_;
+  std::vector<std::string> known_;
   State state_;
   uint64_t revision_ = 1;
 };

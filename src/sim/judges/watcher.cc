@@ -167,7 +167,8 @@ std::vector<const KeyChange*> Watcher::Wanted(const Watch& watch, int64_t revisi
 }
 
 int64_t Watcher::NextWanted(const Watch& watch, int64_t last) const {
-  for (int64_t revision = watch.next; revision <= last; ++revision) {
+  for (int64_t revision = watch.next; revision <= last;
+       revision = history_->NextChanged(revision + 1)) {
     if (!Wanted(watch, revision).empty()) return revision;
   }
   return 0;

@@ -97,7 +97,10 @@ DiskResult SimDisk::Write(const std::string& path, Inode* file, uint64_t offset,
                           std::string_view bytes) {
   DiskResult result = Begin(DiskOp::kWrite, path, offset, bytes.size());
   if (dead_) return result;
-  if (result == DiskResult::kOk && capacity_ > 0 && this->bytes() + bytes.size() > capacity_) {
+  const uint64_t limit = capacity_ > 0 ? std::min(capacity_, size_) : size_;
+  const uint64_t needed = limit < kUsualSize ? this->bytes() + bytes.size() : 0;
+  peak_bytes_ = std::max(peak_bytes_, needed);
+  if (result == DiskResult::kOk && needed > limit) {
     result = DiskResult::kNoSpace;
     was_full_ = true;
   }

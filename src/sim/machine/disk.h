@@ -7,10 +7,10 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/rng.h"
@@ -112,14 +112,16 @@ class SimDisk {
   void SetFaultHook(FaultHook hook) { fault_hook_ = std::move(hook); }
   // Makes every read of one file fail; "" for none.
   void SetUnreadable(std::string path) { unreadable_ = std::move(path); }
-  // Sets the size of the disk in bytes; 0 means no limit.
+  // Sets the size of the disk in bytes.
+  static constexpr uint64_t kUsualSize = uint64_t{1} << 40;
+  void SetSize(uint64_t bytes) { size_ = bytes; }
+  // Sets a further limit, which free_bytes does not show; 0 means none.
   void SetCapacity(uint64_t bytes) { capacity_ = bytes; }
-  // Only after this call does the disk say how much is free. It must have a size.
-  void TellFreeSpace() { tells_free_space_ = true; }
-  std::optional<uint64_t> free_bytes() const {
-    if (!tells_free_space_) return std::nullopt;
-    return capacity_ - std::min(capacity_, bytes());
+  uint64_t free_bytes() const {
+    return size_ == kUsualSize ? size_ : size_ - std::min(size_, bytes());
   }
+  // Returns the most that a disk with a limit has held after a write, since the last call.
+  uint64_t TakePeakBytes() { return std::exchange(peak_bytes_, 0); }
   // Returns whether a write failed for lack of space since the last Restart.
   bool was_full() const { return was_full_; }
   // Flips one bit of a file, in both versions. Does nothing if the file is empty.
@@ -172,7 +174,8 @@ class SimDisk {
   bool dead_ = false;
   bool power_failed_ = false;
   bool was_full_ = false;
-  bool tells_free_space_ = false;
+  uint64_t size_ = kUsualSize;
+  uint64_t peak_bytes_ = 0;
   uint64_t changes_left_ = UINT64_MAX;
   uint64_t capacity_ = 0;
   FaultHook fault_hook_;

@@ -32,6 +32,7 @@ class SimEnv : public rocksdb::EnvWrapper {
 
   const char* Name() const override { return "SimEnv"; }
 
+  uint64_t Random() { return rng_.Next(); }
   bool HasWork() const { return !jobs_.empty(); }
   // Runs one piece of background work, chosen by the seed. Returns false if there is none.
   bool RunOne();

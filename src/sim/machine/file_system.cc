@@ -317,12 +317,11 @@ class SimFileSystem : public rocksdb::FileSystem {
     if (result == DiskResult::kOk) *is_directory = found->is_directory;
     return ToStatus(result, path);
   }
-  // Without it RocksDB does not start a thread that tries again when the disk was full.
+  // If this still worked after the disk was full, RocksDB would start a thread that tries again.
   IOStatus GetFreeSpace(const std::string&, const IOOptions&, uint64_t* bytes,
                         IODebugContext*) override {
-    const std::optional<uint64_t> free = disk_->free_bytes();
-    if (!free) return IOStatus::NotSupported("simulated");
-    *bytes = *free;
+    if (disk_->was_full()) return IOStatus::NotSupported("simulated");
+    *bytes = disk_->free_bytes();
     return IOStatus::OK();
   }
 

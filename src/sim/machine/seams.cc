@@ -13,6 +13,8 @@
 // - a compaction's keys are not looked at for its statistics, which nobody reads: where one that
 //   has nothing to write meets an I/O error there are none, and Debian's build then ends the
 //   program (RocksDbFactsDeathTest);
+// - an OPTIONS file is not parsed again after it is written, which would take a seventh of a run;
+// - random ids follow from the seed;
 // - a failed check ends the node, not the program.
 // On other threads, and outside a SimEnv::Scope, everything is as usual.
 
@@ -26,10 +28,12 @@
 #include <functional>
 #include <new>
 
+#include <rocksdb/options.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/status.h>
 
 #include "common/check.h"
+#include "common/random_id.h"
 #include "sim/machine/env.h"
 #include "sim/machine/seams.h"
 
@@ -155,8 +159,8 @@ size_t malloc_usable_size(void* array) noexcept {
 
 namespace rocksdb {
 
-// As declared in util/random.h, db/db_impl/db_impl.h and db/compaction/compaction_state.h of
-// RocksDB 7.8, as far as is needed here.
+// As declared in util/random.h, db/db_impl/db_impl.h, db/compaction/compaction_state.h and
+// options/options_parser.h of RocksDB 7.8, as far as is needed here.
 class Random {
  public:
   static Random* GetTLSInstance();
@@ -173,6 +177,20 @@ class CompactionState {
   Slice LargestUserKey();
 };
 
+class RocksDBOptionsParser {
+ public:
+  static Status VerifyRocksDBOptionsFromFile(const ConfigOptions&, const DBOptions&,
+                                             const std::vector<std::string>&,
+                                             const std::vector<ColumnFamilyOptions>&,
+                                             const std::string&, FileSystem*);
+};
+
+Status RocksDBOptionsParser::VerifyRocksDBOptionsFromFile(const ConfigOptions&, const DBOptions&,
+                                                          const std::vector<std::string>&,
+                                                          const std::vector<ColumnFamilyOptions>&,
+                                                          const std::string&, FileSystem*) {
+  return Status::OK();
+}
 Status DBImpl::StartPeriodicTaskScheduler() { return Status::OK(); }
 Slice CompactionState::SmallestUserKey() { return {}; }
 Slice CompactionState::LargestUserKey() { return {}; }
@@ -189,6 +207,12 @@ void CheckFailed(const char* file, int line, const char* condition, const std::s
   throw sim::ProcessEnd(
       where + ":" + std::to_string(line) + ": check failed: " + condition + ": " + message,
       of_core);
+}
+
+uint64_t RandomId() {
+  sim::SimEnv* const env = sim::SimEnv::Current();
+  RAFTKV_CHECK(env != nullptr, "only a simulated node draws ids");
+  return env->Random() | 1;
 }
 
 namespace sim {

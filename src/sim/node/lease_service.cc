@@ -65,13 +65,14 @@ void LeaseService::ProposeLateExpiry(Term term) {
   replica_->Write(std::move(write));
 }
 
-void LeaseService::AskQuorum(std::function<void(const Status&)> done) {
+void LeaseService::AskQuorum(server::ReadNeeds needs, std::chrono::milliseconds timeout,
+                             std::function<void(const Status&)> done) {
   server::ReplicaRead read;
   read.ready = [this, done = std::move(done)](const Status& status) {
     inbox_.push_back([done, status] { done(status); });
   };
-  read.deadline = now_ + 2 * options_.election_timeout;
-  read.needs = server::ReadNeeds::kNothing;
+  read.deadline = now_ + timeout;
+  read.needs = needs;
   replica_->Read(std::move(read));
 }
 

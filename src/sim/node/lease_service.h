@@ -52,7 +52,8 @@ class LeaseService final : private server::LeaseIo {
   void SendAnswers(NodeId to, const std::vector<server::LeaseAnswer>& answers) override {
     output_.push_back({to, {{}, answers}});
   }
-  void AskQuorum(std::function<void(const Status&)> done) override;
+  void AskQuorum(server::ReadNeeds needs, std::chrono::milliseconds timeout,
+                 std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
   // Returns the same cost for every expiry.

@@ -16,15 +16,10 @@
 #include "store/records/command.h"
 #include "store/records/record_kinds.h"
 #include "store/records/session_limits.h"
-#include "store/snapshot/snapshot_sink.h"
-#include "store/snapshot/snapshot_source.h"
 #include "wal/log_write.h"
 
 namespace raftkv::sim {
 namespace {
-
-constexpr char kSnapshotIn[] = "/node/snapshot.in";
-constexpr char kSnapshotOut[] = "/node/snapshot.out";
 
 // Batches end at multiples of this, so that nodes can be compared at the same positions.
 constexpr uint64_t kCompareEvery = 64;
@@ -39,6 +34,14 @@ int64_t RevisionOf(const store::ApplyResult& result) {
         }
       },
       result.response);
+}
+
+uint64_t KeysChangedBy(const store::ApplyResult& result) {
+  if (const auto* removed = std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) {
+    return static_cast<uint64_t>(removed->deleted());
+  }
+  const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response);
+  return txn != nullptr ? static_cast<uint64_t>(txn->responses_size()) : 1;
 }
 
 // For Mutation::kSyncRetried. RocksDB does not write to a file any more whose sync failed once, so
@@ -58,10 +61,9 @@ rocksdb::Status SyncWalAgain(rocksdb::Env* env) {
 
 }  // namespace
 
-SimNode::SimNode(NodeId id, const NodeOptions& options, uint64_t seed, NodeObserver* observer)
+SimNode::SimNode(NodeId id, const NodeOptions& options, uint64_t seed)
     : id_(id),
       options_(options),
-      observer_(observer),
       rng_(seed),
       disk_(rng_.Next(), options.page_bytes),
       env_(&disk_, &clock_, rng_.Next(), options.wal_fill_bytes) {
@@ -95,51 +97,15 @@ void SimNode::OrFail(const Status& status) {
 
 // --- Start and crash --------------------------------------------------------------------------
 
-// As server::OpenNodeDirectory, but without locks and marker files.
-Status SimNode::OpenDirectory(Process* process, const Membership& bootstrap) {
-  store::EngineOptions engine = options_.engine;
-  engine.path = kDatabase;
-  engine.env = &env_;
-  if (Mutated(Mutation::kBootstrapAgain) && disk_.Find(kDatabase) != nullptr &&
-      disk_.Find(std::string(kDatabase) + "/CURRENT") == nullptr) {
-    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kDatabase, &env_));
-    had_database_ = false;
-  }
-  if (!disk_.dead() && disk_.Find(kDatabase) == nullptr) {
-    if (had_database_) return {Code::kCorruption, "the database is gone"};
-    store::NodeIdentity identity;
-    identity.cluster = kCluster;
-    identity.node = id_;
-    identity.node_name = "n" + std::to_string(id_.value());
-    RAFTKV_RETURN_IF_ERROR(
-        store::Engine::Bootstrap(engine, identity, wal::LogStore::BootstrapRecords(bootstrap)));
-    had_database_ = true;
-  }
-  for (const char* leftover : {kSnapshotIn, kSnapshotOut}) {
-    RAFTKV_RETURN_IF_ERROR(store::RemoveTree(leftover, &env_));
-  }
-  RAFTKV_ASSIGN_OR_RETURN(datadir::Directory opened,
-                          datadir::Open({kDirectory, datadir::Purpose::kStart, engine}));
-  process->engine = std::move(opened.engine);
-  process->recovered = std::move(opened.recovered);
+Status SimNode::Recover(Process* process) {
+  datadir::Recovered& recovered = process->recovered;
   if (options_.counts) {
-    process->recovered.kv_store.reset();
-    RAFTKV_ASSIGN_OR_RETURN(process->recovered.kv_store,
+    recovered.kv_store.reset();
+    RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store,
                             store::KvStore::Open(process->engine.get(), *options_.counts,
                                                  options_.live, options_.slices));
   }
-  return Status::Ok();
-}
-
-Status SimNode::Recover(Process* process) {
-  datadir::Recovered& recovered = process->recovered;
-  // A sliced batch becomes durable within Apply, so the observer may not have seen its results.
-  const auto [entries, results] = std::exchange(interrupted_, {});
-  const auto last =
-      std::ranges::find(entries, recovered.kv_store->applied().position, &Entry::position);
-  for (auto entry = entries.begin(); last != entries.end() && entry <= last; ++entry) {
-    observer_->OnApplied(*this, *entry, results[static_cast<size_t>(entry - entries.begin())]);
-  }
+  process->applied = recovered.kv_store->applied();
   observer_->OnRecovered(*this, recovered.log, recovered.kv_store->applied());
   const bool writes = recovered.verdict.forgot_vote;
   if (writes) {
@@ -170,53 +136,15 @@ Status SimNode::Recover(Process* process) {
   return Status::Ok();
 }
 
-Status SimNode::BeginFirstStart(const std::set<NodeId>& others) {
-  const SimEnv::Scope scope(&env_);
-  RAFTKV_ASSIGN_OR_RETURN(first_start_,
-                          wal::FirstStart::Open(kFirstStart, others, rng_.Next() | 1, &env_));
-  return Status::Ok();
-}
-
-Status SimNode::TakeFirstStartAnswer(NodeId from, const wal::FirstStartAnswer& answer) {
-  const SimEnv::Scope scope(&env_);
-  return first_start_->Take(from, answer);
-}
-
-void SimNode::Wipe() {
-  disk_.PutBack(kDirectory, {});
-  had_database_ = false;
-}
-
-Status SimNode::Start(const Membership& bootstrap) {
-  const SimEnv::Scope scope(&env_);
-  auto process = std::make_unique<Process>();
-  Status status = OpenDirectory(process.get(), bootstrap);
-  if (status.ok()) status = Recover(process.get());
-  if (status.ok()) {
-    auto first_start = wal::FirstStart::OfStarted(kFirstStart, &env_);
-    status = first_start.status();
-    if (status.ok()) first_start_ = *std::move(first_start);
-  }
-  if (!status.ok()) {
-    // As when the process ends: nothing is written any more.
-    disk_.Kill();
-    process.reset();
-    return status;
-  }
-  process_ = std::move(process);
-  process_->replica->Start(SteadyNow());
-  return Status::Ok();
-}
-
-Status SimNode::StartOn(std::shared_ptr<datadir::Directory> directory) {
+Status SimNode::Open(std::shared_ptr<datadir::Directory> directory, NodeObserver* observer,
+                     NodeListener* listener) {
   const SimEnv::Scope scope(&env_);
   id_ = directory->engine->identity().node;
-  removed_members_.clear();
+  observer_ = observer;
+  listener_ = listener;
   std::unique_ptr<Process> process(new Process{std::move(directory)});
   RAFTKV_RETURN_IF_ERROR(Recover(process.get()));
-  RAFTKV_ASSIGN_OR_RETURN(first_start_, wal::FirstStart::OfStarted(kFirstStart, &env_));
   process_ = std::move(process);
-  process_->replica->Start(SteadyNow());
   return Status::Ok();
 }
 
@@ -224,7 +152,6 @@ void SimNode::Crash(CrashKind kind) {
   const SimEnv::Scope scope(&env_);
   disk_.Kill();
   process_.reset();
-  first_start_.reset();
   if (kind != CrashKind::kProcess) ++unsynced_losses_;
   disk_.Restart(kind);
 }
@@ -240,6 +167,7 @@ server::Replica::Time SimNode::Deadline() const {
 }
 
 uint64_t SimNode::wake_at() const {
+  if (!process_->mail.empty()) return clock_.steady;
   const auto at = std::min({process_->replica->NextDeadline(), process_->watches->NextDeadline(),
                             process_->leases->NextDeadline()})
                       .time_since_epoch();
@@ -263,6 +191,10 @@ void SimNode::AfterInput() {
 
 void SimNode::Wake() {
   const SimEnv::Scope scope(&env_);
+  for (const auto& work : std::exchange(process_->mail, {})) {
+    work(*process_->replica);
+    AfterInput();
+  }
   Work();
   if (SteadyNow() >= process_->watches->NextDeadline()) process_->watches->Work(SteadyNow());
   if (SteadyNow() >= process_->leases->NextDeadline()) WorkOnLeases();
@@ -282,6 +214,8 @@ void SimNode::Receive(Packet packet) {
     replica.OnForwardRefused(refused->bound_to, refused->request_ids, refused->reason);
   } else if (const auto* note = std::get_if<server::HealthNote>(&packet.body)) {
     replica.OnHealthNote(packet.from, *note);
+  } else if (const auto* notes = std::get_if<peer::v1::Notes>(&packet.body)) {
+    return listener_->OnNotes(packet.from, *notes);
   } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
     process_->leases->OnFrame(packet.from, std::move(*leases));
     return;
@@ -392,7 +326,6 @@ void SimNode::WriteLog() {
   std::vector<raft::AppendTask> tasks(std::make_move_iterator(process_->log_queue.begin()),
                                       std::make_move_iterator(process_->log_queue.end()));
   process_->log_queue.clear();
-  process_->log_waited.reset();
   observer_->OnWriting(*this, tasks);
   store::Engine* const engine = process_->engine.get();
   datadir::Recovered& recovered = process_->recovered;
@@ -439,18 +372,21 @@ void SimNode::ReportApplied() {
 // --- The apply thread -------------------------------------------------------------------------
 
 void SimNode::ApplySome() {
+  BeginApply();
+  EndApply();
+}
+
+uint64_t SimNode::BeginApply() {
   const SimEnv::Scope scope(&env_);
   auto item = std::move(process_->apply_queue.front());
   process_->apply_queue.pop_front();
-  process_->apply_waited.reset();
   store::KvStore& store = *process_->recovered.kv_store;
   if (const Switch* change = std::get_if<Switch>(&item)) {
     store.SwitchTo(change->staged);
     RAFTKV_CHECK(store.applied().position.index == change->index,
                  "the snapshot turned out to be of another index");
     observer_->OnInstalled(*this, store.applied());
-    process_->applied_report = change->index;
-    return;
+    return 0;
   }
   auto& batch = std::get<store::ApplyBatch>(item);
   if (options_.is_timed) return ApplyEntries(std::move(batch));
@@ -473,31 +409,48 @@ void SimNode::ApplySome() {
     }
   }
   if (!later.entries.empty()) process_->apply_queue.push_front(std::move(later));
-  ApplyEntries(std::move(now));
+  return ApplyEntries(std::move(now));
 }
 
 // ApplyLoop::ApplyPending.
-void SimNode::ApplyEntries(store::ApplyBatch batch) {
+uint64_t SimNode::ApplyEntries(store::ApplyBatch batch) {
   store::KvStore& store = *process_->recovered.kv_store;
   std::vector<bool> awaited(batch.entries.size());
   for (const auto& waiter : batch.waiters) awaited[waiter.first] = true;
   const Status noted = process_->commit_note.Write(batch.entries.back().position());
   if (!noted.ok()) ++unsynced_losses_;
   OrFail(noted);
-  interrupted_.first = batch.entries;
-  store.Apply(batch.entries, awaited, &interrupted_.second);
-  std::vector<store::ApplyResult> results = std::exchange(interrupted_, {}).second;
+  std::vector<store::ApplyResult> results;
+  try {
+    store.Apply(batch.entries, awaited, &results);
+  } catch (const ProcessEnd&) {
+    observer_->OnInterrupted(*this, batch.entries, results);
+    throw;
+  }
+  uint64_t size = 0;
   for (size_t i = 0; i < batch.entries.size(); ++i) {
     observer_->OnApplied(*this, batch.entries[i], results[i]);
+    size += batch.entries[i].bytes().size() + kBytesPerChange * (1 + KeysChangedBy(results[i]));
   }
-  for (auto& [at, done] : batch.waiters) done(std::move(results[at]));
-  process_->applied_report = batch.entries.back().index;
-  const store::AppliedRecord applied = store.applied();
-  if (applied.compacted_to < applied.compact_revision) store.CompactStep(10);
-  if (applied.position.index.value() % 16 == 0) store.WarmUpStep();
+  for (auto& [at, done] : batch.waiters)
+    process_->unreported.emplace_back(std::move(done), std::move(results[at]));
+  return size;
 }
 
-// --- Maintenance and snapshots ----------------------------------------------------------------
+void SimNode::EndApply() {
+  process_->applied = store().applied();
+  process_->applied_report = process_->applied.position.index;
+  for (auto& [done, result] : std::exchange(process_->unreported, {})) done(std::move(result));
+  listener_->OnBatchApplied();
+}
+
+bool SimNode::HasCompactionWork() const {
+  const store::AppliedRecord applied = store().applied();
+  return applied.compacted_to < applied.compact_revision &&
+         (!process_->has_room || process_->has_room());
+}
+
+// --- Maintenance ------------------------------------------------------------------------------
 
 void SimNode::RunBackgroundWork() { env_.RunOne(); }
 
@@ -528,73 +481,7 @@ StatusOr<uint32_t> SimNode::HashRecords() const {
 
 void SimNode::FlushKv() {
   const SimEnv::Scope scope(&env_);
-  store::Engine* const engine = process_->engine.get();
-  OrFail(engine->FlushKv());
-  if (!process_->merges) process_->merges.emplace(engine);
-  OrFail(process_->merges->Run());
-}
-
-void SimNode::CutLog(Index first_needed) {
-  const SimEnv::Scope scope(&env_);
-  const StatusOr<store::AppliedRecord> durable = store().DurableApplied();
-  OrFail(durable.status());
-  const uint64_t index = durable->position.index.value();
-  if (index <= options_.log_tail_entries) return;
-  const Index last_cut(index - options_.log_tail_entries);
-  process_->replica->CutLog(first_needed.none() ? last_cut : std::min(last_cut, first_needed - 1));
-  AfterInput();
-}
-
-// server/snapshot/snapshot_store.cc, and the sender.
-StatusOr<SnapshotData> SimNode::MakeSnapshot(uint64_t id) {
-  const SimEnv::Scope scope(&env_);
-  if (core().role() != raft::Role::kLeader) return Status(Code::kFailedPrecondition, "not leader");
-  SnapshotData data;
-  data.term = core().term();
-  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotOut, &env_));
-  RAFTKV_RETURN_IF_ERROR(process_->engine->MakeCheckpoint(kSnapshotOut));
-  store::EngineOptions options = options_.engine;
-  options.path = kSnapshotOut;
-  options.env = &env_;
-  options.wal_recovery = store::WalRecovery::kTornTail;
-  {
-    RAFTKV_ASSIGN_OR_RETURN(auto checkpoint, store::Engine::OpenReadOnly(options));
-    RAFTKV_ASSIGN_OR_RETURN(const Membership base,
-                            wal::LogStore(checkpoint.get()).BaseMembership());
-    RAFTKV_ASSIGN_OR_RETURN(const auto source,
-                            store::SnapshotSource::Open(std::move(checkpoint), base, id));
-    data.last = source->header().applied.position.index;
-    for (;;) {
-      std::string chunk;
-      RAFTKV_ASSIGN_OR_RETURN(const bool more, source->Next(&chunk));
-      if (!more) break;
-      data.chunks.push_back(std::move(chunk));
-    }
-  }
-  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotOut, &env_));
-  return data;
-}
-
-Status SimNode::TakeSnapshot(NodeId from, const SnapshotData& snapshot) {
-  const SimEnv::Scope scope(&env_);
-  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotIn, &env_));
-  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(env_.CreateDir(kSnapshotIn), "making a directory"));
-  store::SnapshotSink sink(kSnapshotIn, std::nullopt, nullptr, &env_);
-  for (const std::string& chunk : snapshot.chunks) RAFTKV_RETURN_IF_ERROR(sink.Add(chunk));
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink.Finish());
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t id, process_->engine->StageKv(tables));
-  RAFTKV_RETURN_IF_ERROR(store::RemoveTree(kSnapshotIn, &env_));
-  const bool taken = process_->replica->OnSnapshotReady(
-      from, snapshot.term, {sink.header().applied.position, sink.header().membership, id});
-  AfterInput();
-  if (!taken) RAFTKV_RETURN_IF_ERROR(process_->engine->DropStagedKv(id));
-  return Status::Ok();
-}
-
-void SimNode::OnSnapshotSent(NodeId to, Index last) {
-  const SimEnv::Scope scope(&env_);
-  process_->replica->OnSnapshotSent(to, last);
-  AfterInput();
+  OrFail(engine()->FlushKv());
 }
 
 }  // namespace raftkv::sim

@@ -14,20 +14,18 @@
 #include <vector>
 
 #include "common/rng.h"
-#include "datadir/force_new_cluster.h"
 #include "datadir/open.h"
 #include "datadir/recovery.h"
+#include "raft.pb.h"
 #include "raft/core.h"
 #include "server/replica/replica.h"
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
 #include "sim/node/lease_service.h"
-#include "sim/node/merge_service.h"
 #include "sim/node/scan_service.h"
 #include "sim/node/watch_service.h"
 #include "store/kv_store.h"
 #include "wal/commit_note.h"
-#include "wal/first_start.h"
 
 namespace raftkv::sim {
 
@@ -43,7 +41,6 @@ struct NodeOptions {
   store::LiveIndexLimits live;                  // used only with `counts`
   store::SliceLimits slices;                    // used only with `counts`
   uint64_t request_timeout_us = 2'500'000;
-  uint64_t log_tail_entries = 100;  // kept when old log entries are deleted
   uint32_t page_bytes = 4096;
   uint64_t wal_fill_bytes = 0;  // zeros written ahead in the WAL
   bool lazy_output = false;     // gives the core several inputs before carrying out its output
@@ -63,19 +60,6 @@ struct Answer {
   std::shared_ptr<const ScanResult> scan;  // for a range
 };
 
-// Holds a snapshot that is being sent.
-struct SnapshotData {
-  Term term;
-  Index last;
-  std::vector<std::string> chunks;
-};
-
-// Holds what is in the directory of a node that is down.
-struct SurvivorState {
-  datadir::Survivor survivor;
-  std::vector<Entry> log;
-};
-
 // These structs hold the messages between nodes.
 struct ForwardedWrites {
   Term bound_to;
@@ -89,7 +73,15 @@ struct RefusedWrites {
 struct Packet {
   NodeId from;
   NodeId to;
-  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame, server::HealthNote> body;
+  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame, server::HealthNote,
+               peer::v1::Notes>
+      body;
+
+  // Returns null unless it is such a message.
+  const raft::AppendRequest* append() const {
+    const auto* message = std::get_if<raft::Message>(&body);
+    return message != nullptr ? std::get_if<raft::AppendRequest>(&message->body) : nullptr;
+  }
 };
 
 class SimNode;
@@ -107,8 +99,21 @@ class NodeObserver {
   virtual void OnOutput(const SimNode&, const raft::Output&) {}
   virtual void OnSend(const SimNode&, const raft::Message&) {}
   virtual void OnApplied(const SimNode&, const Entry&, const store::ApplyResult&) {}
+  // Reports that the process ended while it applied these. A sliced batch may be durable nevertheless.
+  virtual void OnInterrupted(const SimNode&, const std::vector<Entry>&,
+                             const std::vector<store::ApplyResult>&) {}
   virtual void OnInstalled(const SimNode&, const store::AppliedRecord&) {}
   virtual void AfterInput(const SimNode&) {}
+};
+
+// Connects a node to the rest of its process.
+class NodeListener {
+ public:
+  virtual ~NodeListener() = default;
+  virtual void OnRoleChange(const raft::RoleChange&) {}
+  virtual void OnBatchApplied() {}
+  virtual void OnNotes(NodeId /*from*/, const peer::v1::Notes&) {}
+  virtual WorkDelays SampleWork() { return {}; }
 };
 
 // Signals that the process ended because its disk failed, which is the correct reaction.
@@ -120,9 +125,8 @@ class DiskFailed : public std::runtime_error {
 // Every method that runs the node may throw DiskFailed or ProcessEnd. The caller must then call
 // Crash.
 //
-// This class replaces the threads of a real node: the mailbox of RaftLoop, LogWriter, ApplyLoop,
-// Upkeep, the snapshot sender and receiver, and the part of App that opens the directory. So the
-// simulator does not test these.
+// This class replaces the mailboxes and threads of RaftLoop, LogWriter and ApplyLoop. So the simulator
+// does not test these.
 class SimNode : private server::ReplicaIo {
  public:
   static constexpr ClusterId kCluster{1};
@@ -131,15 +135,15 @@ class SimNode : private server::ReplicaIo {
   static constexpr char kFence[] = "/node/fence";
   static constexpr char kFirstStart[] = "/node/first-start";
 
-  SimNode(NodeId id, const NodeOptions& options, uint64_t seed, NodeObserver* observer);
+  SimNode(NodeId id, const NodeOptions& options, uint64_t seed);
   ~SimNode() override;
 
   NodeId id() const { return id_; }
-  // Returns "node 3", for messages.
-  std::string name() const { return "node " + std::to_string(id_.value()); }
+  // Returns "node 3", for messages. Long ids are shortened.
+  std::string name() const { return "node " + std::to_string(id_.value() % 100'000); }
   bool up() const { return process_ != nullptr; }
-  // Returns the members whose removal this node has seen committed, also before a crash.
-  const std::set<NodeId>& removed_members() const { return removed_members_; }
+  // Returns the members whose removal this node has seen committed.
+  const std::set<NodeId>& removed_members() const { return process_->removed_members; }
   SimEnv* env() { return &env_; }
   server::ReplicaStatus status() const { return process_->replica->status(); }
   SimDisk& disk() { return disk_; }
@@ -151,8 +155,11 @@ class SimNode : private server::ReplicaIo {
   // Returns whether a real node would let clients in.
   bool serves() const { return process_->replica->has_replayed(); }
   server::Health health() const { return process_->replica->judge().health(); }
-  // Says whether applying, while it is put off, counts as waiting for a read of a table.
-  void set_applying_reads(bool reads) { process_->applying_reads = reads; }
+  bool leads() const { return up() && core().role() == raft::Role::kLeader; }
+  store::Engine* engine() const { return process_->engine.get(); }
+  uint64_t bytes_applied() const { return process_->bytes_applied; }
+  uint32_t feature_level() const override { return process_->feature_level; }
+  void SetFeatureLevel(uint32_t level) { process_->feature_level = level; }
   // Counts the events that may have destroyed what was written, but not synced.
   uint64_t unsynced_losses() const { return unsynced_losses_; }
   const NodeOptions& options() const { return options_; }
@@ -163,25 +170,10 @@ class SimNode : private server::ReplicaIo {
   // of keys, because nodes delete old versions at different times.
   StatusOr<uint32_t> HashRecords() const;
 
-  // Opens the directory as App does, and creates the database if there never was one. If the result
-  // is not OK, the node refuses to start.
-  Status Start(const Membership& bootstrap);
-  // Runs the member of a directory that the caller has opened, and takes its id.
-  Status StartOn(std::shared_ptr<datadir::Directory> directory);
-  // These run the first start of a member of a new cluster (wal/first_start.h). The node is not up
-  // during that time.
-  bool has_database() const { return had_database_; }
-  Status BeginFirstStart(const std::set<NodeId>& others);
-  Status TakeFirstStartAnswer(NodeId from, const wal::FirstStartAnswer& answer);
-  // Returns null while the node does not run at all.
-  const wal::FirstStart* first_start() const { return first_start_.get(); }
-  // Deletes everything in the node's directory, without the node's knowledge. The node must be
-  // down.
-  void Wipe();
-  // These open the directory of a node that is down, as a recovery from a lost majority does. Call
-  // Crash afterwards. The power goes after `changes_max` changes that the recovery makes to the disk.
-  StatusOr<SurvivorState> Examine();
-  Status ForceNewCluster(const datadir::ForceOptions& options, uint64_t changes_max);
+  // Takes over a directory that the caller has opened, and its id. Call StartRaft next.
+  Status Open(std::shared_ptr<datadir::Directory> directory, NodeObserver* observer,
+              NodeListener* listener);
+  void StartRaft() { process_->replica->Start(SteadyNow()); }
 
   // Crashes the node by a power loss or by killing the process. The node is down afterwards.
   void Crash(CrashKind kind);
@@ -191,6 +183,12 @@ class SimNode : private server::ReplicaIo {
   // Returns when Wake must be called at the latest, in microseconds on the node's steady clock.
   uint64_t wake_at() const;
   void Receive(Packet packet);
+  // Leaves work for the next Wake. Unlike the other inputs, it may be called from within the node.
+  void Post(std::function<void(server::Replica&)> work) {
+    process_->mail.push_back(std::move(work));
+  }
+  // Returns when a request that begins now times out.
+  server::Replica::Time Deadline() const;
   // These two are as in server::Succession.
   bool OnStreamEnded(NodeId peer) { return process_->replica->OnStreamEnded(peer); }
   void OnPeerGone(NodeId peer) { process_->replica->OnPeerGone(peer); }
@@ -211,9 +209,19 @@ class SimNode : private server::ReplicaIo {
   // because another leader overwrites them.
   bool HasRemovalWork() const;
   void WriteLog();
-  // Does a part of the apply thread's work.
+  bool HasLeftovers() const { return process_->recovered.log_store->HasLeftovers(); }
+  void DeleteLeftovers();
+  // BeginApply does a part of the apply thread's work, and returns its size: the bytes, plus
+  // kBytesPerChange for each entry and each changed key. Nobody hears of it before EndApply.
+  static constexpr uint64_t kBytesPerChange = 150;
   bool HasApplyWork() const { return !process_->apply_queue.empty(); }
-  void ApplySome();
+  uint64_t BeginApply();
+  void EndApply();
+  void ApplySome();  // both at once
+  // These remove old versions of keys, as store::ApplyLoop does.
+  void LimitCompaction(std::function<bool()> has_room) { process_->has_room = std::move(has_room); }
+  bool HasCompactionWork() const;
+  void CompactSome(size_t versions) { process_->recovered.kv_store->CompactStep(versions); }
   // Report tells the core, at a later time, what WriteLog and ApplySome have done.
   bool HasReports() const { return process_->appended || process_->applied_report; }
   void Report();
@@ -230,19 +238,11 @@ class SimNode : private server::ReplicaIo {
   // These do the work of ReadLanes. A range is read at once, without asking the leader.
   ScanService& scans() { return *process_->scans; }
   void WorkOnScans();
-  // These do the work of Upkeep.
   void FlushKv();
-  void CutLog(Index first_needed = {});
-  void DeleteLeftovers();
 
   // Reads all keys while a table can't be read (bad_table.h). Returns false if there is no such
   // table yet.
   bool ReadBesideBadTable(uint64_t pick);
-
-  // These make snapshots on the leader and receive them on a follower.
-  StatusOr<SnapshotData> MakeSnapshot(uint64_t id);
-  Status TakeSnapshot(NodeId from, const SnapshotData& snapshot);
-  void OnSnapshotSent(NodeId to, Index last);
 
   std::vector<Packet> TakeOutbox() { return std::exchange(process_->outbox, {}); }
   std::vector<Answer> TakeAnswers() { return std::exchange(process_->answers, {}); }
@@ -256,9 +256,8 @@ class SimNode : private server::ReplicaIo {
     Index index;
   };
   struct Process {
-    std::shared_ptr<datadir::Directory> directory = std::make_shared<datadir::Directory>();
+    std::shared_ptr<datadir::Directory> directory;
     std::unique_ptr<store::Engine>& engine = directory->engine;
-    std::optional<MergeService> merges;
     datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
     std::unique_ptr<server::Replica> replica;
@@ -272,28 +271,28 @@ class SimNode : private server::ReplicaIo {
     std::vector<Packet> outbox;
     std::vector<Answer> answers;
     std::vector<NodeId> snapshots_wanted;
-    // For how long ticks have found work in the two queues, without any being done.
-    std::optional<server::Millis> log_waited;
-    std::optional<server::Millis> apply_waited;
-    bool applying_reads = false;
+    std::deque<std::function<void(server::Replica&)>> mail;
+    std::vector<std::pair<store::ApplyCallback, store::ApplyResult>> unreported;
+    store::AppliedRecord applied;  // as of the last EndApply
+    std::function<bool()> has_room;
+    std::set<NodeId> removed_members;
+    uint64_t bytes_applied = 0;
+    uint32_t feature_level = store::kFeatureLevel;
     bool is_removed = false;
   };
 
-  Status OpenDirectory(Process* process, const Membership& bootstrap);
   Status Recover(Process* process);
-  Status WithDirectory(const std::function<Status(Process*)>& use);
   // Checks that every WAL file that a start would need is durable, and its name too.
   Status CheckLogIsDurable(store::Engine* engine) const;
   // Runs after each input to the replica.
   void AfterInput();
   void Work();
   server::Replica::Time SteadyNow() const;
-  server::Replica::Time Deadline() const;
   void GiveResult(uint64_t request, const store::ApplyResult& result);
   // Answers a request as NodeApi does, and returns true, if the member is stuck.
   bool RefuseIfStuck(uint64_t request);
   void GiveValue(uint64_t request, const std::string& key);
-  void ApplyEntries(store::ApplyBatch batch);
+  uint64_t ApplyEntries(store::ApplyBatch batch);
 
   // ReplicaIo
   void Send(const std::vector<raft::Message>& messages) override;
@@ -303,29 +302,30 @@ class SimNode : private server::ReplicaIo {
   void SendSnapshot(NodeId to, Term, Index) override { process_->snapshots_wanted.push_back(to); }
   void Append(raft::AppendTask task) override { process_->log_queue.push_back(std::move(task)); }
   void Apply(store::ApplyBatch batch) override {
+    for (const Entry& entry : batch.entries) process_->bytes_applied += entry.bytes().size();
     process_->apply_queue.push_back(std::move(batch));
   }
   void Install(const raft::SnapshotMeta& snapshot) override {
     process_->apply_queue.push_back(Switch{snapshot.id, snapshot.last.index});
   }
-  Index applied() const override { return store().applied().position.index; }
-  uint32_t feature_level() const override { return store::kFeatureLevel; }
+  Index applied() const override { return process_->applied.position.index; }
   bool is_watched() const override { return store().is_observed(); }
-  uint64_t applied_time_ms() const override { return store().applied().time_ms; }
+  uint64_t applied_time_ms() const override { return process_->applied.time_ms; }
   void OnRoleChange(const raft::RoleChange& change) override {
     process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
                              change.leader);
+    listener_->OnRoleChange(change);
   }
   void OnBacklog(server::BacklogUpdate update) override {
     process_->leases->OnBacklog(std::move(update));
   }
-  WorkDelays SampleWork() override;
+  WorkDelays SampleWork() override { return listener_->SampleWork(); }
   void SendHealthNote(NodeId to, const server::HealthNote& note) override {
     process_->outbox.push_back({id_, to, note});
   }
   void OnMembershipChange(const Membership&) override {}
   void OnMembershipCommitted(const Membership& membership) override {
-    removed_members_.insert(membership.removed.begin(), membership.removed.end());
+    process_->removed_members.insert(membership.removed.begin(), membership.removed.end());
   }
   void OnRemoved() override { process_->is_removed = true; }
   void OnOutput(const raft::Output& output) override { observer_->OnOutput(*this, output); }
@@ -334,17 +334,13 @@ class SimNode : private server::ReplicaIo {
 
   NodeId id_;
   const NodeOptions options_;
-  NodeObserver* const observer_;
+  NodeObserver* observer_ = nullptr;
+  NodeListener* listener_ = nullptr;
   Rng rng_;
   SimClock clock_;
   SimDisk disk_;
   SimEnv env_;
-  bool had_database_ = false;
   uint64_t unsynced_losses_ = 0;
-  // The entries and results of an Apply during which the process ended.
-  std::pair<std::vector<Entry>, std::vector<store::ApplyResult>> interrupted_;
-  std::set<NodeId> removed_members_;
-  std::unique_ptr<wal::FirstStart> first_start_;
   std::unique_ptr<Process> process_;
 };
 

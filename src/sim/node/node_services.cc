@@ -1,4 +1,4 @@
-// The work of a node's threads for watches, leases and scans, and what its health is judged by.
+// The work of a node's threads for watches, leases and scans.
 #include <algorithm>
 #include <utility>
 
@@ -50,22 +50,6 @@ void SimNode::WorkOnScans() {
   Answer answer{.request = result->request, .status = status};
   answer.scan = std::make_shared<const ScanResult>(*std::move(result));
   process_->answers.push_back(std::move(answer));
-}
-
-// Simulated work takes no time. A slow disk shows as work that the caller puts off.
-WorkDelays SimNode::SampleWork() {
-  const auto sample = [this](bool has_work, std::optional<server::Millis>& waited) {
-    if (has_work) waited = waited ? *waited + options_.replica.tick : server::Millis(0);
-    return waited.value_or(server::Millis(0));
-  };
-  WorkDelays delays;
-  delays.blocked_in(WorkKind::kLog) = sample(HasLogWork(), process_->log_waited);
-  delays.blocked_in(WorkKind::kApply) = sample(HasApplyWork(), process_->apply_waited);
-  if (process_->applying_reads) {
-    delays.blocked_in(WorkKind::kRead) = delays.blocked_in(WorkKind::kApply);
-  }
-  delays.oldest = std::ranges::max(delays.blocked);
-  return delays;
 }
 
 bool SimNode::RefuseIfStuck(uint64_t request) {

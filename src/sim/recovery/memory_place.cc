@@ -30,7 +30,8 @@ Status MemoryPlace::Read(const std::string& path, const backup::TakeBytes& take)
   RAFTKV_RETURN_IF_ERROR(hooks_.before_read());
   const auto file = files_.find(path);
   if (file == files_.end()) return {Code::kNotFound, path + " is missing"};
-  return take(file->second);
+  // `take` may wait, and the file may be deleted meanwhile.
+  return take(std::string(file->second));
 }
 
 StatusOr<std::vector<backup::StoredFile>> MemoryPlace::List(const std::string& folder,
@@ -57,7 +58,7 @@ StatusOr<std::vector<std::string>> MemoryPlace::Folders() {
 }
 
 Status MemoryPlace::Remove(const std::string& path) {
-  files_.erase(path);
+  if (files_.erase(path) > 0 && hooks_.on_removed) hooks_.on_removed(path);
   return Status::Ok();
 }
 

@@ -21,6 +21,7 @@ class MemoryPlace final : public backup::Place {
     std::function<Status()> before_read;
     // Gets each finished upload. The file appears only when Put is called, now or later.
     std::function<Status(const std::string& path, const std::string& bytes)> finish;
+    std::function<void(const std::string& path)> on_removed = nullptr;
   };
 
   explicit MemoryPlace(Hooks hooks) : hooks_(std::move(hooks)) {}

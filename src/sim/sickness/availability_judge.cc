@@ -1,6 +1,6 @@
 #include "sim/sickness/availability_judge.h"
 
-#include "sim/cluster.h"
+#include "sim/judges/checker.h"
 #include "sim/units.h"
 
 namespace raftkv::sim::sickness {
@@ -35,7 +35,7 @@ void AvailabilityJudge::Fail(NodeId node, const std::string& what) const {
 void AvailabilityJudge::OnAsked(NodeId node, uint64_t request, uint64_t now) {
   const bool is_bystander = !illness_.victim.none() && !illness_.hits_leader;
   if (HitsAll(illness_)) {
-    owed_[request] = {node, now + 5 * kSecond};
+    owed_[request] = {node, now + (illness_.part == Illness::Part::kProcessor ? 15 : 5) * kSecond};
   } else if (!illness_.Hits(node) && (is_bystander || now >= settles_at_)) {
     owed_[request] = {node, now + kSecond};
   }
@@ -60,7 +60,7 @@ void AvailabilityJudge::Check(const SimNode& node, uint64_t now, uint64_t leader
     Fail(owed_.begin()->second.node, "does not answer in time");
   }
   if (leaders > leaders_max_) Fail(id, "sees leadership flap");
-  if (NeedsElection(illness_) || (illness_.Hits(id) && illness_.delay_us == 0))
+  if (NeedsElection(illness_) || (illness_.victim == id && illness_.delay_us == 0))
     renewed_at_.erase(id);
   if (renewed_at_.contains(id) && now - renewed_at_[id] > kLeaseSeconds * kSecond) {
     Fail(id, "answers no renewal until its client gives up the lease");
@@ -73,6 +73,8 @@ void AvailabilityJudge::CheckVerdict(const SimNode& node, bool has_settled) cons
   bool is_right = true;
   if (illness_.part == Illness::Part::kNone) {
     is_right = !has_settled || health == server::Health();
+  } else if (illness_.part == Illness::Part::kProcessor) {
+    is_right = health == server::Health();
   } else if (illness_.victim != node.id() || illness_.part == Illness::Part::kBandwidth) {
     is_right = !health.is_sick();
   } else if (has_settled) {

@@ -8,9 +8,11 @@ namespace raftkv::sim::sickness {
 
 Illness DrawIllness(Rng* rng, uint64_t members, NodeId leader) {
   using Part = Illness::Part;
-  constexpr Part kParts[] = {Part::kLog,   Part::kLog,      Part::kLog,      Part::kApply,
-                             Part::kReads, Part::kOutgoing, Part::kIncoming, Part::kBandwidth};
+  constexpr Part kParts[] = {Part::kLog,      Part::kLog,       Part::kLog,
+                             Part::kApply,    Part::kReads,     Part::kOutgoing,
+                             Part::kIncoming, Part::kBandwidth, Part::kProcessor};
   Illness illness{.part = kParts[rng->Below(std::size(kParts))]};
+  if (illness.part == Part::kProcessor) return illness;
   const bool is_of_disk = illness.part <= Part::kReads;
   if (is_of_disk && rng->Percent(25)) {
     illness.delay_us = rng->Between(100, 700) * kMillisecond;
@@ -48,6 +50,8 @@ std::string ToString(const Illness& illness) {
       return "all messages from " + who + " are lost";
     case Illness::Part::kIncoming:
       return "all messages to " + who + " are lost";
+    case Illness::Part::kProcessor:
+      return "large writes keep every node busy";
     case Illness::Part::kBandwidth:
       return fmt::format("the link to {} carries {} bytes/s", who, illness.bytes_per_second);
   }

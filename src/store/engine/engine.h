@@ -151,6 +151,8 @@ class Engine {
   uint64_t log_memtable_bytes() const { return log_memtable_bytes_; }
   // Returns how far a read of a whole column family reads ahead. Each table of level 0 has a buffer.
   size_t readahead_bytes() const { return scan_buffers_bytes_ / 16; }
+  // Returns EngineOptions::env, which may be null.
+  rocksdb::Env* env() const { return env_; }
   // Takes effect at once, except for reads that have begun. Call KvStore::FitIndexToEngine next.
   void ResizeCaches(uint64_t block_cache_bytes, uint64_t buffers_bytes);
   // Flushes the memtables that are far above their new size, and waits for that.
@@ -245,6 +247,7 @@ class Engine {
   std::atomic<uint64_t> kv_memtable_bytes_{0};
   std::atomic<uint64_t> log_memtable_bytes_{0};
   uint64_t reserve_bytes_ = 0;
+  rocksdb::Env* env_ = nullptr;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a planner

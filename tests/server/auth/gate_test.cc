@@ -21,6 +21,7 @@
 #include "server/api/node_api.h"
 #include "server/eventually.h"
 #include "server/loop_node.h"
+#include "server/upkeep/member_record.h"
 
 namespace raftkv::server {
 namespace {
@@ -198,9 +199,10 @@ TEST_F(WholeApiTest, AnOldMemberDoesNotStopLeasesThatAreInUse) {
       store::EncodeCommand(store::CommandType::kMemberAttributes, 1, {}, old.SerializeAsString()),
       [&published](store::ApplyResult&&) { published.set_value(); });
   Await(published.get_future());
-  EXPECT_EQ(api_->cluster().FeatureLevel(), 1u);
+  EXPECT_EQ(CommonFeatureLevel(node_.loop().status().membership.get(), node_.store()), 1u);
   ASSERT_EQ(Call("/etcdserverpb.Lease/LeaseGrant", "TTL: 60", ""), "");
-  EXPECT_EQ(api_->cluster().FeatureLevel(), store::kFeatureLevelOfLeases);
+  EXPECT_EQ(CommonFeatureLevel(node_.loop().status().membership.get(), node_.store()),
+            store::kFeatureLevelOfLeases);
 }
 
 // Node 1, with authentication on, a user without rights, a lease that holds a key of root's, and an

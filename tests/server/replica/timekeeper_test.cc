@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/backup/backup_progress.h"
+#include "server/upkeep/fake_member.h"
 
 namespace raftkv::server {
 namespace {
@@ -21,6 +22,7 @@ class TimekeeperTest : public testing::Test {
     view_.voters = {NodeId(1), NodeId(2), NodeId(3)};
     view_.offset_ms = 0;
     view_.revision = 9;
+    view_.was_shared = true;
   }
 
   // Runs for five seconds. Member i + 1 has a clock that is `offsets[i]` ahead of the cluster's.
@@ -37,17 +39,15 @@ class TimekeeperTest : public testing::Test {
     }
   }
 
-  bool was_shared_ = true;
+  FakeMember local_;
   TimekeeperView view_;
   std::vector<store::ClockNote> notes_;
-  Timekeeper keeper_{NodeId(1),
-                     {nullptr,
-                      [this](const auto& note, Term, const auto& done) {
-                        notes_.push_back(note);
-                        view_.offset_ms = note.offset_ms;
-                        done(Status::Ok());
-                      },
-                      [this] { return was_shared_; }}};
+  Timekeeper keeper_{&local_,
+                     [this](const store::ClockNote& note, Term, const LocalMember::Done& done) {
+                       notes_.push_back(note);
+                       view_.offset_ms = note.offset_ms;
+                       done(Status::Ok());
+                     }};
 };
 
 TEST_F(TimekeeperTest, TheCalendarIsSharedOnceWhenTheLastMemberIsUpgraded) {
@@ -62,7 +62,7 @@ TEST_F(TimekeeperTest, ANewLeaderSharesTheCalendarOnlyIfNobodyHas) {
   view_.can_share = true;
   Run({0, 0, 0});
   EXPECT_TRUE(notes_.empty());
-  was_shared_ = false;
+  view_.was_shared = false;
   view_.term = view_.term_start.term = Term(3);
   Run({0, 0, 0});
   EXPECT_EQ(notes_.size(), 1u);
@@ -84,6 +84,20 @@ TEST_F(TimekeeperTest, AStepOfAllClocksHoldsFromWhenTheyWereLastRight) {
   Run({0, 0, 0});
   Run({-9000, -9000, -9000});
   EXPECT_EQ(notes_, (std::vector<store::ClockNote>{{-9000, 9, Index()}}));
+}
+
+TEST_F(TimekeeperTest, AFollowerTellsEachNewLeaderItsClockAtOnce) {
+  std::vector<NodeId> told;
+  local_.on_notes = [&told](NodeId to, const peer::v1::Notes& notes) {
+    EXPECT_EQ(notes.wall_ms(), 1234);
+    told.push_back(to);
+  };
+  view_.wall_ms = 1234;
+  for (const NodeId leader : {NodeId(2), NodeId(2), NodeId(3)}) {
+    view_.leader = leader;
+    keeper_.Step(view_);
+  }
+  EXPECT_EQ(told, (std::vector<NodeId>{NodeId(2), NodeId(3)}));
 }
 
 TEST(BackupProgressTest, KeepsTheLogUpToALimitAndAgainOnceTheBackupGoesOn) {

@@ -1,0 +1,145 @@
+#include "server/upkeep/member_record.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "common/errors/reason.h"
+#include "common/log.h"
+#include "common/random_id.h"
+#include "datadir/history_record.h"
+#include "store/records/shared_calendar.h"
+
+namespace raftkv::server {
+
+uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& state) {
+  if (membership == nullptr) return 1;
+  const std::set<NodeId> members = membership->All();
+  uint32_t level = store::kFeatureLevel;
+  for (const etcdserverpb::Member& member : state.Members()) {
+    if (!members.contains(NodeId(member.id()))) continue;
+    level = std::min(level, std::max<uint32_t>(member.feature_level(), 1));
+  }
+  // Once there were leases, they must be able to end. Once there were users, every write may name
+  // its user. A member that can't apply such commands has stopped, and must not hold up the others.
+  const store::AppliedRecord applied = state.applied();
+  if (applied.leases_granted > 0) level = std::max(level, store::kFeatureLevelOfLeases);
+  if (applied.auth_revision > 1) level = std::max(level, store::kFeatureLevelOfAuth);
+  return level;
+}
+
+void MemberRecord::UpdateFeatureLevel() {
+  const MutexLock lock(&level_mutex_);
+  member_->SetFeatureLevel(CommonFeatureLevel(member_->status().membership.get(), *store_));
+}
+
+etcdserverpb::Member MemberRecord::OwnAttributes() const {
+  etcdserverpb::Member self;
+  self.set_id(identity_.id.value());
+  self.set_name(options_.name);
+  self.set_feature_level(store::kFeatureLevel);
+  for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
+  if (ClusterHistory history = identity_.history->Get(); !history.id.none()) {
+    if (history.origin == HistoryOrigin::kRestored) history.id_holders = {identity_.id};
+    self.set_history(EncodeClusterHistory(history));
+  }
+  return self;
+}
+
+void MemberRecord::PublishClock(const store::ClockNote& note, Term term,
+                                std::function<void(Status)> done) {
+  etcdserverpb::Member self = OwnAttributes();
+  // Otherwise this would overwrite the id before the others have seen it.
+  if (term == naming_term_ && self.history().empty()) self.set_history(proposed_history_);
+  self.set_clock_note(store::EncodeClockNote(note));
+  if (member_->feature_level() >= store::kFeatureLevelOfSharedCalendar) {
+    store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
+  }
+  member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), term,
+                   std::move(done));
+}
+
+void MemberRecord::PublishAttributes() {
+  if (publishing_.exchange(true)) return;
+  // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
+  const auto publish = [this](const Status& caught_up) {
+    executor_->RunSoon([this, caught_up] {
+      caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
+    });
+  };
+  if (!identity_.history->Get().id.none()) return publish(Status::Ok());
+  // This member may have named the history before a restart, and must not overwrite that.
+  member_->ReadBarrier(publish);
+}
+
+bool MemberRecord::IsStored(const etcdserverpb::Member& attributes) const {
+  return std::ranges::any_of(store_->Members(), [&attributes](etcdserverpb::Member member) {
+    member.clear_clock_note();
+    return member.SerializeAsString() == attributes.SerializeAsString();
+  });
+}
+
+void MemberRecord::PublishUnlessStored() {
+  LearnHistory();
+  const etcdserverpb::Member self = OwnAttributes();
+  if (IsStored(self)) {
+    publishing_ = false;
+    return;
+  }
+  member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), Term(),
+                   [this, had_id = !self.history().empty()](const Status& status) {
+                     if (!status.ok()) return PublishAgainUnlessStopped(status);
+                     publishing_ = false;
+                     if (!had_id && !identity_.history->Get().id.none()) PublishAttributes();
+                   });
+}
+
+// Publishing is idempotent, so any failure is worth another try.
+void MemberRecord::PublishAgainUnlessStopped(const Status& status) {
+  publishing_ = false;
+  if (status.reason() != Reason::kStopped) PublishAttributes();
+}
+
+// The id is unique because only a leader that has seen none proposes one, and only in its own term.
+void MemberRecord::NameHistory(Term term) {
+  ClusterHistory history = identity_.history->Get();
+  if (!history.id.none() || naming_ || publishing_ ||
+      member_->feature_level() < store::kFeatureLevelOfHistories) {
+    return;
+  }
+  const std::vector<etcdserverpb::Member> published = store_->Members();
+  if (datadir::PublishedHistory(identity_.cluster_id, published)) return;
+  const Membership applied =
+      store_->Configuration().value_or(member_->data().recovered.log.membership);
+  // A voter that has yet to publish may have an id, if an older version founded the cluster with it.
+  const bool have_all_published = std::ranges::all_of(applied.voters, [&published](NodeId id) {
+    return std::ranges::count(published, id.value(), &etcdserverpb::Member::id) > 0;
+  });
+  if (history.origin == HistoryOrigin::kAdopted && !have_all_published) return;
+  etcdserverpb::Member self = OwnAttributes();
+  if (!IsStored(self)) return;
+  if (std::exchange(naming_term_, term) != term) {
+    history.id = HistoryId(RandomId());
+    proposed_history_ = EncodeClusterHistory(history);
+  }
+  self.set_history(proposed_history_);
+  naming_ = true;
+  member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), term,
+                   [this](const Status& /*status*/) { naming_ = false; });
+}
+
+void MemberRecord::LearnHistory() {
+  if (ClusterHistory known = identity_.history->Get(); !known.id.none()) {
+    if (known.origin != HistoryOrigin::kRestored) return;
+    datadir::AddIdHolders(store_->Members(), &known);
+    return identity_.history->Set(std::move(known));
+  }
+  const auto named = datadir::PublishedHistory(identity_.cluster_id, store_->Members());
+  if (!named) return;
+  identity_.history->Set(*named);
+  LogInfo("this cluster has {}", DescribeHistory(*named));
+  // The id must outlive the record of the member that gave it.
+  PublishAttributes();
+}
+
+}  // namespace raftkv::server

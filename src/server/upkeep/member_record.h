@@ -1,0 +1,66 @@
+// Publishes a member's record through the log: its name, client URLs and feature level, the id of the
+// cluster history, and notes for the calendar. It also acts on the other members' records.
+#pragma once
+
+#include <atomic>
+#include <string>
+
+#include "common/machine/mutex.h"
+#include "server/view/executor.h"
+#include "server/view/local_member.h"
+
+namespace raftkv::server {
+
+// Returns the lowest feature level (store/records/command.h) that a member of `membership`, which may
+// be null, has published. Members that have never run in this cluster don't count, because otherwise
+// no lease could be granted until a newly added member starts. The result is never below the level of
+// the features that were already used.
+uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& state);
+
+// All functions are thread-safe and don't block.
+class MemberRecord {
+ public:
+  // All arguments must outlive this object.
+  MemberRecord(const ServerOptions& options, LocalMember* member, Executor* executor)
+      : options_(options),
+        identity_(member->identity()),
+        member_(member),
+        executor_(executor),
+        store_(member->state()) {}
+
+  // Gives the common level to the member, which refuses the commands of higher levels.
+  void UpdateFeatureLevel();
+
+  // Publishes the record, unless that was done before. Call it after each leader change; it tries until
+  // it succeeds or the node stops.
+  void PublishAttributes();
+  // Publishes it again with `note`, if this member still leads in `term`.
+  void PublishClock(const store::ClockNote& note, Term term, LocalMember::Done done);
+
+  // Gives an id to a history that has none, once all members know of histories. Call it regularly
+  // while this member leads in `term` and has applied the entries of all earlier terms, on the
+  // thread that calls PublishClock.
+  void NameHistory(Term term);
+  // Adopts the id that a leader has given to the history. Call it after members have published.
+  void LearnHistory();
+
+ private:
+  etcdserverpb::Member OwnAttributes() const;
+  bool IsStored(const etcdserverpb::Member& attributes) const;
+  void PublishUnlessStored();
+  void PublishAgainUnlessStopped(const Status& status);
+
+  const ServerOptions& options_;
+  const MemberIdentity& identity_;
+  LocalMember* const member_;
+  Executor* const executor_;
+  const store::KvStore* const store_;
+  Mutex level_mutex_;  // so that an older level never overwrites a newer one
+  std::atomic<bool> publishing_{false};
+  // The history with the id that this member has proposed in `naming_term_`.
+  std::string proposed_history_;
+  Term naming_term_;
+  std::atomic<bool> naming_{false};
+};
+
+}  // namespace raftkv::server

@@ -1,0 +1,111 @@
+// What the product's Starter, Supervisor and jobs see of a simulated machine.
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "backup/histories.h"
+#include "server/snapshot/backup.h"
+#include "sim/host/host.h"
+#include "sim/judges/backup_judge.h"
+
+namespace raftkv::sim {
+
+StatusOr<std::optional<start::Flags>> Host::ClaimDirectory() {
+  if (truth_) RAFTKV_RETURN_IF_ERROR(server::RemoveCheckpoints(flags.data_dir, node.env()));
+  return std::optional(flags);
+}
+
+Status Host::AnswerFounders(const wal::FirstStart* record) {
+  process_->founder = record;
+  return Status::Ok();
+}
+
+StatusOr<std::vector<std::string>> Host::ListBackups() {
+  start::Urls urls;
+  for (const start::ClusterMember& member : flags.members) urls.push_back(member.peer_urls.front());
+  return backup::FindBackupsOf(world_->backups->place(), flags.cluster, urls);
+}
+
+StatusOr<backup::Place*> Host::ReachBackup() { return world_->backups->place(); }
+
+void Host::OnDecision(const start::Decision& decision) {
+  if (std::exchange(process_->traced_decision, decision.why) == decision.why) return;
+  world_->Trace(fmt::format("{}: {}: {}", name_, ActionName(decision.action), decision.why));
+}
+
+start::MemberView Host::View() const {
+  const server::ReplicaStatus raft = status();
+  std::optional<uint64_t> cluster_ms;
+  if (raft.clock.known()) cluster_ms = raft.clock.Read(process_->executor.Now());
+  return {history(),   *raft.membership, raft.leader, raft.first, {raft.last, raft.last_term},
+          raft.commit, raft.held_by_all, cluster_ms};
+}
+
+bool Host::ConfirmMajority() {
+  const server::Reply<Status> reply(&process_->executor);
+  node.ReadBarrier(reply);
+  return reply.Wait(std::chrono::seconds(2)) == Status::Ok();
+}
+
+void Host::TransferLeadership(NodeId to) {
+  Later(0, [this, to] { node.TransferLeadership(to); });
+}
+
+void Host::Defragment() {
+  if (!runs() || std::exchange(process_->is_defragmenting, true)) return;
+  process_->admin->Post([this] {
+    const Status status = process_->jobs->merges().Defragment([] { return false; });
+    process_->is_defragmenting = false;
+    if (!status.ok() && status.code() != Code::kResourceExhausted &&
+        world_->plan().HasOnly(Fault::kFilling))
+      throw Violation(status.ToString());
+  });
+}
+
+// --- The jobs -------------------------------------------------------------------------------------
+
+void Host::CutLog(Index index) {
+  world_->Count(Job::kLogCut);
+  world_->backups->OnCut(*this, index);
+  node.Post([index](server::Replica& replica) { replica.CutLog(index); });
+}
+
+void Host::ReadBarrier(Done done) {
+  // The backup's thread may be slow to go on, and by then another node may lead.
+  const uint64_t delay_us =
+      world_->Strikes(Fault::kBackup, 10) ? world_->RngOf(Fault::kBackup).Below(5 * kSecond) : 0;
+  const auto ready = [this, delay_us, done = std::move(done)](const Status& passed) {
+    Later(delay_us, std::bind_front(done, passed));
+  };
+  node.Post([this, ready](server::Replica& replica) { replica.Read({ready, node.Deadline()}); });
+}
+
+void Host::Propose(store::CommandType type, const std::string& body, Term only_in, Done done) {
+  if (type == store::CommandType::kAlarm) CheckAlarm(body);
+  if (type == store::CommandType::kCompact) world_->Count(Job::kCompaction);
+  if (!only_in.none()) world_->Count(Job::kClockNote);
+  server::ReplicaWrite write{
+      .command = EncodeOwn(type, body), .deadline = node.Deadline(), .only_in = only_in};
+  write.id = store::CommandRequestId(write.command);
+  write.done = [done = std::move(done)](const store::ApplyResult& result) { done(result.status); };
+  node.Post([write](server::Replica& replica) { replica.Write(write); });
+}
+
+void Host::CheckAlarm(const std::string& body) const {
+  etcdserverpb::AlarmRequest alarm;
+  (void)alarm.ParseFromString(body);
+  if (alarm.alarm() == etcdserverpb::NOSPACE) return world_->Count(Job::kSpaceAlarm);
+  for (const auto& other : world_->hosts) {
+    if (other->cluster() != cluster() || other->node.id() != NodeId(alarm.memberid())) continue;
+    if (other->truth_->is_damaged() || other->truth_->had_read_error || other->HasDiskFault())
+      continue;
+    throw Violation(name_ + " calls the intact data of " + other->name_ + " corrupt");
+  }
+}
+
+server::MemberProgress Host::progress() const {
+  return {scheduler().apply_us(), data().recovered.log_store->deleted_to(),
+          process_->snapshots_under_way > 0, process_->snapshots_delivered};
+}
+
+}  // namespace raftkv::sim

@@ -1,0 +1,35 @@
+// Describes a data directory, and what the simulator knows of it but the product does not.
+#pragma once
+
+#include "sim/judges/checker.h"
+#include "sim/machine/disk.h"
+
+namespace raftkv::sim {
+
+class Cluster;
+
+// Holds the truth about one database. It moves with the volume.
+struct Truth {
+  int site = 0;                 // where it was made
+  bool must_not_found = false;  // `auto` or a restore has made it while there was a backup
+  Cluster* cluster = nullptr;   // null until it has run
+  uint64_t run = 0;  // names the run that has left it as it is; 0 after damage, or in a copy
+  Shadow log;        // at the end of that run
+  SimDisk::Copy older_copy;
+
+  bool is_rotten = false;        // bits have flipped, or files are gone
+  bool has_lost_tail = false;    // it has gone back in time
+  bool had_read_error = false;   // the member may rightly believe that it is damaged
+  bool is_given_up = false;      // by `member heal`
+  bool keeps_revisions = false;  // a `recover` has asked for that
+
+  bool is_damaged() const { return is_rotten || has_lost_tail; }
+};
+
+// Holds a data directory that is not mounted.
+struct Volume {
+  SimDisk::Copy files;
+  Truth truth;
+};
+
+}  // namespace raftkv::sim

@@ -1,0 +1,112 @@
+#include "sim/judges/history_judge.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "sim/judges/backup_judge.h"
+
+namespace raftkv::sim {
+namespace {
+
+bool WasOnlyVoter(const wal::RecoveredLog& log, Index index, NodeId id) {
+  Membership members = log.membership;
+  for (const auto& config : log.configs) {
+    if (config.index <= index) members = config.membership;
+  }
+  return members.voters == std::set{id} && !members.IsJoint();
+}
+
+}  // namespace
+
+void HistoryJudge::OnOpened(const Host& host, const datadir::Directory& directory, Truth* data) {
+  const datadir::Recovered& found = directory.recovered;
+  const NodeId id = directory.engine->identity().node;
+  // Unless the database is as the member's last run has left it, its log is not known.
+  const auto has_changed = [&](Cluster* cluster) {
+    const auto last = last_runs_.find({cluster, id});
+    if (last == last_runs_.end() || last->second == data->run) return false;
+    cluster->checker.OnDamaged(id);
+    return true;
+  };
+  if (!clusters_.contains(found.history.id)) {
+    has_changed(data->cluster);
+    clusters_.emplace(found.history.id, Begin(host, directory, *data));
+  }
+  Cluster* const cluster = clusters_.at(found.history.id).get();
+  if (has_changed(cluster) && data->cluster == nullptr && found.log.membership.IsVoter(id)) {
+    throw Violation(host.name() + " begins again under its id, and has forgotten its promises");
+  }
+  if (data->cluster != cluster) data->older_copy.clear();
+  data->cluster = cluster;
+  data->run = last_runs_[{cluster, id}] = world_->NewId();
+}
+
+std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Directory& directory,
+                                             const Truth& data) {
+  const datadir::Recovered& found = directory.recovered;
+  const store::NodeIdentity& identity = directory.engine->identity();
+  auto cluster = std::make_unique<Cluster>(world_, data.site, found.log.membership);
+  // A crash may have kept the nearest ancestors from ever running.
+  const auto branch = std::ranges::find_if(
+      found.history.ancestors,
+      [this](const HistoryBranch& each) { return clusters_.contains(each.id); });
+  if (branch == found.history.ancestors.end()) {
+    if (data.must_not_found)
+      throw Violation(host.name() + " begins an empty cluster although it has a backup");
+    return cluster;
+  }
+  Cluster& parent = *clusters_.at(branch->id);
+  cluster->root = parent.root;
+  const store::AppliedRecord applied = found.kv_store->applied();
+  if (!branch->is_recovery) {
+    world_->backups->OnRestored(host, parent.checker.LastWrite(branch->position.index));
+    cluster->checker.ContinueRestored(parent.checker, branch->position.index, applied);
+    return cluster;
+  }
+  const bool has_left = !WasOnlyVoter(found.log, branch->position.index, identity.node);
+  if (has_left && identity.cluster == branch->cluster) {
+    throw Violation(host.name() + " is a cluster of its own under the old cluster's id");
+  }
+  parent.checker.SettleInterrupted(host.node, identity.node, applied.position);
+  cluster->checker.ContinueRecovered(parent.checker, identity.node, found,
+                                     has_left && !data.keeps_revisions);
+  return cluster;
+}
+
+void HistoryJudge::OnRecovering(const Truth& survivor) {
+  if (survivor.cluster != nullptr) given_up_to_[survivor.cluster->root] = world_->NewId();
+}
+
+void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
+                              const std::vector<const Cluster*>& witnesses) {
+  if (data.is_given_up) return;
+  for (const auto& [id, position] : data.cluster->checker.writes()) {
+    const auto keeps = [write = id](const Cluster* other) {
+      return other->checker.writes().contains(write);
+    };
+    if (id <= given_up_to_[data.cluster->root] || !acknowledged_.contains(id) ||
+        !data.log.Holds(position) || std::ranges::any_of(witnesses, keeps)) {
+      continue;
+    }
+    throw Violation(
+        fmt::format("{} sets the acknowledged write {} aside unasked, for a cluster that lacks it",
+                    host.name(), id));
+  }
+}
+
+void HistoryJudge::CheckHealing(const Membership& before, const Membership& after, NodeId fresh,
+                                NodeId running) {
+  if (!after.Contains(fresh))
+    throw Violation("a node is healed under its id, but has forgotten its promises");
+  if (after.IsVoter(fresh))
+    throw Violation("a healed node counts for the quorum before it has any data");
+  const auto healing = static_cast<size_t>(std::ranges::count_if(
+      after.learners, [&after](NodeId id) { return after.info.at(id).promote; }));
+  if (before.IsVoter(running) && healing >= after.voters.size()) {
+    throw Violation(fmt::format("{} members are healed at once, and only {} have data and a vote",
+                                healing, after.voters.size()));
+  }
+}
+
+}  // namespace raftkv::sim

@@ -1,0 +1,102 @@
+#include "sim/simulation.h"
+
+#include <algorithm>
+
+#include "sim/judges/backup_judge.h"
+
+namespace raftkv::sim {
+namespace {
+
+// This leaves time for twenty elections, and for leases to end.
+constexpr uint64_t kPatienceUs = 120 * kSecond;
+
+}  // namespace
+
+void Simulation::Run() {
+  const Plan& plan = world_.plan();
+  faults_.Start();
+  sickness_.Start();
+  filler_.Start();
+  story_.Play();
+  world_.is_calm = false;
+  const auto has_had_enough = [&] {
+    return world_.summary.steps >= plan.steps &&
+           (!plan.is_preset || (sickness_.is_done() && filler_.is_done()));
+  };
+  world_.RunUntil(has_had_enough, 7200 * kSecond);
+
+  faults_.Calm();
+  site_.SwitchOn();
+  site_.SetWriting(true);
+  if (!MayNeedOperator()) AwaitService();
+  CheckStates();  // What has rotted where nobody has looked yet is found now.
+  site_.Repair();
+  if (plan.of(Fault::kLostMajority) > 0 && site_.size() > 1) story_.RecoverFromLostMajority();
+  AwaitRest();
+  CheckStates();
+  CheckDisks();
+}
+
+// After changes of the membership, a minority of the machines may be a majority of the voters.
+bool Simulation::MayNeedOperator() const {
+  return world_.plan().of(Fault::kMembership) > 0 && std::ranges::any_of(site_, &Host::is_at_risk);
+}
+
+// Without any help, writes must succeed again, and all members must catch up. Those whose disks have
+// lost data are excused if they say so, unless they can heal.
+void Simulation::AwaitService() {
+  const auto serves = [this, since = world_.now()] {
+    const Host* const leader = site_.Leader();
+    if (leader == nullptr || site_.acknowledged_at() <= since) return false;
+    const Membership& members = leader->node.core().membership();
+    return std::ranges::all_of(members.All(), [&](NodeId id) {
+      const Host& host = *world_.HostAt(members.info.at(id).peer_urls.front());
+      const bool is_rotten = host.truth() != nullptr && host.truth()->is_rotten;
+      if (host.is_at_risk && !host.runs() && (is_rotten || !host.flags.heals)) return true;
+      return bad_days::Site::HasCaughtUp(host, *leader) &&
+             (members.IsVoter(id) || !members.info.at(id).promote);
+    });
+  };
+  world_.RunFor(kSecond);
+  if (!world_.RunUntil(serves, kPatienceUs))
+    throw Stuck("the cluster does not recover after the faults have stopped:" + site_.ToString());
+}
+
+void Simulation::AwaitRest() {
+  site_.SetWriting(false);
+  std::string unfinished = "there is no leader";
+  const auto rests = [&] {
+    const Host* const leader = site_.Leader();
+    if (leader == nullptr) return false;
+    leader->cluster()->StopClients();
+    unfinished = leader->cluster()->Unfinished();
+    if (world_.backups->IsBehind(*leader->cluster())) unfinished = "the backup is behind";
+    return unfinished.empty() && std::ranges::all_of(site_, [leader](const Host* host) {
+             return bad_days::Site::HasCaughtUp(*host, *leader);
+           });
+  };
+  if (!world_.RunUntil(rests, kPatienceUs))
+    throw Stuck("the cluster does not come to rest: " + unfinished + ";" + site_.ToString());
+}
+
+void Simulation::CheckStates() {
+  for (Host* host : site_) {
+    if (!host->runs()) continue;
+    host->Do([host] {
+      host->cluster()->checker.CheckState(host->node);
+      host->cluster()->checker.CompareHash(host->node);
+    });
+  }
+}
+
+// The power goes everywhere at once, which shows what is on the disks without what is in memory.
+void Simulation::CheckDisks() {
+  for (Host* host : site_) host->Crash(CrashKind::kPower, 0);
+  for (Host* host : site_) {
+    if (!world_.RunUntil([host] { return host->runs(); }, kPatienceUs))
+      throw Stuck(host->name() + " does not start again");
+    host->Do([host] { host->cluster()->checker.CheckLog(host->node); });
+  }
+}
+
+}  // namespace raftkv::sim
