@@ -46,13 +46,34 @@ Membership AloneIn(Membership members, NodeId self, const std::vector<std::strin
   return members;
 }
 
-std::string RaiseCommand(const Recovered& recovered, const ForceOptions& options,
-                         uint64_t stamp_ms) {
-  // An entry that is not applied yet nearly always makes one revision at most.
+// Estimates the revision at the end of the log. Except for a raise, an entry nearly always makes one
+// revision at most.
+StatusOr<int64_t> LastRevision(const Recovered& recovered) {
+  constexpr uint64_t kReadBytes = 1 << 20;
   const store::AppliedRecord applied = recovered.kv_store->applied();
-  const auto unapplied = static_cast<int64_t>(recovered.log.last - applied.position.index);
+  int64_t revision = applied.revision;
+  for (Index next = applied.position.index + 1; next <= recovered.log.last;) {
+    std::vector<Entry> entries;
+    RAFTKV_RETURN_IF_ERROR(
+        recovered.log_store->Read(next, recovered.log.last, kReadBytes, &entries));
+    next = next + entries.size();
+    for (const Entry& entry : entries) {
+      ++revision;
+      if (entry.kind != EntryKind::kCommand) continue;
+      RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(entry.bytes()));
+      raftkvpb::RaiseCommand raise;
+      if (command.type == store::CommandType::kRaiseRevision &&
+          raise.ParseFromString(std::string(command.body))) {
+        revision = std::max(revision, raise.revision());
+      }
+    }
+  }
+  return revision;
+}
+
+std::string RaiseCommand(int64_t last_revision, const ForceOptions& options, uint64_t stamp_ms) {
   raftkvpb::RaiseCommand raise;
-  raise.set_revision(store::RevisionToGoOnAt(applied.revision + unapplied, options.now));
+  raise.set_revision(store::RevisionToGoOnAt(last_revision, options.now));
   std::string command =
       store::EncodeCommand(store::CommandType::kRaiseRevision, options.new_cluster.value(), {},
                            raise.SerializeAsString(), store::Caller());
@@ -142,7 +163,8 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
     RAFTKV_RETURN_IF_ERROR(LeaveCluster(engine, survivor, options.new_cluster, &batch));
     RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(*recovered));
     if (!options.keeps_revisions && !Mutated(Mutation::kRevisionNotRaised)) {
-      append(EntryKind::kCommand, RaiseCommand(*recovered, options, stamp_ms));
+      RAFTKV_ASSIGN_OR_RETURN(const int64_t last_revision, LastRevision(*recovered));
+      append(EntryKind::kCommand, RaiseCommand(last_revision, options, stamp_ms));
     }
   }
   task.last = task.entries.back().position();
