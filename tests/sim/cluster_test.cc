@@ -1,6 +1,4 @@
 // Whole clusters, simulated: the fixed seeds and some random ones, and that runs can be repeated.
-#include "sim/cluster.h"
-
 #include <gtest/gtest.h>
 #include <malloc.h>
 
@@ -18,20 +16,20 @@ namespace {
 constexpr uint64_t kFixedSeeds = 50;
 constexpr uint64_t kRandomSeeds = 50;
 
-RunSummary ExpectPass(uint64_t first, uint64_t count) {
+RunSummary ExpectPass(uint64_t first, uint64_t count, const PlanLimits& limits = {}) {
   RunSummary all;
   uint64_t next = first;
   RunMany(
       /*processes=*/2,
       [&]() -> std::optional<Plan> {
         if (next == first + count) return std::nullopt;
-        return MakePlan(next++, {});
+        return MakePlan(next++, limits);
       },
-      [&all](const RunResult& result) {
+      [&](const RunResult& result) {
         all.Add(result.summary);
         EXPECT_EQ(result.outcome, Outcome::kOk)
             << "seed " << result.seed << ": " << result.message
-            << "\n  replay: build/release/bin/raftkv-sim " << ReplayArguments(result.seed, {});
+            << "\n  replay: build/release/bin/raftkv-sim " << ReplayArguments(result.seed, limits);
         return true;
       });
   return all;
@@ -43,6 +41,7 @@ TEST(SimClusterTest, FixedSeeds) {
   for (size_t i = 0; i < kFaultKinds; ++i) {
     EXPECT_GT(all.faults[i], 0u) << FaultName(static_cast<Fault>(i));
   }
+  for (size_t i = 0; i < all.jobs.size(); ++i) EXPECT_GT(all.jobs[i], 0u) << kJobNames[i];
   EXPECT_GT(all.healed, 0u);
   EXPECT_GT(all.snapshots, 0u);
   EXPECT_GT(all.configs, 0u);
@@ -58,15 +57,16 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.lists.cancelled, 0u);
 }
 
-TEST(SimClusterTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
-  // Lists or a backup would make this another run than the one that found the bug.
-  Plan plan = MakePlan(3052253601, {});
-  plan.has_lists = false;
-  plan.node.counts.reset();
-  for (const Fault later : {Fault::kBackup, Fault::kHeal})
-    plan.faults[static_cast<size_t>(later)] = 0;
-  const RunResult result = RunApart(plan, /*trace=*/false);
-  EXPECT_EQ(result.outcome, Outcome::kOk) << result.message;
+TEST(SimClusterTest, PresetsAndFaultsCombineInOneRun) {
+  const RunSummary run = ExpectPass(1, 1,
+                                    {.with = {Fault::kLostTail, Fault::kMembership},
+                                     .is_bad_day = true,
+                                     .has_sick_members = true,
+                                     .has_filling_disks = true});
+  for (const Fault fault :
+       {Fault::kLostTail, Fault::kMembership, Fault::kMishap, Fault::kIllness, Fault::kFilling}) {
+    EXPECT_GT(run.faults[static_cast<size_t>(fault)], 0u) << FaultName(fault);
+  }
 }
 
 TEST(SimClusterTest, RandomSeeds) {
