@@ -133,6 +133,7 @@ def test_a_stop_under_writes_leaves_all_of_them_in_the_backup(make_cluster, stor
 
 @pytest.mark.perf
 @pytest.mark.best_of_five
+@pytest.mark.asan
 def test_a_stop_says_what_a_hanging_place_lacks(make_cluster):
     with S3Mock() as store:
         cluster = make_cluster(1, **QUICK)

@@ -157,6 +157,18 @@ def test_a_member_is_healed_by_one_command_or_by_itself(make_cluster):
     assert node.process.wait(60) == 1 and "on purpose" in node.log_text()
 
 
+@pytest.mark.asan
+def test_a_damaged_member_heals_without_any_command(make_cluster) -> None:
+    cluster = make_cluster(3, heal="true", **STEADY).start()
+    state, node = fill(cluster, 2), cluster.follower()
+    old_id = node.status().header.member_id
+    node.stop()
+    (node.db_dir / "CURRENT").unlink()
+    wait_votes(node.start())
+    assert values(node) == state and node.status().header.member_id != old_id
+    assert len(list(node.data_dir.glob("set-aside.*/db"))) == 1
+
+
 def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     ca = Authority(tmp_path / "ca")
     certificate = ca.issue("member")

@@ -155,6 +155,7 @@ def test_a_full_disk_only_delays_it(make, tmp_path):
         subprocess.run(["umount", "--lazy", n2.data_dir], check=True)
 
 
+@pytest.mark.asan
 def test_a_wrong_key_gives_neither_an_older_state_nor_an_empty_one(make, tmp_path):
     for name in "ab":
         (tmp_path / name).write_text(os.urandom(32).hex())

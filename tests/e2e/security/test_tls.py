@@ -101,6 +101,7 @@ def shown(certificate):
     return ssl.PEM_cert_to_DER_cert(certificate.cert.read_text())
 
 
+@pytest.mark.asan
 def test_all_kinds_of_clients_use_one_port(start, ca):
     me = ca.issue("me")
     node = start(ca.issue("server"), trusted_ca_file=ca.cert, client_cert_auth="true")
@@ -262,6 +263,7 @@ class Visitors(Background):
         wait_until(lambda: self.count >= goal, "more connections were made")
 
 
+@pytest.mark.asan
 def test_files_are_replaced_while_clients_come(start, ca, tmp_path):
     me, other = ca.issue("me"), ca.issue("other")
     server, renewed = ca.issue("server"), ca.issue("renewed")

@@ -131,6 +131,7 @@ def test_a_running_cluster_changes_over_member_by_member(make_cluster, ca):
     assert_below(pause.seconds, 5, "seconds without a write", loose=20)
 
 
+@pytest.mark.asan
 def test_a_member_with_anothers_certificate_is_refused(make_cluster, ca):
     cluster = make_cluster(3)
     start_with_tls(cluster, ca)
