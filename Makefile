@@ -169,7 +169,9 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
 	@scripts/build release raftkv-sim
 	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 2 }') --jobs 0 --shrink
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 4 }') --jobs 0 --bad-days
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --bad-days
+	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --bad-days \
+	  --sick-members --filling-disks --with lost-tail membership
 	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --sick-members
 	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --filling-disks
 

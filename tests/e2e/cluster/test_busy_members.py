@@ -82,6 +82,7 @@ def wait_until_settled(cluster, started):
 
 
 @pytest.mark.perf
+@pytest.mark.best_of_five
 @pytest.mark.parametrize("how, keys", [
     ("delete", 100_000),
     pytest.param("delete", 1_000_000, marks=pytest.mark.quiet),

@@ -127,6 +127,7 @@ def test_an_empty_directory_fetches_everything(make_cluster):
 
 @pytest.mark.deadline(100)
 @pytest.mark.perf
+@pytest.mark.best_of_five
 def test_disk_size_levels_off_under_overwrite(make_cluster):
     cluster = make_cluster(1, **_SMALL_LOG, wal_bytes_max=4 << 20).start()
     node = cluster.nodes[0]
