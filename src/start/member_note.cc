@@ -55,9 +55,11 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
   }
   StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
   if (!history.ok()) return std::nullopt;
-  std::optional<int64_t> clock_ahead_ms;
+  std::optional<int64_t> clock_ahead_ms, ahead_of_stamps_ms;
   if (uint64_t ahead = 0; ConsumeVarint(&body, &ahead))
     clock_ahead_ms = static_cast<int64_t>(ahead);
+  if (uint64_t ahead = 0; ConsumeVarint(&body, &ahead))
+    ahead_of_stamps_ms = static_cast<int64_t>(ahead);
   return MemberNote{*std::move(history),
                     NodeId(member),
                     static_cast<int64_t>(worked_ms),
@@ -65,7 +67,8 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
                     {Index(index), Term(term)},
                     may_be_given_up != 0,
                     static_cast<int64_t>(met_ms),
-                    clock_ahead_ms};
+                    clock_ahead_ms,
+                    ahead_of_stamps_ms};
 }
 
 Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env) {
@@ -79,6 +82,8 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   bytes.push_back(static_cast<char>(note.may_be_given_up));
   AppendVarint(&bytes, static_cast<uint64_t>(note.met_recovery_ms));
   if (note.clock_ahead_ms) AppendVarint(&bytes, static_cast<uint64_t>(*note.clock_ahead_ms));
+  if (note.clock_ahead_ms && note.ahead_of_stamps_ms)
+    AppendVarint(&bytes, static_cast<uint64_t>(*note.ahead_of_stamps_ms));
   Seal(kMemberNoteFile, &bytes);
   return store::ReplaceFile(data_dir + "/" + kMemberNoteFile, bytes, env);
 }
@@ -102,8 +107,10 @@ void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition
   standing->worked_ms = std::max(standing->worked_ms, note.worked_ms);
   if (position.index.none()) return;
   if (datadir::IsAtLeastAsGood(position, standing->last_write)) standing->last_write = position;
-  const int64_t written_ms =
+  int64_t written_ms =
       TimeOfEntry(recovered, position.index, stamp_ms) + note.clock_ahead_ms.value_or(0);
+  if (note.ahead_of_stamps_ms)
+    written_ms = std::max(written_ms, static_cast<int64_t>(stamp_ms) + *note.ahead_of_stamps_ms);
   const bool is_of_last_run = !datadir::IsAtLeastAsGood(note.run_began_at, position);
   standing->worked_ms =
       std::max({standing->worked_ms, written_ms, is_of_last_run ? note.run_began_ms : 0});

@@ -22,8 +22,11 @@ struct MemberNote {
   LogPosition run_began_at;
   bool may_be_given_up = false;  // as in DirectoryFacts
   int64_t met_recovery_ms = 0;   // as in Standing
-  // How far this machine's clock is ahead of the calendar, which usually goes by most members' clocks.
+  // How far this machine's clock is ahead of most members' clocks, by which the calendar goes.
   std::optional<int64_t> clock_ahead_ms;
+  // How far it is ahead of the stamps of new entries. This is set only together with the above, once
+  // the calendar has been behind in this run.
+  std::optional<int64_t> ahead_of_stamps_ms;
 };
 
 // Returns nothing if the file is missing or damaged.

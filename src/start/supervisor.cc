@@ -24,7 +24,7 @@ constexpr int64_t kWorkNoteIntervalMs = 5000;
 constexpr int64_t kClockComparisonIntervalMs = 60'000;
 constexpr int64_t kClockComparisonRetryMs = 1000;
 constexpr int64_t kClocksAgreeWithinMs = 1000;
-constexpr int64_t kClockJitterMs = 50;
+constexpr int64_t kClockJitterMs = 100;
 constexpr int64_t kConflictLookIntervalMs = 1000;
 constexpr int64_t kFormerLookIntervalMs = 5000;
 constexpr int64_t kSightingLifeMs = 12'000;
@@ -67,7 +67,6 @@ std::optional<std::string> Supervisor::Step() {
   const MemberView view = member_->View();
   const int64_t now_ms = world_->SteadyMs();
   if (!view.leader.none() && !first_leader_ms_) first_leader_ms_ = now_ms;
-  if (!view.leader.none()) NoteClock(view);
   if (std::exchange(note_.history, view.history) != view.history) SaveNote();
   NoteDamage(view);
   HealIfDue(view);
@@ -91,6 +90,7 @@ std::optional<std::string> Supervisor::Step() {
       now_ms >= next_look_ms_ && (misses_former || is_forgotten || !ForeignNodes().empty());
   if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
   CompareClocks(view);
+  CompareCalendar();
   return std::nullopt;
 }
 
@@ -236,28 +236,34 @@ void Supervisor::CompareClocks(const MemberView& view) {
   });
   if (static_cast<size_t>(agreeing) <= std::max<size_t>(voters.size() / 2, 1)) {
     next_comparison_ms_ = world_->SteadyMs() + kClockComparisonRetryMs;
-    if (ahead_of_majority_ms_ || heard.empty()) return;
+    if (note_.clock_ahead_ms || heard.empty()) return;
   }
-  ahead_of_majority_ms_ = median_ms;
-  NoteClock(member_->View());  // asking took time
+  if (std::exchange(note_.clock_ahead_ms, median_ms) != median_ms) SaveNote();
 }
 
-// The calendar can be behind the majority's clocks, for example if a survivor with a wrong clock has
+// The calendar can be behind the majority's clocks, for example if a survivor with a slow clock has
 // set it. Writes must not seem older for that.
-void Supervisor::NoteClock(const MemberView& view) {
-  std::optional<int64_t> ahead_ms = ahead_of_majority_ms_;
+void Supervisor::CompareCalendar() {
+  const int64_t now_ms = world_->SteadyMs();
+  if (!first_leader_ms_ || now_ms - *first_leader_ms_ < kWorkingAfterMs) return;
+  const uint64_t stamp_ms = recovered_.kv_store->applied().time_ms;
   const store::Calendar calendar = recovered_.kv_store->calendar();
-  if (view.cluster_ms && !calendar.empty() &&
-      world_->SteadyMs() >= first_leader_ms_.value_or(0) + kWorkingAfterMs) {
-    const int64_t ahead_of_calendar_ms =
-        world_->WallMs() - static_cast<int64_t>(*view.cluster_ms) - calendar.offset_ms();
-    if (ahead_of_calendar_ms > ahead_ms.value_or(0) + kClocksAgreeWithinMs) {
-      if (std::abs(ahead_of_calendar_ms - note_.clock_ahead_ms.value_or(0)) <= kClockJitterMs)
-        return;
-      ahead_ms = ahead_of_calendar_ms;
-    }
+  const int64_t wall_ms = world_->WallMs();
+  const MemberView view = member_->View();
+  if (view.leader.none() || !view.cluster_ms || !note_.clock_ahead_ms || calendar.empty()) return;
+  const int64_t ahead_ms = wall_ms - static_cast<int64_t>(*view.cluster_ms);
+  const int64_t error_ms = note_.ahead_of_stamps_ms
+                               ? std::abs(ahead_ms - *note_.ahead_of_stamps_ms)
+                               : ahead_ms - calendar.offset_ms() - *note_.clock_ahead_ms;
+  if (error_ms <= kClockJitterMs) return;
+  // After a start, this member's copy of the cluster's clock is behind until it sees a new stamp.
+  if (caught_up_stamp_ms_ && stamp_ms > *caught_up_stamp_ms_) {
+    note_.ahead_of_stamps_ms = ahead_ms;
+    SaveNote();
+  } else if (!caught_up_stamp_ms_ && now_ms >= next_barrier_ms_) {
+    next_barrier_ms_ = now_ms + kWorkNoteIntervalMs;
+    if (member_->ConfirmMajority()) caught_up_stamp_ms_ = recovered_.kv_store->applied().time_ms;
   }
-  if (std::exchange(note_.clock_ahead_ms, ahead_ms) != ahead_ms) SaveNote();
 }
 
 // Records that the cluster works now, so that a recovery elsewhere does not take it for lost.

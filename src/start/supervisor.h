@@ -79,7 +79,7 @@ class Supervisor {
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
   void CompareClocks(const MemberView& view);
-  void NoteClock(const MemberView& view);
+  void CompareCalendar();
   void NoteWork(const MemberView& view);
   void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
@@ -105,7 +105,8 @@ class Supervisor {
   bool has_logged_heal_wait_ = false;
   std::optional<int64_t> first_leader_ms_;
   std::optional<Index> lagging_at_;
-  std::optional<int64_t> ahead_of_majority_ms_ = note_.clock_ahead_ms;
+  std::optional<uint64_t> caught_up_stamp_ms_;
+  int64_t next_barrier_ms_ = 0;
   std::set<NodeId> compared_with_;
   int64_t next_comparison_ms_ = 0;
   int64_t next_work_note_ms_ = 0;

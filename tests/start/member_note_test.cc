@@ -46,11 +46,12 @@ class LastWriteTest : public testing::Test {
   }
 
   // Returns the last write's time minus its stamp, if a start has found the `published` records.
-  int64_t OffsetWith(const std::vector<etcdserverpb::Member>& published) {
+  int64_t OffsetWith(const std::vector<etcdserverpb::Member>& published,
+                     const MemberNote& note = {}) {
     recovered_.published = published;
     Standing standing;
     // The log begins after the write, so the stamp comes from the applied state.
-    FindLastWrite(recovered_, Index(last_index_ + 1), {Index(last_index_), Term(1)}, MemberNote(),
+    FindLastWrite(recovered_, Index(last_index_ + 1), {Index(last_index_), Term(1)}, note,
                   &standing);
     return standing.worked_ms - kWriteStampMs;
   }
@@ -74,6 +75,16 @@ TEST_F(LastWriteTest, ALaterClockNoteDatesOnlyTheWritesAfterIt) {
   EXPECT_EQ(OffsetWith({Noting(1000, 2), Noting(600'000, 3)}), 1000);
   EXPECT_EQ(OffsetWith({Noting(1000, 0), Noting(600'000, 2)}), 1000);
   EXPECT_EQ(OffsetWith({Noting(1000, 0), Noting(600'000, 1)}), 600'000);
+}
+
+TEST_F(LastWriteTest, ACalendarThatIsBehindDoesNotMakeAWriteSeemOlder) {
+  ApplyPut();
+  const std::string folder = dir_.Sub("db");
+  ASSERT_TRUE(
+      WriteMemberNote(folder, {.clock_ahead_ms = 0, .ahead_of_stamps_ms = -20}, nullptr).ok());
+  const MemberNote note = ReadMemberNote(folder, nullptr).value_or(MemberNote());
+  EXPECT_EQ(OffsetWith({Noting(-600'000, 0)}, note), -20);
+  EXPECT_EQ(OffsetWith({Noting(1000, 0)}, note), 1000);
 }
 
 TEST_F(LastWriteTest, ANoteInTheLogIsNotTheFirstIfTheCalendarHasOne) {
