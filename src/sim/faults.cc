@@ -199,6 +199,7 @@ void Faults::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down)
       newest = path;
   }
   if (newest.empty()) return;
+  truth->has_cut_wal = true;
   // Of what was logged: what was only written ahead is no loss.
   const uint64_t logged = disk.Find(newest)->data.find_last_not_of('\0') + 1;
   disk.LoseTail(newest, logged * part / 1000);

@@ -133,10 +133,8 @@ int Run(const CommandLine& line) {
           ++passed;
           return true;
         }
-        if (outcome == Outcome::kOk || line.keeps_going) {
-          PrintFailure(result, line);
-          outcome = result.outcome;
-        }
+        if (outcome == Outcome::kOk || line.keeps_going) PrintFailure(result, line);
+        if (outcome == Outcome::kOk) outcome = result.outcome;
         return line.keeps_going;
       });
   const double elapsed = std::chrono::duration<double>(Clock::now() - start).count();

@@ -212,6 +212,10 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   ChooseJobs(&rng, &plan);
   if (plan.is_preset) {
     plan.steps = plan.clients = 0;
+    // A preset that runs alone brings its own clients.
+    if (!plan.HasOnly(Fault::kMishap) && !plan.HasOnly(Fault::kIllness) &&
+        !plan.HasOnly(Fault::kFilling))
+      ChooseClients(&rng, &plan);
     node.raft.defer_commit = node.raft.store_idle_commit = true;
     node.raft.cache_bytes_max = 2000;  // the checks after each input go through the cache
   } else {
@@ -230,7 +234,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
     plan.nodes = 3;
     plan.flags = {};
     plan.job_slowness = 1;
-    // With `counts`, a large delete is ingested as tables. Without, it is flushed.
+    // `counts` also turns on `slices`, so that a large delete is ingested as tables, not flushed.
     if (rng.Percent(50)) node.counts.emplace();
   }
   if (plan.of(Fault::kFilling) + plan.of(Fault::kMishap) + plan.of(Fault::kIllness) > 0) {

@@ -59,7 +59,7 @@ std::optional<Fault> ParseFault(std::string_view name);
 
 struct Plan {
   uint64_t seed = 0;
-  bool is_preset = false;  // if so, the nodes have raftkvd's default timeouts
+  bool is_preset = false;  // if so, the seed draws no faults and no tiny limits
   uint64_t steps = 24000;
   size_t nodes = 3;
   size_t clients = 3;
@@ -75,7 +75,7 @@ struct Plan {
   start::Flags start;           // without names and addresses
   server::ServerOptions flags;  // for the members' jobs
   bool has_backup = false;
-  uint64_t mebibyte = 1 << 20;  // what stands for one in the jobs' fixed sizes
+  uint64_t mebibyte = 1 << 20;  // scales the sizes that the jobs fix in MiB
   uint64_t job_slowness = 1;    // the pauses of periodic jobs are up to this many times as long
   uint64_t apply_ns_per_byte = 10;
   // The amount of each fault; 0 means none. For faults that happen now and then, this is the
@@ -84,8 +84,8 @@ struct Plan {
   std::array<uint64_t, kFaultKinds> faults{};
 
   uint64_t of(Fault fault) const { return faults[static_cast<size_t>(fault)]; }
-  // Returns whether the run has no other fault. Only then can a judge say who must be served when, how
-  // much room a disk must have, or what needs no operator.
+  // Returns whether the preset for this fault runs alone, with or without kHeal. Only then are response
+  // times, free space and repairs without an operator judged.
   bool HasOnly(Fault fault) const;
   // Returns what every loss of power does to a disk in this run.
   CrashKind power_loss() const {

@@ -24,8 +24,7 @@ namespace {
 
 static_assert(std::is_trivially_copyable_v<RunSummary>, "it goes through a pipe");
 
-// A run that takes longer, of the processor's time, hangs: the alarm ends it. Real time would go on
-// while the machine sleeps.
+// A run that takes more processor time than this hangs, and is ended.
 constexpr time_t kSecondsMax = 600;
 
 struct Child {

@@ -23,7 +23,8 @@ void Simulation::Run() {
     return world_.summary.steps >= plan.steps &&
            (!plan.is_preset || (sickness_.is_done() && filler_.is_done()));
   };
-  world_.RunUntil(has_had_enough, 7200 * kSecond);
+  if (!world_.RunUntil(has_had_enough, 7200 * kSecond) && world_.summary.steps >= plan.steps)
+    throw Stuck("the preset's clients do not finish");
 
   faults_.Calm();
   site_.SwitchOn();

@@ -95,7 +95,8 @@ std::vector<Host*> World::AddSite(int site) {
 }
 
 Host* World::HostAt(const std::string& peer_url) const {
-  return std::ranges::find(hosts, peer_url, &Host::url)->get();
+  const auto found = std::ranges::find(hosts, peer_url, &Host::url);
+  return found == hosts.end() ? nullptr : found->get();
 }
 
 }  // namespace raftkv::sim

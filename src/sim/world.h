@@ -60,6 +60,7 @@ class World {
 
   // Adds the machines of one cluster, and switches them on. `site` tells a cluster from its twin.
   std::vector<Host*> AddSite(int site);
+  // Returns null for an address that no machine has, such as one with a flipped bit.
   Host* HostAt(const std::string& peer_url) const;
 
   Rng rng;

@@ -144,7 +144,7 @@ TEST_F(LeaseMemberTest, ALeaseIsNotRenewedWhileItsRevocationWaitsToBeApplied) {
 TEST_F(LeaseMemberTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
   store::Engine& engine = node_.engine();
   const std::string unreadable = store::LeaseKey(kLease - 1);
-  ASSERT_TRUE(engine.db()->Put({}, engine.kv(), unreadable, "damaged").ok());
+  ASSERT_TRUE(engine.db()->Put({}, engine.kv().get(), unreadable, "damaged").ok());
   ASSERT_FALSE(node_.store().Leases(std::nullopt, 10).ok());
   Lead();
   EXPECT_EQ(Renew(), 60);

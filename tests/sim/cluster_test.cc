@@ -76,8 +76,7 @@ TEST(SimClusterTest, RandomSeeds) {
 TEST(SimClusterTest, TheSameSeedDoesTheSame) {
   PlanLimits limits;
   limits.steps = 10000;
-  // The last one depended on how much more memory than was asked for malloc gave to a memtable.
-  for (const uint64_t seed : {1ull, 2ull, 3ull, 4ull, 5ull, 2612742995ull}) {
+  for (const uint64_t seed : {1ull, 2ull, 3ull, 4ull, 5ull, 6ull}) {
     const RunResult first = RunApart(MakePlan(seed, limits), /*trace=*/false);
     const RunResult again = RunApart(MakePlan(seed, limits), /*trace=*/false);
     const RunResult other = RunApart(MakePlan(seed + 100, limits), /*trace=*/false);

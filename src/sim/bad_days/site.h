@@ -26,8 +26,8 @@ class Site : public Hosts {
   static bool HasCaughtUp(const Host& host, const Host& leader);
   // Returns whether all become intact voters of one cluster, which takes a new write.
   bool AwaitWhole(uint64_t patience_us) const;
-  // Chooses a history and does what `raftkvctl doctor` advises, until the cluster is whole. Throws
-  // Stuck if that does not help.
+  // Chooses a history and does what `raftkvctl doctor` advises, until the cluster is whole. If no
+  // intact data is left, founds an empty cluster. Throws Stuck if that does not help.
   void Repair();
   // Returns whether the machine has intact data of this site, from which a cluster could go on.
   bool CanSurvive(const Host& host) const;

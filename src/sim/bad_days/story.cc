@@ -67,7 +67,7 @@ void Story::Play() {
 void Story::RecoverFromLostMajority() {
   world_->Count(Fault::kLostMajority);
   world_->crashes_left = rng_.Below(3);
-  Settle(LoseMajority());
+  Settle(LoseMajority(/*is_sound=*/true));
 }
 
 void Story::Settle(Cure cure) {
@@ -123,7 +123,7 @@ Story::Cure Story::PlayMishap(bool is_whole) {
   const uint64_t choice = rng_.Below(100);
   if (choice < 30) return LoseVolumes(rng_.Percent(40));
   if (choice < 55) return RecoverByMistake();
-  return choice < 78 ? LoseMajority() : DamageMembers(is_whole);
+  return choice < 78 ? LoseMajority(is_whole && is_alone_) : DamageMembers(is_whole);
 }
 
 Story::Cure Story::LoseVolumes(bool of_all) {
@@ -252,7 +252,8 @@ Story::Cure Story::RecoverByMistake() {
   return Cure::kOperator;
 }
 
-Story::Cure Story::LoseMajority() {
+// `is_sound` says that the cluster is whole, and that no other fault can hinder the recovery.
+Story::Cure Story::LoseMajority(bool is_sound) {
   world_->Trace("MISHAP: all machines but one are lost for a while");
   world_->Count(Event::kLostMajority);
   std::vector<Host*> lost = site_.Draw(site_.size());
@@ -266,7 +267,8 @@ Story::Cure Story::LoseMajority() {
   for (Host* machine : lost) machine->SwitchOff();
   survivor->is_cut_off = false;
   world_->RunFor(rng_.Between(kSecond, 4 * kSecond));
-  Recover(survivor);
+  if (!Recover(survivor) && is_sound)
+    throw Stuck("the survivor does not begin to lead:" + site_.ToString());
   // If the others could not reach it now, they would rightly go on by themselves.
   survivor->node.disk().KillAfter(UINT64_MAX);
   if (rng_.Percent(20)) {

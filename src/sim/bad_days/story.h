@@ -32,7 +32,7 @@ class Story {
   Cure PutOldCopyBack();
   Cure SwapWithTwin();
   Cure RecoverByMistake();
-  Cure LoseMajority();
+  Cure LoseMajority(bool is_sound);
   Cure DamageMembers(bool is_whole);
 
   // Lets up to so many seconds pass, in which a machine may crash.

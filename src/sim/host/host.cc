@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <set>
 #include <utility>
 
 #include "sim/judges/backup_judge.h"
@@ -59,9 +60,13 @@ void Host::Sleep(int64_t ms) {
 
 void Host::RunProcess() {
   if (const Status started = Start(); !started.ok()) {
-    const bool is_intact = !HasDiskFault() && truth_ && !truth_->is_damaged();
+    const bool is_intact = !HasDiskFault() && truth_ && !truth_->is_rotten && !truth_->has_cut_wal;
     if (is_intact && started.code() != Code::kFailedPrecondition) {
       throw Crashed(name_ + " refuses an intact directory: " + started.ToString());
+    }
+    const std::set refusals{Code::kFailedPrecondition, Code::kCorruption, Code::kIoError};
+    if (!HasDiskFault() && !refusals.contains(started.code())) {
+      throw Crashed(name_ + " fails to start without naming damage: " + started.ToString());
     }
     if (started.code() == Code::kCorruption) {
       ++ends_by_damage;
@@ -78,12 +83,15 @@ void Host::RunProcess() {
 Status Host::Start() {
   store::EngineOptions options = node.options().engine;
   options.env = node.env();
+  const Truth* const broken = HasFile("db/CURRENT") ? nullptr : truth_.get();
   start::Starter starter(this, this, options);
   while (!process_->started) {
     RAFTKV_ASSIGN_OR_RETURN(process_->started, starter.Step());
     if (!process_->started) Sleep(start::Starter::kPauseMs);
   }
   NoticeDatabase();
+  if (truth_.get() == broken) throw Violation(name_ + " runs a database that has lost CURRENT");
+  truth_->has_cut_wal = false;
   world_->histories->OnOpened(*this, data(), truth_.get());
   return RunMember();
 }
@@ -92,7 +100,7 @@ Status Host::Start() {
 Status Host::RunMember() {
   const Plan& plan = world_->plan();
   const std::shared_ptr<start::Started>& started = process_->started;
-  static NodeObserver nobody;  // A timed run has millions of entries.
+  static NodeObserver nobody;  // A timed run has too many entries for the checker.
   NodeObserver* const observer = plan.node.is_timed ? &nobody : &truth_->cluster->checker;
   RAFTKV_RETURN_IF_ERROR(node.Open({started, &started->data}, observer, this));
   if (auto record = wal::FirstStart::OfStarted(SimNode::kFirstStart, node.env()); record.ok()) {
@@ -141,8 +149,10 @@ void Host::Later(uint64_t delay_us, std::function<void()> run) {
 }
 
 void Host::Do(const std::function<void()>& run) {
-  constexpr uint64_t kBeginUs = 1'700'000'000 * kSecond;
-  node.clock() = {kBeginUs + world_->now() + static_cast<uint64_t>(clock_ahead_us),
+  // Before 2025, a restore can't take its revision from the clock.
+  const uint64_t begin_us =
+      (world_->plan().seed % 2 == 1 ? 1'700'000'000 : 1'800'000'000) * kSecond;
+  node.clock() = {begin_us + world_->now() + static_cast<uint64_t>(clock_ahead_us),
                   world_->now() * 100 / clock_percent_};
   world_->running = this;
   std::string failure;

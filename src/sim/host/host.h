@@ -136,6 +136,7 @@ class Host final : private start::StartHost,
   Status CheckCaller(const start::Standing& caller);
   Host* Connect(NodeId to);
   void SendSnapshot(NodeId to);
+  void RequireUnlessDamaged(const Status& snapshot) const;
   // Returns the snapshot's id, followed by its chunks.
   StatusOr<std::vector<std::string>> MakeSnapshot() const;
   StatusOr<Index> TakeSnapshot(NodeId from, Term term, const std::vector<std::string>& chunks);

@@ -33,7 +33,7 @@ server::Reply<T> Host::Call(Host* other, T refused, std::function<void(Respond<T
       Later(world_->Latency(), std::bind_front(reply, result));
   };
   world_->At(world_->Latency(), [=, this] {
-    if (!world_->network->Reaches(this, other)) return;
+    if (other == nullptr || !world_->network->Reaches(this, other)) return;
     other->process_ ? other->Later(0, std::bind_front(serve, respond)) : respond(refused);
   });
   return reply;
@@ -107,16 +107,25 @@ void Host::SendSnapshot(NodeId to) {
     StatusOr<std::vector<std::string>> chunks = MakeSnapshot();
     world_->Trace(name_ + " makes a snapshot for " + other->name_ + ": " +
                   chunks.status().ToString());
+    RequireUnlessDamaged(chunks.status());
     if (!chunks.ok()) return report({});
     world_->At(world_->rng.Between(1, 500) * kMillisecond,
                [other, report, epoch = other->epoch_, from = id(), term = leads_in(),
-                chunks = *std::move(chunks)] {
+                is_sound = !HasDiskFault() && !truth_->is_rotten, chunks = *std::move(chunks)] {
                  StatusOr<Index> last = Index();
                  if (other->epoch_ == epoch)
-                   other->Do([&] { last = other->TakeSnapshot(from, term, chunks); });
+                   other->Do([&] {
+                     last = other->TakeSnapshot(from, term, chunks);
+                     if (is_sound) other->RequireUnlessDamaged(last.status());
+                   });
                  report(last.ok() ? *last : Index());
                });
   });
+}
+
+void Host::RequireUnlessDamaged(const Status& snapshot) const {
+  if (snapshot.ok() || HasDiskFault() || truth_->is_rotten || truth_->had_read_error) return;
+  throw Crashed(name_ + ": a snapshot fails on an intact disk: " + snapshot.ToString());
 }
 
 StatusOr<std::vector<std::string>> Host::MakeSnapshot() const {
@@ -171,6 +180,7 @@ StatusOr<std::vector<start::Peer>> Host::Ask(const start::Questions& questions) 
   std::vector<server::Reply<start::Peer>> replies;
   for (const std::string& address : questions.urls) {
     Host* const other = world_->HostAt(address);
+    if (other == nullptr) world_->Trace(name_ + " asks an unknown address: " + address);
     peers.push_back({.url = address, .failure = ErrNoResponse()});
     replies.push_back(Call<start::Peer>(
         other, peers.back(), std::bind_front(&Host::AnswerQuestions, other, this, questions)));

@@ -13,12 +13,13 @@ struct Truth {
   int site = 0;                 // where it was made
   bool must_not_found = false;  // `auto` or a restore has made it while there was a backup
   Cluster* cluster = nullptr;   // null until it has run
-  uint64_t run = 0;  // names the run that has left it as it is; 0 after damage, or in a copy
-  Shadow log;        // at the end of that run
+  uint64_t run = 0;  // identifies the last process that used it; 0 after damage, or in a copy
+  Shadow log;        // when that process ended
   SimDisk::Copy older_copy;
 
   bool is_rotten = false;        // bits have flipped, or files are gone
   bool has_lost_tail = false;    // it has gone back in time
+  bool has_cut_wal = false;      // since its last start
   bool had_read_error = false;   // the member may rightly believe that it is damaged
   bool is_given_up = false;      // by `member heal`
   bool keeps_revisions = false;  // a `recover` has asked for that

@@ -144,8 +144,10 @@ bool BackupJudge::HasEverySeriesHadCopy() const {
 }
 
 bool BackupJudge::IsBehind(const Cluster& cluster) const {
-  return world_->plan().has_backup &&
-         !CanRestore(cluster.checker.LastWrite(cluster.checker.committed()));
+  const Index last = cluster.checker.LastCommand(cluster.checker.committed());
+  return world_->plan().has_backup && std::ranges::none_of(series_, [&](const auto& each) {
+           return each.second.cluster == &cluster && each.second.Reach() >= last;
+         });
 }
 
 }  // namespace raftkv::sim

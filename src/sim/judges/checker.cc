@@ -489,6 +489,7 @@ void Checker::OnFinished(const Finished& operation) {
 }
 
 void Checker::CheckState(const SimNode& node) const {
+  int64_t live = 0;
   for (const std::string& key : history_.Keys()) {
     etcdserverpb::RangeRequest request;
     request.set_key(key);
@@ -500,7 +501,16 @@ void Checker::CheckState(const SimNode& node) const {
     if (value != expected) {
       Fail(node, key + " is " + ToString(value) + ", by the log it is " + ToString(expected));
     }
+    if (expected) ++live;
   }
+  etcdserverpb::RangeRequest all;
+  all.set_key(std::string(1, '\0'));
+  all.set_range_end(all.key());
+  all.set_keys_only(true);
+  const auto listed = node.store().Range(all);
+  if (!listed.ok()) throw DiskFailed("can't list its keys: " + listed.status().message());
+  if (listed->kvs_size() != live || listed->count() != live)
+    Fail(node, "lists other keys than the log has written");
 }
 
 void Checker::CheckLog(const SimNode& node) const {

@@ -51,7 +51,7 @@ DiskResult SimDisk::Begin(DiskOp op, const std::string& path, uint64_t offset, u
   if (dead_) return DiskResult::kIoError;
   if (op != DiskOp::kRead) {
     if (changes_left_ == 0) {
-      dead_ = power_failed_ = true;
+      dead_ = true;
       return DiskResult::kIoError;
     }
     if (changes_left_ != UINT64_MAX) --changes_left_;
@@ -393,7 +393,7 @@ std::vector<std::string> SimDisk::Files() const {
 // --- Crashes ----------------------------------------------------------------------------------
 
 void SimDisk::Restart(CrashKind kind) {
-  dead_ = power_failed_ = was_full_ = false;
+  dead_ = was_full_ = false;
   changes_left_ = UINT64_MAX;
   fault_hook_ = nullptr;
   if (kind == CrashKind::kProcess) return;

@@ -103,8 +103,6 @@ class SimDisk {
   // Kills the disk at the next sync that could tear a file with `part` in its path, also after a Restart.
   void KillAtSyncOf(std::string part) { fatal_syncs_.insert(std::move(part)); }
   void SpareSyncs() { fatal_syncs_.clear(); }
-  // Returns whether such a kill has taken effect since the last Restart.
-  bool power_failed() const { return power_failed_; }
   // Decides whether an operation fails; kOk lets it happen. A failed sync marks its pages as clean
   // although they are not durable (Rebello et al., 2020). A failed write writes a part of its data.
   // Null means that nothing fails.
@@ -172,7 +170,6 @@ class SimDisk {
   Names durable_names_;
   std::vector<NameChange> name_changes_;  // oldest first
   bool dead_ = false;
-  bool power_failed_ = false;
   bool was_full_ = false;
   uint64_t size_ = kUsualSize;
   uint64_t peak_bytes_ = 0;

@@ -454,9 +454,9 @@ bool SimNode::HasCompactionWork() const {
 
 void SimNode::RunBackgroundWork() { env_.RunOne(); }
 
-Status SimNode::ReadLog(Index from, Index to, std::vector<Entry>* out, uint64_t bytes_max) const {
+Status SimNode::ReadLog(Index from, Index to, std::vector<Entry>* out) const {
   const SimEnv::Scope scope(const_cast<SimEnv*>(&env_));
-  return process_->recovered.log_store->Read(from, to, bytes_max, out);
+  return process_->recovered.log_store->Read(from, to, UINT64_MAX, out);
 }
 
 StatusOr<uint32_t> SimNode::HashRecords() const {

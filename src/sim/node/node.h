@@ -164,8 +164,7 @@ class SimNode : private server::ReplicaIo {
   uint64_t unsynced_losses() const { return unsynced_losses_; }
   const NodeOptions& options() const { return options_; }
   // Reads entries of the log as it is on disk.
-  Status ReadLog(Index from, Index to, std::vector<Entry>* out,
-                 uint64_t bytes_max = UINT64_MAX) const;
+  Status ReadLog(Index from, Index to, std::vector<Entry>* out) const;
   // Returns a hash of the session limits and of every record of the applied state, except versions
   // of keys, because nodes delete old versions at different times.
   StatusOr<uint32_t> HashRecords() const;

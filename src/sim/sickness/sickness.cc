@@ -5,6 +5,14 @@
 #include <algorithm>
 
 namespace raftkv::sim::sickness {
+namespace {
+
+Cluster* ClusterOfRunning(const Host& host) {
+  if (!host.runs()) throw Stuck(host.name() + " does not run");
+  return host.cluster();
+}
+
+}  // namespace
 
 void Sickness::Start() {
   if (world_->plan().of(Fault::kIllness) == 0) return;
@@ -66,14 +74,13 @@ void Sickness::Check() {
   if (is_done()) return;
   world_->At(20 * kMillisecond, [this] { Check(); });
   for (const Host* host : hosts_)
-    judge_.Check(host->node, world_->now(), host->cluster()->checker.leaders());
+    judge_.Check(host->node, world_->now(), ClusterOfRunning(*host)->checker.leaders());
 }
 
 void Sickness::UseKeys(Host* host) {
   if (is_done()) return;
-  if (!host->runs()) throw Stuck(host->name() + " does not run");
   world_->At(rng_.Between(100, 400) * kMillisecond, [this, host] { UseKeys(host); });
-  Cluster* const cluster = host->cluster();
+  Cluster* const cluster = ClusterOfRunning(*host);
   const Finished asked{.is_read = rng_.Percent(25),
                        .key = "j",
                        .value = cluster->requests.NewValue() + std::string(200, '.'),
@@ -106,7 +113,7 @@ void Sickness::UseKeys(Host* host) {
 void Sickness::KeepLease(Host* host) {
   if (is_done()) return;
   world_->At(AvailabilityJudge::kLeaseSeconds * kSecond / 3, [this, host] { KeepLease(host); });
-  Requests& requests = host->cluster()->requests;
+  Requests& requests = ClusterOfRunning(*host)->requests;
   if (const int64_t lease = leases_[host]; lease != 0) {
     const uint64_t request = requests.Expect([this, host, lease](const Answer& answer) {
       if (!answer.status.ok() || leases_[host] != lease) return;

@@ -128,7 +128,11 @@ class TimedClients {
 
 StatusOr<std::vector<GroupResult>> RunTimed(const Scenario& scenario) {
   spdlog::set_level(spdlog::level::off);
-  return TimedClients(scenario).Run();
+  try {
+    return TimedClients(scenario).Run();
+  } catch (const std::runtime_error& failure) {
+    return Status(Code::kInternal, failure.what());
+  }
 }
 
 }  // namespace raftkv::sim
