@@ -18,11 +18,11 @@ class LeaseMemberTest : public testing::Test, private LeaseIo {
 
   using enum store::CommandType;
 
-  LeaseMemberTest() {
+  explicit LeaseMemberTest(bool leads = true) {
     node_.store().SetLeaseObserver([this](const auto& events) { member_.OnEvents(events); });
     LogGrant(kLease, 60);
     Apply();
-    Lead();
+    if (leads) Lead();
   }
 
   void Lead() {
@@ -141,7 +141,13 @@ TEST_F(LeaseMemberTest, ALeaseIsNotRenewedWhileItsRevocationWaitsToBeApplied) {
   EXPECT_EQ(ttl_, 0);
 }
 
-TEST_F(LeaseMemberTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
+// This member has never listed the leases, so it must read them from the database.
+class LeaseFollowerTest : public LeaseMemberTest {
+ protected:
+  LeaseFollowerTest() : LeaseMemberTest(/*leads=*/false) {}
+};
+
+TEST_F(LeaseFollowerTest, ANewLeaderThatFailsToReadTheLeasesDoesNotCallThemOver) {
   store::Engine& engine = node_.engine();
   const std::string unreadable = store::LeaseKey(kLease - 1);
   ASSERT_TRUE(engine.db()->Put({}, engine.kv().get(), unreadable, "damaged").ok());

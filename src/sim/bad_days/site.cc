@@ -112,11 +112,14 @@ bool Site::CanSurvive(const Host& host) const {
   return !data->has_lost_tail && !data->log.last().none() && !host.IsRemoved();
 }
 
-// Returns the leader of the history `kept`, if one of its members is intact.
+// Returns the leader of the history `kept`, if one of its members is intact and can catch up.
 Host* Site::ChooseLeader(const Cluster* kept) const {
   Host* const leader = kept != nullptr ? kept->hosts.Leader() : nullptr;
   const auto is_intact = [&](const Host* host) {
-    return CanSurvive(*host) && Follows(*host, *leader);
+    if (!CanSurvive(*host) || !Follows(*host, *leader)) return false;
+    // A damaged leader can't send a snapshot.
+    return !NeedsHealing(*leader) ||
+           host->node.core().commit() + 1 >= leader->node.core().first_index();
   };
   return leader != nullptr && std::ranges::any_of(*this, is_intact) ? leader : nullptr;
 }
@@ -167,7 +170,7 @@ const Cluster* Site::ChooseHistory() {
   if (ChooseLeader(chosen->cluster()) == nullptr) {
     // A recovered cluster that still answers would make `recover` refuse.
     for (Host* host : *this) {
-      if (host->node.leads() && NeedsHealing(*host)) host->SwitchOff();
+      if (host->runs() && NeedsHealing(*host)) host->SwitchOff();
     }
     chosen->RequestRecovery({.ignores_better_survivors = true});
     world_->RunFor(kRepairPatienceUs);
