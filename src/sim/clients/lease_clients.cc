@@ -24,6 +24,21 @@ void LeaseClients::Start() {
     holder->user = UserName(i);
     world_->At(rng_.Below(kSecond), [this, holder] { ActOnLease(holder); });
   }
+  if (!holders_.empty()) RenewAtDeposed();
+}
+
+// The promises of a leader that does not know of its successor are the hardest to keep. It has only a
+// moment to make them.
+void LeaseClients::RenewAtDeposed() {
+  if (stopped_) return;
+  world_->At(100 * kMillisecond, [this] { RenewAtDeposed(); });
+  for (Host* host : hosts_) {
+    if (!hosts_.Runs(*host) || !host->node.leads() || host == hosts_.Leader()) continue;
+    for (const auto& holder : holders_) {
+      // The holder gives the lease up, because a later renewal would hide a broken promise.
+      if (holder->id != 0) Renew(holder.get(), host, std::exchange(holder->id, 0));
+    }
+  }
 }
 
 void LeaseClients::ActOnLease(LeaseHolder* holder) {
@@ -54,7 +69,7 @@ void LeaseClients::ActOnLease(LeaseHolder* holder) {
     put.set_lease(holder->id);
     WriteForLease(holder, store::CommandType::kPut, put, [](const Answer&) {});
   } else {
-    Renew(holder);
+    Renew(holder, hosts_.Any(&rng_), holder->id);
   }
 }
 
@@ -79,21 +94,12 @@ void LeaseClients::WriteForLease(LeaseHolder* holder, store::CommandType type,
   });
 }
 
-void LeaseClients::Renew(LeaseHolder* holder) {
-  // The promises of a leader that does not know of its successor are the hardest to keep.
-  const auto deposed = std::ranges::find_if(hosts_, [this](const auto& each) {
-    return hosts_.Runs(*each) && each->node.leads() && each != hosts_.Leader();
-  });
-  const bool is_deposed = deposed != hosts_.end();
-  Host* const host = is_deposed ? *deposed : hosts_.Any(&rng_);
-  const int64_t id = holder->id;
+void LeaseClients::Renew(LeaseHolder* holder, Host* host, int64_t id) {
   const uint64_t asked = world_->now();
-  const uint64_t request = Expect(holder, [this, holder, is_deposed, id,
-                                           asked](const Answer& answer) {
+  const uint64_t request = Expect(holder, [this, holder, id, asked](const Answer& answer) {
     if (!answer.status.ok()) return;
     if (answer.lease_ttl_s > 0) {
       Promise(id, asked, answer.lease_ttl_s);
-      if (is_deposed) holder->id = 0;  // a later renewal would hide a broken promise
       return;
     }
     holder->id = 0;

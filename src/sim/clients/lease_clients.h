@@ -43,7 +43,8 @@ class LeaseClients {
 
   void ActOnLease(LeaseHolder* holder);
   void Grant(LeaseHolder* holder);
-  void Renew(LeaseHolder* holder);
+  void RenewAtDeposed();
+  void Renew(LeaseHolder* holder, Host* host, int64_t id);
   void RenewRevoked(LeaseHolder* holder, int64_t id);
   void WriteForLease(LeaseHolder* holder, store::CommandType type,
                      const google::protobuf::MessageLite& body, Requests::Done done);

@@ -52,8 +52,7 @@ std::vector<Change> FirstUsers() {
 }
 
 // Returns a random change. It gives more often than it takes, or soon nobody could write any more.
-Change RandomChange(Rng* rng) {
-  const size_t number = rng->Below(kUsers);
+Change RandomChange(size_t number, Rng* rng) {
   const std::string user = UserName(number);
   const std::string role = "r" + std::to_string(number);
   const std::string key = "k" + std::to_string(rng->Below(5));
@@ -93,9 +92,20 @@ std::string UserName(size_t number) { return "u" + std::to_string(number % kUser
 // Sends changes to the leader, one after the other. Some may be lost if it fails.
 void ChangeRights(Host* leader, Requests* requests, Rng* rng) {
   const bool is_first = leader->node.store().auth()->users().empty();
-  for (const Change& change : is_first ? FirstUsers() : std::vector<Change>{RandomChange(rng)}) {
+  const size_t user = rng->Below(kUsers);
+  for (const Change& change :
+       is_first ? FirstUsers() : std::vector<Change>{RandomChange(user, rng)}) {
     requests->Write(leader, store::CommandType::kAuth, change, [](const Answer&) {});
   }
+  // This write arrives before the change is applied, and is applied after it.
+  etcdserverpb::PutRequest put;
+  put.set_key("k0");
+  put.set_value(requests->NewValue());
+  if (!leader->runs()) return;
+  leader->Later(0, [=] {
+    requests->WriteAs(leader, UserName(user), requests->Expect([](const Answer&) {}),
+                      store::CommandType::kPut, {}, put.SerializeAsString());
+  });
 }
 
 }  // namespace raftkv::sim

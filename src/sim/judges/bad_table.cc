@@ -53,11 +53,14 @@ StatusOr<bool> ReadBesideBadTable(store::Engine* engine, const store::KvStore& s
   RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse expected, store.Range(all));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, RewriteAsSmallTables(engine));
   if (tables.size() < 2) return false;
-  const std::string& table = tables[pick % tables.size()];
-  disk->SetUnreadable(table);
-  const StatusOr<etcdserverpb::RangeResponse> found = store.Range(all);
-  disk->SetUnreadable("");
-  CheckSameOrFailed(found, expected, table);
+  // In this order, no read has cached the next table before it becomes unreadable.
+  const size_t stride = tables.size() / 8 + 1;
+  for (size_t i = pick % stride; i < tables.size(); i += stride) {
+    disk->SetUnreadable(tables[i]);
+    const StatusOr<etcdserverpb::RangeResponse> found = store.Range(all);
+    disk->SetUnreadable("");
+    CheckSameOrFailed(found, expected, tables[i]);
+  }
   return true;
 }
 
