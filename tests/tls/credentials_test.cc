@@ -10,6 +10,7 @@
 #include "health.grpc.pb.h"
 #include "tls/issue.h"
 #include "tls/pem.h"
+#include "tls/resolver.h"
 
 namespace raftkv::tls {
 namespace {
@@ -18,6 +19,9 @@ using testing::HasSubstr;
 
 class CredentialsTest : public testing::Test {
  protected:
+  // Our programs do this too. gRPC's own resolver leaks memory when it looks up localhost.
+  static void SetUpTestSuite() { UseSystemResolver(); }
+
   CredentialsTest() : ca_(MakeAuthority("ca")) {
     Write("server", Issue(ca_, "server", {"127.0.0.1"}));
     Write("client", Issue(ca_, "client", {"client.example"}));
