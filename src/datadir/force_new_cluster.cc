@@ -59,11 +59,12 @@ StatusOr<int64_t> LastRevision(const Recovered& recovered) {
     next = next + entries.size();
     for (const Entry& entry : entries) {
       ++revision;
-      if (entry.kind != EntryKind::kCommand) continue;
+      if (entry.kind != EntryKind::kCommand ||
+          !store::HasCommandType(entry.bytes(), store::CommandType::kRaiseRevision))
+        continue;
       RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(entry.bytes()));
       raftkvpb::RaiseCommand raise;
-      if (command.type == store::CommandType::kRaiseRevision &&
-          raise.ParseFromString(std::string(command.body))) {
+      if (raise.ParseFromString(std::string(command.body))) {
         revision = std::max(revision, raise.revision());
       }
     }

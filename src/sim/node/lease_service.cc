@@ -5,7 +5,6 @@ namespace raftkv::sim {
 LeaseService::LeaseService(const server::LeaseMemberOptions& options, store::KvStore* store,
                            server::Replica* replica, uint64_t seed)
     : options_(options),
-      store_(store),
       replica_(replica),
       rng_(seed),
       member_(options, rng_.Next() >> 1, store, this) {

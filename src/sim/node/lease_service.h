@@ -63,7 +63,6 @@ class LeaseService final : private server::LeaseIo {
   void ProposeLateExpiry(Term term);
 
   const server::LeaseMemberOptions options_;
-  store::KvStore* const store_;
   server::Replica* const replica_;
   Rng rng_;
   std::deque<std::function<void()>> inbox_;
