@@ -27,7 +27,6 @@ class Cluster {
 
   const int site;
   const Cluster* root = this;  // the founded history from which this one descends
-  bool has_sent_snapshot = false;
   // Each of these uses only members above it.
   Checker checker;
   const Hosts hosts;

@@ -97,11 +97,12 @@ Index BackupProgress::FirstNeeded(Index log_first, Index applied, uint64_t bytes
   constexpr uint64_t kHeldBytesWhenLow = 16 << 20;
   std::lock_guard lock(mutex_);
   applied_bytes_.Sample(applied, bytes_applied);
-  const bool is_needed = !has_let_go_ && (end_.none() || end_ + 1 >= log_first);
-  const Index needed = is_needed ? std::max(end_, log_first) : applied;
+  // The backup may be further than `end_`, because a new leader first repeats what it has last heard.
+  // So a log that begins after `end_` may still continue the backup.
+  const Index needed = has_let_go_ ? applied : std::max(end_, log_first);
   const uint64_t held_bytes =
       applied_bytes_.After(needed) + (needed < start_.applied ? start_.log_bytes : 0);
-  if (!is_needed || (is_disk_low && held_bytes > kHeldBytesWhenLow)) return {};
+  if (has_let_go_ || (is_disk_low && held_bytes > kHeldBytesWhenLow)) return {};
   if (held_bytes <= held_bytes_max_) return needed;
   has_let_go_ = true;
   LogEvent(EventKind::kBackup, LogLevel::kWarning,

@@ -89,7 +89,6 @@ void Host::Send(Packet packet) {
 
 // A snapshot is made after a while, and is on its way for a while. Either end may crash meanwhile.
 void Host::SendSnapshot(NodeId to) {
-  cluster()->has_sent_snapshot = true;
   ++process_->snapshots_under_way;
   const auto report = [this, to, epoch = epoch_](Index last) {
     if (epoch != epoch_) return;

@@ -120,9 +120,8 @@ void BackupJudge::OnRemoved(const std::string& path) {
   }
 }
 
-// After a snapshot, a member may rightly believe that its log no longer continues the backup.
 void BackupJudge::OnCut(const Host& host, Index index) const {
-  if (!world_->plan().has_backup || host.cluster()->has_sent_snapshot) return;
+  if (!world_->plan().has_backup) return;
   Index end;
   for (const auto& [name, series] : series_) {
     if (series.cluster == host.cluster()) end = std::max(end, series.end);

@@ -110,6 +110,17 @@ TEST(BackupProgressTest, KeepsTheLogUpToALimitAndAgainOnceTheBackupGoesOn) {
   EXPECT_EQ(progress.FirstNeeded(Index(15), Index(22), 1100, false), Index(21));
 }
 
+TEST(BackupProgressTest, KeepsTheLogWhenANewLeaderReportsOlderProgress) {
+  BackupProgress progress({{}, Index(10)}, /*held_bytes_max=*/1000);
+  progress.SetShipped("series", Index(10), /*has_copy=*/true);
+  const peer::v1::BackupNote older = progress.ToNote({});
+  progress.SetShipped("series", Index(20), /*has_copy=*/true);
+  EXPECT_EQ(progress.FirstNeeded(Index(1), Index(20), 100, false), Index(20));
+  progress.TakeNote(older, {});
+  EXPECT_EQ(progress.FirstNeeded(Index(20), Index(30), 200, false), Index(20));
+  EXPECT_EQ(progress.FirstNeeded(Index(20), Index(40), 1101, false), Index());
+}
+
 TEST(BackupProgressTest, KeepsOnlyALittleWhileTheDiskIsLow) {
   BackupProgress progress({{}, Index(10)}, /*held_bytes_max=*/1 << 30);
   progress.SetShipped("series", Index(10), /*has_copy=*/true);
