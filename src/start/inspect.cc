@@ -172,7 +172,7 @@ class Inspector {
     own.member = note_.member;
     own.history = note_.history;
     // Without the log, any write may have arrived during the last run.
-    own.worked_ms = std::max(note_.worked_ms, note_.run_began_ms);
+    own.worked_ms = MayHaveWorkedUntil(note_);
     own.last_write = {Index(UINT64_MAX), Term(UINT64_MAX)};
     if (own.member.none()) {
       const auto first =

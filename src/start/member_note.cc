@@ -88,6 +88,12 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   return store::ReplaceFile(data_dir + "/" + kMemberNoteFile, bytes, env);
 }
 
+int64_t MayHaveWorkedUntil(const MemberNote& note) {
+  if (note.worked_ms <= note.run_began_ms) return note.run_began_ms;
+  // The run may have gone on until the next note, which is late if other members don't respond.
+  return note.worked_ms + 2 * kWorkNoteIntervalMs;
+}
+
 void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition last,
                    const MemberNote& note, Standing* standing) {
   // Where the log does not tell, both stay upper bounds. That errs towards keeping the data.

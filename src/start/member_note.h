@@ -11,6 +11,8 @@
 namespace raftkv::start {
 
 inline constexpr char kMemberNoteFile[] = "history";
+// A running member renews `worked_ms` this often while another member lags.
+inline constexpr int64_t kWorkNoteIntervalMs = 5000;
 
 struct MemberNote {
   ClusterHistory history;
@@ -32,6 +34,9 @@ struct MemberNote {
 // Returns nothing if the file is missing or damaged.
 std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env);
 Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env);
+
+// Returns until when a member may have taken writes, if its log can't be read.
+int64_t MayHaveWorkedUntil(const MemberNote& note);
 
 // Raises `last_write` and `worked_ms` to what `note` and the log up to `last` show.
 void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition last,

@@ -15,8 +15,6 @@ namespace {
 // An older version does not record when it recovered. A cluster that has worked since shortly before
 // it first met the survivor is then taken to have outlived the recovery.
 constexpr int64_t kRecentlyMs = 1000;
-// The calendar that dates a write may be this far behind the clocks. In doubt, the write is kept.
-constexpr int64_t kCalendarErrorMs = 100;
 
 }  // namespace
 

@@ -12,6 +12,9 @@
 
 namespace raftkv::start {
 
+// The calendar that dates a write may be this far behind the clocks. In doubt, the write is kept.
+inline constexpr int64_t kCalendarErrorMs = 100;
+
 // Returns the member with exactly these URLs, or null. `removed` chooses former or present ones.
 const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool removed = false);
 

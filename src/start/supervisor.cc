@@ -20,11 +20,9 @@ constexpr int64_t kHealRetryMs = 1000;
 // Lost members that come back together may elect a leader just before they hear of a recovery. That
 // does not make them a working cluster.
 constexpr int64_t kWorkingAfterMs = 1000;
-constexpr int64_t kWorkNoteIntervalMs = 5000;
 constexpr int64_t kClockComparisonIntervalMs = 60'000;
 constexpr int64_t kClockComparisonRetryMs = 1000;
 constexpr int64_t kClocksAgreeWithinMs = 1000;
-constexpr int64_t kClockJitterMs = 100;
 constexpr int64_t kConflictLookIntervalMs = 1000;
 constexpr int64_t kFormerLookIntervalMs = 5000;
 constexpr int64_t kSightingLifeMs = 12'000;
@@ -255,7 +253,7 @@ void Supervisor::CompareCalendar() {
   const int64_t error_ms = note_.ahead_of_stamps_ms
                                ? std::abs(ahead_ms - *note_.ahead_of_stamps_ms)
                                : ahead_ms - calendar.offset_ms() - *note_.clock_ahead_ms;
-  if (error_ms <= kClockJitterMs) return;
+  if (error_ms <= kCalendarErrorMs) return;
   // After a start, this member's copy of the cluster's clock is behind until it sees a new stamp.
   if (caught_up_stamp_ms_ && stamp_ms > *caught_up_stamp_ms_) {
     note_.ahead_of_stamps_ms = ahead_ms;

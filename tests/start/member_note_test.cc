@@ -93,5 +93,11 @@ TEST_F(LastWriteTest, ANoteInTheLogIsNotTheFirstIfTheCalendarHasOne) {
   EXPECT_EQ(OffsetWith({Noting(600'000, 2)}), 1000);
 }
 
+TEST(MemberNoteTest, WithoutItsLogAMemberMayHaveWorkedUntilItsNextNote) {
+  EXPECT_EQ(MayHaveWorkedUntil({.worked_ms = 60'000, .run_began_ms = 1000}), 70'000);
+  // No member has lagged in this run, so none lacks its writes.
+  EXPECT_EQ(MayHaveWorkedUntil({.worked_ms = 900, .run_began_ms = 1000}), 1000);
+}
+
 }  // namespace
 }  // namespace raftkv::start

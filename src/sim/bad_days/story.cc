@@ -266,7 +266,10 @@ Story::Cure Story::LoseMajority(bool is_sound) {
   Pass(5);
   for (Host* machine : lost) machine->SwitchOff();
   survivor->is_cut_off = false;
-  world_->RunFor(rng_.Between(kSecond, 4 * kSecond));
+  // After a hasty recovery, a member without its log can't tell whether it was lost by then.
+  const bool is_hasty = rng_.Percent(60);
+  bool is_curable = flags_.heals;
+  world_->RunFor(rng_.Between(kSecond, 4 * kSecond) + (is_hasty ? 0 : 10 * kSecond));
   if (!Recover(survivor) && is_sound)
     throw Stuck("the survivor does not begin to lead:" + site_.ToString());
   // If the others could not reach it now, they would rightly go on by themselves.
@@ -284,10 +287,11 @@ Story::Cure Story::LoseMajority(bool is_sound) {
     const uint64_t fate = rng_.Below(6);
     if (fate == 0) machine->Mount({});
     if (fate == 1) machine->BreakDatabase();
+    if (fate == 1 && is_hasty) is_curable = false;
     machine->SwitchOn();
     if (rng_.Percent(50)) world_->RunFor(rng_.Below(4 * kSecond));
   }
-  return flags_.heals ? Cure::kUnaided : Cure::kOperator;
+  return is_curable ? Cure::kUnaided : Cure::kOperator;
 }
 
 Story::Cure Story::DamageMembers(bool is_whole) {
