@@ -253,5 +253,23 @@ TEST_F(MergeGuardTest, AMemberThatAwaitsHealingMergesNothing) {
   EXPECT_TRUE(IsPaused());
 }
 
+TEST(ReserveFileSystemTest, ManySmallTablesOfOneMergeLeaveTheReserve) {
+  const TempDir dir;
+  const auto disk = std::make_shared<SmallDisk>(dir.Sub(""));
+  disk->size = kGuardReserveBytes;
+  const auto files = store::NewReserveFileSystem(disk);
+  const auto writes = [&](const char* name) {
+    std::unique_ptr<rocksdb::FSWritableFile> file;
+    return files->NewWritableFile(dir.Sub(name), {}, &file, nullptr).ok() &&
+           file->Append(std::string(1000, 'x'), {}, nullptr).ok();
+  };
+  store::SetReserveOfThread(kGuardReserveBytes);
+  EXPECT_TRUE(writes("1.sst"));  // it may be the empty table that RocksDB must finish
+  EXPECT_FALSE(writes("2.sst"));
+  store::SetReserveOfThread(kGuardReserveBytes);
+  EXPECT_TRUE(writes("3.sst"));
+  store::SetReserveOfThread(0);
+}
+
 }  // namespace
 }  // namespace raftkv::wal

@@ -15,6 +15,7 @@ namespace {
 thread_local uint64_t reserve_of_thread = 0;
 thread_local bool merge_of_thread_is_automatic = false;
 thread_local const std::atomic<bool>* canceled_of_thread = nullptr;
+thread_local bool thread_has_made_file = false;  // since the reserve was set
 
 class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
@@ -27,11 +28,12 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
     // A merge of the log that drops all entries still writes an empty table. RocksDB 7.8 fails an
-    // assertion if that can't be finished.
+    // assertion if that can't be finished. Later tables get no exception, as there can be many.
     constexpr size_t kEmptyTableBytesMax = 4096;
     bytes_ += data.size();
     const bool is_canceled = canceled_ != nullptr && *canceled_;
-    if (bytes_ > kEmptyTableBytesMax && (is_canceled || !Fits(data.size()))) {
+    const bool may_be_empty = is_first_ && bytes_ <= kEmptyTableBytesMax;
+    if (!may_be_empty && (is_canceled || !Fits(data.size()))) {
       return rocksdb::status_to_io_status(
           is_automatic_ ? rocksdb::Status::CompactionTooLarge()
                         : rocksdb::Status::Incomplete(rocksdb::Status::kManualCompactionPaused));
@@ -58,6 +60,7 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   const uint64_t reserve_bytes_ = reserve_of_thread;
   const bool is_automatic_ = merge_of_thread_is_automatic;
   const std::atomic<bool>* const canceled_ = canceled_of_thread;
+  const bool is_first_ = !std::exchange(thread_has_made_file, true);
   size_t bytes_ = 0;
 };
 
@@ -98,6 +101,7 @@ void SetReserveOfThread(uint64_t bytes, const std::atomic<bool>* canceled, bool 
   merge_of_thread_is_automatic = is_automatic;
   reserve_of_thread = bytes;
   canceled_of_thread = canceled;
+  thread_has_made_file = false;
 }
 
 std::shared_ptr<rocksdb::FileSystem> NewSystemFileSystem() {
