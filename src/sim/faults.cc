@@ -277,6 +277,8 @@ void Faults::FailDisk(Fault fault, Rng* rng) {
   const uint64_t room = rng->Below(50'000);
   const uint64_t full_us = rng->Between(kSecond, 20 * kSecond);
   if (host == nullptr || host->disk_failed) return;
+  // A file that ends too early is damage, so a member with --heal gives up its data and its vote.
+  if (fault == Fault::kShortRead && host->flags.heals && !PutAtRisk(host)) return;
   SimDisk& disk = host->node.disk();
   if (fault == Fault::kNoSpace) {
     world_->Count(fault);
@@ -364,7 +366,7 @@ void Faults::ChangeMembership(Rng* rng) {
   const auto change = [=](const server::ClusterView& view) -> StatusOr<Membership> {
     Membership target = view.membership;
     // This fails unless the machine's member was removed.
-    if (auto added = server::AddMember(view, fresh, {host->url()}, /*learner=*/true, SIZE_MAX);
+    if (auto added = server::AddMember(view, fresh, {host->url()}, /*learner=*/what > 1, SIZE_MAX);
         added.ok())
       return added;
     // If one voter goes and another comes, that takes a joint configuration.

@@ -172,6 +172,8 @@ class Host final : private start::StartHost,
   uint64_t bytes_applied() const override { return node.bytes_applied(); }
   uint32_t feature_level() const override { return node.feature_level(); }
   void SetFeatureLevel(uint32_t level) override { node.SetFeatureLevel(level); }
+  // The file system stops telling this once it was full, to keep RocksDB from starting a thread.
+  StatusOr<uint64_t> FreeBytes() const override { return node.disk().free_bytes(); }
   void LimitWrites(uint64_t) override {}  // Simulated clients stay below the lowest limit.
   void CutLog(Index index) override;
   void ReadBarrier(Done done) override;

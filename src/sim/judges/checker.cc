@@ -516,8 +516,8 @@ void Checker::CheckState(const SimNode& node) const {
 void Checker::CheckLog(const SimNode& node) const {
   const raft::RaftLog& log = node.core().log();
   std::vector<Entry> entries;
-  while (log.first() + entries.size() <= log.last()) {
-    const Status status = node.ReadLog(log.first() + entries.size(), log.last(), &entries);
+  while (log.first() + entries.size() <= log.durable()) {
+    const Status status = node.ReadLog(log.first() + entries.size(), log.durable(), &entries);
     if (!status.ok()) throw DiskFailed("can't read its log: " + status.message());
   }
   for (const Entry& entry : entries) {
