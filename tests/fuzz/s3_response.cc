@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +31,8 @@ class ScriptedS3 {
                                        .s3_address_style = "path"};
     const std::chrono::milliseconds no_wait(0);
     const auto respond = [this](const backup::HttpCall& call) { return Respond(call); };
-    const auto place = backup::OpenS3Place(options, {no_wait, no_wait}, respond).value();
+    const auto place =
+        backup::OpenS3Place(options, {no_wait, no_wait}, respond, /*part_bytes_max=*/5).value();
     const Status status = Operate(place.get());
     RequireFitForLog(status);
     // To remove a file that is missing is no error.
@@ -42,6 +44,7 @@ class ScriptedS3 {
   Status Operate(backup::Place* place) {
     if (operation_ == "read") return Read(place);
     if (operation_ == "write") return backup::WriteWhole(place, "f/a", "bytes");
+    if (operation_ == "parts") return WriteInParts(place);
     if (operation_ == "remove") return place->RemoveMany({"f/a", "f/b"});
     if (operation_ == "unfinished") return place->RemoveUnfinished("f");
     std::vector<std::string> names;
@@ -57,6 +60,13 @@ class ScriptedS3 {
       Require(backup::IsPlaceName(name), "a listed name could lead out of its folder");
       Require(std::exchange(last, name) < name, "a list is out of order");
     }
+    return Status::Ok();
+  }
+
+  Status WriteInParts(backup::Place* place) {
+    RAFTKV_RETURN_IF_ERROR(backup::WriteWhole(place, "f/a", "two parts"));
+    Require(stored_parts_ == std::set<std::string>{"two p", "arts"},
+            "an upload succeeds without all of its parts");
     return Status::Ok();
   }
 
@@ -97,6 +107,7 @@ class ScriptedS3 {
     CheckRequest(call);
     backup::HttpAnswer response = TakeHttpResponse(&script_);
     has_good_status_ |= response.has_good_status();
+    if (call.method == "PUT" && response.has_good_status()) stored_parts_.emplace(call.body);
     if (!call.stream || !response.has_good_status()) return response;
     const std::string body = std::exchange(response.body, {});
     streamed_ = response;
@@ -116,6 +127,7 @@ class ScriptedS3 {
   backup::HttpAnswer first_;     // the response with which the download began
   backup::HttpAnswer streamed_;  // the one that it reads now
   uint64_t bytes_read_ = 0;
+  std::set<std::string> stored_parts_;
 };
 
 }  // namespace

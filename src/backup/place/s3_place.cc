@@ -249,7 +249,8 @@ class S3Place final : public Place {
 }  // namespace
 
 StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
-                                             const S3Patience& patience, HttpSend send) {
+                                             const S3Patience& patience, HttpSend send,
+                                             uint64_t part_bytes_max) {
   RAFTKV_ASSIGN_OR_RETURN(S3Address address, ParseS3Address(options));
   RAFTKV_ASSIGN_OR_RETURN(auto credentials, S3CredentialSource::Open(options, address));
   const std::string ca_file = FlagOrVariable(options.s3_ca_file, {"AWS_CA_BUNDLE"});
@@ -264,6 +265,7 @@ StatusOr<std::unique_ptr<Place>> OpenS3Place(const PlaceOptions& options,
   }
   auto bucket = std::make_shared<S3Bucket>(std::move(address), std::move(credentials),
                                            std::move(send), patience);
+  bucket->part_bytes_max = part_bytes_max;
   RAFTKV_ASSIGN_OR_RETURN(bucket->encryption, S3EncryptionHeaders(options));
   return std::unique_ptr<Place>(std::make_unique<S3Place>(options.place, std::move(bucket)));
 }

@@ -61,7 +61,9 @@ class S3Upload final : public Upload {
     return Status::Ok();
   }
 
-  uint64_t NextPartBytes() const { return S3PartBytes(parts_ + 1, bytes_planned_); }
+  uint64_t NextPartBytes() const {
+    return std::min(S3PartBytes(parts_ + 1, bytes_planned_), bucket_->part_bytes_max);
+  }
 
   // These go only with the request that begins an object. S3 refuses them with a part.
   HttpHeaders ObjectHeaders() const {

@@ -16,6 +16,7 @@ namespace raftkv::backup {
 struct S3Bucket : S3Client {
   using S3Client::S3Client;
 
+  uint64_t part_bytes_max = UINT64_MAX;
   HttpHeaders encryption;  // these ask the store to encrypt a new object
   RunningUploads running;  // by key, since an upload exists before its id is known here
   std::atomic<bool> demands_condition = false;  // it takes writes only with If-None-Match
