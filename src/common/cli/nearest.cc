@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <cstdint>
 
 namespace raftkv::cli {
 namespace {
@@ -39,13 +40,21 @@ std::string Folded(std::string_view name) {
 
 NearestName FindNearest(std::string_view name, const std::vector<std::string>& names) {
   const std::string folded = Folded(name);
-  // Somebody who writes only a part of a name means that name, and not a short one.
-  const auto distance = [&folded](const std::string& other) {
-    const size_t edits = EditDistance(folded, other);
-    return other.find(folded) != std::string::npos && edits > 2 ? 3 + edits / 8 : edits;
-  };
-  const std::string nearest = std::ranges::min(names, {}, distance);
-  return {nearest, distance(nearest) <= 2};
+  std::string nearest;
+  size_t least = SIZE_MAX;
+  for (const std::string& other : names) {
+    const bool is_part = other.find(folded) != std::string::npos;
+    const size_t edits_min =
+        std::max(folded.size(), other.size()) - std::min(folded.size(), other.size());
+    if (!is_part && edits_min >= least) continue;
+    const size_t edits = is_part ? edits_min : EditDistance(folded, other);
+    // Somebody who writes only a part of a name means that name, and not a short one.
+    const size_t distance = is_part && edits > 2 ? 3 + edits / 8 : edits;
+    if (distance >= least) continue;
+    least = distance;
+    nearest = other;
+  }
+  return {nearest, least <= 2};
 }
 
 std::optional<std::string> Suggest(std::string_view name, const std::vector<std::string>& names) {
