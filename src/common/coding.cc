@@ -5,8 +5,9 @@ namespace raftkv {
 bool ConsumeVarint(std::string_view* in, uint64_t* v) {
   *v = 0;
   for (int shift = 0; shift < 64; shift += 7) {
-    uint8_t byte = 0;
-    if (!ConsumeByte(in, &byte)) return false;
+    if (in->empty()) return false;
+    const auto byte = static_cast<uint8_t>(in->front());
+    in->remove_prefix(1);
     // The tenth byte carries one bit; more would not fit in 64.
     if (shift == 63 && byte > 1) return false;
     *v |= static_cast<uint64_t>(byte & 0x7f) << shift;

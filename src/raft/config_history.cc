@@ -8,18 +8,26 @@
 #include "common/mutation.h"
 
 namespace raftkv::raft {
+namespace {
+
+// Not inlined, so that ordinary entries don't pay for its stack frame and stack protector.
+[[gnu::noinline]] void AppendConfig(const Entry& entry, std::deque<ConfigEntry>* entries) {
+  // What came from the network was checked before (Core::IsWellFormed).
+  StatusOr<Membership> membership = DecodeMembership(entry.bytes());
+  RAFTKV_CHECK(membership.ok(), "the configuration of entry " +
+                                    std::to_string(entry.index.value()) +
+                                    " can't be read: " + membership.status().ToString());
+  entries->push_back({entry.index, *std::move(membership)});
+}
+
+}  // namespace
 
 ConfigHistory::ConfigHistory(Membership base, const std::vector<ConfigEntry>& configs)
     : base_(std::move(base)), entries_(configs.begin(), configs.end()) {}
 
 void ConfigHistory::OnAppended(const Entry& entry) {
   if (entry.kind != EntryKind::kConfig) return;
-  // What came from the network was checked before (Core::IsWellFormed).
-  StatusOr<Membership> membership = DecodeMembership(entry.bytes());
-  RAFTKV_CHECK(membership.ok(), "the configuration of entry " +
-                                    std::to_string(entry.index.value()) +
-                                    " can't be read: " + membership.status().ToString());
-  entries_.push_back({entry.index, *std::move(membership)});
+  AppendConfig(entry, &entries_);
   ++version_;
 }
 
