@@ -203,6 +203,9 @@ StatusOr<RestoredMoment> RestoreLostBackup(Place* place, const LostBackup& found
   const std::string entry = fmt::format("entry {} of series {}", index.value(), series.name);
   const HistoryId founders = FoundedHistory(restore.identity.cluster, restore.directories).id;
   restore.history = HistoryId(Digest64(entry + HistoryIdText(founders)));
+  // An adopted history may have got its id only after the restored moment.
+  if (!series.id().none() && series.label.history.origin != HistoryOrigin::kAdopted)
+    restore.source_history = series.label.history;
   RestoredMoment moment{restore.history,
                         "the state of " + Describe((*state)->last_moment()) + ", " + entry};
   RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, (*state)->ToSnapshot());

@@ -98,7 +98,7 @@ Status CheckCannotMix(const ClusterHistory& history, const RestoreOptions& optio
 }
 
 // The new history depends only on the restored state, so members agree on it however each of them
-// has got that state.
+// has got that state. Only members that read the same backup together may add `source_history`.
 Status MakeDatabase(SnapshotSink* sink, const std::vector<std::string>& published,
                     const RestoreOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink->Finish());
@@ -106,7 +106,7 @@ Status MakeDatabase(SnapshotSink* sink, const std::vector<std::string>& publishe
   NodeIdentity identity = options.identity;
   if (!options.members.empty()) {
     const SnapshotHeader& source = sink->header();
-    std::optional<ClusterHistory> parent;
+    std::optional<ClusterHistory> parent = options.source_history;
     for (const std::string& each : published) KeepNewestHistory(source.cluster, each, &parent);
     // A snapshot of etcd names no cluster, and its position is made up.
     const LogPosition position = source.cluster.none() ? LogPosition() : source.applied.position;

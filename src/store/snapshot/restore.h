@@ -35,6 +35,8 @@ struct RestoreOptions {
   // Members that restore together know each other's directories, and name the new history at once.
   std::map<NodeId, uint64_t> directories;
   HistoryId history;
+  // The source's history, in case the state is so young that no member has published it there.
+  std::optional<ClusterHistory> source_history;
   // The ids that the source's cluster had before it was recovered, if they are known.
   std::vector<ClusterId> former_clusters;
   // Raises the revision by exactly so much; 0: it stays. Without a value, the new cluster raises it
