@@ -67,7 +67,7 @@ struct Standing {
   // The log has no write of a client after this entry.
   LogPosition last_write;
   // The last time at which the member is known to have been part of a working cluster, by its own
-  // clock, since 1970. It is a lower bound.
+  // clock, since 1970. It is a lower bound, unless the database is broken (MayHaveWorkedUntil).
   int64_t worked_ms = 0;
   bool is_damaged = false;
   // When the member first met a recovery by an older version, which has no time. Not told to others.

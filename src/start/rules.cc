@@ -158,4 +158,24 @@ std::string DescribeConflict(const Standing& own, const Standing& other) {
       DescribeHistory(other.history));
 }
 
+std::optional<std::string> FindRemoval(const Peer& cluster, const Standing& own,
+                                       bool is_in_own_state) {
+  if (!cluster.standing || HoldsOtherHistory(own, *cluster.standing)) return std::nullopt;
+  const Standing& other = *cluster.standing;
+  const auto listed = std::ranges::find(cluster.members, own.member, &ClusterMember::id);
+  if (listed != cluster.members.end()) {
+    if (!listed->removed) return std::nullopt;
+    return other.name + " lists it as removed";
+  }
+  // A follower may have yet to get the addition. A cluster that lacks a committed one was rolled back,
+  // and this member may have the last copy of some writes.
+  if (other.leader != other.member || is_in_own_state ||
+      FindMember(cluster, own.peer_urls) == nullptr)
+    return std::nullopt;
+  return other.name +
+         " lists another member at its address, so its addition was lost; if it does not join at "
+         "its next start, run raftkvctl member heal " +
+         own.name;
+}
+
 }  // namespace raftkv::start

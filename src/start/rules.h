@@ -60,4 +60,11 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
 // Names both sides of a conflict, for the log.
 std::string DescribeConflict(const Standing& own, const Standing& other);
 
+// Returns why this learner is no member: the cluster has removed it, or has never committed its
+// addition. `is_in_own_state` says that its applied state lists it, which proves such a commit.
+// The cluster's list shows a change before it is committed, so this is no proof against a voter. But a
+// voter calls the others, and is told then.
+std::optional<std::string> FindRemoval(const Peer& cluster, const Standing& own,
+                                       bool is_in_own_state);
+
 }  // namespace raftkv::start

@@ -34,14 +34,6 @@ bool LogIfFailed(const Status& status) {
   return status.ok();
 }
 
-// The list shows a change before it is committed. That is no proof against a member that may vote, but
-// such a member calls the others, and is told then.
-bool HasRemoved(const Peer& cluster, const Standing& own) {
-  const auto listed = std::ranges::find(cluster.members, own.member, &ClusterMember::id);
-  return listed != cluster.members.end() && listed->removed && cluster.standing &&
-         !HoldsOtherHistory(own, *cluster.standing);
-}
-
 }  // namespace
 
 Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
@@ -360,11 +352,14 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   for (const Peer& peer : *peers) {
     if (!peer.standing) continue;
     See(StandingAt(view), *peer.standing);
-    if (view.membership.IsVoter(started_.standing.member) || !HasRemoved(peer, StandingAt(view)))
-      continue;
-    const std::string reason = peer.standing->name + " lists it as removed";
-    OnRemoved(reason);
-    return "this member was removed from the cluster (" + reason + ")";
+    const NodeId self = started_.standing.member;
+    if (view.membership.IsVoter(self)) continue;
+    const bool is_in_own_state = std::ranges::count(recovered_.kv_store->Members(), self.value(),
+                                                    &etcdserverpb::Member::id) > 0;
+    const std::optional<std::string> reason = FindRemoval(peer, StandingAt(view), is_in_own_state);
+    if (!reason) continue;
+    OnRemoved(*reason);
+    return "this member was removed from the cluster (" + *reason + ")";
   }
   const std::vector<Standing> foreign = ForeignNodes();
   const int64_t now_ms = world_->SteadyMs();

@@ -366,5 +366,18 @@ TEST(Decide, AWriteThatTheCalendarDatesJustBeforeARecoveryIsKept) {
   EXPECT_EQ(Decided(facts), "heal");
 }
 
+TEST(Rules, OnlyTheLeaderCanTellALearnerThatItsAdditionWasLost) {
+  Standing own = Directory("sound").standing;
+  Standing other = own;
+  own.member = NodeId(9);
+  other.member = other.leader = NodeId(2);
+  const Peer leader{.standing = other, .members = Three()};
+  EXPECT_THAT(FindRemoval(leader, own, false).value_or(""), HasSubstr("member heal n1"));
+  EXPECT_FALSE(FindRemoval(leader, own, /*is_in_own_state=*/true));
+  EXPECT_FALSE(FindRemoval({.standing = other}, own, false)) << "it has no majority";
+  other.leader = NodeId(3);
+  EXPECT_FALSE(FindRemoval({.standing = other, .members = Three()}, own, false));
+}
+
 }  // namespace
 }  // namespace raftkv::start
