@@ -89,9 +89,14 @@ void Faults::Start() {
   Repeat(Fault::kClockJump, [this](Rng* rng) {
     Host* const host = hosts_.Any(rng);
     world_->Count(Fault::kClockJump);
+    const int64_t before = host->clock_ahead_us;
     // Seconds, or months: far beyond what sessions live.
     const uint64_t most = rng->Percent(50) ? 10 * kSecond : 10'000'000 * kSecond;
     host->clock_ahead_us = static_cast<int64_t>(rng->Below(2 * most)) - static_cast<int64_t>(most);
+    (host->clock_ahead_us < before ? host->clock_set_back_at : host->clock_set_forward_at) =
+        world_->NewId();
+    world_->Trace("the clock of " + host->name() + " is now " +
+                  std::to_string(host->clock_ahead_us / 1000) + " ms ahead");
   });
   Repeat(Fault::kTransfer, [this](Rng* rng) {
     Host* const leader = hosts_.RunningLeader();
@@ -378,6 +383,7 @@ void Faults::ChangeMembership(Rng* rng) {
     return target;
   };
   const Index before = leader->node.core().config_index();
+  const bool was_voter = leader->node.core().membership().IsVoter(id);
   leader->Do([&] {
     leader->node.ChangeMembers(change, [this](const StatusOr<Membership>& changed) {
       if (changed.ok()) ++world_->summary.configs;
@@ -385,6 +391,9 @@ void Faults::ChangeMembership(Rng* rng) {
   });
   if (!leader->node.up() || leader->node.core().config_index() == before) return;
   world_->Count(Fault::kMembership);
+  Truth* const data = host->truth();
+  if (what == 4 && was_voter && data != nullptr && data->cluster == leader->cluster())
+    data->is_being_removed = true;
   if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
 }
 

@@ -145,6 +145,9 @@ void Site::HealOne(Host* leader) {
     chosen = std::ranges::find_if(all, [](const Host* host) { return NeedsHealing(*host); });
   if (chosen == all.end() || world_->now() < left_alone_until_[*chosen]) return;
   left_alone_until_[*chosen] = world_->now() + kRepairPatienceUs;
+  // The manual says so for a node that damage ends before it hears of `member heal`.
+  const Truth* const data = (*chosen)->truth();
+  if (data != nullptr && data->aborts_after_member_heal > 1) (*chosen)->flags.heals = true;
   leader->MemberHeal(*chosen);
 }
 
@@ -159,12 +162,15 @@ void Site::FoundAgain() const {
   SwitchOn();
 }
 
-const Cluster* Site::ChooseHistory() {
+const Cluster* Site::ChooseHistory(bool prefers_working) {
   std::vector<Host*> survivors = Draw(size());
   std::erase_if(survivors, [this](const Host* host) { return !CanSurvive(*host); });
   if (survivors.empty()) {
     FoundAgain();
     return nullptr;
+  }
+  for (const Host* host : survivors) {
+    if (prefers_working && ChooseLeader(host->cluster()) != nullptr) return host->cluster();
   }
   Host* const chosen = survivors.front();
   if (ChooseLeader(chosen->cluster()) == nullptr) {
@@ -183,15 +189,18 @@ void Site::Repair() {
   const uint64_t deadline = world_->now() + kRepairMaxUs;
   const Cluster* kept =
       world_->plan().of(Fault::kMishap) == 0 && Leader() != nullptr ? Leader()->cluster() : nullptr;
+  int choices = 0;
   while (true) {
     const bool had_leader = ChooseLeader(kept) != nullptr;
     if (AwaitWhole(had_leader ? 2 * kSecond : kRepairPatienceUs)) break;
     if (world_->now() > deadline)
       throw Stuck("the operator's commands don't make the cluster whole:" + ToString());
-    if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory();
+    // `recover` refuses while a recovered cluster works, and the operator learns from that.
+    if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory(++choices > 2);
     if (Host* const leader = ChooseLeader(kept)) HealOne(leader);
   }
   for (Host* host : *this) {
+    host->flags.heals = world_->plan().start.heals;
     host->flags.state = world_->plan().start.state;
     host->flags.restore = world_->plan().start.restore;
   }

@@ -38,7 +38,7 @@ class Site : public Hosts {
   void KeepWriting();
   Host* ChooseLeader(const Cluster* kept) const;
   // Returns a history with a leader, by a recovery if need be, or null.
-  const Cluster* ChooseHistory();
+  const Cluster* ChooseHistory(bool prefers_working);
   void HealOne(Host* leader);
   void FoundAgain() const;
 

@@ -206,6 +206,7 @@ void Host::OnEnded(const std::string& failure) {
     // A start must refuse damage with a message, and not stumble over it.
     if (!runs() || !truth_->is_damaged()) throw Crashed(name_ + " ended: " + failure);
     ++ends_by_damage;
+    if (truth_->is_given_up) ++truth_->aborts_after_member_heal;
   }
   const bool is_clean = runs() && failure.empty();
   if (is_clean) process_->supervisor->OnCleanStop();
@@ -221,6 +222,7 @@ void Host::Crash(CrashKind kind, uint64_t down_us) {
   }
   EndProcess(kind);
   NoticeDatabase();
+  if (truth_ && truth_->is_being_removed && IsRemoved()) truth_->is_given_up = true;
   BootAfter(down_us);
 }
 

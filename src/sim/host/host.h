@@ -80,6 +80,8 @@ class Host final : private start::StartHost,
   start::Flags flags;  // for the next start
   SimNode node;
   int64_t clock_ahead_us = 0;
+  uint64_t clock_set_back_at = 0;  // these two are from World::NewId
+  uint64_t clock_set_forward_at = 0;
   uint64_t paused_until = 0;
   uint64_t slow_until = 0;   // the time until which its disk is slow
   bool is_cut_off = false;   // from all other machines, but not from clients or the backup

@@ -19,7 +19,8 @@ bool Host::IsRemoved() const {
 }
 
 Volume Host::CopyVolume() const {
-  Volume copy{node.disk().CopyOf(flags.data_dir), truth_ ? *truth_ : Truth()};
+  Volume copy{node.disk().CopyOf(flags.data_dir), truth_ ? *truth_ : Truth(),
+              node.unsynced_losses()};
   if (runs()) {
     copy.truth.run = 0;
     copy.truth.log = cluster()->checker.SyncedLog(node.id());
@@ -39,6 +40,7 @@ Volume Host::Mount(const Volume& volume) {
     }
   }
   disk.SyncEverything();
+  node.SetUnsyncedLosses(volume.unsynced_losses);
   database_ = disk.Find(SimNode::kDatabase);
   truth_ = database_ ? std::make_shared<Truth>(volume.truth) : nullptr;
   truths_ = {{database_, truth_}};

@@ -17,12 +17,14 @@ struct Truth {
   Shadow log;        // when that process ended
   SimDisk::Copy older_copy;
 
-  bool is_rotten = false;        // bits have flipped, or files are gone
-  bool has_lost_tail = false;    // it has gone back in time
-  bool has_cut_wal = false;      // since its last start
-  bool had_read_error = false;   // the member may rightly believe that it is damaged
-  bool is_given_up = false;      // by `member heal`
-  bool keeps_revisions = false;  // a `recover` has asked for that
+  bool is_rotten = false;         // bits have flipped, or files are gone
+  bool has_lost_tail = false;     // it has gone back in time
+  bool has_cut_wal = false;       // since its last start
+  bool had_read_error = false;    // the member may rightly believe that it is damaged
+  bool is_given_up = false;       // by `member heal` or `member remove`
+  bool is_being_removed = false;  // `member remove` was run, but may be lost
+  bool keeps_revisions = false;   // a `recover` has asked for that
+  uint64_t aborts_after_member_heal = 0;
 
   bool is_damaged() const { return is_rotten || has_lost_tail; }
 };
@@ -31,6 +33,7 @@ struct Truth {
 struct Volume {
   SimDisk::Copy files;
   Truth truth;
+  uint64_t unsynced_losses = 0;  // as in SimNode
 };
 
 }  // namespace raftkv::sim

@@ -81,12 +81,21 @@ void HistoryJudge::OnRecovering(const Truth& survivor) {
 void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
                               const std::vector<const Cluster*>& witnesses) {
   if (data.is_given_up) return;
+  // These two jumps make writes seem older than a recovery (docs/internals/durability.md).
+  const uint64_t recovery = given_up_to_[data.cluster->root];
+  for (const auto& other : world_->hosts) {
+    const Cluster* const theirs = other->truth() != nullptr ? other->truth()->cluster : nullptr;
+    if (recovery == 0 || std::ranges::count(witnesses, theirs) == 0) continue;
+    if (theirs->root == data.cluster->root &&
+        std::max(other->clock_set_back_at, host.clock_set_forward_at) > recovery)
+      return;
+  }
   for (const auto& [id, position] : data.cluster->checker.writes()) {
     const auto keeps = [write = id](const Cluster* other) {
       return other->checker.writes().contains(write);
     };
-    if (id <= given_up_to_[data.cluster->root] || !acknowledged_.contains(id) ||
-        !data.log.Holds(position) || std::ranges::any_of(witnesses, keeps)) {
+    if (id <= recovery || !acknowledged_.contains(id) || !data.log.Holds(position) ||
+        std::ranges::any_of(witnesses, keeps)) {
       continue;
     }
     throw Violation(

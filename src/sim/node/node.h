@@ -162,6 +162,7 @@ class SimNode : private server::ReplicaIo {
   void SetFeatureLevel(uint32_t level) { process_->feature_level = level; }
   // Counts the events that may have destroyed what was written, but not synced.
   uint64_t unsynced_losses() const { return unsynced_losses_; }
+  void SetUnsyncedLosses(uint64_t count) { unsynced_losses_ = count; }
   const NodeOptions& options() const { return options_; }
   // Reads entries of the log as it is on disk.
   Status ReadLog(Index from, Index to, std::vector<Entry>* out) const;
