@@ -186,7 +186,11 @@ Story::Cure Story::LoseEverything() {
     throw Violation(
         fmt::format("the restored cluster lacks write {}, which was backed up", shipped));
   }
-  Pass(4);
+  const uint64_t restored_at = world_->now();
+  Pass(8);
+  // Until a round of the backup has the corrected calendar, the new history may seem older than its
+  // parent. Another restore then asks which one is meant.
+  if (world_->now() - restored_at < 3 * kSecond) is_backup_clear_ = false;
   if (rng_.Percent(70)) return Cure::kUnaided;
   is_backup_clear_ = false;
   last->Mount(old);
